@@ -41,7 +41,7 @@ async function measure({ data, pid }: TestServer): Promise<void> {
   const order = await callOperator(data, 'OpenOrder', {
     AccountId: FIRST_ACCOUNT,
     Authority: 'Example Court',
-    Law: 'US',
+    Jurisdiction: 'US',
     Basis: 'a benchmark',
     DocumentHash: '0'.repeat(64),
     Recipient: await identityToRecipient(await generateIdentity()),

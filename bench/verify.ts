@@ -15,14 +15,14 @@ import { ServerTree } from '../src/server/log-tree/tree/tree.ts';
 import { lockholmEvent } from '../src/server/platform/audit/lockholm-event.ts';
 import { engineAuthenticator } from '../src/server/platform/database/engine-authenticator.ts';
 import { openRows } from '../src/server/platform/database/rows.ts';
-import { ACCOUNT, REGION, startLoneNode } from '../test/server/operator/node.ts';
+import { ACCOUNT, REGION, startSingleNode } from '../test/server/operator/node.ts';
 import { lockholmMain } from '../test/support/environment.ts';
 
 const BATCH = 2000;
 const PUBLISH_EVERY = 25;
 const batches = Math.ceil(Number(process.argv[2] ?? 1_000_000) / BATCH);
 const entries = batches * BATCH;
-const lone = await startLoneNode();
+const lone = await startSingleNode();
 const { data, parts, rows, store, journal } = lone.node;
 const { engine } = lone.engines;
 const leaves = new Leaves(journal);

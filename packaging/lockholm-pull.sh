@@ -68,7 +68,7 @@ fetch() {
     esac || fail "$SOURCE could not be fetched, so there is no new run."
   done
   # A restore sees from this file that the server must not continue here.
-  : > .new/pulled
+  : > .new/off-site
 }
 
 # Sets `status` to the exit code of the verification, and succeeds if no file is damaged or missing.
@@ -171,7 +171,7 @@ if [ -n "$previous" ]; then report_damaged_runs >&2; fi
 
 if [ -n "$previous" ] && ! cmp --silent "$previous/repository.json" .new/repository.json; then
   keep ''
-  fail "$FOLDER/$run has another repository than $previous. Unless you have replaced it, suspect an intruder."
+  fail "$FOLDER/$run has another repository than $previous. Unless you have replaced it, suspect an attacker."
 fi
 # Even an idle server writes a recovery point every minute.
 if [ -n "$previous" ] && [[ ! $(newest_point .new) > $(newest_point "$previous") ]]; then

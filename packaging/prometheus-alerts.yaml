@@ -84,8 +84,8 @@ groups:
           summary: The key host is unreachable or sealed, so keys cannot be used.
           description: "`lockholm seal show` and the server log name the cause. The server resumes automatically when the key host
             is back. If it is sealed, its share holders run `lockholm seal unseal` there. After `lockholm machine
-            cut-off`, the server needs a copy of the new pre-shared key. Replace a lost key host with `lockholm init
-            --restore`."
+            revoke-access`, the server needs a copy of the new pre-shared key. Replace a lost key host with `lockholm
+            init --restore`."
       - alert: LockholmEngineUnavailable
         expr: lockholm_problem{kind="EngineUnavailable"} == 1
         for: 1m

@@ -230,9 +230,9 @@ const commands = new Map<string, Register>([
     async (program) => (await import('./cli/commands/machine/code.ts')).registerCode(program, settingsFor),
   ],
   [
-    'machine cut-off',
+    'machine revoke-access',
     async (program) =>
-      (await import('./cli/commands/machine/cut-off.ts')).registerCutOff(program, settingsFor),
+      (await import('./cli/commands/machine/revoke-access.ts')).registerRevokeAccess(program, settingsFor),
   ],
   ['key rekey', async (program) => (await import('./cli/commands/key/rekey.ts')).registerRekey(program)],
   ['orders', async (program) => (await import('./cli/commands/orders/index.ts')).registerOrders(program)],

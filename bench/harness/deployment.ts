@@ -46,6 +46,12 @@ async function getStatus(data: string): Promise<OperatorOutput<'GetStatus'>> {
   return (await json(response)) as OperatorOutput<'GetStatus'>;
 }
 
+/** Returns the flag of `init` for the operator's jurisdiction, which commit 7c4caaadc names differently. */
+async function jurisdictionFlagOf(program: string): Promise<string> {
+  const { stdout } = await promisify(execFile)(process.execPath, [program, '--version']);
+  return /\b0\.6\.0\b/.test(stdout) ? '--law' : '--jurisdiction';
+}
+
 /** Starts the server whose main file is `program`, and registers its cleanup with `closing`. */
 export async function deploy(
   closing: AsyncDisposableStack,
@@ -57,7 +63,8 @@ export async function deploy(
   const flags = ['--public-url', endpoint, '--listen', address];
   if (typeof backup === 'object') flags.push('--backup', backup.url, ...bucketFlags('backup', backup));
   const hasBackup = backup !== 'none';
-  const server = await startProductionServer(flags.join(' '), { program, hasBackup });
+  const jurisdictionFlag = await jurisdictionFlagOf(program);
+  const server = await startProductionServer(flags.join(' '), { program, hasBackup, jurisdictionFlag });
   closing.defer(server.stop);
   const backupStatus = async () => (await getStatus(server.data)).Backup;
   assert.equal((await backupStatus()).Repository !== undefined, hasBackup);

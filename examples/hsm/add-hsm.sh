@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Adds a second HSM to an attended cluster.
+# Adds a second HSM to a manual-unlock cluster.
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 aws cloudhsmv2 create-hsm --cluster-id "$CLUSTER" --availability-zone us-east-1b

@@ -23,7 +23,7 @@ export class ServiceError extends Error {
 /** Creates the ValidationException for invalid input. */
 export const validationError = (message: string): ServiceError =>
   new ServiceError('ValidationException', message);
-/** Creates the AccessDeniedException for a call that is not authorised. */
+/** Creates the AccessDeniedException for a call that is not authorized. */
 export const accessDenied = (message: string): ServiceError =>
   new ServiceError('AccessDeniedException', message);
 

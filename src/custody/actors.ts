@@ -22,18 +22,18 @@ export interface Actor {
 }
 
 /** The placeholder jurisdiction of parties that have no declared jurisdiction. */
-export const UNDECLARED_JURISDICTION = 'undeclared law';
+export const UNDECLARED_JURISDICTION = 'undeclared jurisdiction';
 
 const AUTHORITY = 'authority:';
 
 /**
- * Returns the government of a jurisdiction (`law`), as an actor that consists of all parties that it can
+ * Returns the government of a jurisdiction, as an actor that consists of all parties that it can
  * compel. Those may include the data's owner, but not the hypothetical attackers.
  */
-export const governmentUnder = ({ world, parties }: Evaluation, law: string): Actor => ({
-  id: AUTHORITY + law,
+export const governmentUnder = ({ world, parties }: Evaluation, jurisdiction: string): Actor => ({
+  id: AUTHORITY + jurisdiction,
   kind: 'authority',
-  parties: partiesUnderJurisdiction(world, law).filter((party) => !parties.isSupposed(party)),
+  parties: partiesUnderJurisdiction(world, jurisdiction).filter((party) => !parties.isSupposed(party)),
   isOperators: false,
 });
 
@@ -44,8 +44,8 @@ export const jurisdictionOfGovernment = (id: string): string | undefined =>
 /**
  * Returns the operator as a whole, then each party, then the governments. Actors without parties are omitted.
  */
-export function actorsOf(judged: Evaluation): readonly Actor[] {
-  const { world, parties, everybody } = judged;
+export function actorsOf(evaluation: Evaluation): readonly Actor[] {
+  const { world, parties, everybody } = evaluation;
   const named = everybody.filter((party) => party !== UNKNOWN_PARTY);
   const operators = named.filter((party) => parties.owner(party) === OPERATOR);
   const order: readonly string[] = partyKinds;
@@ -63,6 +63,8 @@ export function actorsOf(judged: Evaluation): readonly Actor[] {
   return [
     { id: 'operator-as-one', kind: 'operator-as-one', parties: operators, isOperators: true },
     ...single,
-    ...[...declaredJurisdictions(world), UNDECLARED_JURISDICTION].map((law) => governmentUnder(judged, law)),
+    ...[...declaredJurisdictions(world), UNDECLARED_JURISDICTION].map((jurisdiction) =>
+      governmentUnder(evaluation, jurisdiction),
+    ),
   ].filter((actor) => actor.parties.length > 0);
 }

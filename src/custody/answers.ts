@@ -89,7 +89,7 @@ const marks = {
   nothing: 'holds no part',
 } as const;
 
-/** Describes each way in full, such as `needs seal-keeper (holds a locked copy: backup; seen by nobody)`. */
+/** Describes each way in full, such as `needs seal-holder (holds a locked copy: backup; seen by nobody)`. */
 export function fullText(verdict: Verdict): readonly string[] {
   if (verdict.answer === 'nobody on record' || verdict.answer === 'not known') return [verdict.answer];
   return verdict.ways.map((way) => {

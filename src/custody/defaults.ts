@@ -147,11 +147,11 @@ function assumeOrigins(facts: readonly Fact[]): readonly Fact[] {
   ];
 }
 
-/** A party that has the only external copy of a material (`sole`) also has that secret (`keeper`). */
+/** A party that has the only external copy of a material (`sole`) also has that secret (`holder`). */
 const addSoleHolders = (facts: readonly Fact[]): readonly Fact[] => [
   ...facts,
   ...factsOfKind(facts, 'sole').map(
-    ({ party, material, basis }): Fact => ({ fact: 'keeper', party, secret: material, basis }),
+    ({ party, material, basis }): Fact => ({ fact: 'holder', party, secret: material, basis }),
   ),
 ];
 
@@ -176,7 +176,7 @@ function assumeWeakPassphrases(facts: readonly Fact[]): readonly Fact[] {
 function assumeOpenNetwork(facts: readonly Fact[]): readonly Fact[] {
   const protectedOnes = new Set(factsOfKind(facts, 'tls').map(({ process }) => process));
   const open = factsOfKind(facts, 'proc').filter(
-    ({ process, role }) => role === 'front' && !protectedOnes.has(process),
+    ({ process, role }) => role === 'api-process' && !protectedOnes.has(process),
   );
   return [
     ...facts,

@@ -35,13 +35,13 @@ export type DetectionOf = (coalition: Coalition, question: Question) => NoticedB
  * omits all logged actions: a coalition that still succeeds goes unnoticed. The second omits only the actions
  * in logs that the operator cannot alter: a coalition that succeeds then appears only in the operator's log.
  */
-export function createDetection(judged: Evaluation, { clauses, ways: all }: Solution): DetectionOf {
+export function createDetection(evaluation: Evaluation, { clauses, ways: all }: Solution): DetectionOf {
   const unlogged = clauses.filter((clause) => !isLogged(clause));
-  const independent = independentProcesses(judged);
+  const independent = independentProcesses(evaluation);
   const inOperatorsLog = clauses.filter(
     (clause) => !isLogged(clause) || !isLoggedIndependently(clause, independent),
   );
-  const solve = (part: readonly Clause[]) => (part.length === clauses.length ? all : judged.solve(part));
+  const solve = (part: readonly Clause[]) => (part.length === clauses.length ? all : evaluation.solve(part));
   const byNobody = solve(unlogged);
   const byOperator = solve(inOperatorsLog);
   return (coalition, question) => {

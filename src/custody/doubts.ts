@@ -24,10 +24,10 @@ export const ASK_OPERATOR = 'Ask the operator, whose report covers all accounts.
  * `ANYBODY`. There is always a doubt if a result for that group is `not known`.
  */
 export function doubtOf(
-  judged: Evaluation,
+  evaluation: Evaluation,
   parties: readonly string[],
 ): (Doubt & { readonly party: string }) | undefined {
-  const { world, materials } = judged;
+  const { world, materials } = evaluation;
   if (materials.length === 0)
     return { party: ANYBODY, because: 'may have a key that this report cannot see', settle: ASK_OPERATOR };
   const unproven = doubtAbout(world, parties);
@@ -40,8 +40,8 @@ export function doubtOf(
         'Use a new key, or have the operator name who has the only copy, with lockholm custody declare --only-copy.',
     };
   // The remaining doubts are about secrets that the parties could once copy (their `ever` facts).
-  const exposures = exposuresTo(judged, parties);
-  const decrypting = exposures.filter(({ material }) => decryptsSubject(judged, material));
+  const exposures = exposuresTo(evaluation, parties);
+  const decrypting = exposures.filter(({ material }) => decryptsSubject(evaluation, material));
   const worst = decrypting.find(({ material }) => material !== OBJECT_KEY) ?? decrypting[0];
   if (worst !== undefined) return { party: worst.party, ...(keptDoubts[worst.material] ?? KEPT_MATERIAL) };
   const locked = exposures.find(({ material }) => material.startsWith(LOCKED_COPY));

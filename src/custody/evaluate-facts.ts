@@ -80,7 +80,7 @@ export const goal = (question: Question): Atom => `goal(${question})` as Atom;
  *
  * @throws TooManyWays if a conclusion has too many minimal coalitions to list.
  */
-export function judge(given: Facts, subject: Subject): Evaluation {
+export function evaluateFacts(given: Facts, subject: Subject): Evaluation {
   const { at, facts } = withDefaults(given);
   const unfiltered = new FactIndex({ at, facts });
   const materials = materialsOf(unfiltered, subject);

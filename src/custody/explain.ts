@@ -38,14 +38,14 @@ export interface Path {
  * start.
  */
 export function explain(
-  judged: Evaluation,
+  evaluation: Evaluation,
   actor: Actor,
   question: Question,
   from: 'now' | 'nextStart' = 'now',
 ): readonly Path[] {
-  const { clauses, ways } = judged[from];
-  return partiesNeededBy(judged, ways, actor, question).map(({ others, brings, place }) => {
-    const helpers = membersOf(judged, others, actor);
+  const { clauses, ways } = evaluation[from];
+  return partiesNeededBy(evaluation, ways, actor, question).map(({ others, brings, place }) => {
+    const helpers = membersOf(evaluation, others, actor);
     const people = brings === 'nothing' ? helpers : [...actor.parties, ...helpers];
     const proofs = prove(clauses, people);
     const opened = place === undefined ? undefined : proofs(opening(place, goal(question)));

@@ -23,7 +23,7 @@ export const vocabulary = {
   /** A person, company or role. `owner` is the party or group that it works for. */
   party: { party: 'text', kind: 'text', owner: 'text' },
   /** The party is subject to this jurisdiction, whose government can compel it. */
-  law: { party: 'text', law: 'text' },
+  jurisdiction: { party: 'text', jurisdiction: 'text' },
   /** The owners of this account run the server themselves. */
   selfhosted: { account: 'text' },
   /**
@@ -64,7 +64,7 @@ export const vocabulary = {
   /** The party has received content of the subject under a legal order. */
   disclosed: { party: 'text', order: 'text' },
   /** The party has the whole secret. */
-  keeper: { party: 'text', secret: 'text' },
+  holder: { party: 'text', secret: 'text' },
   /** The party has one share of the secret. */
   share: { party: 'text', secret: 'text' },
   /** Any `k` shares yield the secret. */
@@ -171,10 +171,10 @@ export const CLEAR = 'clear';
  * its name.
  */
 const attackerKinds = [
-  'thief-of-disk',
-  'thief-of-backup',
-  'thief-of-running-machine',
-  'thief-of-copy',
+  'attacker-with-disk',
+  'attacker-with-backup',
+  'attacker-on-running-machine',
+  'attacker-with-stolen-copy',
 ] as const;
 
 export const isAttacker = (kind: string): boolean => attackerKinds.some((each) => each === kind);
@@ -186,7 +186,7 @@ export const partyKinds = [
   'staff',
   'service-account',
   'root',
-  'keeper',
+  'seal-holder',
   'approver',
   'host-provider',
   'database-provider',

@@ -8,11 +8,11 @@ import { didYouMean } from '../base/text/did-you-mean.ts';
 
 declare const brand: unique symbol;
 /** A two-letter code of ISO 3166-1, `EU` or `EEA`. */
-export type Law = string & { readonly [brand]: 'Law' };
+export type Jurisdiction = string & { readonly [brand]: 'Jurisdiction' };
 
-const codes = (text: string) => text.split(/\s+/) as Law[];
+const codes = (text: string) => text.split(/\s+/) as Jurisdiction[];
 
-export const allJurisdictions: readonly Law[] = codes(`EU EEA
+export const allJurisdictions: readonly Jurisdiction[] = codes(`EU EEA
   AD AE AF AG AI AL AM AO AQ AR AS AT AU AW AX AZ BA BB BD BE BF BG BH BI BJ BL BM BN BO BQ BR BS BT BV BW BY BZ
   CA CC CD CF CG CH CI CK CL CM CN CO CR CU CV CW CX CY CZ DE DJ DK DM DO DZ EC EE EG EH ER ES ET FI FJ FK FM FO FR
   GA GB GD GE GF GG GH GI GL GM GN GP GQ GR GS GT GU GW GY HK HM HN HR HT HU ID IE IL IM IN IO IQ IR IS IT JE JM JO JP
@@ -80,15 +80,19 @@ const words: Readonly<Record<string, readonly string[]>> = {
 let regions: Intl.DisplayNames | undefined;
 
 /** Returns the English name, such as `Germany`. */
-export function lawName(law: Law): string {
+export function jurisdictionName(jurisdiction: Jurisdiction): string {
   regions ??= new Intl.DisplayNames('en', { type: 'region' });
-  return law === 'EEA' ? 'European Economic Area' : (regions.of(law) ?? law);
+  return jurisdiction === 'EEA' ? 'European Economic Area' : (regions.of(jurisdiction) ?? jurisdiction);
 }
 
 /** Returns an adjective such as `German` or `US`, or undefined if `words` has none for the jurisdiction. */
-export const jurisdictionAdjective = (law: Law): string | undefined => words[law]?.[0];
+export const jurisdictionAdjective = (jurisdiction: Jurisdiction): string | undefined =>
+  words[jurisdiction]?.[0];
 
-const namesOf = (law: Law): readonly string[] => [lawName(law), ...(words[law] ?? [])];
+const namesOf = (jurisdiction: Jurisdiction): readonly string[] => [
+  jurisdictionName(jurisdiction),
+  ...(words[jurisdiction] ?? []),
+];
 
 /** Normalizes a name for lookup, by removing case, accents, punctuation and a leading article. */
 const normalize = (name: string): string =>
@@ -99,18 +103,24 @@ const normalize = (name: string): string =>
     .replaceAll('&', 'and')
     .replaceAll(/[\p{M}\p{P}\s]/gu, '');
 
-const byCode: ReadonlyMap<string, Law> = new Map(allJurisdictions.map((law) => [law, law]));
-let byName: ReadonlyMap<string, Law> | undefined;
+const byCode: ReadonlyMap<string, Jurisdiction> = new Map(
+  allJurisdictions.map((jurisdiction) => [jurisdiction, jurisdiction]),
+);
+let byName: ReadonlyMap<string, Jurisdiction> | undefined;
 
 /**
  * Parses a jurisdiction's code, English name or common alias, ignoring case. Returns undefined for other
  * text.
  */
-export function parseJurisdiction(text: string): Law | undefined {
+export function parseJurisdiction(text: string): Jurisdiction | undefined {
   // Remove only dots, so that `n/a` is not parsed as Namibia's code.
-  const law = byCode.get(text.trim().replaceAll('.', '').toUpperCase());
-  if (law !== undefined) return law;
-  byName ??= new Map(allJurisdictions.flatMap((law) => namesOf(law).map((name) => [normalize(name), law])));
+  const jurisdiction = byCode.get(text.trim().replaceAll('.', '').toUpperCase());
+  if (jurisdiction !== undefined) return jurisdiction;
+  byName ??= new Map(
+    allJurisdictions.flatMap((jurisdiction) =>
+      namesOf(jurisdiction).map((name) => [normalize(name), jurisdiction]),
+    ),
+  );
   return byName.get(normalize(text));
 }
 
@@ -121,14 +131,14 @@ export function unknownJurisdiction(text: string): string {
   return `${JSON.stringify(text)} is not a country, the EU or the EEA${hint}`;
 }
 
-const contains = (whole: Law, part: Law): boolean =>
+const contains = (whole: Jurisdiction, part: Jurisdiction): boolean =>
   whole === part || (parts[whole] !== undefined && codes(parts[whole]).some((each) => contains(each, part)));
 
 /**
  * Whether either jurisdiction contains the other, so that an order from one may apply to a party in the
  * other.
  */
-export const jurisdictionsOverlap = (one: Law, other: Law): boolean =>
+export const jurisdictionsOverlap = (one: Jurisdiction, other: Jurisdiction): boolean =>
   contains(one, other) || contains(other, one);
 
 /**

@@ -21,17 +21,19 @@ export const decryptsSubject = ({ materials }: Evaluation, secret: string): bool
   secret === OBJECT_KEY || secret === VOLUME_KEY || materials.includes(secret);
 
 /** Returns a check of whether an actor could succeed alone with the secrets that it may have kept. */
-export function createKeptSecretsCheck(judged: Evaluation): (actor: Actor, question: Question) => boolean {
+export function createKeptSecretsCheck(
+  evaluation: Evaluation,
+): (actor: Actor, question: Question) => boolean {
   const solved = new Map<string, ReturnType<Evaluation['solve']>>();
   return ({ parties }, question) => {
-    const kept = [...new Set(exposuresTo(judged, parties).map(({ material }) => material))].sort();
+    const kept = [...new Set(exposuresTo(evaluation, parties).map(({ material }) => material))].sort();
     // Kept secrets do not affect question P, which asks whether the actor sees plaintext in transit.
     if (kept.length === 0 || question === 'P') return false;
-    if (kept.some((secret) => decryptsSubject(judged, secret))) return true;
+    if (kept.some((secret) => decryptsSubject(evaluation, secret))) return true;
     const cacheKey = JSON.stringify(kept);
-    const ways = solved.get(cacheKey) ?? solveWith(judged, kept);
+    const ways = solved.get(cacheKey) ?? solveWith(evaluation, kept);
     solved.set(cacheKey, ways);
-    return coversAny(judged.classes.of(parties), ways.get(goal(question)) ?? []);
+    return coversAny(evaluation.classes.of(parties), ways.get(goal(question)) ?? []);
   };
 }
 

@@ -3,14 +3,25 @@
  * "Answers and exit codes"). The API, the command line, the console and the reports all use them.
  */
 
-import type { CompareEncryptionResponse, EncryptionWay, Level, WayId } from '../base/aws/shapes/lockholm.ts';
+import type {
+  CompareEncryptionResponse,
+  EncryptionOption,
+  Level,
+  OptionId,
+} from '../base/aws/shapes/lockholm.ts';
 
 export type { Level };
 
 /**
  * The levels from worst to best. "Not known" never counts as "No", because an unknown party may have the key.
  */
-export const levels = ['for-ever', 'for-now', 'not-known', 'only-through', 'no'] as const satisfies Level[];
+export const levels = [
+  'permanently',
+  'until-revoked',
+  'not-known',
+  'only-through',
+  'no',
+] as const satisfies Level[];
 
 export interface LevelStyle {
   /** In an answer, "Only through" is followed by the parties that are needed. */
@@ -21,13 +32,13 @@ export interface LevelStyle {
 }
 
 export const levelStyles: Readonly<Record<Level, LevelStyle>> = {
-  'for-ever': {
+  permanently: {
     words: 'Yes, permanently',
     meaning: 'They can obtain the key, and then read every copy of the data. You cannot revoke that access.',
     colour: 'red',
     exitCode: 3,
   },
-  'for-now': {
+  'until-revoked': {
     words: 'Yes, until revoked',
     meaning:
       'They cannot obtain the key, but can use it or see the unencrypted data until their access is revoked. They keep what they have read.',
@@ -64,7 +75,7 @@ export const worstLevel = (all: readonly Level[]): Level =>
   levels.find((level) => all.includes(level)) ?? 'no';
 
 /** Whether the party can read the data without help. */
-export const isYes = (level: Level): boolean => level === 'for-ever' || level === 'for-now';
+export const isYes = (level: Level): boolean => level === 'permanently' || level === 'until-revoked';
 
 /** Whether it is certain that the party cannot read the data without help. */
 export const isSafe = (level: Level): boolean => level === 'only-through' || level === 'no';
@@ -89,7 +100,8 @@ export type Verdicts = Readonly<Record<'M' | 'U' | 'P', LeveledVerdict>>;
 /** Returns the level of one question: the worse of its verdicts now and after the server's next start. */
 export function levelOfVerdict(question: keyof Verdicts, verdict: LeveledVerdict): Level {
   const both = [verdict, verdict.fromNextStart ?? verdict];
-  if (both.some(({ answer }) => answer === 'alone')) return question === 'M' ? 'for-ever' : 'for-now';
+  if (both.some(({ answer }) => answer === 'alone'))
+    return question === 'M' ? 'permanently' : 'until-revoked';
   if (both.some(({ answer, notKnown }) => answer === 'not known' || notKnown)) return 'not-known';
   return both.some(({ ways }) => ways.some(({ brings }) => brings !== 'nothing')) ? 'only-through' : 'no';
 }
@@ -99,8 +111,8 @@ export const levelOf = ({ M, U, P }: Verdicts): Level =>
   worstLevel([levelOfVerdict('M', M), levelOfVerdict('U', U), levelOfVerdict('P', P)]);
 
 /**
- * Parses a level, given as `for-now` or as its words, such as `Yes, until revoked`. Returns undefined for
- * other text.
+ * Parses a level, given as `until-revoked` or as its words, such as `Yes, until revoked`. Returns undefined
+ * for other text.
  */
 export function parseLevel(text: string): Level | undefined {
   const simplify = (words: string) => words.toLowerCase().replaceAll(/[^a-z]/g, '');
@@ -135,7 +147,7 @@ export const WHY_HSMS_DO_NOT_HELP =
  * is shown first: that of a party that may read data under the default key. A government is preferred,
  * because its next step is the option that the comparison's conclusion recommends.
  */
-export function firstConcern({ Parties, Ways: [first] }: CompareEncryptionResponse): number {
+export function firstConcern({ Parties, Options: [first] }: CompareEncryptionResponse): number {
   const open = Parties.flatMap((_, column) => (isSafe(first?.Ratings[column]?.Level ?? 'no') ? [] : column));
   return open.find((column) => Parties[column]?.Actor.startsWith('authority:')) ?? open[0] ?? 0;
 }
@@ -183,12 +195,12 @@ export interface OptionGroup {
 }
 
 /** The headings of the comparison, each under the ID of the first option in its group. */
-export const optionGroups: Readonly<Partial<Record<WayId, OptionGroup>>> = {
+export const optionGroups: Readonly<Partial<Record<OptionId, OptionGroup>>> = {
   'default-key': {
     title: 'The key is in KMS',
     note: 'A key that is exported from CloudHSM becomes an ordinary KMS key, on AWS and in Lockholm.',
   },
-  'key-store': {
+  'custom-key-store': {
     title: 'The key stays in a custom key store',
     note: 'AWS states that it cannot see keys in CloudHSM. Lockholm matches that with a hardware HSM that only you can back up, or HSMs on your own machine.',
   },
@@ -203,7 +215,7 @@ export const optionGroups: Readonly<Partial<Record<WayId, OptionGroup>>> = {
  * are merged, but only within a group: an exported key and a custom key store can get the same answer for
  * different reasons.
  */
-export function rowSpanOf(ways: readonly EncryptionWay[], row: number, column: number): number {
+export function rowSpanOf(ways: readonly EncryptionOption[], row: number, column: number): number {
   const texts = ways.map(({ Ratings }) => `${Ratings[column]?.Answer}: ${Ratings[column]?.How}`);
   const startsBlock = ways.map(({ Id }, index) => Id in optionGroups || texts[index] !== texts[index - 1]);
   if (!startsBlock[row]) return 0;

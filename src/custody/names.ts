@@ -7,7 +7,7 @@
 import { OPERATOR, partyKinds } from './facts.ts';
 
 /** The API process. */
-export const API_PROCESS = 'front';
+export const API_PROCESS = 'api-process';
 export const ENGINE = 'engine';
 /** The process that stores and encrypts EBS volumes. */
 export const VOLUME_HOST = 'volume-host';
@@ -23,7 +23,7 @@ export const OBJECT_BUCKET = 'object-bucket';
 /** The backup ID of the folder `replaced`, in which `lockholm recover` leaves the previous data. */
 export const REPLACED_DATA = 'replaced';
 /** The backup ID under which reports list the off-site backup. */
-export const OFF_SITE_BACKUP = 'pulled';
+export const OFF_SITE_BACKUP = 'off-site';
 /** PostgreSQL, with its log, replicas and backups. */
 export const DATABASE = 'database';
 export const DATA_FOLDER = 'data-folder';
@@ -170,7 +170,7 @@ export interface Names {
   readonly secrets: readonly string[];
 }
 /** The party that has stolen the seal and the data, once the operator has reported that. */
-export const PAST_THIEF = 'thief-of-copy';
+export const PAST_ATTACKER = 'attacker-with-stolen-copy';
 /** AWS as the source of a migration. It is also its kind of party. */
 export const FORMER_AWS = 'former-aws-provider';
 /** The kind of party of any other source of a migration. */

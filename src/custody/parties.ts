@@ -42,10 +42,10 @@ export class Parties {
     // Staff has credentials, but not the seal. Most staff can act as the server's user.
     if (is('staff')) return this.#world.each('account').some((fact) => fact.party === party) ? 'O' : 'X';
     const keeps = [
-      ...this.#world.each('keeper'),
+      ...this.#world.each('holder'),
       ...this.#world.each('share').filter(({ secret }) => !isApprovable(secret)),
     ];
-    if (is('keeper') || (this.owner(party) === OPERATOR && keeps.some((fact) => fact.party === party)))
+    if (is('seal-holder') || (this.owner(party) === OPERATOR && keeps.some((fact) => fact.party === party)))
       return 'K';
     return is('host-provider') ? 'H' : 'X';
   }

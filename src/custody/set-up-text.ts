@@ -4,24 +4,30 @@
  */
 
 import type { SetUp } from '../base/aws/shapes/lockholm.ts';
-import { jurisdictionAdjective, type Law, lawName } from './jurisdictions.ts';
+import { type Jurisdiction, jurisdictionAdjective, jurisdictionName } from './jurisdictions.ts';
 
-const jurisdictionText = (law: Law): string => {
-  const adjective = jurisdictionAdjective(law);
-  return adjective === undefined ? `the law of ${lawName(law)}` : `${adjective} law`;
+const jurisdictionText = (jurisdiction: Jurisdiction): string => {
+  const adjective = jurisdictionAdjective(jurisdiction);
+  return adjective === undefined ? `the law of ${jurisdictionName(jurisdiction)}` : `${adjective} law`;
 };
 
 export const jurisdictionListText = (all: readonly string[]): string =>
-  all.map((law) => jurisdictionText(law as Law)).join(' and ') || 'any jurisdiction (not declared)';
+  all.map((jurisdiction) => jurisdictionText(jurisdiction as Jurisdiction)).join(' and ') ||
+  'any jurisdiction (not declared)';
 
 /**
  * Returns the jurisdictions of the operating and hosting companies. The result is empty if either company has
  * no declared jurisdiction.
  */
-export function providerJurisdictions({ RunBy, Machine, OperatorLaws, HostLaws }: SetUp): readonly string[] {
+export function providerJurisdictions({
+  RunBy,
+  Machine,
+  OperatorJurisdictions,
+  HostJurisdictions,
+}: SetUp): readonly string[] {
   const lists = [
-    ...(RunBy === 'provider' ? [OperatorLaws] : []),
-    ...(Machine === 'rented' ? [HostLaws] : []),
+    ...(RunBy === 'provider' ? [OperatorJurisdictions] : []),
+    ...(Machine === 'rented' ? [HostJurisdictions] : []),
   ];
   return lists.some(({ length }) => length === 0) ? [] : [...new Set(lists.flat())];
 }
@@ -30,18 +36,18 @@ export const hasProvider = ({ RunBy, Machine }: SetUp): boolean =>
   RunBy === 'provider' || Machine === 'rented';
 
 /** Whether the operator has declared nothing, so that the provider is only an assumption. */
-export const isUndeclared = ({ RunBy, Machine, OperatorLaws }: SetUp): boolean =>
-  RunBy === 'provider' && Machine === 'undeclared' && OperatorLaws.length === 0;
+export const isUndeclared = ({ RunBy, Machine, OperatorJurisdictions }: SetUp): boolean =>
+  RunBy === 'provider' && Machine === 'undeclared' && OperatorJurisdictions.length === 0;
 
 /** Whether the account's owner runs the server on a machine of its own. */
 export const isOnYourMachine = ({ RunBy, Machine }: SetUp): boolean => RunBy === 'you' && Machine === 'own';
 
 /** Describes the deployment. Anything that is not declared is marked as an assumption. */
 export function setUpText(setUp: SetUp): string {
-  const { RunBy, Machine, Host, YourLaws } = setUp;
-  const under = (who: string, laws: readonly string[]) =>
-    laws.length > 0
-      ? `${who} under ${jurisdictionListText(laws)}.`
+  const { RunBy, Machine, Host, YourJurisdictions } = setUp;
+  const under = (who: string, jurisdictions: readonly string[]) =>
+    jurisdictions.length > 0
+      ? `${who} under ${jurisdictionListText(jurisdictions)}.`
       : `${who} assumed to be subject to every jurisdiction.`;
   const runner = RunBy === 'you' ? 'You run this server' : 'A provider runs this server';
   const machine = {
@@ -50,9 +56,9 @@ export function setUpText(setUp: SetUp): string {
     undeclared: ', on a machine that is assumed to be rented',
   }[Machine];
   if (isUndeclared(setUp))
-    return `This server is assumed to be run by a provider that is subject to every jurisdiction. ${under('You are', YourLaws)}`;
+    return `This server is assumed to be run by a provider that is subject to every jurisdiction. ${under('You are', YourJurisdictions)}`;
   const provider = hasProvider(setUp) ? [under('The provider is', providerJurisdictions(setUp))] : [];
-  return [`${runner}${machine}.`, ...provider, under('You are', YourLaws)].join(' ');
+  return [`${runner}${machine}.`, ...provider, under('You are', YourJurisdictions)].join(' ');
 }
 
 /**

@@ -38,10 +38,13 @@ export function exposuresOfSubject(facts: Facts, subject: Subject): readonly Fac
 }
 
 /** Returns a function that computes the cell for an actor and a question. */
-export function verdictsOf(judged: Evaluation): (actor: Actor, question: Question) => Cell {
-  const mayHaveKept = createKeptSecretsCheck(judged);
-  const now = verdictsFrom(judged, judged.now, mayHaveKept);
-  const next = judged.nextStart === judged.now ? now : verdictsFrom(judged, judged.nextStart, mayHaveKept);
+export function verdictsOf(evaluation: Evaluation): (actor: Actor, question: Question) => Cell {
+  const mayHaveKept = createKeptSecretsCheck(evaluation);
+  const now = verdictsFrom(evaluation, evaluation.now, mayHaveKept);
+  const next =
+    evaluation.nextStart === evaluation.now
+      ? now
+      : verdictsFrom(evaluation, evaluation.nextStart, mayHaveKept);
   return (actor, question) => {
     const today = now(actor, question);
     const later = next(actor, question);
@@ -52,27 +55,27 @@ export function verdictsOf(judged: Evaluation): (actor: Actor, question: Questio
 }
 
 function verdictsFrom(
-  judged: Evaluation,
+  evaluation: Evaluation,
   solution: Solution,
   mayHaveKept: (actor: Actor, question: Question) => boolean,
 ): (actor: Actor, question: Question) => Verdict {
   const all = solution.ways;
-  const detect = createDetection(judged, solution);
-  const isDestroyed = judged.materials.every((material) =>
-    isDestroyedEverywhere(judged.world, material, all.has(has(material))),
+  const detect = createDetection(evaluation, solution);
+  const isDestroyed = evaluation.materials.every((material) =>
+    isDestroyedEverywhere(evaluation.world, material, all.has(has(material))),
   );
   return (actor, question) => {
-    if (judged.materials.length === 0) return { answer: 'not known' };
-    const needed = partiesNeededBy(judged, all, actor, question);
+    if (evaluation.materials.length === 0) return { answer: 'not known' };
+    const needed = partiesNeededBy(evaluation, all, actor, question);
     const needsHelp = needed.every(({ others }) => others.some((count) => count > 0));
     // Question U is about using the key, and M is about obtaining its material.
     const isInDoubt = () =>
-      (question === 'U' && doubtAbout(judged.world, actor.parties) !== undefined) ||
+      (question === 'U' && doubtAbout(evaluation.world, actor.parties) !== undefined) ||
       mayHaveKept(actor, question);
     if (needsHelp && isInDoubt()) return { answer: 'not known' };
     if (needed.length === 0 || (question === 'M' && isDestroyed)) return { answer: 'nobody on record' };
-    const coalition = judged.classes.of(actor.parties);
-    const ways = needed.map(toWay(judged, actor, coalition, question, detect));
+    const coalition = evaluation.classes.of(actor.parties);
+    const ways = needed.map(toWay(evaluation, actor, coalition, question, detect));
     if (ways.every(isUnknown)) return { answer: 'not known' };
     return { answer: ways.some(({ needs }) => needs.length === 0) ? 'alone' : 'needs', ways };
   };
@@ -80,12 +83,12 @@ function verdictsFrom(
 
 /** Returns the minimal sets of helpers that an actor needs (rule 23 in docs/internals/custody-model.md). */
 export function partiesNeededBy(
-  judged: Evaluation,
+  evaluation: Evaluation,
   ways: Ways,
   actor: Actor,
   question: Question,
 ): readonly NeededParties[] {
-  const { classes, parties, lockedPlaces } = judged;
+  const { classes, parties, lockedPlaces } = evaluation;
   // For each class of interchangeable parties, whether it has a hypothetical attacker.
   const supposed = Array.from({ length: classes.size }, (_, index) =>
     classes.members(index).some(parties.isSupposed),
@@ -100,10 +103,10 @@ export function partiesNeededBy(
 
 /** Returns a function that describes one set of helpers for the report, including who would notice. */
 const toWay =
-  (judged: Evaluation, actor: Actor, coalition: Coalition, question: Question, detect: DetectionOf) =>
+  (evaluation: Evaluation, actor: Actor, coalition: Coalition, question: Question, detect: DetectionOf) =>
   ({ others, brings, place }: NeededParties): Way => {
     const needs = others.flatMap((count, index) =>
-      count === 0 ? [] : [needOf(judged, actor, count, index)],
+      count === 0 ? [] : [needOf(evaluation, actor, count, index)],
     );
     return {
       needs,

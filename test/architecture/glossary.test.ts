@@ -1,7 +1,7 @@
 /** Keeps the terms of the two glossaries unambiguous in the code. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { read, sourceFiles } from './source.ts';
+import { projectFiles, read, sourceFiles } from './source.ts';
 
 test('a type that is named after a term of the glossary is declared once, and none is named Mark', () => {
   const glossaries = read('docs/reference/glossary.md') + read('docs/internals/glossary.md');
@@ -21,4 +21,12 @@ test('a type that is named after a term of the glossary is declared once, and no
     .flatMap(([, all]) => all.map(({ name, path }) => `${path}: ${name}`));
   assert.ok(terms.length > 50);
   assert.deepEqual(ambiguous, []);
+});
+
+test('authorize has one spelling', () => {
+  const files = projectFiles().filter((path) => /\.(?:md|tsx?)$/.test(path));
+  assert.deepEqual(
+    files.filter((path) => /authori[s]/i.test(read(path))),
+    [],
+  );
 });

@@ -150,20 +150,26 @@ test('one command replaces the keys of both profiles, and rotates the KMS keys',
 });
 
 test('a right is kept only with its code, and only once the account that it admits is secured', async () => {
-  const code = /--keep-rights (\w+)/.exec(await shop.run(3, ...SECURE))?.[1] ?? assert.fail();
-  assert.match(await shop.run(3, ...SECURE, '--keep-rights', code), /only after the owner of account 4444/);
+  const code = /--keep-permissions (\w+)/.exec(await shop.run(3, ...SECURE))?.[1] ?? assert.fail();
+  assert.match(
+    await shop.run(3, ...SECURE, '--keep-permissions', code),
+    /only after the owner of account 4444/,
+  );
 
   // The partner's stolen keys end, but a role still admits the thief.
   const enter = await addBackDoor(partner.AccountId, await partner.as('partner-root'));
   await partner.run(3, ...SECURE);
-  assert.match(await shop.run(3, ...SECURE, '--keep-rights', code), /only after the owner of account 4444/);
+  assert.match(
+    await shop.run(3, ...SECURE, '--keep-permissions', code),
+    /only after the owner of account 4444/,
+  );
   const hide = { RoleName: 'door', PolicyDocument: trusting(partner.AccountId) };
   const refusal = await call('iam:UpdateAssumeRolePolicy', hide, await enter());
   assert.match(refusal.text, /only from its new access keys/);
   succeeded(await call('iam:UpdateAssumeRolePolicy', hide, await partner.as('partner')));
   assert.match(await partner.run(0, ...SECURE), /is secured/);
 
-  await shop.run(3, ...SECURE, '--keep-rights', '0'.repeat(32));
-  assert.match(await shop.run(0, ...SECURE, '--keep-rights', code), /is secured/);
+  await shop.run(3, ...SECURE, '--keep-permissions', '0'.repeat(32));
+  assert.match(await shop.run(0, ...SECURE, '--keep-permissions', code), /is secured/);
   assert.match((await shop.run(0, 'custody', 'report')).replace(/\s+/g, ' '), /Nothing remains to be done/);
 });

@@ -23,9 +23,9 @@ test('a printed command gets those flags of the current one that it accepts', ()
     ],
     ['lockholm admin reload', operator, 'lockholm admin reload --data /srv/data'],
     [
-      'lockholm custody declare --seal KEEPER',
+      'lockholm custody declare --seal HOLDER',
       operator,
-      'lockholm custody declare --data /srv/data --seal KEEPER',
+      'lockholm custody declare --data /srv/data --seal HOLDER',
     ],
     ['lockholm login a.join --trust-sender --profile new', tenant],
     ['lockholm account secure --profile new', { ...operator, ...tenant }],

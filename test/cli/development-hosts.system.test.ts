@@ -42,8 +42,8 @@ test('the commands for a stopped key host refuse its folder', async (t) => {
   const data = copySample('key-host', path('data'));
   await assertRefuses(data, 'serve', '--check', '--as', 'key-host', '--data', data);
   await assertRefuses(data, 'machine', 'code', '--data', data);
-  await assertRefuses(data, 'machine', 'cut-off', '--data', data);
-  await assertRefuses(data, 'machine', 'cut-off', '--dry-run', '--data', data);
+  await assertRefuses(data, 'machine', 'revoke-access', '--data', data);
+  await assertRefuses(data, 'machine', 'revoke-access', '--dry-run', '--data', data);
 });
 
 test('a seal is refused before a new data folder is created for it', async (t) => {

@@ -108,7 +108,7 @@ test('a declaration that the server has not loaded is a problem', async (t) => {
   const facts = [
     { fact: 'root', party: 'operator', host: 'this' },
     { fact: 'provider', party: 'operator', host: 'this' },
-    { fact: 'law', party: 'operator', law: 'DE' },
+    { fact: 'jurisdiction', party: 'operator', jurisdiction: 'DE' },
     { fact: 'root', party: 'Acme', host: 'this' },
   ];
   const written = facts.map((each) => ({ ...each, 'declared-by': 'ana', 'declared-at': '2026-01-01' }));
@@ -128,18 +128,18 @@ test('a check that has nothing to examine is skipped, and does not pass', async 
   rmSync(join(cwd, 'safe/seal'));
   assert.equal(await levels('recovery'), 'skipped', 'an empty mount point');
   rmSync(join(cwd, 'safe'), { recursive: true });
-  for (const check of 'timer recovery pulled-copy service clock disks credentials tls sign-in'.split(' '))
+  for (const check of 'timer recovery off-site-backup service clock disks credentials tls sign-in'.split(' '))
     assert.equal(await levels(check), 'skipped', check);
   assert.equal(await levels('hsm-backup', { HsmClusters: [], KeyStores: [] }), 'skipped');
 });
 
 test('a declared off-site copy does not pass, because the server cannot verify it', async (t) => {
   const fact =
-    '{fact: reader, party: Ann, place: "backup:pulled", declared-by: ana, declared-at: 2026-01-01}';
+    '{fact: reader, party: Ann, place: "backup:off-site", declared-by: ana, declared-at: 2026-01-01}';
   const undeclared = await setUp(t, 'backup: repository');
-  assert.equal(await undeclared.levels('pulled-copy'), 'note');
+  assert.equal(await undeclared.levels('off-site-backup'), 'note');
   const declared = await setUp(t, `backup: repository\nfacts: [${fact}]`);
-  assert.equal(await declared.levels('pulled-copy'), 'skipped');
+  assert.equal(await declared.levels('off-site-backup'), 'skipped');
 });
 
 for (const prefix of ['tls', 'xks-tls'])

@@ -179,7 +179,7 @@ test('a command with invalid input does not reload the configuration', async () 
   assert.equal((await declare('--role', 'Ann=no-such-role')).code, 2);
   await run(1, 'admin', 'reload', '--config', 'other.yaml');
   assert.equal(await run(0, 'admin', 'reload'), 'In force now: key-quota.\n');
-  assert.match((await declare('--law', 'DE')).stdout, /They are in force/);
+  assert.match((await declare('--jurisdiction', 'DE')).stdout, /They are in force/);
 });
 
 test('a command with invalid input creates nothing', async () => {

@@ -61,7 +61,7 @@ test('the name of a user or an HSM cannot add a line or a sentence to a request'
 });
 
 test('a thief’s names cannot add an item to the list after a theft', () => {
-  const item = { account: '', kind: 'right', name: forged, why: forged, steps: [] } as const;
-  const lines = theftText({ reported: 'today', forEver: '', remaining: [item] }, 1000, {});
+  const item = { account: '', kind: 'permission', name: forged, why: forged, steps: [] } as const;
+  const lines = theftText({ reported: 'today', permanently: '', remaining: [item] }, 1000, {});
   assert.doesNotMatch(lines.join('\n'), /\S {2}/);
 });

@@ -46,7 +46,7 @@ async function everywhere(): Promise<readonly ClusterEntry[]> {
       region,
       id: cluster.clusterId,
       state: 'ACTIVE',
-      start: 'attended',
+      start: 'manual',
       trustAnchor,
       clusterCertificate,
       clusterCertificateFingerprint: certificateFingerprint(parseCertificate(clusterCertificate)),

@@ -63,19 +63,19 @@ test('a command reports missing input', async () => {
   await commands.fails(2, /customerCA\.crt in the guide/, 'info', '--trust-anchor', 'nowhere');
 });
 
-test('unattended activation must be requested explicitly, and the mode is shown', async () => {
-  const other = new TestCluster('cluster-unattended0');
+test('auto-unlock activation must be requested explicitly, and the mode is shown', async () => {
+  const other = new TestCluster('cluster-automatic00');
   try {
-    const unattended = await other.first({ mode: 'unattended' });
-    await other.initialize(unattended);
-    const commands = new HsmCommands(other, unattended);
+    const automatic = await other.first({ mode: 'automatic' });
+    await other.initialize(automatic);
+    const commands = new HsmCommands(other, automatic);
     const given = ['cluster', 'activate', '--password-file', 'admin.txt', '--unlock-code-file', 'code.txt'];
-    await commands.fails(1, /automatic unlock.*Nothing was activated.*--unattended/, ...given);
-    assert.equal((await unattended.describe()).activated, false);
+    await commands.fails(1, /automatic unlock.*Nothing was activated.*--automatic-unlock/, ...given);
+    assert.equal((await automatic.describe()).activated, false);
     assert.ok(!existsSync(commands.path('code.txt')), 'no empty file is left');
-    const done = await commands.run([...given, '--unattended']);
+    const done = await commands.run([...given, '--automatic-unlock']);
     assert.equal(done.code, 0, done.stderr);
-    assert.match(done.stdout, /It is unattended\. .*the server’s operator can decrypt/);
+    assert.match(done.stdout, /It uses automatic unlock\. .*the server’s operator can decrypt/);
   } finally {
     await other.remove();
   }
@@ -99,7 +99,7 @@ test('activation writes the unlock code to a new file, and only once', async () 
   assert.equal(done.code, 0, done.stderr);
   assert.match(
     done.stdout,
-    /The cluster is active[\s\S]*It is attended[\s\S]*Keep it[\s\S]*cannot be recovered/,
+    /The cluster is active[\s\S]*It uses manual unlock[\s\S]*Keep it[\s\S]*cannot be recovered/,
   );
   assert.match(code(), /^(?:[0-9A-HJKMNP-TV-Z]{4}-){6}[0-9A-HJKMNP-TV-Z]{4}$/);
   assert.equal(statSync(commands.path('code.txt')).mode & 0o777, 0o600);
@@ -235,13 +235,13 @@ test('a stopped HSM waits for the unlock code', async () => {
 test('the unlock code is replaced, and the mode is changed', async () => {
   await commands.admin('unlock-code', 'replace', '--unlock-code-file', 'next.txt');
   assert.notEqual(readFileSync(commands.path('next.txt'), 'utf8').trim(), code());
-  await commands.admin('mode', 'unattended');
+  await commands.admin('mode', 'automatic');
   await hsm.kill();
   await hsm.start();
-  assert.match(await commands.admin('mode', 'attended'), /encrypted until it receives the unlock code/);
+  assert.match(await commands.admin('mode', 'manual'), /encrypted until it receives the unlock code/);
   await commands.admin('tamper-answer', 'halt');
   const { code: exit, stderr } = await commands.run(['mode', 'asleep']);
-  assert.deepEqual([exit, /attended or unattended/.test(stderr)], [2, true]);
+  assert.deepEqual([exit, /manual or automatic/.test(stderr)], [2, true]);
 });
 
 test("commands connect only to HSMs certified by the customer's CA", async () => {

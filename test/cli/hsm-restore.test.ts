@@ -42,7 +42,7 @@ function register(program: Command): void {
   addBackupOptions(program.command('replace').option('--zones <zones>')).action(async (options) => {
     const folder = { data: 'data', hostId: 'own' };
     const steps = await planMachineRestore({ ...options, data: 'data', restore: 'secrets' }, folder);
-    await steps.giveUp();
+    await steps.markLost();
     await steps.restore('127.0.0.1');
   });
 }
@@ -91,6 +91,12 @@ test('a cluster that was never activated is not restored', async (t) => {
   const { restore, replaceMachine } = setUp(t, { State: 'UNINITIALIZED' });
   assertRefused(await restore(), /is UNINITIALIZED, so it has no keys/);
   assertRefused(await replaceMachine(), /No machine of these zones had a cluster/);
+});
+
+test('unlock does not go back to a backup, and names the command that does', async (t) => {
+  const { run } = setUp(t);
+  const outcome = await run('key-store', 'unlock', ClusterId, '--secrets', 'secrets');
+  assertRefused(outcome, /has no HSM to unlock.*lockholm key-store restore \S+ --secrets/s);
 });
 
 test('a restore needs the secrets of the cluster, with its CA', async (t) => {
@@ -163,7 +169,7 @@ test('a machine that still answers is not replaced', async (t) => {
 });
 
 test('a machine that was marked as lost cannot replace another', async (t) => {
-  const own = { ...machine, MachineId: tenantMachineId(account, 'own'), GivenUp: 1 };
+  const own = { ...machine, MachineId: tenantMachineId(account, 'own'), MarkedLost: 1 };
   assertRefused(await setUp(t, {}, [own]).replaceMachine(), /This machine was marked as lost/);
 });
 

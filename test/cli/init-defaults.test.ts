@@ -16,7 +16,7 @@ after(() => rmSync(cwd, { recursive: true, force: true }));
 const at = (path: string): string => join(cwd, path);
 
 async function planOf(flags: Record<string, string>) {
-  const given = readAnswers({ folder: at('new'), law: 'DE', provider: 'nobody', ...flags });
+  const given = readAnswers({ folder: at('new'), jurisdiction: 'DE', provider: 'nobody', ...flags });
   return planServer(await completeAnswers(given, { input: new PassThrough(), output: new PassThrough() }));
 }
 

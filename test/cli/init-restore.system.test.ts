@@ -67,7 +67,7 @@ before(async () => {
     { issuer: CLUSTER_ISSUER, file: at('cluster.json'), accounts: ['000000000000'] },
   ]);
   await run(
-    `init --web-identity-keys ${issuers} --folder server --backup backup --recovery-folder safe --law DE --provider nobody --public-url https://127.0.0.1:${port} ` +
+    `init --web-identity-keys ${issuers} --folder server --backup backup --recovery-folder safe --jurisdiction DE --provider nobody --public-url https://127.0.0.1:${port} ` +
       '--admin-listen 127.0.0.1:0 --console-listen off --custodians ana.pub,ben.pub,cho.pub --backup-ca roots.pem',
   );
   await start();
@@ -92,7 +92,7 @@ test('bad input gives one sentence, and changes nothing', async () => {
   const newest = readdirSync(at('damaged/points')).sort().at(-1);
   writeFileSync(at(`damaged/points/${newest}`), 'damaged');
   cpSync(at('backup'), at('run'), { recursive: true });
-  writeFileSync(at('run/pulled'), '');
+  writeFileSync(at('run/off-site'), '');
   const files = readdirSync(cwd, { recursive: true });
   for (const [flags, code, message] of [
     ['nowhere', 2, /has no lockholm.yaml/],

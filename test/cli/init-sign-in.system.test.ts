@@ -157,11 +157,11 @@ test('an interrupted run that had only the flags for sign-in asks for its other 
   const settings = `data: data\nsign-in: ${provider.url}/honest\nsign-in-client: lockholm\n`;
   writeFileSync(join(interrupted, 'lockholm.yaml'), settings);
   const { stderr } = await lockholm(`init --folder ${interrupted} ${later}`.split(' '));
-  assert.match(stderr, /no terminal.*--law/s);
+  assert.match(stderr, /no terminal.*--jurisdiction/s);
 });
 
 test('init prints how it has interpreted each administrator, and asks for the claim of Entra ID', async () => {
-  const site = `--folder ${join(folder, 'planned')} --law DE --provider nobody --dry-run`;
+  const site = `--folder ${join(folder, 'planned')} --jurisdiction DE --provider nobody --dry-run`;
   const ports = '--listen 127.0.0.1:0 --admin-listen 127.0.0.1:0 --console-listen off';
   const init = (flags: string) => lockholm(`init ${site} ${ports} ${later} ${flags}`.split(' '));
   const planned = await init('--administrators admins,ana@example.com,group:ops@example.com,user:ben');
@@ -170,7 +170,8 @@ test('init prints how it has interpreted each administrator, and asks for the cl
     /group admins .*claim groups.*user ana@example.com .*claim email.*group ops@example.com .*user ben /s,
   );
   assert.match((await init('--administrators group:')).stderr, /group: has no name/);
-  const entra = 'https://login.microsoftonline.com/1/v2.0 --sign-in-operator Microsoft --sign-in-law US';
+  const entra =
+    'https://login.microsoftonline.com/1/v2.0 --sign-in-operator Microsoft --sign-in-jurisdiction US';
   assert.match((await init(`--sign-in ${entra}`)).stderr, /--sign-in-claim preferred_username/);
 });
 

@@ -204,7 +204,7 @@ async function tryWrongRepetitions(): Promise<void> {
 
 before(async () => {
   await run(
-    `init --folder server --backup backup --recovery-folder safe --law DE --provider nobody --public-url ${url} ` +
+    `init --folder server --backup backup --recovery-folder safe --jurisdiction DE --provider nobody --public-url ${url} ` +
       `--admin-listen 127.0.0.1:0 --console-listen off --account ${COMPANY}`,
   );
   await start();
@@ -216,7 +216,7 @@ before(async () => {
   for (const key of stolenKeys) assert.equal(await readPaper(s3(key, url)), 'attack at dawn');
   await stop();
   cpSync(at('backup'), at('run'), { recursive: true });
-  writeFileSync(at('run/pulled'), '');
+  writeFileSync(at('run/off-site'), '');
   hashOfRun = hashOf('run');
 
   // The backup has neither this rotation nor its record of the theft.

@@ -64,7 +64,7 @@ const noTerminal = { input: new PassThrough(), output: new PassThrough() };
 const planOf = async (flags: Record<string, string>) =>
   planServer(
     await completeAnswers(
-      readAnswers({ folder: at('new'), law: 'DE', provider: 'nobody', ...flags }),
+      readAnswers({ folder: at('new'), jurisdiction: 'DE', provider: 'nobody', ...flags }),
       noTerminal,
     ),
   );
@@ -81,8 +81,8 @@ for (const [flags, code, message] of [
     0,
     /anonymous-requests.*GB a day.*audit-retention-days=365.*NOT FIT.*--seal, --backup, --recovery-folder/s,
   ],
-  ['--law Germny', 2, /--law is not valid.*Germany/],
-  ['--provider Acme', 2, /no terminal.*--provider-law/s],
+  ['--jurisdiction Germny', 2, /--jurisdiction is not valid.*Germany/],
+  ['--provider Acme', 2, /no terminal.*--provider-jurisdiction/s],
   ['--legal-orders maybe', 2, /yes, no/],
   ['--legal-orders yes', 2, /needs --custodians/],
   ['--custodians ana.pub,ben.pub', 2, /at least 3/],
@@ -102,7 +102,7 @@ for (const [flags, code, message] of [
   ['--account 1234', 2, /twelve digits/],
   ['--administrators admins', 2, /needs --sign-in/],
   ['--sign-in https://id.test --sign-in-client c', 2, /no terminal.*--administrators.*--sign-in-operator/s],
-  [`${SIGN_IN} --sign-in-operator Microsoft`, 2, /no terminal.*--sign-in-law/s],
+  [`${SIGN_IN} --sign-in-operator Microsoft`, 2, /no terminal.*--sign-in-jurisdiction/s],
   [`${SIGN_IN} --administrators ,`, 2, /no terminal.*--administrators/s],
   [`${SIGN_IN} --groups-claim aud`, 2, /could allow everybody/],
   [`${SIGN_IN} --sign-in-ca ana.pub`, 2, /a certificate in PEM/],
@@ -112,7 +112,7 @@ for (const [flags, code, message] of [
 ] as const)
   test(`init ${JSON.stringify(flags.replace(SIGN_IN, 'with sign-in').replace(provider.url, 'ISSUER'))} writes nothing`, async () => {
     const before = readdirSync(cwd, { recursive: true });
-    const args = `init --folder new --law DE --provider nobody ${flags}`.split(' ');
+    const args = `init --folder new --jurisdiction DE --provider nobody ${flags}`.split(' ');
     const run = await inThisProcess(registerInit, args, { cwd, env });
     assert.match(run.stdout + run.stderr, message);
     assert.doesNotMatch(run.stderr, /precious/);
@@ -179,7 +179,7 @@ test('the custody report learns who runs the identity provider, and under which 
     'sign-in': 'https://id.example.com/staff',
     'sign-in-client': 'lockholm',
     'sign-in-operator': 'Acme ID',
-    'sign-in-law': 'US',
+    'sign-in-jurisdiction': 'US',
     administrators: 'admins',
   });
   const facts = settings.facts.map(({ fact, about }) => [fact, ...Object.values(about)].join());
@@ -188,7 +188,7 @@ test('the custody report learns who runs the identity provider, and under which 
     facts.join('\n'),
   );
   assert.ok(
-    facts.some((fact) => fact.startsWith('law,') && fact.includes('US')),
+    facts.some((fact) => fact.startsWith('jurisdiction,') && fact.includes('US')),
     facts.join('\n'),
   );
 });
@@ -206,7 +206,7 @@ test('a port that is in use is refused', async () => {
   await using other = createServer().listen(0, '127.0.0.1');
   await once(other, 'listening');
   const { port } = other.address() as AddressInfo;
-  const line = `init --dry-run --folder new --law DE --provider nobody --public-url https://127.0.0.1:${port}`;
+  const line = `init --dry-run --folder new --jurisdiction DE --provider nobody --public-url https://127.0.0.1:${port}`;
   const { stderr } = await inThisProcess(registerInit, line.split(' '), { cwd, env });
   assert.match(stderr, /already in use.*change --listen/);
 });
@@ -229,7 +229,7 @@ test('a terminal gets questions, and a wrong answer is asked for again', async (
       setImmediate(() => input.write(`${text.endsWith(']: ') ? '' : typed.shift()}\n`));
   });
   const answers = await completeAnswers({ folder: cwd }, { input, output });
-  assert.deepEqual([answers.law, answers.provider, answers.data], ['DE', 'nobody', at('data')]);
+  assert.deepEqual([answers.jurisdiction, answers.provider, answers.data], ['DE', 'nobody', at('data')]);
 });
 
 test('a file of answers gives rules for legal orders, and flags override it', async () => {
@@ -378,12 +378,12 @@ for (const [flags, code, message] of [
   [`${KEY_HOST} --dry-run`, 0, /These are the settings of this key host/],
   ['--as key-host', 2, /IP address of the server/],
   ['--as tenant-hsm-host', 2, /--profile/],
-  ['--server 127.0.0.1 --law DE --provider nobody', 2, /add --as/],
+  ['--server 127.0.0.1 --jurisdiction DE --provider nobody', 2, /add --as/],
   ['--key-file key', 2, /needs --machine/],
-  [`${KEY_HOST} --law DE`, 2, /--law is for a server/],
+  [`${KEY_HOST} --jurisdiction DE`, 2, /--jurisdiction is for a server/],
   [`${KEY_HOST} --seal used/seal`, 2, /never overwritten/],
   [`${KEY_HOST} --seal new/data/seal`, 2, /a folder of their own/],
-  [`${RESTORE} saved --law DE`, 2, /takes only settings/],
+  [`${RESTORE} saved --jurisdiction DE`, 2, /takes only settings/],
   [`${RESTORE} used`, 2, /has no lockholm.yaml/],
   [`${RESTORE} sealless`, 2, /neither it nor/],
   [`${RESTORE} open`, 2, /another user can change/],

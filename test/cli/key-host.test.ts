@@ -7,7 +7,7 @@ import type { Command } from 'commander';
 import { lockDataFolder } from '../../src/base/files/data-lock.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { registerInit } from '../../src/cli/commands/init/index.ts';
-import { registerCutOff } from '../../src/cli/commands/machine/cut-off.ts';
+import { registerRevokeAccess } from '../../src/cli/commands/machine/revoke-access.ts';
 import { registerMove } from '../../src/cli/commands/seal/move.ts';
 import { waitForRenewal } from '../../src/cli/commands/seal/renewal.ts';
 import type { Flags } from '../../src/cli/program/program.ts';
@@ -24,7 +24,7 @@ import { assertRefused, scriptServer } from './scripted-server.ts';
 function register(program: Command): void {
   const settingsFor = (flags: Flags) => loadSettings({ flags, env: {}, cwd: process.cwd() });
   registerInit(program);
-  registerCutOff(program.command('machine'), settingsFor);
+  registerRevokeAccess(program.command('machine'), settingsFor);
   registerMove(program, settingsFor);
 }
 const setUp = (t: TestContext) => scriptServer(t, register);
@@ -32,20 +32,20 @@ const OF_KEY_HOST = 'as: key-host\nmachines: [{kind: server, allow: [192.0.2.1]}
 const CREATE = ['init', '--as', 'key-host', '--folder', 'host', '--listen', '127.0.0.1:0', '--server'];
 const RESTORE = ['init', '--restore', 'safe', '--folder', 'host'];
 
-test('cut-off does not report success in a folder that has no pre-shared key', async (t) => {
+test('revoke-access does not report success in a folder that has no pre-shared key', async (t) => {
   const { run, data } = setUp(t);
-  assertRefused(await run('machine', 'cut-off'), /No server runs on the data folder/);
+  assertRefused(await run('machine', 'revoke-access'), /No server runs on the data folder/);
   assert.ok(!existsSync(join(data, 'key-host-key')));
 });
 
-test('cut-off keeps the key and fails if the key host refuses, or runs without answering', async (t) => {
+test('revoke-access keeps the key and fails if the key host refuses, or runs without answering', async (t) => {
   const { run, data, write, answers, openSocket } = setUp(t);
   const key = write('data/key-host-key', 'old');
   const unlock = await lockDataFolder(data, 'lock');
-  assertRefused(await run('machine', 'cut-off').finally(unlock), /The servers may STILL have access/);
-  answers.CutOff = new Error('The disk is full.');
+  assertRefused(await run('machine', 'revoke-access').finally(unlock), /The servers may STILL have access/);
+  answers.RevokeAccess = new Error('The disk is full.');
   await openSocket();
-  assertRefused(await run('machine', 'cut-off'), /^lockholm: The disk is full/);
+  assertRefused(await run('machine', 'revoke-access'), /^lockholm: The disk is full/);
   assert.equal(readFileSync(key, 'utf8'), 'old');
 });
 
@@ -117,7 +117,7 @@ test('a key host is not restored from a server’s flags, a damaged seal or untr
   const { run, write, home } = setUp(t);
   const config = write(`safe/${SETTINGS_COPY}`, OF_KEY_HOST);
   write('safe/seal', 'damaged');
-  assertRefused(await run(...RESTORE, '--law', 'DE'), /--law is for a server/, 2);
+  assertRefused(await run(...RESTORE, '--jurisdiction', 'DE'), /--jurisdiction is for a server/, 2);
   assertRefused(await run(...RESTORE), /safe\/seal is not a seal file/);
   chmodSync(config, 0o666);
   assertRefused(await run(...RESTORE), /but another user can change/, 2);

@@ -36,7 +36,7 @@ function setUp(t: TestContext) {
   return { ...scripted, at, init, faults, text: (path: string) => readFileSync(at(path), 'utf8') };
 }
 
-for (const name of kindNames.filter((each) => machineKinds[each].admission === 'code'))
+for (const name of kindNames.filter((each) => machineKinds[each].enrollment === 'code'))
   test(`init sets up and restores the kind ${name}, and keeps its key out of the recovery folder`, async (t) => {
     const { at, init, faults, text } = setUp(t);
     const { seal, link, settings } = machineKinds[name];
@@ -75,7 +75,7 @@ for (const name of kindNames.filter((each) => machineKinds[each].admission === '
       `--as ${other} --folder host ${flags}`,
       `--as ${other} --folder other --data host/data --server 127.0.0.1`,
       `--as ${other} --folder other --restore safe`,
-      '--folder host --law DE --provider nobody',
+      '--folder host --jurisdiction DE --provider nobody',
     ])
       assert.equal((await init(refused)).code, 2, refused);
     assert.deepEqual(
@@ -86,7 +86,7 @@ for (const name of kindNames.filter((each) => machineKinds[each].admission === '
     // The codes of a key that was removed must not fetch its successor.
     rmSync(at(keyFile));
     assert.equal((await init('--restore safe --folder host')).code, 0);
-    assert.equal(readdirSync(at('host/data/admissions')).length, 2);
+    assert.equal(readdirSync(at('host/data/enrollments')).length, 2);
 
     rmSync(at('host'), { recursive: true });
     const restored = await init('--restore safe --folder host');
@@ -114,5 +114,5 @@ test('a tenant’s restore takes the settings of the zones that it is given, and
   answers.ListHsmMachines = { Machines: [hsmMachine({ Zones: ['us-east-1a'], Clusters })] };
   answers.DescribeClusters = {};
   assertRefused(await init(restore), /give --zones/);
-  assert.ok(!calls.includes('GiveUpHsmMachine'));
+  assert.ok(!calls.includes('MarkHsmMachineLost'));
 });

@@ -17,7 +17,7 @@ const withCluster = (t: TestContext, changes: Cluster = {}) =>
   scriptServer(t, registerHsm, {
     DescribeClusters: { Clusters: [{ ClusterId: 'cluster-a', State: 'ACTIVE', Hsms: [lost], ...changes }] },
     GetHsmImage: { KeyIds: ['a', 'b'], NewerKeyIds: [] },
-    GiveUpHsm: {},
+    MarkHsmLost: {},
   });
 
 test('an HSM is erased only if the user types yes', async (t) => {
@@ -30,7 +30,7 @@ test('an HSM is erased only if the user types yes', async (t) => {
     return run('hsm', 'mark-lost', 'hsm-lost', '--erase');
   };
   for (const line of ['', 'no', 'y']) assertRefused(await typing(line), /Nothing was changed\.\n$/);
-  assert.ok(!calls.includes('GiveUpHsm'));
+  assert.ok(!calls.includes('MarkHsmLost'));
   assert.match((await typing('yes')).stdout, /hsm-lost was marked as lost/);
 });
 
@@ -67,61 +67,62 @@ const listed = (Kind: KindName, MachineId: string, more: Partial<ListedMachine> 
 async function withMachines(t: TestContext, Machines: readonly ListedMachine[], more: Answers = {}) {
   const server = scriptServer(t, registerMachines, {
     ListMachines: { Machines, UnknownKinds: [] },
-    GiveUpHsmHost: { Effects: [] },
-    DescribeVolumeHost: { GivenUp: false, Effects: [], Disks: [] },
-    GiveUpVolumeHost: {},
+    MarkHsmHostLost: { Effects: [] },
+    DescribeVolumeHost: { MarkedLost: false, Effects: [], Disks: [] },
+    MarkVolumeHostLost: {},
     ...more,
   });
   await server.openSocket();
   return {
     ...server,
-    giveUp: (name: string, ...flags: string[]) => server.run('machine', 'mark-lost', name, '--yes', ...flags),
+    markLost: (name: string, ...flags: string[]) =>
+      server.run('machine', 'mark-lost', name, '--yes', ...flags),
     operations: () => server.calls.filter((name) => name !== 'ListMachines' && name !== 'healthz'),
   };
 }
 
 for (const [kind, preview, operation] of [
-  ['hsm-host', 'GiveUpHsmHost', 'GiveUpHsmHost'],
-  ['volume-host', 'DescribeVolumeHost', 'GiveUpVolumeHost'],
+  ['hsm-host', 'MarkHsmHostLost', 'MarkHsmHostLost'],
+  ['volume-host', 'DescribeVolumeHost', 'MarkVolumeHostLost'],
 ] as const) {
   test(`for a lost ${kind}, --request only writes a request, even with --yes`, async (t) => {
     const statement = { operation, input: {}, effects: [], notAfter: 'tomorrow' };
     const drafted = { Request: JSON.stringify({ statement }), Needs: 'ben' };
-    const { giveUp, operations } = await withMachines(t, [listed(kind, 'id')], {
-      RequestGiveUpHsmHost: drafted,
-      RequestGiveUpVolumeHost: drafted,
+    const { markLost, operations } = await withMachines(t, [listed(kind, 'id')], {
+      RequestMarkHsmHostLost: drafted,
+      RequestMarkVolumeHostLost: drafted,
     });
-    const outcome = await giveUp('lost.test', '--request', 'file', '--by', 'ana', '--reason', 'fire');
+    const outcome = await markLost('lost.test', '--request', 'file', '--by', 'ana', '--reason', 'fire');
     assert.equal(outcome.code, 0, outcome.stderr);
     assert.deepEqual(operations(), [preview, `Request${operation}`]);
   });
 
   test(`the id of an earlier ${kind} does not mark its replacement as lost`, async (t) => {
-    const machines = [listed(kind, 'old', { State: 'given-up' }), listed(kind, 'new')];
-    const { giveUp, operations } = await withMachines(t, machines);
-    assert.deepEqual([(await giveUp('old')).code, operations()], [0, []]);
+    const machines = [listed(kind, 'old', { State: 'marked-lost' }), listed(kind, 'new')];
+    const { markLost, operations } = await withMachines(t, machines);
+    assert.deepEqual([(await markLost('old')).code, operations()], [0, []]);
   });
 }
 
 test('a name means the lost host, and neither its replacement nor a tenant’s machine there', async (t) => {
-  const { giveUp, operations } = await withMachines(t, [
+  const { markLost, operations } = await withMachines(t, [
     listed('tenant-hsm-host', 'machine_a', { Owner: '111122223333' }),
     listed('hsm-host', 'new', { State: 'connected' }),
     listed('hsm-host', 'old'),
   ]);
-  assertRefused(await giveUp('new'), /answers, so it is not lost/);
-  assert.match((await giveUp('lost.test')).stderr, /^old is/);
-  assert.deepEqual(operations(), ['GiveUpHsmHost', 'GiveUpHsmHost']);
+  assertRefused(await markLost('new'), /answers, so it is not lost/);
+  assert.match((await markLost('lost.test')).stderr, /^old is/);
+  assert.deepEqual(operations(), ['MarkHsmHostLost', 'MarkHsmHostLost']);
 });
 
 test('a name of two lost machines, and a kind that cannot be marked as lost, are refused', async (t) => {
-  const { giveUp, operations } = await withMachines(t, [
+  const { markLost, operations } = await withMachines(t, [
     listed('hsm-host', 'a'),
     listed('volume-host', 'b'),
     listed('key-host', 'vault', { Names: ['vault'] }),
   ]);
-  assertRefused(await giveUp('lost.test'), /one of these ids: a, b/, 2);
-  for (const name of ['vault', 'key-host']) assertRefused(await giveUp(name), /init --restore/, 2);
+  assertRefused(await markLost('lost.test'), /one of these ids: a, b/, 2);
+  for (const name of ['vault', 'key-host']) assertRefused(await markLost(name), /init --restore/, 2);
   assert.deepEqual(operations(), []);
 });
 
@@ -144,7 +145,7 @@ test('an HSM host is removed from the settings only if it has no HSMs', async (t
 test('an earlier HSM host’s id does not remove the settings of its namesake', async (t) => {
   for (const namesake of [{ Hsms: 1 }, { State: 'connected' }] as const) {
     const { run, write } = await withMachines(t, [
-      listed('hsm-host', 'old', { State: 'given-up', Hsms: 0 }),
+      listed('hsm-host', 'old', { State: 'marked-lost', Hsms: 0 }),
       listed('hsm-host', 'new', namesake),
     ]);
     const text = stringify({ machines: [{ kind: 'hsm-host', address: 'lost.test:2220', key: '/keys/a' }] });
@@ -155,11 +156,11 @@ test('an earlier HSM host’s id does not remove the settings of its namesake', 
 });
 
 test('a volume host that only the settings name does not stand for the lost one', async (t) => {
-  const { giveUp, operations } = await withMachines(t, [
+  const { markLost, operations } = await withMachines(t, [
     listed('volume-host', 'old'),
     listed('volume-host', 'next.test', { Names: ['next.test'] }),
   ]);
-  assertRefused(await giveUp('next.test'), /no volumes/);
+  assertRefused(await markLost('next.test'), /no volumes/);
   assert.deepEqual(operations(), ['DescribeVolumeHost']);
-  assert.match((await giveUp('volume-host')).stderr, /^old is/);
+  assert.match((await markLost('volume-host')).stderr, /^old is/);
 });

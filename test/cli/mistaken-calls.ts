@@ -29,9 +29,9 @@ export async function mistakenCalls(data: string, name: string | undefined): Pro
   await callOperator(data, 'AddExportReceipt', { Receipt: Buffer.alloc(1) });
 
   const custodian = { Name: 'a', Recipient: 'b' };
-  await writeRequest(data, 'AddSealSlot', { Kind: 'quorum', Custodians: [custodian] }, {});
+  await writeRequest(data, 'AddSealSlot', { Kind: 'quorum', Holders: [custodian] }, {});
   // @ts-expect-error The unknown member is in an item of a list.
-  await writeRequest(data, 'AddSealSlot', { Kind: 'quorum', Custodians: [{ ...custodian, ...input }] }, {});
+  await writeRequest(data, 'AddSealSlot', { Kind: 'quorum', Holders: [{ ...custodian, ...input }] }, {});
   // @ts-expect-error The operation is misspelt.
   await callOperatorIfRunning(data, 'ListAcounts', {});
 }

@@ -204,7 +204,7 @@ test('a key that external principals can use makes the custody answer worse, and
   const open = await createKey(toAccount, allow(USE, '*', { Principal: { AWS: '*' } }));
   const { Worse } = await preview('private', open);
   assert.ok(
-    Worse.some(({ Before, After }) => Before.Level === 'no' && After.Level === 'for-now'),
+    Worse.some(({ Before, After }) => Before.Level === 'no' && After.Level === 'until-revoked'),
     JSON.stringify(Worse),
   );
   assert.match(

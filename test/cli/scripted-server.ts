@@ -13,7 +13,7 @@ import type * as lockholm from '../../src/base/aws/shapes/lockholm.ts';
 import type { Model, NameIn, OutputOf } from '../../src/base/aws/shapes/operation-model.ts';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
 import { resolveDataFolders } from '../../src/cli/program/program.ts';
-import type { CutOff } from '../../src/server/key-host/operator.ts';
+import type { Revocation } from '../../src/server/key-host/operator.ts';
 import type { DraftedRequest } from '../../src/server/operator/custodians/gate.ts';
 import { placeOperatorSocket } from '../../src/server/operator/socket.ts';
 import type { OperatorName, OperatorOutput } from '../../src/server/platform/service/operator/api.ts';
@@ -29,7 +29,7 @@ type Outputs = OutputsOf<typeof kms> &
   OutputsOf<typeof cloudhsm> &
   OutputsOf<typeof lockholm> & { [Name in OperatorName]: OperatorOutput<Name> } & {
     [Name in OperatorName as `Request${Name}`]: DraftedRequest;
-  } & { CutOff: CutOff };
+  } & { RevokeAccess: Revocation };
 
 /** Each operation has an output, an error, or a function that returns one of them. */
 export type Answers = {

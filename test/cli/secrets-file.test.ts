@@ -25,7 +25,7 @@ ${trustAnchor}`;
 function save(t: TestContext, text: string) {
   const folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-store-file-'));
   t.after(() => folder.remove());
-  t.mock.property(process, 'env', { XDG_STATE_HOME: folder.path, [HSM_UNLOCK_CODE]: 'from-the-keeper' });
+  t.mock.property(process, 'env', { XDG_STATE_HOME: folder.path, [HSM_UNLOCK_CODE]: 'from-the-holder' });
   const file = join(folder.path, `${clusterId}.txt`);
   writeFileSync(file, text);
   return { folder: folder.path, file };
@@ -52,10 +52,10 @@ test('as a trust anchor, the file yields no secret', async (t) => {
   assert.equal(await readAnchor(save(t, TEXT).file), trustAnchor);
 });
 
-test('once a keeper has the unlock code, commands get it in another way', async (t) => {
+test('once a holder has the unlock code, commands get it in another way', async (t) => {
   const { file } = save(t, formatSecrets({ ...secrets, unlockCode: undefined }));
   const wanted = { name: 'code', option: '--file', file, question: '', twice: false };
-  assert.equal(await readSecret({ ...wanted, variable: HSM_UNLOCK_CODE }), 'from-the-keeper');
+  assert.equal(await readSecret({ ...wanted, variable: HSM_UNLOCK_CODE }), 'from-the-holder');
   assert.equal((await readClusterSecrets(file, clusterId)).unlockCodeFile, undefined);
   await assert.rejects(readSecret({ ...wanted, variable: 'PIN' }), /secrets of a key store/);
 });

@@ -12,9 +12,9 @@ import { startServer, type TestServer } from '../support/server.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-serve-'));
 const config = join(folder, 'lockholm.yaml');
-const settings = (law: string, keyQuota: number | string, more = '') => `key-quota: ${keyQuota}
+const settings = (jurisdiction: string, keyQuota: number | string, more = '') => `key-quota: ${keyQuota}
 facts:
-  - { fact: law, party: operator, law: ${law}, declared-by: A, declared-at: 2026-11-24 }
+  - { fact: jurisdiction, party: operator, jurisdiction: ${jurisdiction}, declared-by: A, declared-at: 2026-11-24 }
 ${more}`;
 let server: TestServer;
 let taken: Server;
@@ -114,19 +114,19 @@ test('a running server reloads facts and settings, and lists those that need a r
     /^In force now: key-quota, facts\.\n.* after a restart: regions, max-connections\.\n$/,
     stderr,
   );
-  assert.equal((await facts())[0].About.law, 'CH');
+  assert.equal((await facts())[0].About.jurisdiction, 'CH');
 
   writeFileSync(config, settings('US', 'many'));
   const refusal = await reload();
   assert.equal(refusal.code, 1);
   assert.match(refusal.stderr, /lockholm\.yaml:1: key-quota: "many" is not allowed/);
-  assert.equal((await facts())[0].About.law, 'CH');
+  assert.equal((await facts())[0].About.jurisdiction, 'CH');
 
   writeFileSync(config, settings('IS', 2));
   process.kill(server.pid, 'SIGHUP');
   while (!server.logged().includes('"message":"the settings were reloaded","changed":["facts"]'))
     await new Promise((resolve) => setTimeout(resolve, 20));
-  assert.equal((await facts())[0].About.law, 'IS');
+  assert.equal((await facts())[0].About.jurisdiction, 'IS');
 });
 
 async function served(stdio: StdioOptions, args: readonly string[]) {

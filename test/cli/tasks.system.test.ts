@@ -93,7 +93,7 @@ test('the first steps lead to an object under a key in HSMs, and its custody ans
 });
 
 test('a thief of the disk has the saved secrets until the advised command records their removal', async () => {
-  const ask = `lockholm custody ask thief-of-disk ${clusterId} --steps --endpoint-url ${server.endpoint}`;
+  const ask = `lockholm custody ask attacker-with-disk ${clusterId} --steps --endpoint-url ${server.endpoint}`;
   const answer = await run(ask, 3);
   assert.match(answer, /^Yes/);
   await assert.rejects(
@@ -112,7 +112,7 @@ test('the commands that are printed for an object with a hostile name run as pri
     run((line.exec(shown)?.[0] ?? assert.fail(shown)).replace('NEW_KEY', 'payroll'));
   const hint = /lockholm custody ask .*/.exec(await run('lockholm custody report "$(cat name)"'))?.[0];
   // A new key helps against an attacker, but not against the provider.
-  const advice = await run(`${hint?.replace('ask provider', 'ask intruder')} --steps`, 3);
+  const advice = await run(`${hint?.replace('ask provider', 'ask root-attacker')} --steps`, 3);
   const moved = await follow(advice, /lockholm key rekey .*/);
   assert.match(moved, /: 1\. Already under the newest material: 0/);
   // The key is in a key store, so the backup could not return a deleted object.
@@ -275,7 +275,7 @@ test('the shell completes commands and flags', async () => {
   const shown = await run(`source <(lockholm admin completion)
 tab() { COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _lockholm || true; echo "[\${COMPREPLY[*]}]"; }
 tab lockholm cust; tab lockholm machine cut; tab lockholm key delete payroll --day; tab lockholm key import name ''`);
-  assert.equal(shown, '[custody custodians]\n[cut-off]\n[--days]\n[]\n');
+  assert.equal(shown, '[custody custodians]\n[revoke-access]\n[--days]\n[]\n');
 });
 
 test('saved secrets are not used to erase HSMs, or with another anchor or identity', async () => {
@@ -354,7 +354,7 @@ test('a server cannot have a cluster connected by naming it for another store', 
 test('a cluster that the server could decrypt is not activated', async () => {
   const TagList = [
     { Key: 'key-store', Value: 'planted' },
-    { Key: 'lockholm:mode', Value: 'unattended' },
+    { Key: 'lockholm:mode', Value: 'automatic' },
   ];
   await api.call(cloudhsm, 'CreateCluster', {
     HsmType: 'hsm2m.medium',

@@ -53,7 +53,7 @@ test('the recovery key is used only if custodians must approve, and saved only i
 test('account secure --json lists the keys that each of its calls deleted', async (t) => {
   const keys = ['A', 'B'].map((AccessKeyId) => ({ AccessKeyId, WasActive: true, UserName: 'app' }));
   const left = [...keys];
-  const result = { IsSecured: true, Rights: [], RightsDigest: 'none', KeysToRotate: [] };
+  const result = { IsSecured: true, Permissions: [], PermissionsDigest: 'none', KeysToRotate: [] };
   const { run } = scriptServer(t, registerAccount, {
     SecureAccount: () => ({ ...result, Deleted: left.splice(0, 1) }),
   });
@@ -66,7 +66,7 @@ test('account secure names who needs a new credential, even if a later step fail
     { AccessKeyId: 'A', WasActive: true, UserName: 'app' },
     { AccessKeyId: 'B', WasActive: true, ProxyArn: 'arn:aws:xks:us-east-1:111122223333:proxy/aws' },
   ];
-  const result = { IsSecured: false, Rights: [], RightsDigest: 'none', KeysToRotate: [], Deleted };
+  const result = { IsSecured: false, Permissions: [], PermissionsDigest: 'none', KeysToRotate: [], Deleted };
   // The script has no answer to the call that creates a key for the local profile.
   const { run, write } = scriptServer(t, registerAccount, { SecureAccount: result });
   write('credentials', CREDENTIALS);
@@ -81,7 +81,7 @@ test('a tenant cannot declare the jurisdiction of a provider without naming one'
   const { run } = scriptServer(t, registerCustody);
   for (const provider of [[], ['--provider', OWN_HARDWARE]])
     assertRefused(
-      await run(...DECLARE, '--provider-law', 'US', ...provider),
+      await run(...DECLARE, '--provider-jurisdiction', 'US', ...provider),
       /needs --provider with a name/,
       2,
     );

@@ -157,7 +157,7 @@ test('a Deny of DeleteHsm or CreateHsm also stops marking an HSM as lost and res
   const api = clientOf(bank.administrator ?? assert.fail());
   const ClusterId = 'cluster-22222222222';
   await assert.rejects(
-    api.call(model, 'GiveUpHsm', { ClusterId, HsmId: 'hsm-22222222222' }),
+    api.call(model, 'MarkHsmLost', { ClusterId, HsmId: 'hsm-22222222222' }),
     /explicit deny/,
   );
   const restore = { ClusterId, AvailabilityZone: `${region}a`, BackupId: 'backup-22222222222' };
@@ -181,8 +181,8 @@ test('a machine belongs to one account, and its failure reveals nothing about th
 test('only its account declares whose a machine is, and the answer does not follow it to another address', async () => {
   const HostId = randomUUID();
   const { MachineId } = await add(shop.root, { HostId });
-  const declare = (as: AwsCredentials, Provider: string, Laws: readonly string[] = []) =>
-    clientOf(as).call(model, 'DeclareHsmMachine', { MachineId, Provider, Laws });
+  const declare = (as: AwsCredentials, Provider: string, Jurisdictions: readonly string[] = []) =>
+    clientOf(as).call(model, 'DeclareHsmMachine', { MachineId, Provider, Jurisdictions });
   const provider = async () => (await list(shop.root))[0]?.Provider;
   await assert.rejects(declare(bank.root, 'nobody'), /NotFoundException/);
   await assert.rejects(declare(shop.root, 'Rack', ['Germny']), /did you mean/);

@@ -86,7 +86,7 @@ test('a legal order appears with its approvers', async (t) => {
   const order = await callOperator(server.data, 'OpenOrder', {
     AccountId: FIRST_ACCOUNT,
     Authority: 'Example Court',
-    Law: 'US',
+    Jurisdiction: 'US',
     Basis: MARKUP,
     DocumentHash: '0'.repeat(64),
     Recipient,

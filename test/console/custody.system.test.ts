@@ -17,8 +17,8 @@ const facts = [
   { fact: 'party', party: 'Example GmbH', kind: 'tenant', owner: 'tenant' },
   { fact: 'party', party: 'Example Cloud', kind: 'host-provider', owner: 'Example Cloud' },
   { fact: 'provider', party: 'Example Cloud', host: 'this' },
-  { fact: 'law', party: 'Example Cloud', law: 'US' },
-  { fact: 'law', party: 'owner', law: 'DE' },
+  { fact: 'jurisdiction', party: 'Example Cloud', jurisdiction: 'US' },
+  { fact: 'jurisdiction', party: 'owner', jurisdiction: 'DE' },
   { fact: 'selfhosted', account: '000000000000' },
 ].map((fact) => ({ ...fact, 'declared-by': 'the operator', 'declared-at': '2026-11-24' }));
 await writeFile(config, JSON.stringify({ facts }));
@@ -77,19 +77,19 @@ async function checkVerdictsOnPhone(page: Page): Promise<void> {
 
 test('the first screen says what to choose and why, and marks a "what if"', async (t) => {
   const page = await open(t, '/');
-  const blocks = (level: string) => page.locator(`.ways td.${level}`);
+  const blocks = (level: string) => page.locator(`.options td.${level}`);
   await answer(page, /^Yes, permanently\. The US government can order Example Cloud to copy the key/);
   await page.getByText('without your cooperation, choose “Lockholm on your own machine”').waitFor();
   await answer(page, /^Run Lockholm on your own machine.*becomes No\./);
   await page.getByRole('definition').getByText('until their access is revoked').waitFor();
   // The exported key shares a cell with the other keys in KMS, and not with the custom key store.
-  assert.equal(await blocks('for-ever').first().getAttribute('rowspan'), '4');
+  assert.equal(await blocks('permanently').first().getAttribute('rowspan'), '4');
   await page.getByRole('row', { name: /custom key store.*AWS states.*hardware HSM/ }).waitFor();
   await page.getByRole('rowheader', { name: /Custom key store on this server.*\$2,337/ }).waitFor();
   await checkPage(page, 'home');
   await page.getByRole('button', { name: 'Show the steps' }).click();
   await page.getByText('lockholm custody declare --self-hosted').waitFor();
-  await blocks('for-now').getByRole('button').nth(1).click();
+  await blocks('until-revoked').getByRole('button').nth(1).click();
   await answer(page, /^Yes, until revoked\. The key stays in your HSMs, but Example Cloud can use it/);
   await page.getByRole('button', { name: 'Show the path' }).click();
   await page.getByRole('img', { name: /^Yes, until revoked: Example Cloud/ }).waitFor();
@@ -112,7 +112,7 @@ test('the first screen fits a phone, with one party at a time', async (t) => {
   await choose(page, 'Who could read it', 'Stolen server');
   await answer(page, /Someone who steals the machine can take the key/);
   assert.equal(await page.getByRole('columnheader').count(), 2);
-  const parts = ['.conclusion', '.set-up', '.chosen', '.ways'];
+  const parts = ['.conclusion', '.set-up', '.chosen', '.options'];
   const tops = await Array.fromAsync(parts, async (part) => (await page.locator(part).boundingBox())?.y ?? 0);
   assert.deepEqual(
     tops,
@@ -198,7 +198,10 @@ test('an officer asks about parties and countries, tries changes, and prints the
     printed,
     /You run this server on a machine rented from Example Cloud.*Default encryption.*alias\/payroll.*Finding 1: Public/s,
   );
-  assert.doesNotMatch(printed, /thief-of|operator-as-one|authority:|data-folder|service-account/);
+  assert.doesNotMatch(
+    printed,
+    /attacker-with-|attacker-on-|operator-as-one|authority:|data-folder|service-account/,
+  );
   const saved = process.env.CONSOLE_SCREENSHOTS;
   if (saved) await page.pdf({ path: join(saved, 'custody-report.pdf'), format: 'A4' });
 });
@@ -272,5 +275,5 @@ test('a tenant records its own jurisdiction', async (t) => {
   await page.getByRole('button', { name: 'Save jurisdiction' }).click();
   await page.getByText('This is a preview').waitFor({ state: 'detached' });
   await page.getByRole('columnheader', { name: 'French government' }).waitFor();
-  assert.deepEqual(await json('lockholm', 'Lockholm.GetAccountLaw'), { Laws: ['FR'] });
+  assert.deepEqual(await json('lockholm', 'Lockholm.GetAccountJurisdiction'), { Jurisdictions: ['FR'] });
 });

@@ -41,7 +41,7 @@ test('the first screen asks, and only the command on the server keeps the answer
   assert.deepEqual(await declared(), before);
 
   const shown = await page.locator('.code-block').innerText();
-  assert.match(shown, /lockholm custody declare --self-hosted yes --law DE --provider nobody$/);
+  assert.match(shown, /lockholm custody declare --self-hosted yes --jurisdiction DE --provider nobody$/);
   const env = { ...programEnvironment, LOCKHOLM_DATA: server.data };
   const { code, stderr } = await runShell(`${lockholmFunction}\n${shown}`, { cwd: folder.path, env });
   assert.equal(code, 0, stderr);

@@ -46,7 +46,7 @@ export interface Arrangement {
 export interface Hsm {
   readonly host: 'operator' | 'tenant';
   readonly state: 'unlocked' | 'stopped' | 'deleted, backup kept';
-  readonly mode: 'attended' | 'unattended';
+  readonly mode: 'manual' | 'automatic';
   readonly connected: boolean;
   readonly extractable: boolean;
   readonly user: 'own' | 'shared';
@@ -71,7 +71,7 @@ const plain: Arrangement = {
 export const cluster: Hsm = {
   host: 'operator',
   state: 'unlocked',
-  mode: 'attended',
+  mode: 'manual',
   connected: true,
   extractable: false,
   user: 'own',
@@ -91,7 +91,7 @@ export function arrange(changes: Partial<Arrangement>): Facts {
   return { at: NOW, facts: facts.map((fact) => ({ ...fact, basis: basisOf(fact) }) as Fact) };
 }
 
-const outside = ['party', 'root', 'account', 'net', 'keeper', 'share', 'reader', 'sole'];
+const outside = ['party', 'root', 'account', 'net', 'holder', 'share', 'reader', 'sole'];
 const basisOf = ({ fact }: FactWithoutBasis): Fact['basis'] =>
   outside.includes(fact)
     ? { basis: 'declared', by: 'the operator', at: '2026-11-01' }
@@ -109,11 +109,11 @@ const people = (a: Arrangement): readonly FactWithoutBasis[] => [
   party('service-account', 'service-account', OPERATOR),
   party('root', 'root', OPERATOR),
   ...custodians.map((name) => party(name, 'approver', OPERATOR)),
-  party('thief-of-disk', 'thief-of-disk', 'nobody'),
-  party('thief-of-backup', 'thief-of-backup', 'nobody'),
+  party('attacker-with-disk', 'attacker-with-disk', 'nobody'),
+  party('attacker-with-backup', 'attacker-with-backup', 'nobody'),
   party('tenant', 'tenant', TENANT),
-  ...(a.seal === 'tenant' ? [] : sealHolders(a).map((name) => party(name, 'keeper', OPERATOR))),
-  ...(a.staff === 'approved' ? [] : [keeper('staff', 'credential')]),
+  ...(a.seal === 'tenant' ? [] : sealHolders(a).map((name) => party(name, 'seal-holder', OPERATOR))),
+  ...(a.staff === 'approved' ? [] : [holder('staff', 'credential')]),
   ...(a.staff === 'user' ? asServersUser(a) : []),
 ];
 
@@ -126,7 +126,7 @@ const asServersUser = (a: Arrangement): readonly FactWithoutBasis[] => [
 ];
 
 const sealHolders = (a: Arrangement): readonly string[] =>
-  a.seal === 'quorum' ? ['keeper-1', 'keeper-2', 'keeper-3'] : ['keeper'];
+  a.seal === 'quorum' ? ['seal-holder-1', 'seal-holder-2', 'seal-holder-3'] : ['seal-holder'];
 
 const machine = (a: Arrangement): readonly FactWithoutBasis[] => {
   const state = a.running ? 'run' : 'stop';
@@ -141,17 +141,17 @@ const machine = (a: Arrangement): readonly FactWithoutBasis[] => {
   return [
     { fact: 'root', party: 'root', host: 'host' },
     { fact: 'account', party: 'service-account', user: 'lockholm' },
-    ...['front', 'engine'].map(proc),
-    { fact: 'tls', process: 'front' },
-    ...['staff', 'service-account', 'tenant', 'thief-of-disk', 'thief-of-backup'].map(
-      (name): FactWithoutBasis => ({ fact: 'net', party: name, process: 'front' }),
+    ...['api-process', 'engine'].map(proc),
+    { fact: 'tls', process: 'api-process' },
+    ...['staff', 'service-account', 'tenant', 'attacker-with-disk', 'attacker-with-backup'].map(
+      (name): FactWithoutBasis => ({ fact: 'net', party: name, process: 'api-process' }),
     ),
     { fact: 'place', place: 'folder', kind: 'data', host: 'host' },
     { fact: 'place', place: 'backup', kind: 'backup', host: 'host' },
-    ...readers('folder', 'thief-of-disk'),
-    ...readers('backup', 'thief-of-backup'),
+    ...readers('folder', 'attacker-with-disk'),
+    ...readers('backup', 'attacker-with-backup'),
     { fact: 'mem', process: 'engine', secret: 'domain-key' },
-    { fact: 'passes', process: 'front', key: KEY },
+    { fact: 'passes', process: 'api-process', key: KEY },
   ];
 };
 
@@ -164,7 +164,7 @@ const stored = (secret: string, place: string, under: string): FactWithoutBasis 
   place,
   under,
 });
-const keeper = (name: string, secret: string): FactWithoutBasis => ({ fact: 'keeper', party: name, secret });
+const holder = (name: string, secret: string): FactWithoutBasis => ({ fact: 'holder', party: name, secret });
 
 const sealFacts = (a: Arrangement): readonly FactWithoutBasis[] => [
   stored('domain-key', 'folder', 'seal'),
@@ -175,12 +175,12 @@ const sealFacts = (a: Arrangement): readonly FactWithoutBasis[] => [
 function sealOf(a: Arrangement): readonly FactWithoutBasis[] {
   switch (a.seal) {
     case 'file':
-      return [stored('seal', 'folder', CLEAR), keeper('keeper', 'seal')];
+      return [stored('seal', 'folder', CLEAR), holder('seal-holder', 'seal')];
     case 'passphrase':
       return [
         { fact: 'passphrase', secret: 'seal' },
         { fact: 'strong', secret: 'seal' },
-        keeper('keeper', 'seal'),
+        holder('seal-holder', 'seal'),
       ];
     case 'quorum':
       return [
@@ -188,7 +188,7 @@ function sealOf(a: Arrangement): readonly FactWithoutBasis[] {
         ...sealHolders(a).map((name): FactWithoutBasis => ({ fact: 'share', party: name, secret: 'seal' })),
       ];
     case 'tenant':
-      return [keeper('tenant', 'seal')];
+      return [holder('tenant', 'seal')];
   }
 }
 
@@ -209,7 +209,7 @@ function kmsMaterial(a: Arrangement): readonly FactWithoutBasis[] {
     { fact: 'material', key: KEY, material: MATERIAL },
     { fact: 'object', object: OBJECT, material: MATERIAL },
     { fact: 'came', material: MATERIAL, from: origins[a.inKms] },
-    { fact: 'extractable', process: 'front', material: MATERIAL, answer: 'no' },
+    { fact: 'extractable', process: 'api-process', material: MATERIAL, answer: 'no' },
     ...(a.sole ? [{ fact: 'sole', party: 'tenant', material: MATERIAL } as const] : []),
     ...root,
     ...(a.inKms === 'never' ? [] : [stored(MATERIAL, 'folder', wrapping)]),
@@ -249,13 +249,13 @@ function useFacts(a: Arrangement): readonly FactWithoutBasis[] {
   const usable = a.running && !a.deleted && (a.inKms !== 'never' || a.hsm?.connected === true);
   const accepts = (credential: string): FactWithoutBasis => ({
     fact: 'accepts',
-    process: 'front',
+    process: 'api-process',
     credential,
     key: KEY,
     for: 'use',
   });
   return [
-    keeper('tenant', 'tenant-credential'),
+    holder('tenant', 'tenant-credential'),
     ...(a.credentialsFile ? [stored('credential', 'folder', CLEAR)] : []),
     ...(a.accessKeysInBackup ? [stored('credential', 'backup', 'domain-key')] : []),
     ...(usable ? [accepts('credential'), accepts('tenant-credential')] : []),
@@ -271,9 +271,9 @@ function hsmFacts(a: Arrangement, hsm: Hsm): readonly FactWithoutBasis[] {
   const gone = hsm.state === 'deleted, backup kept';
   return [
     ...(hsm.host === 'tenant' ? [{ fact: 'root', party: 'tenant', host } as const] : []),
-    keeper('tenant', 'unlock-credential'),
+    holder('tenant', 'unlock-credential'),
     { fact: 'place', place: 'cluster-backup', kind: 'backup', host: 'host' },
-    ...readers('cluster-backup', 'thief-of-disk', 'thief-of-backup'),
+    ...readers('cluster-backup', 'attacker-with-disk', 'attacker-with-backup'),
     ...(hsm.noBackup ? [] : locked('cluster-backup', hsm)),
     ...(gone ? [] : hsmStore(hsm, host)),
     ...(gone ? [] : hsmProcess(a, hsm, host)),
@@ -282,13 +282,13 @@ function hsmFacts(a: Arrangement, hsm: Hsm): readonly FactWithoutBasis[] {
 
 const locked = (place: string, { mode }: Hsm): readonly FactWithoutBasis[] => [
   stored('storage-key', place, 'unlock-credential'),
-  ...(mode === 'unattended' ? [stored('storage-key', place, 'seal')] : []),
+  ...(mode === 'automatic' ? [stored('storage-key', place, 'seal')] : []),
   stored(MATERIAL, place, 'storage-key'),
 ];
 
 const hsmStore = (hsm: Hsm, host: string): readonly FactWithoutBasis[] => [
   { fact: 'place', place: 'hsm-store', kind: 'data', host },
-  ...(hsm.host === 'operator' ? readers('hsm-store', 'thief-of-disk') : []),
+  ...(hsm.host === 'operator' ? readers('hsm-store', 'attacker-with-disk') : []),
   ...locked('hsm-store', hsm),
 ];
 
@@ -311,7 +311,7 @@ const hsmProcess = (a: Arrangement, hsm: Hsm, host: string): readonly FactWithou
     { fact: 'passes', process: 'hsm', key: KEY },
     { fact: 'net', party: 'service-account', process: 'hsm' },
     { fact: 'net', party: 'tenant', process: 'hsm' },
-    keeper('tenant', 'hsm-administrator'),
+    holder('tenant', 'hsm-administrator'),
     accepts('hsm-administrator'),
     ...(hsm.extractable
       ? []
@@ -319,7 +319,7 @@ const hsmProcess = (a: Arrangement, hsm: Hsm, host: string): readonly FactWithou
     ...(hsm.connected
       ? [
           accepts('kmsuser'),
-          { fact: 'mem', process: 'front', secret: 'kmsuser' } as const,
+          { fact: 'mem', process: 'api-process', secret: 'kmsuser' } as const,
           stored('kmsuser', 'folder', 'domain-key'),
           ...(a.backups ? [stored('kmsuser', 'backup', 'domain-key')] : []),
         ]

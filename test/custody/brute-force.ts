@@ -65,7 +65,7 @@ export class BruteForce {
     for (const { party, process } of this.#all('net')) if (c.has(party)) conclude(`reach ${process}`, []);
     for (const { party, place } of this.#all('reader')) if (c.has(party)) conclude(`reads ${place}`, []);
     for (const { place, host } of this.#all('place')) conclude(`reads ${place}`, [`at ${host}`]);
-    for (const { party, secret } of this.#all('keeper')) if (c.has(party)) conclude(`has ${secret}`, []);
+    for (const { party, secret } of this.#all('holder')) if (c.has(party)) conclude(`has ${secret}`, []);
     for (const { process, secret } of this.#all('mem')) conclude(`has ${secret}`, [`inside ${process}`]);
     for (const { secret, place, under } of this.#all('stored')) {
       if (this.#all('destroyed').some((gone) => gone.secret === secret && gone.place === place)) continue;

@@ -1,16 +1,16 @@
 /** A custody table as text, to compare whole tables. */
 import { actorsOf } from '../../src/custody/actors.ts';
 import { cellText } from '../../src/custody/answers.ts';
-import { judge, type Question, type Subject } from '../../src/custody/evaluate-facts.ts';
+import { evaluateFacts, type Question, type Subject } from '../../src/custody/evaluate-facts.ts';
 import type { Facts } from '../../src/custody/facts.ts';
 import { verdictsOf } from '../../src/custody/table.ts';
 import { KEY } from './arrangement.ts';
 
 /** Evaluates every question for every actor. Throws TooManyWays. */
 export function custodyTable(facts: Facts, subject: Subject) {
-  const judged = judge(facts, subject);
-  const verdicts = verdictsOf(judged);
-  const rows = actorsOf(judged).map((actor) => ({
+  const evaluation = evaluateFacts(facts, subject);
+  const verdicts = verdictsOf(evaluation);
+  const rows = actorsOf(evaluation).map((actor) => ({
     actor,
     cells: { M: verdicts(actor, 'M'), U: verdicts(actor, 'U'), P: verdicts(actor, 'P') },
   }));

@@ -40,15 +40,18 @@ test("processes and places default to the operator's host, which gets a default 
 
 test('a party without a declared jurisdiction falls under all of them', () => {
   const facts = arrange({});
-  const law = (party: string, name: string): Fact => ({
-    fact: 'law',
+  const jurisdiction = (party: string, name: string): Fact => ({
+    fact: 'jurisdiction',
     party,
-    law: name,
+    jurisdiction: name,
     basis: { basis: 'declared', by: 'counsel', at: '2026-11-01' },
   });
-  const one = { ...facts, facts: [...facts.facts, law('tenant', 'de')] };
+  const one = { ...facts, facts: [...facts.facts, jurisdiction('tenant', 'de')] };
   assert.equal(cell(one, 'authority:DE M'), 'alone');
-  const root = { ...one, facts: [...one.facts, law('root', 'us'), law('service-account', 'us')] };
+  const root = {
+    ...one,
+    facts: [...one.facts, jurisdiction('root', 'us'), jurisdiction('service-account', 'us')],
+  };
   assert.notEqual(cell(root, 'authority:DE M'), 'alone');
 });
 
@@ -69,10 +72,10 @@ test('key material without an origin is assumed to be external', () => {
 
 test('a passphrase can be guessed offline unless it is declared strong', () => {
   const facts = arrange({ seal: 'passphrase', credentialsFile: false });
-  assert.equal(cell(facts, 'thief-of-backup M'), 'K');
+  assert.equal(cell(facts, 'attacker-with-backup M'), 'K');
   const weak = without(facts, ({ fact }) => fact === 'strong');
-  assert.equal(cell(weak, 'thief-of-backup M'), 'alone');
-  assert.equal(cell(weak, 'thief-of-disk U'), 'alone');
+  assert.equal(cell(weak, 'attacker-with-backup M'), 'alone');
+  assert.equal(cell(weak, 'attacker-with-disk U'), 'alone');
 });
 
 test('without TLS, anyone on the network path sees the traffic', () => {

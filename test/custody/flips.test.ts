@@ -19,19 +19,25 @@ const also = ({ at, facts }: Facts, ...more: readonly FactWithoutBasis[]): Facts
   at,
   facts: [...facts, ...declared(...more)],
 });
-const law = (party: string, name: string): FactWithoutBasis => ({ fact: 'law', party, law: name });
+const jurisdiction = (party: string, name: string): FactWithoutBasis => ({
+  fact: 'jurisdiction',
+  party,
+  jurisdiction: name,
+});
 
 /** The same change for each of several actors. */
 const each = (actors: readonly string[], question: string, change: readonly [string, string]): Expected =>
   Object.fromEntries(actors.map((actor) => [`${actor} ${question}`, change]));
-const bystanders = ['keeper', ...custodians];
+const bystanders = ['seal-holder', ...custodians];
 const operators = ['operator-as-one', 'root'];
-const thieves = ['thief-of-disk', 'thief-of-backup'];
+const thieves = ['attacker-with-disk', 'attacker-with-backup'];
 
 const operatorsJurisdiction = also(
   arrange({}),
-  ...['staff', 'service-account', 'root', 'keeper', ...custodians].map((party) => law(party, 'us')),
-  law('tenant', 'de'),
+  ...['staff', 'service-account', 'root', 'seal-holder', ...custodians].map((party) =>
+    jurisdiction(party, 'us'),
+  ),
+  jurisdiction('tenant', 'de'),
 );
 const hosted = also(
   arrange({ seal: 'passphrase', credentialsFile: false }),
@@ -41,25 +47,25 @@ const hosted = also(
 const simple = (change: Partial<Arrangement>) => arrange(change);
 
 const flips: readonly (readonly [name: string, before: Facts, after: Facts, expected: Expected])[] = [
-  ['seal', simple({}), simple({ seal: 'passphrase' }), { 'thief-of-disk M': ['alone', 'K'] }],
+  ['seal', simple({}), simple({ seal: 'passphrase' }), { 'attacker-with-disk M': ['alone', 'K'] }],
   [
     'credentials file',
     simple({ seal: 'passphrase' }),
     simple({ seal: 'passphrase', credentialsFile: false }),
-    { 'thief-of-disk U': ['alone', 'K or X'] },
+    { 'attacker-with-disk U': ['alone', 'K or X'] },
   ],
   ['credentials file beside a file seal', simple({}), simple({ credentialsFile: false }), {}],
   [
     'mode',
     hsm(),
-    hsm({ mode: 'unattended' }),
+    hsm({ mode: 'automatic' }),
     {
       ...each(['staff', ...bystanders], 'M', ['O or T.', 'O.']),
       'service-account M': ['T', 'alone'],
       'tenant M': ['O', 'O.'],
-      'thief-of-disk M': ['T', 'alone'],
-      ...each(['thief-of-backup'], 'M', ['T', 'K or T']),
-      ...each(['thief-of-backup'], 'U', ['X or T', 'K or X or T']),
+      'attacker-with-disk M': ['T', 'alone'],
+      ...each(['attacker-with-backup'], 'M', ['T', 'K or T']),
+      ...each(['attacker-with-backup'], 'U', ['X or T', 'K or X or T']),
     },
   ],
   [
@@ -69,10 +75,10 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     {
       'staff U': ['X', 'O or T.'],
       'service-account U': ['alone', 'T'],
-      'keeper U': ['O or X or T.', 'O or T.'],
+      'seal-holder U': ['O or X or T.', 'O or T.'],
       ...each(custodians, 'U', ['X', 'O or T.']),
-      'thief-of-disk U': ['alone', 'T'],
-      'thief-of-backup U': ['X or T', 'T'],
+      'attacker-with-disk U': ['alone', 'T'],
+      'attacker-with-backup U': ['X or T', 'T'],
     },
   ],
   [
@@ -120,16 +126,16 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     simple({ inKms: 'never', hsm: exported }),
     simple({ inKms: 'imported with receipt', hsm: exported }),
     {
-      ...each([...operators, 'service-account', 'thief-of-disk'], 'M', ['T', 'alone']),
-      ...each([...operators, 'service-account', 'thief-of-disk'], 'U', ['T', 'alone']),
+      ...each([...operators, 'service-account', 'attacker-with-disk'], 'M', ['T', 'alone']),
+      ...each([...operators, 'service-account', 'attacker-with-disk'], 'U', ['T', 'alone']),
       ...each(['staff', ...bystanders], 'M', ['T.', 'O.']),
       'staff U': ['T.', 'X'],
-      'keeper U': ['T.', 'O or X or T.'],
+      'seal-holder U': ['T.', 'O or X or T.'],
       ...each(custodians, 'U', ['T.', 'X']),
       'tenant M': ['O', 'O.'],
       'tenant U': ['O', 'alone'],
-      ...each(['thief-of-backup'], 'M', ['T', 'K or T']),
-      ...each(['thief-of-backup'], 'U', ['T', 'K or X or T']),
+      ...each(['attacker-with-backup'], 'M', ['T', 'K or T']),
+      ...each(['attacker-with-backup'], 'U', ['T', 'K or X or T']),
     },
   ],
   [
@@ -138,30 +144,30 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     simple({ deleted: true }),
     {
       'staff U': ['X', 'O.'],
-      'keeper U': ['O or X or T.', 'O.'],
+      'seal-holder U': ['O or X or T.', 'O.'],
       ...each(custodians, 'U', ['X', 'O.']),
       'tenant U': ['alone', 'O.'],
-      'thief-of-backup U': ['K or X', 'K'],
-      ...each(['thief-of-disk'], 'M', ['alone', 'O']),
-      ...each(['thief-of-disk'], 'U', ['alone', 'O']),
+      'attacker-with-backup U': ['K or X', 'K'],
+      ...each(['attacker-with-disk'], 'M', ['alone', 'O']),
+      ...each(['attacker-with-disk'], 'U', ['alone', 'O']),
     },
   ],
   [
     'backup of a live key',
     simple({}),
     simple({ backups: false }),
-    { 'thief-of-backup M': ['K', 'O.'], 'thief-of-backup U': ['K or X', 'X'] },
+    { 'attacker-with-backup M': ['K', 'O.'], 'attacker-with-backup U': ['K or X', 'X'] },
   ],
   [
     'access keys in the backup',
     hsm(),
     arrange({ inKms: 'never', hsm: cluster, accessKeysInBackup: true }),
-    { 'thief-of-backup U': ['X or T', 'K or X or T'] },
+    { 'attacker-with-backup U': ['X or T', 'K or X or T'] },
   ],
   [
-    'law',
+    'jurisdiction',
     operatorsJurisdiction,
-    also(operatorsJurisdiction, law('root', 'de')),
+    also(operatorsJurisdiction, jurisdiction('root', 'de')),
     { 'authority:DE M': ['O.', 'alone'], 'authority:DE P': ['O.', 'alone'] },
   ],
   [
@@ -169,11 +175,11 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     hosted,
     also(hosted, { fact: 'sealedmem', host: 'host' }),
     {
-      // The provider still reads the disk, which the seal's keeper opens.
+      // The provider still reads the disk, which the seal's holder opens.
       ...each(['staff', ...custodians, 'tenant'], 'M', ['O or H.', 'O or K and H.']),
       ...each(['staff', ...bystanders, 'tenant', ...thieves], 'P', ['O or H.', 'O.']),
-      'keeper M': ['O or H.', 'H'],
-      'keeper U': ['O or H or X or T.', 'H'],
+      'seal-holder M': ['O or H.', 'H'],
+      'seal-holder U': ['O or H or X or T.', 'H'],
       'hoster M': ['alone', 'K'],
       'hoster U': ['alone', 'K'],
       'hoster P': ['alone', 'O.'],

@@ -4,17 +4,17 @@ import { test } from 'node:test';
 import {
   allJurisdictions,
   jurisdictionAdjective,
+  jurisdictionName,
   jurisdictionsOverlap,
-  lawName,
   parseJurisdiction,
 } from '../../src/custody/jurisdictions.ts';
 
-const law = (name: string) => parseJurisdiction(name) ?? assert.fail(name);
+const jurisdiction = (name: string) => parseJurisdiction(name) ?? assert.fail(name);
 
 test('each of the 249 countries and territories, the EU and the EEA is found by its code, name and adjective', () => {
   assert.equal(new Set(allJurisdictions).size, 251);
   for (const each of allJurisdictions)
-    for (const name of [each.toLowerCase(), lawName(each), jurisdictionAdjective(each) ?? each])
+    for (const name of [each.toLowerCase(), jurisdictionName(each), jurisdictionAdjective(each) ?? each])
       assert.equal(parseJurisdiction(name), each, name);
 });
 
@@ -27,8 +27,11 @@ test('aliases name one jurisdiction, and other regions none', () => {
 test('two jurisdictions overlap if either contains the other', () => {
   const overlaps = (pair: string) => {
     const [one = '', other = ''] = pair.split(' ');
-    assert.equal(jurisdictionsOverlap(law(one), law(other)), jurisdictionsOverlap(law(other), law(one)));
-    return jurisdictionsOverlap(law(one), law(other));
+    assert.equal(
+      jurisdictionsOverlap(jurisdiction(one), jurisdiction(other)),
+      jurisdictionsOverlap(jurisdiction(other), jurisdiction(one)),
+    );
+    return jurisdictionsOverlap(jurisdiction(one), jurisdiction(other));
   };
   for (const pair of ['DE DE', 'DE EU', 'DE EEA', 'NO EEA', 'EU EEA', 'PR US', 'RE EU'])
     assert.ok(overlaps(pair), pair);

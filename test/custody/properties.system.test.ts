@@ -5,7 +5,12 @@ import type { Need } from '../../src/custody/answers.ts';
 import { recorded, withBasis } from '../../src/custody/basis.ts';
 import { withDefaults } from '../../src/custody/defaults.ts';
 import { doubtOf } from '../../src/custody/doubts.ts';
-import { type Evaluation, judge, type Question, questions } from '../../src/custody/evaluate-facts.ts';
+import {
+  type Evaluation,
+  evaluateFacts,
+  type Question,
+  questions,
+} from '../../src/custody/evaluate-facts.ts';
 import { explain, type Step } from '../../src/custody/explain.ts';
 import type { Fact, Facts } from '../../src/custody/facts.ts';
 import { UNKNOWN_PARTY } from '../../src/custody/rules/unknown.ts';
@@ -19,8 +24,8 @@ const goals: Readonly<Record<Question, string>> = { M: 'has m', U: 'use k', P: '
 const subject = { key: 'k' };
 
 /** A verdict as sets of names, interchangeable parties spelt out. */
-function setsOf(judged: Evaluation, actor: Actor, question: Question): readonly string[] {
-  const { now } = verdictsOf(judged)(actor, question);
+function setsOf(evaluation: Evaluation, actor: Actor, question: Question): readonly string[] {
+  const { now } = verdictsOf(evaluation)(actor, question);
   if (now.answer === 'nobody on record') return [];
   if (now.answer === 'not known') return [UNKNOWN_PARTY];
   return [...new Set(now.ways.flatMap(({ needs }) => spellOut(needs)))].sort();
@@ -45,13 +50,13 @@ test('verdicts match a brute-force search of all coalitions', () => {
   for (let round = 0; round < rounds(150); round++) {
     const facts = randomFacts(random);
     const brute = new BruteForce(withDefaults(facts).facts);
-    const judged = judge(facts, subject);
-    for (const actor of actorsOf(judged)) {
+    const evaluation = evaluateFacts(facts, subject);
+    for (const actor of actorsOf(evaluation)) {
       for (const question of questions) {
         const expected = brute
           .verdict(goals[question], actor.parties)
           .map((set) => [...set].sort().join(' '));
-        const actual = setsOf(judged, actor, question);
+        const actual = setsOf(evaluation, actor, question);
         assert.deepEqual(actual, [...expected].sort(), `round ${round}, ${actor.id}, ${question}`);
         if (actual.includes('')) seen.alone++;
         else if (actual.length > 0) seen.needs++;
@@ -106,14 +111,14 @@ test('the sets of a verdict are minimal, and independent of the order of facts',
   const random = seeded('custody minimal');
   for (let round = 0; round < rounds(60); round++) {
     const facts = randomFacts(random);
-    const judged = judge(facts, subject);
-    const reversed = judge({ ...facts, facts: [...facts.facts].reverse() }, subject);
-    for (const actor of actorsOf(judged)) {
+    const evaluation = evaluateFacts(facts, subject);
+    const reversed = evaluateFacts({ ...facts, facts: [...facts.facts].reverse() }, subject);
+    for (const actor of actorsOf(evaluation)) {
       for (const question of questions) {
-        const sets = setsOf(judged, actor, question).map((set) => set.split(' '));
+        const sets = setsOf(evaluation, actor, question).map((set) => set.split(' '));
         for (const set of sets)
           assert.ok(!sets.some((other) => other !== set && other.every((party) => set.includes(party))));
-        assert.deepEqual(verdictsOf(reversed)(actor, question), verdictsOf(judged)(actor, question));
+        assert.deepEqual(verdictsOf(reversed)(actor, question), verdictsOf(evaluation)(actor, question));
       }
     }
   }
@@ -125,19 +130,19 @@ test('each verdict has a path whose facts are enough to derive it', () => {
   const random = seeded('custody explain');
   for (let round = 0; round < rounds(60); round++) {
     const facts = randomFacts(random);
-    const judged = judge(facts, subject);
-    for (const actor of actorsOf(judged)) {
+    const evaluation = evaluateFacts(facts, subject);
+    for (const actor of actorsOf(evaluation)) {
       for (const question of questions) {
-        for (const { others, brings, step } of explain(judged, actor, question)) {
+        for (const { others, brings, step } of explain(evaluation, actor, question)) {
           const people = brings === 'nothing' ? others : [...actor.parties, ...others];
-          const kept = judged.world.each('party');
+          const kept = evaluation.world.each('party');
           const alone = new BruteForce([
             ...factsOf(step),
             ...kept,
-            ...judged.world.each('material'),
-            ...judged.world.each('sealedmem'),
-            ...judged.world.each('destroyed'),
-            ...judged.world.each('sole'),
+            ...evaluation.world.each('material'),
+            ...evaluation.world.each('sealedmem'),
+            ...evaluation.world.each('destroyed'),
+            ...evaluation.world.each('sole'),
           ]);
           assert.ok(
             alone.truth(people).plain.has(goals[question]),
@@ -159,11 +164,14 @@ test('every verdict of "not known" has a step that would settle it', () => {
       material: random.pick(['m', 'seal', 'object-key']),
       party: 'former',
     } as const;
-    const judged = judge({ at, facts: [...facts, ...withBasis(recorded('store'), kept)] }, subject);
-    const verdicts = verdictsOf(judged);
-    for (const actor of actorsOf(judged))
+    const evaluation = evaluateFacts(
+      { at, facts: [...facts, ...withBasis(recorded('store'), kept)] },
+      subject,
+    );
+    const verdicts = verdictsOf(evaluation);
+    for (const actor of actorsOf(evaluation))
       if (questions.some((question) => verdicts(actor, question).now.answer === 'not known'))
-        steps.add(doubtOf(judged, actor.parties)?.settle ?? assert.fail(`round ${round}: ${actor.id}`));
+        steps.add(doubtOf(evaluation, actor.parties)?.settle ?? assert.fail(`round ${round}: ${actor.id}`));
   }
   assert.equal(steps.size, 4);
 });

@@ -16,13 +16,13 @@ export function randomFacts(random: Random): Facts {
       (party): FactWithoutBasis => ({
         fact: 'party',
         party,
-        kind: random.pick(['staff', 'root', 'approver', 'tenant', 'thief-of-disk']),
+        kind: random.pick(['staff', 'root', 'approver', 'tenant', 'attacker-with-disk']),
         owner: random.pick(['operator', 'operator', 'tenant', 'somebody']),
       }),
     ),
     { fact: 'material', key: 'k', material: 'm' },
     { fact: 'came', material: 'm', from: random.pick(['inside', 'inside', 'receipt', 'outside']) },
-    ...['front', 'engine'].map(
+    ...['api-process', 'engine'].map(
       (process): FactWithoutBasis => ({
         fact: 'proc',
         process,
@@ -32,7 +32,7 @@ export function randomFacts(random: Random): Facts {
         state: random.pick(['run', 'run', 'locked', 'stop']),
       }),
     ),
-    { fact: 'tls', process: 'front' },
+    { fact: 'tls', process: 'api-process' },
     ...['disk', 'backup'].map(
       (place): FactWithoutBasis => ({
         fact: 'place',
@@ -58,7 +58,7 @@ export function randomFacts(random: Random): Facts {
 export function positiveFact(random: Random): FactWithoutBasis {
   const party = random.pick(parties);
   const secret = random.pick(secrets);
-  const process = random.pick(['front', 'engine']);
+  const process = random.pick(['api-process', 'engine']);
   const place = random.pick(['disk', 'backup']);
   const host = random.pick(['h', 'i', 'j']);
   const facts: readonly FactWithoutBasis[] = [
@@ -66,7 +66,7 @@ export function positiveFact(random: Random): FactWithoutBasis {
     { fact: 'provider', party, host },
     { fact: 'account', party, user: random.pick(['u', 'v']) },
     { fact: 'net', party, process },
-    { fact: 'keeper', party, secret },
+    { fact: 'holder', party, secret },
     { fact: 'reader', party, place },
     { fact: 'mem', process, secret },
     { fact: 'live', process, key: 'k' },

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { actorsOf } from '../../src/custody/actors.ts';
 import { cellText, fullText } from '../../src/custody/answers.ts';
 import { TooManyWays } from '../../src/custody/evaluate/fixpoint.ts';
-import { judge, type Question } from '../../src/custody/evaluate-facts.ts';
+import { evaluateFacts, type Question } from '../../src/custody/evaluate-facts.ts';
 import { explain } from '../../src/custody/explain.ts';
 import type { Fact, Facts, FactWithoutBasis } from '../../src/custody/facts.ts';
 import { exposuresOfSubject } from '../../src/custody/table.ts';
@@ -38,8 +38,8 @@ test('a verdict states who is needed, what the actor holds, and who would notice
   assert.deepEqual(words(arrange({}), 'staff', 'U'), [
     "needs 2 of approver-1, approver-2, approver-3 (holds a part; seen by the operator's log only)",
   ]);
-  assert.deepEqual(words(arrange({ seal: 'quorum' }), 'thief-of-backup', 'M'), [
-    'needs 2 of keeper-1, keeper-2, keeper-3 (holds a locked copy: backup; seen by nobody)',
+  assert.deepEqual(words(arrange({ seal: 'quorum' }), 'attacker-with-backup', 'M'), [
+    'needs 2 of seal-holder-1, seal-holder-2, seal-holder-3 (holds a locked copy: backup; seen by nobody)',
   ]);
   assert.deepEqual(words(inHsm({ host: 'tenant' }), 'operator-as-one', 'M'), [
     'needs tenant (holds a locked copy: cluster-backup; seen by nobody)',
@@ -63,7 +63,7 @@ test('a use is visible to any party with a log that the operator cannot rewrite'
     apart,
     { fact: 'party', party: 'admin', kind: 'hsm-administrator', owner: 'tenant' },
     { fact: 'net', party: 'admin', process: 'hsm' },
-    { fact: 'keeper', party: 'admin', secret: 'hsm-administrator' },
+    { fact: 'holder', party: 'admin', secret: 'hsm-administrator' },
   );
   assert.deepEqual(words(administrator, 'admin', 'U'), ['alone (seen by the tenant independently)']);
   assert.deepEqual(words(administrator, 'tenant', 'U'), ['alone (seen by nobody)']);
@@ -90,7 +90,7 @@ test('choosing the build gives access from the next start, with the tenant if th
     later(deployer('tenant')).map(([, next]) => next),
     ['T', 'O or X or T.', 'T'],
   );
-  assert.equal(cellOf(deployer('auto'), 'thief-of-disk', 'M').cell.fromNextStart, undefined);
+  assert.equal(cellOf(deployer('auto'), 'attacker-with-disk', 'M').cell.fromNextStart, undefined);
 });
 
 test('past exposure is still reported after host, seal or key change', () => {
@@ -103,7 +103,7 @@ test('past exposure is still reported after host, seal or key change', () => {
   };
   const gone = also(arrange({ deleted: true, backups: false, seal: 'tenant' }), ever);
   assert.equal(cellOf(gone, 'root', 'M').cell.now.answer, 'not known');
-  assert.equal(cellOf(gone, 'thief-of-disk', 'M').cell.now.answer, 'nobody on record');
+  assert.equal(cellOf(gone, 'attacker-with-disk', 'M').cell.now.answer, 'nobody on record');
   assert.deepEqual(
     exposuresOfSubject(gone, subject).map(({ party, from, to }) => [party, from, to]),
     [['root', '2026-01-01', '2026-02-01']],
@@ -128,13 +128,13 @@ test("an object is evaluated by the material that encrypted it, not by the key's
 });
 
 test('a path lists each rule, and each fact with its basis', () => {
-  const judged = judge(arrange({ seal: 'passphrase' }), subject);
-  const thief = actorsOf(judged).find(({ id }) => id === 'thief-of-backup');
+  const evaluation = evaluateFacts(arrange({ seal: 'passphrase' }), subject);
+  const thief = actorsOf(evaluation).find(({ id }) => id === 'attacker-with-backup');
   assert.ok(thief);
-  const [path, ...more] = explain(judged, thief, 'M');
+  const [path, ...more] = explain(evaluation, thief, 'M');
   assert.ok(path);
   assert.deepEqual(more, []);
-  assert.deepEqual([path.others, path.brings], [['keeper'], 'locked copy']);
+  assert.deepEqual([path.others, path.brings], [['seal-holder'], 'locked copy']);
   const lines = stepLines(pathSteps(path.step));
   const rules = lines.flatMap((line) => /\[rule (\d+)\]/.exec(line)?.[1] ?? []);
   assert.deepEqual(rules, ['5', '7', '10', '10']);
@@ -152,11 +152,13 @@ test('interchangeable custodians are counted, not listed: 40 of 80 is one entry'
   const many = Array.from({ length: 80 }, (_, index) => `holder-${index}`);
   const facts = also(
     arrange({ seal: 'tenant' }),
-    ...many.map((party): FactWithoutBasis => ({ fact: 'party', party, kind: 'keeper', owner: 'operator' })),
+    ...many.map(
+      (party): FactWithoutBasis => ({ fact: 'party', party, kind: 'seal-holder', owner: 'operator' }),
+    ),
     ...many.map((party): FactWithoutBasis => ({ fact: 'share', party, secret: 'seal' })),
     { fact: 'quorum', secret: 'seal', k: 40 },
   );
-  const { cell, actor } = cellOf(facts, 'thief-of-backup', 'M');
+  const { cell, actor } = cellOf(facts, 'attacker-with-backup', 'M');
   assert.equal(cellText(cell.now, actor), 'K or T');
   assert.deepEqual(
     cell.now.answer === 'needs' &&
@@ -174,7 +176,7 @@ test('too many ways of access cause an error, never a truncated list', () => {
     arrange({}),
     ...many.flatMap((party, index): readonly FactWithoutBasis[] => [
       { fact: 'share', party, secret: 'seal' },
-      { fact: 'law', party, law: `law-${index}` },
+      { fact: 'jurisdiction', party, jurisdiction: `law-${index}` },
     ]),
     { fact: 'quorum', secret: 'seal', k: 12 },
   );

@@ -1,7 +1,7 @@
 /** Names for expected verdicts. Each yields the short form that `cellText` gives in a report. */
 const letters = {
   operator: 'O',
-  'seal keeper': 'K',
+  'seal holder': 'K',
   'third party': 'X',
   tenant: 'T',
   'operator and tenant': 'O and T',

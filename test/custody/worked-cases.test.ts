@@ -9,7 +9,13 @@ import { type Arrangement, arrange, cluster, KEY, OBJECT } from './arrangement.t
 import { cellsOf } from './cells.ts';
 import { type Access, alone, both, needs, onlyThrough } from './verdicts.ts';
 
-const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'] as const;
+const actors = [
+  'staff',
+  'service-account',
+  'operator-as-one',
+  'attacker-with-disk',
+  'attacker-with-backup',
+] as const;
 
 /**
  * Material / use for each of the actors. The first cell is of staff that may run nothing but the command;
@@ -28,14 +34,14 @@ const case2 = [
   both(alone),
   both(alone),
   both(alone),
-  both(needs('seal keeper')),
+  both(needs('seal holder')),
 ];
 const case2p = [
   { material: onlyThrough('operator'), use: alone },
   both(alone),
   both(alone),
-  { material: needs('seal keeper'), use: alone },
-  both(needs('seal keeper')),
+  { material: needs('seal holder'), use: alone },
+  both(needs('seal holder')),
 ];
 const case5 = [
   both(onlyThrough('operator', 'tenant')),
@@ -56,7 +62,7 @@ const case6 = [
   both(alone),
   both(alone),
   both(alone),
-  both(needs('seal keeper', 'tenant')),
+  both(needs('seal holder', 'tenant')),
 ];
 const everywhere = (cell: string) => actors.map(() => both(cell));
 
@@ -68,7 +74,7 @@ const cases: readonly Case[] = [
   [
     '2p without the credentials file',
     { seal: 'passphrase', credentialsFile: false },
-    ...case2p.with(3, both(needs('seal keeper'))),
+    ...case2p.with(3, both(needs('seal holder'))),
   ],
   [
     '2t',
@@ -107,7 +113,7 @@ const cases: readonly Case[] = [
       both(alone),
       both(alone),
       both(alone),
-      both(needs('seal keeper')),
+      both(needs('seal holder')),
     ],
   ],
   [
@@ -136,7 +142,7 @@ const cases: readonly Case[] = [
   ['5s', { ...inHsm, hsm: stopped }, ...case5s],
   ['5s: 4t, disconnected', { ...inHsm, hsm: { ...tenantsCluster, connected: false } }, ...case5s],
   ['6', { inKms: 'imported with receipt', hsm: exported }, ...case6],
-  ['7', { ...inHsm, hsm: { ...cluster, mode: 'unattended' } }, ...case6],
+  ['7', { ...inHsm, hsm: { ...cluster, mode: 'automatic' } }, ...case6],
   ['9, on the operator’s machine', { ...inHsm, hsm: disconnected, backups: false }, ...case5],
   [
     '9, on the tenant’s machine',

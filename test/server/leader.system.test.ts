@@ -291,7 +291,7 @@ test('an approval is spent once, and any node exports and discards the archive o
   const order = await callOperator(follower.data, 'OpenOrder', {
     AccountId,
     Authority: 'Example Court',
-    Law: 'US',
+    Jurisdiction: 'US',
     Basis: 'a warrant',
     DocumentHash: '0'.repeat(64),
     Recipient,

@@ -128,7 +128,7 @@ export class HsmUser {
   }
 
   /** Removes an HSM without a last backup. With `erases`, its machine must answer. */
-  async giveUpHsm(ClusterId: string, HsmId: string, erases: boolean): Promise<void> {
+  async markHsmLost(ClusterId: string, HsmId: string, erases: boolean): Promise<void> {
     const { endpoint, region, credentials } = this.client.config;
     const { protocol, hostname, port } = (await endpoint?.()) ?? assert.fail();
     const api = new ApiClient({
@@ -136,7 +136,7 @@ export class HsmUser {
       region: await region(),
       credentials: await credentials(),
     } as Profile);
-    await api.call(lockholm, 'GiveUpHsm', { ClusterId, HsmId, Erase: erases });
+    await api.call(lockholm, 'MarkHsmLost', { ClusterId, HsmId, Erase: erases });
     await this.reaches(ClusterId, ({ Hsms = [] }) => Hsms.every((hsm) => hsm.HsmId !== HsmId));
   }
 

@@ -99,7 +99,7 @@ export class HostedHsm {
       clusterId: this.plan.clusterId,
       hsmId: this.plan.hsmId,
       bootstrap: bootstraps.indexOf(this.plan.bootstrap),
-      mode: modes.indexOf(this.plan.mode ?? 'attended'),
+      mode: modes.indexOf(this.plan.mode ?? 'manual'),
       mark: this.mark,
       others,
       device: this.device?.name,

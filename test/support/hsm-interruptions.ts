@@ -73,7 +73,7 @@ export class LocalHsm {
       clusterId: 'cluster-abcdefghijk',
       hsmId: this.plan.hsmId ?? 'hsm-first234567',
       bootstrap: bootstraps.indexOf(this.plan.bootstrap ?? 'first'),
-      mode: modes.indexOf(this.plan.mode ?? 'attended'),
+      mode: modes.indexOf(this.plan.mode ?? 'manual'),
       mark: this.mark,
       others: [],
       ...(this.plan.device && { device: this.plan.device.name }),

@@ -1,4 +1,4 @@
-/** Reads an HSM's objects as its host can before activation, and in unattended mode. */
+/** Reads an HSM's objects as its host can before activation, and in automatic unlock mode. */
 import assert from 'node:assert/strict';
 import { createSecretKey } from 'node:crypto';
 import { closeSync, cpSync, openSync, readFileSync } from 'node:fs';

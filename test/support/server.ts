@@ -161,7 +161,7 @@ export async function startProcess(
       },
       async kill(how) {
         const apiProcess =
-          how?.waitsForApiProcess === false ? undefined : partsOf(child.pid ?? 0).get('front');
+          how?.waitsForApiProcess === false ? undefined : partsOf(child.pid ?? 0).get('api-process');
         child.kill('SIGKILL');
         await exited;
         // The API process writes to the data folder until it notices. A frozen one never does.

@@ -24,7 +24,7 @@ const supervisor = startSupervisor({
   liveness: { everyMs: 500, silentTurns: 2, busyTurns: 1_000 },
   log: () => undefined,
 });
-const children = ['front', 'fast', 'slow'] as const;
+const children = ['api-process', 'fast', 'slow'] as const;
 const note = setInterval(() => {
   const pids = children.map((child) => [child, supervisor.pid(child) ?? 0]);
   writeFileSync(join(folder, 'pids'), JSON.stringify(Object.fromEntries(pids)));

@@ -64,7 +64,7 @@ async function refusedAtOnce(line: string): Promise<void> {
 
 const SERVE = 'serve --listen 127.0.0.1:0 --console-listen off';
 const INIT =
-  'init --folder server --recovery-folder safe --public-url https://localhost:4999 --law DE --provider nobody';
+  'init --folder server --recovery-folder safe --public-url https://localhost:4999 --jurisdiction DE --provider nobody';
 
 test('the data folder of a killed server is refused by every command', async () => {
   assert.ok(fs.existsSync(`${databasePath(sample('data'))}-wal`));
@@ -80,6 +80,18 @@ test('the default data folder is refused, and the trial server says how to start
   await refused('backup list', samples);
   const output = await refused(SERVE, samples);
   assert.ok(output.includes(`mv ${sample('data')} ${sample('data-development')}\n`), output);
+});
+
+test('a configuration file that this version cannot read does not hide the refusal', async () => {
+  const config = join(newFolder(), 'lockholm.yaml');
+  for (const outdated of [
+    'facts: [{ fact: law, party: operator, law: DE, declared-by: A, declared-at: 2026-01-01 }]',
+    'lone-snapshots: elsewhere',
+  ]) {
+    fs.writeFileSync(config, `data: ${sample('data')}\n${outdated}\n`);
+    for (const command of ['serve', 'status', 'doctor', 'admin set log-level=debug'])
+      await refusedAtOnce(`${command} --config ${config}`);
+  }
 });
 
 test('the folder of a node is refused, also as the folder of the HSMs’ files', async () => {

@@ -77,7 +77,7 @@ async function newSource(name: string): Promise<string> {
   return path(name);
 }
 
-const puller = newPuller('pulled', { DAYS: '2' });
+const puller = newPuller('off-site', { DAYS: '2' });
 
 test('each run is a whole repository, and shares unchanged files with the one before', async () => {
   succeeded(await site.s3('PUT', '/files/large', { body: LARGE }));
@@ -120,7 +120,7 @@ test('a server that shows an old state, or does not answer, makes no run and exp
 test('only regular files of the repository’s own folders arrive, and only their owner can read them', async () => {
   const source = await newSource('tricks');
   fs.symlinkSync(puller.run(2), join(source, 'files/link'));
-  fs.symlinkSync('/etc/passwd', join(source, 'pulled'));
+  fs.symlinkSync('/etc/passwd', join(source, 'off-site'));
   fs.writeFileSync(join(source, 'manifest.json'), '');
   fs.writeFileSync(join(source, 'files/-rf \n\u001b[2J'), '', { mode: 0o6777 });
   await runShell('mkfifo files/pipe', { cwd: source, env: { PATH: process.env.PATH ?? '' } });

@@ -68,23 +68,29 @@ describe('npm run tour', () => {
 });
 
 describe('comparing the result of the legal order with the report', () => {
-  const arrangement = { way: 'customer-key', object: 'o', subject: 'k' } as const;
+  const arrangement = { option: 'customer-managed-key', object: 'o', subject: 'k' } as const;
   const basis = { basis: 'assumed', because: 'a test' } as const;
   /**
    * Material in clear on the disk, where the tour reads it; without `readable`, under a secret that is
    * elsewhere.
    */
   const facts = (readable: boolean): readonly Fact[] => [
-    { fact: 'party', party: 'thief-of-disk', kind: 'thief-of-disk', owner: 'nobody', basis },
+    { fact: 'party', party: 'attacker-with-disk', kind: 'attacker-with-disk', owner: 'nobody', basis },
     { fact: 'place', place: 'data-folder', kind: 'data', host: 'h', basis },
-    { fact: 'reader', party: 'thief-of-disk', place: 'data-folder', basis },
+    { fact: 'reader', party: 'attacker-with-disk', place: 'data-folder', basis },
     { fact: 'stored', secret: 'm', place: 'data-folder', under: readable ? 'clear' : 'elsewhere', basis },
     { fact: 'material', key: 'k', material: 'm', basis },
     { fact: 'came', material: 'm', from: 'inside', basis },
   ];
   const report = (readable: boolean, operator: string): Report => {
-    const cell = { text: operator, answer: operator, ways: [], inFull: [] };
-    const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+    const cell = { text: operator, answer: operator, options: [], inFull: [] };
+    const actors = [
+      'staff',
+      'service-account',
+      'operator-as-one',
+      'attacker-with-disk',
+      'attacker-with-backup',
+    ];
     const rows = actors.map((id) => ({ actor: { id }, cells: { M: cell, U: cell, P: cell } }));
     const subjects = [{ name: 'k', evaluated: { key: 'k' }, rows, facts: facts(readable) }];
     return { validAt: { time: '2026-11-24T00:00:00Z' }, subjects } as unknown as Report;

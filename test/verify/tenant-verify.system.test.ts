@@ -86,7 +86,7 @@ async function produceOrder(more = {}): Promise<string> {
   const order = await callUnchecked<{ OrderId: string }>(data, 'OpenOrder', {
     AccountId: ACME,
     Authority: 'Example Court',
-    Law: 'US',
+    Jurisdiction: 'US',
     Basis: 'a warrant',
     DocumentHash: '0'.repeat(64),
     Recipient: await identityToRecipient(await generateIdentity()),

@@ -17,11 +17,13 @@ export async function drill({ server, credentials }: Cluster): Promise<number> {
   );
   const clients = Array.from({ length: CLIENTS }, () => new Client(server.endpoint, credentials, ATTEMPTS));
   const checker = await Checker.create(new Client(server.endpoint, credentials, ATTEMPTS), server.data);
-  console.log('\nCreating and disabling keys, encrypting, granting and revoking rights, overwriting objects');
+  console.log(
+    '\nCreating and disabling keys, encrypting, granting and revoking permissions, overwriting objects',
+  );
   const result = await checker.run(clients, async () => {
     const leader = await until('a node leads', () => findLeader(folders));
     const killed = performance.now();
-    process.kill(Number(readFileSync(join(leader, 'front-lock.pid'), 'utf8')), 'SIGKILL');
+    process.kill(Number(readFileSync(join(leader, 'api-lock.pid'), 'utf8')), 'SIGKILL');
     console.log(`Killed node ${folders.indexOf(leader) + 1}, the leader, with SIGKILL`);
     const next = await until('a node has taken over', () => findLeader(folders));
     const seconds = ((performance.now() - killed) / 1000).toFixed(1);

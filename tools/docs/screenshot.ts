@@ -25,14 +25,14 @@ const images = join(import.meta.dirname, '../../docs/images');
 await using closing = new AsyncDisposableStack();
 const folder = closing.use(await mkdtempDisposable(join(tmpdir(), 'lockholm-picture-'))).path;
 const parties = ['--self-hosted', 'yes', '--provider', 'Example Cloud'];
-const laws = ['--provider-law', 'US', '--law', 'DE'];
+const jurisdictions = ['--provider-jurisdiction', 'US', '--jurisdiction', 'DE'];
 const lockholm = (...args: readonly string[]) =>
   execFileSync(process.execPath, [lockholmMain, ...args], {
     cwd: folder,
     env: { HOME: folder },
     stdio: 'pipe',
   });
-lockholm('custody', 'declare', ...parties, ...laws);
+lockholm('custody', 'declare', ...parties, ...jurisdictions);
 
 const server = await startServer({
   data: join(folder, 'data'),

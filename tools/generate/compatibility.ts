@@ -267,7 +267,7 @@ ${operationLists(cloudHsmService)}
   whose port 2223 the HSM really listens; \`IpAddress\` chooses it. \`NetworkType\` \`DUALSTACK\` is refused.
 - \`AwsHardwareCertificate\` and \`ManufacturerHardwareCertificate\` are absent, because there is no hardware.
   \`PreCoPassword\` is absent too, because activation creates the first administrator.
-- The tag \`lockholm:mode\` in \`CreateCluster\` (\`attended\`, the default, or \`unattended\`) selects manual or automatic unlock.
+- The tag \`lockholm:mode\` in \`CreateCluster\` (\`manual\`, the default, or \`automatic\`) selects manual or automatic unlock.
   After that, the tag is read-only and shows the mode that the HSMs report.
 - The tag \`lockholm:client-networks\` of a cluster [takes the place of its security group](../deployment/hosts.md#client-networks).
 - The tag \`lockholm:device\` in \`CreateCluster\` keeps the cluster's keys in a [hardware HSM (PKCS#11 token)](../kms/hardware-hsms.md).

@@ -14,9 +14,9 @@ type Facts = readonly Readonly<Record<string, string>>[];
 const common: Facts = [
   { fact: 'provider', party: 'root', host: 'this' },
   { fact: 'party', party: 'the customer', kind: 'tenant', owner: 'tenant' },
-  { fact: 'law', party: 'owner', law: 'DE' },
+  { fact: 'jurisdiction', party: 'owner', jurisdiction: 'DE' },
 ];
-const atProvider: Facts = [...common, { fact: 'law', party: 'operator', law: 'US' }];
+const atProvider: Facts = [...common, { fact: 'jurisdiction', party: 'operator', jurisdiction: 'US' }];
 
 async function withSettings(folder: string, name: string, facts: Facts, more: object = {}) {
   const by = { 'declared-by': 'the tour', 'declared-at': new Date().toISOString().slice(0, 10) };
@@ -64,7 +64,7 @@ export async function startOwnServer(folder: string, provider: Server): Promise<
     ...common,
     { fact: 'selfhosted', account: FIRST_ACCOUNT },
     { fact: 'party', party: 'the provider', kind: 'bucket-provider', owner: 'the provider' },
-    { fact: 'law', party: 'the provider', law: 'US' },
+    { fact: 'jurisdiction', party: 'the provider', jurisdiction: 'US' },
   ];
   const settings = {
     objects: `s3://${PROVIDERS_BUCKET}/objects`,

@@ -36,15 +36,15 @@ export async function tour({ folder, pages, hasConsole }: TourOptions) {
   const holder = await storeInOwnHsms({ server: withOwnHsms, file, folder });
   const own = await startOwnServer(folder, server);
   const inBucket = await storeOnOwnServer({ server: own, file, folder });
-  const ways: CompareEncryptionResponse = JSON.parse(
+  const options: CompareEncryptionResponse = JSON.parse(
     await lockholm('custody', 'compare', '--json', '--data', server.data),
   );
 
-  const orders = new Orders(folder, file, ways);
+  const orders = new Orders(folder, file, options);
   await orders.serve(server, tenant, tenant.arrangements);
   await orders.serve(withOwnHsms, holder, [holder.inStore]);
   await holder.disconnectStore();
-  await orders.serve(withOwnHsms, holder, [{ ...holder.inStore, way: 'own-hsms-disconnected' }]);
+  await orders.serve(withOwnHsms, holder, [{ ...holder.inStore, option: 'own-hsms-disconnected' }]);
   await orders.serveOnBucket(server, own, inBucket);
   await Promise.all([withOwnHsms.stop(), own.stop()]);
 
@@ -59,7 +59,7 @@ export async function tour({ folder, pages, hasConsole }: TourOptions) {
   title(
     'Who can read the file without your cooperation? These are the answers of `lockholm custody compare`:',
   );
-  showComparison(ways);
+  showComparison(options);
   const page = join(pages, 'custody.html');
   await writePage(server.data, page);
   line(`The full report, for a browser: ${page}`);
@@ -75,14 +75,14 @@ class Orders {
   readonly problems: string[] = [];
   readonly #folder: string;
   readonly #file: TourFile;
-  readonly #ways: CompareEncryptionResponse;
+  readonly #options: CompareEncryptionResponse;
   /** The password of each key store that an earlier order found. */
   readonly #passwords = new Map<Tenant, string | undefined>();
 
-  constructor(folder: string, file: TourFile, ways: CompareEncryptionResponse) {
+  constructor(folder: string, file: TourFile, options: CompareEncryptionResponse) {
     this.#folder = folder;
     this.#file = file;
-    this.#ways = ways;
+    this.#options = options;
   }
 
   async serve(server: Server, tenant: Tenant, arrangements: readonly Arrangement[]): Promise<void> {
@@ -98,7 +98,7 @@ class Orders {
         arrangement.subject === tenant.inStore.subject ? hsm : undefined,
       );
       this.results.push(resultOf(arrangement, attempts, report));
-      this.problems.push(...levelContradictions(arrangement, report, this.#ways));
+      this.problems.push(...levelContradictions(arrangement, report, this.#options));
     }
     this.#passwords.set(tenant, order.storePassword(tenant.inStore));
     order.end();
@@ -109,6 +109,6 @@ class Orders {
     const use = (await askBucket(provider, this.#file)).got.length > 0;
     const contradictions = use ? ['the file is in clear in the provider’s bucket'] : [];
     this.results.push({ arrangement, obtained: { material: false, use }, contradictions });
-    this.problems.push(...levelContradictions(arrangement, await reportOf(own.data), this.#ways));
+    this.problems.push(...levelContradictions(arrangement, await reportOf(own.data), this.#options));
   }
 }

@@ -133,7 +133,7 @@ interface EffectsProps extends RemovePersonResponse {
   readonly onKeep: (kept: readonly string[]) => void;
 }
 
-function Effects({ Keys, Rights, OtherAccounts, kept, onKeep }: EffectsProps) {
+function Effects({ Keys, Permissions, OtherAccounts, kept, onKeep }: EffectsProps) {
   const active = Keys.filter(({ Outcome }) => Outcome !== 'inactive');
   return (
     <SpaceBetween size="l">
@@ -179,12 +179,12 @@ function Effects({ Keys, Rights, OtherAccounts, kept, onKeep }: EffectsProps) {
           administrator of each account removes the person there.
         </Alert>
       )}
-      {Rights.length > 0 && (
+      {Permissions.length > 0 && (
         <Alert
           type="warning"
           header="Removal does not revoke the following. Check each item that this person may know or control."
         >
-          {Rights.map(({ Name, Why, Steps }) => (
+          {Permissions.map(({ Name, Why, Steps }) => (
             <div key={`${Name} ${Why}`}>
               <Box variant="p">
                 {Name}: {Why}

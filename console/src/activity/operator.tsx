@@ -107,7 +107,7 @@ const produces = ({ Operation, Statement }: OperatorAction, order: string): bool
   Operation === 'ProduceOrder' && JSON.parse(Statement).input.OrderId === order;
 
 const orderColumns = (actions: readonly OperatorAction[]): readonly Column<Order>[] => [
-  { header: 'Authority', value: ({ Authority, Law }) => `${Authority} (${Law})` },
+  { header: 'Authority', value: ({ Authority, Jurisdiction }) => `${Authority} (${Jurisdiction})` },
   { header: 'Legal basis', value: ({ Basis }) => Basis },
   {
     header: 'Scope',

@@ -1,12 +1,12 @@
 /**
- * The table that compares encryption options ("ways" in the code). Each row is an option, each column a
+ * The table that compares encryption options. Each row is an option, each column a
  * *party* (such as the operator or a government), and each cell shows whether that party could read the data.
  * Rows are grouped by where the key is stored, and equal cells within a group are merged.
  */
 import Popover from '@cloudscape-design/components/popover';
 import { Fragment } from 'react';
 import { optionGroups, rowSpanOf } from '../../../src/custody/levels.ts';
-import type { CompareEncryptionResponse, EncryptionWay, WayId } from '../api/lockholm.ts';
+import type { CompareEncryptionResponse, EncryptionOption, OptionId } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
 import { StepList } from './answer.tsx';
 import { RowVerdicts, Verdict } from './verdict.tsx';
@@ -24,15 +24,15 @@ export const PRICES = 'Lockholm charges nothing. The prices are what AWS would c
  * Returns the option's monthly price on AWS. Returns an empty string for running your own server, which has
  * no equivalent on AWS.
  */
-const priceOf = ({ Id, MonthlyCents }: EncryptionWay): string =>
+const priceOf = ({ Id, MonthlyCents }: EncryptionOption): string =>
   Id === 'own-server' ? '' : `${dollars.format(MonthlyCents / 100)} on AWS`;
 
 /** The page on which each option is set up. Options without a page show commands instead. */
-const starts: Readonly<Partial<Record<WayId, string>>> = {
+const starts: Readonly<Partial<Record<OptionId, string>>> = {
   'default-key': '/buckets/_create',
-  'customer-key': '/keys/create',
+  'customer-managed-key': '/keys/create',
   'imported-key': '/keys/create?origin=EXTERNAL',
-  'key-store': '/keys/stores',
+  'custom-key-store': '/keys/stores',
 };
 
 /** A cell of the table. For merged cells, `row` is the first of their rows. */
@@ -47,11 +47,11 @@ interface OptionTableProps {
   readonly choice?: { readonly chosen: Cell; readonly choose: (cell: Cell) => void };
 }
 
-export function OptionTable({ comparison: { Parties, Ways }, choice }: OptionTableProps) {
+export function OptionTable({ comparison: { Parties, Options }, choice }: OptionTableProps) {
   // A narrow window shows only the chosen party's column.
   const look = (column: number) => (choice && column !== choice.chosen.column ? 'other' : '');
   return (
-    <table className="ways" aria-label="Encryption options">
+    <table className="options" aria-label="Encryption options">
       <thead>
         <tr>
           <th scope="col">
@@ -67,21 +67,21 @@ export function OptionTable({ comparison: { Parties, Ways }, choice }: OptionTab
         </tr>
       </thead>
       <tbody>
-        {Ways.map((way, row) => (
-          <Fragment key={way.Id}>
-            <GroupHeading before={way.Id} columns={Parties.length} />
+        {Options.map((option, row) => (
+          <Fragment key={option.Id}>
+            <GroupHeading before={option.Id} columns={Parties.length} />
             <tr>
               <th scope="row">
-                <strong>{choice ? <OptionSetupLink way={way} /> : way.Name}</strong>
-                <Line text={way.About} price={priceOf(way)} />
+                <strong>{choice ? <OptionSetupLink option={option} /> : option.Name}</strong>
+                <Line text={option.About} price={priceOf(option)} />
                 {!choice && (
                   <RowVerdicts
-                    all={way.Ratings.map((rating, i) => ({ ...rating, Name: Parties[i]?.Name ?? '' }))}
+                    all={option.Ratings.map((rating, i) => ({ ...rating, Name: Parties[i]?.Name ?? '' }))}
                   />
                 )}
               </th>
-              {way.Ratings.map((rating, column) => {
-                const span = rowSpanOf(Ways, row, column);
+              {option.Ratings.map((rating, column) => {
+                const span = rowSpanOf(Options, row, column);
                 const content = (
                   <>
                     <Verdict rating={rating} />
@@ -120,7 +120,7 @@ export function OptionTable({ comparison: { Parties, Ways }, choice }: OptionTab
 }
 
 /** Renders the heading of the group that begins with the option `before`, if a group begins there. */
-function GroupHeading({ before, columns }: { readonly before: WayId; readonly columns: number }) {
+function GroupHeading({ before, columns }: { readonly before: OptionId; readonly columns: number }) {
   const group = optionGroups[before];
   return (
     group && (
@@ -145,7 +145,7 @@ const Line = ({ text, price }: { readonly text: string; readonly price: string }
 /**
  * An option's name, as a link to the page that sets it up, or as a button that shows the commands for that.
  */
-function OptionSetupLink({ way: { Id, Name, Steps } }: { readonly way: EncryptionWay }) {
+function OptionSetupLink({ option: { Id, Name, Steps } }: { readonly option: EncryptionOption }) {
   const start = starts[Id];
   return start ? (
     <Link to={start} fontSize="inherit">

@@ -5,12 +5,12 @@
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
 import { useState } from 'react';
-import { allJurisdictions, lawName } from '../../../src/custody/jurisdictions.ts';
+import { allJurisdictions, jurisdictionName } from '../../../src/custody/jurisdictions.ts';
 import type { Reader } from '../api/lockholm.ts';
 import { toneOf, Verdict } from './verdict.tsx';
 
 const governments = allJurisdictions
-  .map((law) => ({ label: lawName(law), value: `authority:${law}` }))
+  .map((jurisdiction) => ({ label: jurisdictionName(jurisdiction), value: `authority:${jurisdiction}` }))
   .sort((a, b) => a.label.localeCompare(b.label));
 
 interface ReadersProps {

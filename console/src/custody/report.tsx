@@ -117,7 +117,7 @@ function Report({ comparison, pages, time }: ReportProps) {
         {subjects.length > 0 && (
           <div>
             <h3>Your keys and data</h3>
-            <table className="ways">
+            <table className="options">
               <thead>
                 <tr>
                   <th scope="col">

@@ -5,7 +5,7 @@
 import FormField from '@cloudscape-design/components/form-field';
 import Select, { type SelectProps } from '@cloudscape-design/components/select';
 import { useState } from 'react';
-import { allJurisdictions, lawName } from '../../../src/custody/jurisdictions.ts';
+import { allJurisdictions, jurisdictionName } from '../../../src/custody/jurisdictions.ts';
 import {
   hasProvider,
   isUndeclared,
@@ -15,9 +15,13 @@ import {
 import type { SetUp } from '../api/lockholm.ts';
 
 /** The options for the choice of a jurisdiction. */
-const laws: readonly SelectProps.Option[] = allJurisdictions
-  .toSorted((a, b) => lawName(a).localeCompare(lawName(b)))
-  .map((law) => ({ value: law, label: jurisdictionListText([law]), filteringTags: [lawName(law)] }));
+const jurisdictions: readonly SelectProps.Option[] = allJurisdictions
+  .toSorted((a, b) => jurisdictionName(a).localeCompare(jurisdictionName(b)))
+  .map((jurisdiction) => ({
+    value: jurisdiction,
+    label: jurisdictionListText([jurisdiction]),
+    filteringTags: [jurisdictionName(jurisdiction)],
+  }));
 
 interface QuestionsProps {
   readonly setUp: SetUp;
@@ -25,13 +29,13 @@ interface QuestionsProps {
 }
 
 export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
-  const { RunBy, Machine, Host, YourLaws } = setUp;
+  const { RunBy, Machine, Host, YourJurisdictions } = setUp;
   // `RunBy` defaults to `provider`, so track separately whether the user has answered that question.
   const [hasRunner, setHasRunner] = useState(!isUndeclared(setUp));
   const theirs = providerJurisdictions(setUp);
   // One question sets the jurisdictions of both the operator and the hosting provider.
   const change = (part: Partial<SetUp>, all = theirs) =>
-    onChange({ ...setUp, OperatorLaws: all, HostLaws: all, ...part });
+    onChange({ ...setUp, OperatorJurisdictions: all, HostJurisdictions: all, ...part });
   const isProviders = hasRunner && RunBy === 'provider';
   return (
     <fieldset className="set-up" aria-label="Your deployment">
@@ -52,8 +56,8 @@ export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
       />
       <JurisdictionChoice
         label="Your jurisdiction"
-        value={YourLaws}
-        onChange={(next) => onChange({ ...setUp, YourLaws: next })}
+        value={YourJurisdictions}
+        onChange={(next) => onChange({ ...setUp, YourJurisdictions: next })}
       />
       {hasRunner && hasProvider(setUp) && (
         <JurisdictionChoice
@@ -97,7 +101,7 @@ const JurisdictionChoice = ({ label, value = [], onChange }: ChoiceProps<readonl
       filteringAriaLabel="Find a country"
       filteringPlaceholder="Find a country"
       expandToViewport
-      options={laws}
+      options={jurisdictions}
       selectedOption={value.length === 0 ? null : { value: value.join(), label: jurisdictionListText(value) }}
       onChange={({ detail: { selectedOption } }) => onChange([selectedOption.value ?? []].flat())}
     />

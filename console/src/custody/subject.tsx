@@ -63,7 +63,7 @@ function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
   const [question, change] = useQuestion();
   const { supposed } = question;
   // The default is the first listed reader or, failing that, external principals.
-  const who = question.who || (today.Readers[0]?.Actor ?? 'strangers');
+  const who = question.who || (today.Readers[0]?.Actor ?? 'external-principals');
   const asked = useCustody('AskCustody', { ...inputOf(question), Who: who, WithDiagrams: true });
   const described = useCustody('DescribeCustody', inputOf(question));
   const headline = useRef<HTMLDivElement>(null);

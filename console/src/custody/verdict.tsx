@@ -16,10 +16,10 @@ import './custody.css';
  */
 export type Tone = Level | 'yours';
 
-/** The icon for each answer. `for-ever` is "Yes, permanently", and `for-now` is "Yes, until revoked". */
+/** The icon for each answer. */
 export const icons: Readonly<Record<Level, IconProps.Name>> = {
-  'for-ever': 'key',
-  'for-now': 'unlocked',
+  permanently: 'key',
+  'until-revoked': 'unlocked',
   'not-known': 'support',
   'only-through': 'user-profile',
   no: 'lock-private',

@@ -73,7 +73,7 @@ function Comparison({
   readonly comparison: CompareEncryptionResponse;
   readonly setUp: SetUp | undefined;
 }) {
-  const { Parties, Ways } = comparison;
+  const { Parties, Options } = comparison;
   const [chosen, setChosen] = useState<Cell>({ row: 0, column: firstConcern(comparison) });
   const [shown, show] = useState<'path' | 'assumptions'>();
   const toggle = (part: typeof shown) => show(shown === part ? undefined : part);
@@ -83,9 +83,9 @@ function Comparison({
     panel.current?.scrollIntoView({ block: 'nearest' });
   }
   const { Actor: who = '', Name: name = '' } = Parties[chosen.column] ?? {};
-  const { Subject = '', Name: way = '' } = Ways[chosen.row] ?? {};
+  const { Subject = '', Name: option = '' } = Options[chosen.row] ?? {};
   // The number of further options whose cells are merged with the selected cell.
-  const below = rowSpanOf(Ways, chosen.row, chosen.column) - 1;
+  const below = rowSpanOf(Options, chosen.row, chosen.column) - 1;
   const others = below === 0 ? '' : ` and the ${below === 1 ? 'option' : `${below} options`} below it`;
   const asked = useCustody('AskCustody', { Who: who, Subject, SetUp: setUp, WithDiagrams: true });
   const options = Parties.map(({ Name }, column) => ({ value: String(column), label: Name }));
@@ -108,7 +108,7 @@ function Comparison({
               key={`${who} ${Subject}`}
               answer={answer}
               onAssumption="Answer the questions at the top. Until then, this answer assumes the worst case."
-              about={`${name}, with “${way}”${others}`}
+              about={`${name}, with “${option}”${others}`}
               action={
                 <Button variant="inline-link" ariaExpanded={shown === 'path'} onClick={() => toggle('path')}>
                   {shown === 'path' ? 'Hide the path' : 'Show the path'}

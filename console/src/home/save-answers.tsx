@@ -29,11 +29,11 @@ export function SaveAnswers({ declared, answers, reload }: SaveAnswersProps) {
   const [host, setHost] = useState('');
   const record = useMutation({
     async mutationFn() {
-      await lockholm.call('PutAccountLaw', { Laws: answers.YourLaws });
+      await lockholm.call('PutAccountJurisdiction', { Jurisdictions: answers.YourJurisdictions });
       await reload();
     },
   });
-  const hasNewJurisdiction = answers.YourLaws.join() !== declared.SetUp.YourLaws.join();
+  const hasNewJurisdiction = answers.YourJurisdictions.join() !== declared.SetUp.YourJurisdictions.join();
   const command = declareCommand(
     { ...answers, Host: answers.Host ?? (host.trim() || undefined) },
     declared.Account,
@@ -81,16 +81,28 @@ const FIRST_ACCOUNT = '000000000000';
  * been chosen.
  */
 function declareCommand(setUp: SetUp, account: string): string | undefined {
-  const { RunBy, Machine, Host = 'Hosting company', OperatorLaws, HostLaws, YourLaws } = setUp;
+  const {
+    RunBy,
+    Machine,
+    Host = 'Hosting company',
+    OperatorJurisdictions,
+    HostJurisdictions,
+    YourJurisdictions,
+  } = setUp;
   if (Machine === 'undeclared') return undefined;
-  const option = (name: string, laws: readonly string[], party = '') =>
-    laws.length > 0 ? [name, party + laws.join()] : [];
+  const option = (name: string, jurisdictions: readonly string[], party = '') =>
+    jurisdictions.length > 0 ? [name, party + jurisdictions.join()] : [];
   const runner =
     RunBy === 'you'
-      ? [account === FIRST_ACCOUNT ? 'yes' : account, ...option('--law', YourLaws)]
-      : ['no', ...option('--law', OperatorLaws), ...option('--law', YourLaws, `${account}=`)];
+      ? [account === FIRST_ACCOUNT ? 'yes' : account, ...option('--jurisdiction', YourJurisdictions)]
+      : [
+          'no',
+          ...option('--jurisdiction', OperatorJurisdictions),
+          ...option('--jurisdiction', YourJurisdictions, `${account}=`),
+        ];
   // The first value is the answer to `--provider` for a machine that the operator owns.
-  const machine = Machine === 'own' ? ['nobody'] : [Host, ...option('--provider-law', HostLaws)];
+  const machine =
+    Machine === 'own' ? ['nobody'] : [Host, ...option('--provider-jurisdiction', HostJurisdictions)];
   return ['lockholm', 'custody', 'declare', '--self-hosted', ...runner, '--provider', ...machine]
     .map(quoteForShell)
     .join(' ');

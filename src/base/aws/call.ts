@@ -280,7 +280,7 @@ export type ConditionValues =
  */
 export type GrantMatch = 'caller' | 'source' | 'account';
 
-/** An action on a resource that must be authorised before an operation runs. */
+/** An action on a resource that must be authorized before an operation runs. */
 export interface Target {
   readonly action: string;
   /** Resource ARN, or `*` for actions without one. */
@@ -325,7 +325,7 @@ export interface Operation<Input = unknown, Output = unknown, Resolved = unknown
   readonly output: StructureShape | null;
   readonly readOnly: boolean;
   /**
-   * Looks up the resources in the input without checking their state. The pipeline authorises `targets`
+   * Looks up the resources in the input without checking their state. The pipeline authorizes `targets`
    * before `run`.
    */
   resolve(input: Input, call: Call<Change>): Promise<Resolution<Resolved>> | Resolution<Resolved>;

@@ -14,7 +14,7 @@ export type SecretsLocation = (typeof secretsLocations)[number];
  * `elsewhere`, and also that the cluster has a new unlock code, which only a separate person holds
  * (docs/audit/custody-report.md, "HSM quorum authentication").
  */
-export const WITH_HOLDER = 'keeper';
+export const WITH_HOLDER = 'holder';
 
 /**
  * Returns the command that sets the tag. Without `region`, the command uses the Region of the user's profile.

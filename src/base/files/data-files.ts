@@ -50,7 +50,7 @@ export const recoveryChoicePath = (data: string): string => join(data, 'recover.
  * A marker for recovery mode. It exists from when a single server is found to be older than its backup
  * repository until the server is restored.
  */
-export const recoveryModePath = (data: string): string => join(data, 'held');
+export const recoveryModePath = (data: string): string => join(data, 'recovery-mode');
 /** The data that `lockholm recover` has replaced on a single server. */
 export const replacedPath = (data: string): string => join(data, 'replaced');
 /**

@@ -58,9 +58,9 @@ const FORMAT = 2;
 const DEVELOPMENT_MARK = 'lockholm data format 1\n';
 /**
  * The longest real path of a data folder, in bytes. SQLite opens no file whose path has more than 512 bytes
- * (MAX_PATHNAME in its os_unix.c), and the longest name of its files is `front-lock.db-journal`.
+ * (MAX_PATHNAME in its os_unix.c), and the longest name of its files is `drill-lock.db-journal`.
  */
-const MAX_PATH = 512 - '/front-lock.db-journal'.length;
+const MAX_PATH = 512 - '/drill-lock.db-journal'.length;
 /**
  * Files that do not make a folder non-empty: leftovers of an interrupted server startup, and a mount point's
  * lost+found.

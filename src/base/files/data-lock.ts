@@ -10,10 +10,10 @@ import { DataFolderError, refuseDevelopmentFolder } from './data-folder.ts';
 import { lockFile } from './exclusive-file.ts';
 
 /**
- * The locks: `lock` for the supervisor, `front-lock` for the API process, and `drill-lock` for `backup
+ * The locks: `lock` for the supervisor, `api-lock` for the API process, and `drill-lock` for `backup
  * drill`.
  */
-export type LockName = 'lock' | 'front-lock' | 'drill-lock';
+export type LockName = 'lock' | 'api-lock' | 'drill-lock';
 
 const RETRY_MS = 20;
 

@@ -14,7 +14,7 @@ const OTHERS = 0o077;
  * folder, so the code that reads it checks it instead.
  */
 const LOCKHOLM_FILES =
-  /^(?:VERSION|lockholm\.db.*|journal|objects|hsm(?:-marks|-backups)?|node|credentials.*|config|operator\.json|restore\.json|(?:front-)?lock\.(?:db|pid).*)$/;
+  /^(?:VERSION|lockholm\.db.*|journal|objects|hsm(?:-marks|-backups)?|node|credentials.*|config|operator\.json|restore\.json|(?:api-)?lock\.(?:db|pid).*)$/;
 
 /**
  * Returns the relative paths of files with group or other permissions. Symbolic links have no mode and are

@@ -1,5 +1,5 @@
 /** Calls the operator socket of a key host, HSM host or volume host. */
-import type { CutOff, KeyHostState } from '../../server/key-host/operator.ts';
+import type { KeyHostState, Revocation } from '../../server/key-host/operator.ts';
 import type { UseQuestion, UseReport } from '../../server/key-host/use-report.ts';
 import type { DescribedMachine } from '../../server/supervisor/machine-socket.ts';
 import { callUnchecked } from './operator-client.ts';
@@ -7,7 +7,7 @@ import { callUnchecked } from './operator-client.ts';
 /** The result of each operation of a key host. */
 interface Answers {
   readonly DescribeKeyHost: KeyHostState;
-  readonly CutOff: CutOff;
+  readonly RevokeAccess: Revocation;
   readonly DescribeUses: UseReport;
 }
 

@@ -75,7 +75,7 @@ export async function callUnchecked<Output>(
   throw new OperatorFailure(
     message + cause,
     code,
-    code === RECOVERY_MODE_ERROR ? JSON.parse(body).hold : undefined,
+    code === RECOVERY_MODE_ERROR ? JSON.parse(body).recoveryMode : undefined,
   );
 }
 
@@ -105,18 +105,18 @@ export const sealedHint = (data: string): Promise<string> =>
   callOperator(data, 'DescribeSeal', {}, 2000).then(
     (state) => (state.Sealed ? `\nIn ${data}: ${waitingFor(state)}` : ''),
     (error: unknown) =>
-      error instanceof OperatorFailure && error.hold ? `\nIn ${data}: ${error.message}` : '',
+      error instanceof OperatorFailure && error.recoveryMode ? `\nIn ${data}: ${error.message}` : '',
   );
 
 /**
- * The health check's response if the server is not ready. In recovery mode it has `hold`, the cause of that
- * mode, instead of `reason`.
+ * The health check's response if the server is not ready. In recovery mode it has `recoveryMode`, the cause
+ * of that mode, instead of `reason`.
  */
 interface Unready {
   readonly reason?: string;
   /** The kind of the problem that `reason` describes, such as `KeyHostUnavailable`. */
   readonly problem?: string;
-  readonly hold?: RecoveryMode;
+  readonly recoveryMode?: RecoveryMode;
 }
 
 /**
@@ -150,16 +150,16 @@ export const findKeyHostOutage = (data: string): Promise<string | undefined> =>
 
 /** Whether the server on `data` is running in recovery mode. Never rejects. */
 export const reportsRecoveryMode = async (data: string): Promise<boolean> =>
-  (await askHealth(data))?.hold !== undefined;
+  (await askHealth(data))?.recoveryMode !== undefined;
 
 /** A call that the server refused. */
 export class OperatorFailure extends Failure {
   readonly code: string | undefined;
   /** The cause of recovery mode, if the server is in that mode. */
-  readonly hold: RecoveryMode | undefined;
-  constructor(message: string, code: string | undefined, hold?: RecoveryMode) {
+  readonly recoveryMode: RecoveryMode | undefined;
+  constructor(message: string, code: string | undefined, recoveryMode?: RecoveryMode) {
     super(message);
-    this.hold = hold;
+    this.recoveryMode = recoveryMode;
     this.code = code;
   }
 }

@@ -22,7 +22,7 @@ export async function decryptShares(
     throw new Failure(
       `${path} has no unencrypted private key from age-keygen. If it has a passphrase or needs a plugin, run: ${WITH_AGE}`,
     );
-  const all = Slots.flatMap(({ Custodians = [] }) => Custodians);
+  const all = Slots.flatMap(({ Holders = [] }) => Holders);
   const shares = await Promise.all(all.map(({ Share }) => decryptWithIdentities(identities, Share)));
   const own = shares.filter((share) => share !== undefined);
   if (own.length === 0)

@@ -36,8 +36,8 @@ function namesIn(answer: string): string {
 }
 
 const jurisdictionQuestion = (key: string): Question => ({
-  key: `${key}-law`,
-  takes: '<laws>',
+  key: `${key}-jurisdiction`,
+  takes: '<jurisdictions>',
   text: `the jurisdiction of that ${key}, such as US`,
   parse(answer) {
     if (jurisdictionsIn(answer).length === 0) throw new Error('give a country');
@@ -72,12 +72,17 @@ export const holderQuestions: readonly Question[] = [
  * was given without a company, because it would not be declared.
  */
 function legalFacts(answers: Answers, key: 'holder' | 'provider'): Replacement['facts'] {
-  const [companies, laws] = [companiesIn(answers[key]), jurisdictionsIn(answers[`${key}-law`])];
-  if (companies.length === 0 && laws.length > 0)
+  const [companies, jurisdictions] = [
+    companiesIn(answers[key]),
+    jurisdictionsIn(answers[`${key}-jurisdiction`]),
+  ];
+  if (companies.length === 0 && jurisdictions.length > 0)
     throw refusal(
-      `--${key}-law needs --${key} with a name. If your own staff there are under another jurisdiction, give a name for them.`,
+      `--${key}-jurisdiction needs --${key} with a name. If your own staff there are under another jurisdiction, give a name for them.`,
     );
-  return companies.flatMap((party) => laws.map((law) => ({ fact: 'law', party, law })));
+  return companies.flatMap((party) =>
+    jurisdictions.map((jurisdiction) => ({ fact: 'jurisdiction', party, jurisdiction })),
+  );
 }
 
 /**
@@ -107,7 +112,7 @@ export async function declareHolders(config: string, settings: Settings, answers
     for (const change of changes) target.replace(change, about);
     return target.write();
   };
-  // Whether `--pulled-since` was declared, which stated the age of the oldest pulled data.
+  // Whether `--off-site-since` was declared, which stated the age of the oldest pulled data.
   const hadStart = file.facts.some(
     ({ fact, place }) => fact === 'pruned' && place === backupName(OFF_SITE_BACKUP),
   );
@@ -117,7 +122,7 @@ export async function declareHolders(config: string, settings: Settings, answers
   print(`The custody report now counts the off-site backup, held by ${names.join(' and ')}.`);
   if (hadStart)
     printNotice(
-      'The time from custody declare --pulled-since was removed. Declare it again after the first pull.',
+      'The time from custody declare --off-site-since was removed. Declare it again after the first pull.',
     );
 
   if (settings.recoveryFolder === null) return;

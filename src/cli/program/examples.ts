@@ -57,13 +57,13 @@ policy reset arn:aws:kms:us-east-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234
 policy decide policies.jsonl
 
 custody ask "US government" alias/payroll
-custody ask thief s3://invoices --why
+custody ask stolen-server s3://invoices --why
 custody compare
 custody report
 custody report alias/payroll --html report.html
 custody aws --profile production --html report.html
 custody verify report.json --key "$LOG_KEY" --show
-custody declare --law DE --provider "Acme Hosting" --provider-law US
+custody declare --jurisdiction DE --provider "Acme Hosting" --provider-jurisdiction US
 custody receipt add master.wrapped.receipt
 
 audit tail --key s3://invoices --since 1h
@@ -134,8 +134,8 @@ machine add off-site-backup
 machine add server
 machine code
 # See which keys were used in the last week, and then revoke the servers' access.
-machine cut-off --dry-run --since 7d
-machine cut-off
+machine revoke-access --dry-run --since 7d
+machine revoke-access
 
 admin set log-level=debug
 admin wait
@@ -169,7 +169,7 @@ hsm certificate show > cluster.crt
 hsm certificate renew --signed-cert renewed.crt
 hsm backup
 hsm mark-lost hsm-abcdefg2345
-hsm mode attended
+hsm mode manual
 hsm tamper-answer auto
 hsm quorum 2
 # List the requests, and then approve one.
@@ -239,7 +239,7 @@ custodians run rules.json
 custodians review
 custodians review "$ACTION" --verdict justified --note "Contract 17" --key ~/.ssh/id_ed25519
 
-orders open s3://mail/2026/ --account shop --authority "Example Court" --law US --basis "search warrant 12-345" --document warrant.pdf --recipient "$RECIPIENT"
+orders open s3://mail/2026/ --account shop --authority "Example Court" --jurisdiction US --basis "search warrant 12-345" --document warrant.pdf --recipient "$RECIPIENT"
 orders request 0123456789ab --key ~/.ssh/id_ed25519
 orders reject 0123456789ab --reason "The scope is wider than the warrant."
 orders delay 0123456789ab --notice-on 2027-03-01 --request delay.json --by ana --reason "The court renewed it."

@@ -19,7 +19,7 @@ const SERVER_COMMANDS = [
   'orders',
   'machine add',
   'machine code',
-  'machine cut-off',
+  'machine revoke-access',
   'hsm pkcs11',
   'volume connect',
   'admin set',

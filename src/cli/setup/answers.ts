@@ -12,11 +12,11 @@ const all = [...questions, ...unaskedSettings];
 /** Maps each answer that depends on another one to a description of what it requires. */
 const NEEDS = {
   'seal-needs': 'the seal on this machine, and so no key host',
-  'provider-law': '--provider with a name',
+  'provider-jurisdiction': '--provider with a name',
   administrators: '--sign-in',
   'groups-claim': '--sign-in',
   'sign-in-operator': '--sign-in',
-  'sign-in-law': '--sign-in-operator with a name',
+  'sign-in-jurisdiction': '--sign-in-operator with a name',
   approvals: '--custodians',
   'legal-orders': '--custodians',
   counsel: '--legal-orders yes',

@@ -7,14 +7,13 @@
  * has a function, a `Topic`, that returns both the new facts and patterns for the old facts that they
  * replace.
  *
- * A *fact* is one declared statement, and a *party* is a person or company that facts refer to. In facts and
- * options, `law` means a jurisdiction.
+ * A *fact* is one declared statement, and a *party* is a person or company that facts refer to.
  */
 import { hostname } from 'node:os';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { isAttacker, OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
 import {
-  type Law,
+  type Jurisdiction,
   OWN_HARDWARE,
   parseJurisdiction,
   unknownJurisdiction,
@@ -38,7 +37,7 @@ import type {
 } from '../installation/declarations-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { type DeclaredNames, issuerNamed, OURSELVES } from './declared-names.ts';
-import { pulledCopy, pulledSince } from './declared-off-site-backup.ts';
+import { offSiteBackup, offSiteSince } from './declared-off-site-backup.ts';
 import { companyBehind } from './hosted-identity-providers.ts';
 
 /** The answer to `--seal` which means that the seal file stays in the server's machine. */
@@ -78,12 +77,12 @@ const party = (name: string, kind: string, owner: string) => ({ fact: 'party', p
 export const listOf = (text = ''): readonly string[] => text.split(',').flatMap((item) => item.trim() || []);
 
 /** Parses a comma-separated list of jurisdictions. Throws Failure for an unknown one. */
-export const jurisdictionsIn = (text: string | undefined): readonly Law[] => [
+export const jurisdictionsIn = (text: string | undefined): readonly Jurisdiction[] => [
   ...new Set(
     listOf(text).map((name) => {
-      const law = parseJurisdiction(name);
-      if (law === undefined) throw usage(`${unknownJurisdiction(name)}.`);
-      return law;
+      const jurisdiction = parseJurisdiction(name);
+      if (jurisdiction === undefined) throw usage(`${unknownJurisdiction(name)}.`);
+      return jurisdiction;
     }),
   ),
 ];
@@ -131,7 +130,9 @@ export const companiesOn = (context: Pick<Context, 'facts' | 'host'>): readonly 
 
 /** Returns the jurisdictions that are declared for a party. */
 export const jurisdictionsOf = (name: string, facts: readonly DeclaredItem[]): readonly string[] =>
-  facts.flatMap((fact) => (fact.fact === 'law' && fact.party === name ? (fact.law ?? []) : []));
+  facts.flatMap((fact) =>
+    fact.fact === 'jurisdiction' && fact.party === name ? (fact.jurisdiction ?? []) : [],
+  );
 
 /** Declares which accounts belong to the operator itself. */
 const selfHosted: Topic = (answer, { known }) => {
@@ -180,7 +181,7 @@ const provider: Topic = (name, context) => {
     facts.every(
       (each) =>
         each.party !== company ||
-        ['party', 'law'].includes(each.fact ?? '') ||
+        ['party', 'jurisdiction'].includes(each.fact ?? '') ||
         (each.fact === 'provider' && namesOfHost(host).includes(each.host ?? '')),
     );
   const leftOver = companiesOn(context).filter(isLeftOver);
@@ -194,9 +195,9 @@ const provider: Topic = (name, context) => {
 };
 
 /** Declares the hosting provider's jurisdictions. */
-const providerLaw: Topic = (answer, context) => {
+const providerJurisdiction: Topic = (answer, context) => {
   const companies = companiesOn(context);
-  if (companies.length === 0) throw usage('--provider-law needs --provider with a name.');
+  if (companies.length === 0) throw usage('--provider-jurisdiction needs --provider with a name.');
   return underJurisdictions(companies, jurisdictionsIn(answer));
 };
 
@@ -208,7 +209,9 @@ const issuer: Topic = (answer, { known, facts }) => {
   const [url, given] = pairOf(answer, 'URL=NAME');
   const name = issuerNamed(url) ?? issuerNamed(`https://${url}`) ?? url;
   if (given !== OURSELVES && [OURSELVES, OPERATOR, OWN_HARDWARE].includes(given.toLowerCase()))
-    throw usage(`--issuer takes who runs it: a company, or ${OURSELVES}. For its law, add --law ${url}=LAW.`);
+    throw usage(
+      `--issuer takes who runs it: a company, or ${OURSELVES}. For its jurisdiction, add --jurisdiction ${url}=JURISDICTION.`,
+    );
   const company = companyBehind(name);
   if (given === OURSELVES && company !== undefined)
     throw usage(`${name} is run by ${company}, which can sign in as any of its users. Give that name.`);
@@ -220,7 +223,9 @@ const issuer: Topic = (answer, { known, facts }) => {
         : party(given, IDENTITY_PROVIDER, given);
   const isAboutIssuer = (fact: DeclaredItem) => fact.fact === 'issuer' && fact.issuer === name;
   const hasOtherPart = (fact: DeclaredItem) =>
-    fact.fact === 'party' ? fact.kind !== IDENTITY_PROVIDER : fact.fact !== 'law' && !isAboutIssuer(fact);
+    fact.fact === 'party'
+      ? fact.kind !== IDENTITY_PROVIDER
+      : fact.fact !== 'jurisdiction' && !isAboutIssuer(fact);
   const leftOver = [issuerParty(name), ...facts.filter(isAboutIssuer).map((fact) => fact.party ?? '')].filter(
     (each) => each !== runner.party && !facts.some((fact) => fact.party === each && hasOtherPart(fact)),
   );
@@ -230,18 +235,25 @@ const issuer: Topic = (answer, { known, facts }) => {
   };
 };
 
-const underJurisdictions = (names: readonly string[], laws: readonly Law[]): Replacement => ({
-  instead: names.map((name) => ({ fact: 'law', party: name })),
-  facts: names.flatMap((name) => laws.map((law) => ({ fact: 'law', party: name, law }))),
+const underJurisdictions = (
+  names: readonly string[],
+  jurisdictions: readonly Jurisdiction[],
+): Replacement => ({
+  instead: names.map((name) => ({ fact: 'jurisdiction', party: name })),
+  facts: names.flatMap((name) =>
+    jurisdictions.map((jurisdiction) => ({ fact: 'jurisdiction', party: name, jurisdiction })),
+  ),
 });
 
 /**
  * Declares a party's jurisdictions, or the operator's if no name is given. A name can also mean a group of
  * parties, such as the operator's side. A member's own jurisdiction overrides that of its group.
  */
-const law: Topic = (answer, { known, facts }) => {
-  const [given, laws] = answer.includes('=') ? pairOf(answer, 'NAME=LAW') : [OPERATOR, answer];
-  return underJurisdictions([known.party(given, facts)], jurisdictionsIn(laws));
+const jurisdiction: Topic = (answer, { known, facts }) => {
+  const [given, jurisdictions] = answer.includes('=')
+    ? pairOf(answer, 'NAME=JURISDICTION')
+    : [OPERATOR, answer];
+  return underJurisdictions([known.party(given, facts)], jurisdictionsIn(jurisdictions));
 };
 
 /** The roles on the data owner's side. */
@@ -260,17 +272,17 @@ const role: Topic = (answer) => {
 };
 
 /** Declares who has removed the seal file from the machine and keeps it. */
-const seal: Topic = (keeper, { at }) => ({
+const seal: Topic = (holder, { at }) => ({
   instead: [
-    { fact: 'keeper', secret: SEAL },
+    { fact: 'holder', secret: SEAL },
     { fact: 'place', place: SEAL_FILE },
   ],
   facts:
-    keeper === IN_MACHINE
+    holder === IN_MACHINE
       ? []
       : [
-          party(keeper, 'keeper', OPERATOR),
-          { fact: 'keeper', party: keeper, secret: SEAL },
+          party(holder, 'seal-holder', OPERATOR),
+          { fact: 'holder', party: holder, secret: SEAL },
           { fact: 'place', place: SEAL_FILE, kind: 'seal', until: at },
         ],
 });
@@ -282,11 +294,11 @@ const sealService: Topic = (answer) => {
 };
 
 /** Declares who holds a secret. */
-const keeper: Topic = (answer) => {
+const holder: Topic = (answer) => {
   const [secret, names] = pairOf(answer, 'SECRET=NAMES');
   return {
-    instead: [{ fact: 'keeper', secret }],
-    facts: listOf(names).map((name) => ({ fact: 'keeper', party: name, secret })),
+    instead: [{ fact: 'holder', secret }],
+    facts: listOf(names).map((name) => ({ fact: 'holder', party: name, secret })),
   };
 };
 
@@ -354,11 +366,11 @@ const topics = {
   role,
   root,
   provider,
-  providerLaw,
+  providerJurisdiction,
   issuer,
   seal,
   sealService,
-  keeper,
+  holder,
   releases,
   confined,
   tlsProxy,
@@ -366,9 +378,9 @@ const topics = {
   strong,
   hardware,
   databaseDays,
-  pulledCopy,
-  pulledSince,
-  law,
+  offSiteBackup,
+  offSiteSince,
+  jurisdiction,
 };
 
 /** Returns the names of the answers that are given. */

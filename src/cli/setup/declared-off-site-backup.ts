@@ -1,6 +1,6 @@
 /**
- * Converts `--pulled-copy` and `--pulled-since` of `lockholm custody declare` into facts (statements for the
- * custody report) about the off-site backup: who holds it, and how old its data is.
+ * Converts `--off-site-backup` and `--off-site-since` of `lockholm custody declare` into facts (statements
+ * for the custody report) about the off-site backup: who holds it, and how old its data is.
  * server/custody/records/off-site-backup.ts reads those facts.
  */
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
@@ -18,7 +18,7 @@ const place = backupName(OFF_SITE_BACKUP);
  */
 const KIND = 'copy-holder';
 /** The party that stands for the operator's own staff as the holder. */
-const OWN_HOLDER = 'holder of the pulled copy';
+const OWN_HOLDER = 'holder of the off-site backup';
 
 interface Context {
   readonly known: DeclaredNames;
@@ -31,7 +31,7 @@ interface Context {
  * Declares who holds the off-site backup. If the answer is OWN_HARDWARE, which here means "no holder", it
  * declares that the off-site backup has been erased.
  */
-export function pulledCopy(answer: string, { known, facts, at }: Context): Replacement {
+export function offSiteBackup(answer: string, { known, facts, at }: Context): Replacement {
   const reader = { fact: 'reader', place };
   const instead = [reader, { fact: 'place', place }];
   if (answer === OWN_HARDWARE)
@@ -58,14 +58,14 @@ export function pulledCopy(answer: string, { known, facts, at }: Context): Repla
  */
 export const addedCopy = (names: readonly string[], context: Context): Replacement => ({
   instead: ['place', 'pruned'].map((fact) => ({ fact, place })),
-  facts: pulledCopy(names.join(), context).facts,
+  facts: offSiteBackup(names.join(), context).facts,
 });
 
 /** Declares the time of the oldest data in the off-site backup. */
-export function pulledSince(answer: string): Replacement {
+export function offSiteSince(answer: string): Replacement {
   const time = Date.parse(answer);
   if (!/^\d{4}-\d\d-\d\d(?:T[\d:.]{5,18}(?:Z|[+-]\d\d:\d\d))?$/.test(answer) || !(time <= Date.now()))
-    throw new Failure('--pulled-since takes a past time, such as 2026-11-24T15:45:00Z.', EXIT_USAGE);
+    throw new Failure('--off-site-since takes a past time, such as 2026-11-24T15:45:00Z.', EXIT_USAGE);
   const fact = { fact: 'pruned', place };
   return { instead: [fact], facts: [{ ...fact, until: new Date(time).toISOString() }] };
 }

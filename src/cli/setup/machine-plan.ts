@@ -30,18 +30,18 @@ export interface HostPlan extends MachinePlan {
  * The answers that describe a host's servers, for each method of enrollment: with a one-time code, or with a
  * tenant's AWS profile.
  */
-const SERVER_ANSWERS: Readonly<Record<MachineKind['admission'], readonly string[]>> = {
+const SERVER_ANSWERS: Readonly<Record<MachineKind['enrollment'], readonly string[]>> = {
   code: ['server', 'address'],
-  profile: ['profile', 'zones', 'address', 'provider', 'provider-law'],
+  profile: ['profile', 'zones', 'address', 'provider', 'provider-jurisdiction'],
 };
 
 export const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
 
 /** Returns the keys of the answers that `init` takes for this kind. */
-export const answerKeys = ({ settings, admission }: MachineKind): readonly string[] => [
+export const answerKeys = ({ settings, enrollment }: MachineKind): readonly string[] => [
   ...commonSettings,
   ...settings,
-  ...SERVER_ANSWERS[admission],
+  ...SERVER_ANSWERS[enrollment],
 ];
 
 /** Whether a host of this kind has used the data folder. */
@@ -72,9 +72,9 @@ export function answersInFile(config: string, kind: MachineKind): Answers {
 /** Returns the plan for a host. Throws Failure if an answer is missing or invalid. */
 export function planMachine(name: KindName, layout: Layout, given: Answers): HostPlan {
   const kind = machineKinds[name];
-  if (kind.admission === 'code' && given.server === undefined)
+  if (kind.enrollment === 'code' && given.server === undefined)
     throw refusal('Give the IP address of the server with --server.');
-  if (kind.admission === 'profile' && given.profile === undefined)
+  if (kind.enrollment === 'profile' && given.profile === undefined)
     throw refusal('Name the profile of your account with --profile.');
   const answers = { ...defaultAnswers(kind, layout, given), ...given };
   const { 'key-host-key': _, ...values }: Answers = answers;

@@ -122,19 +122,27 @@ function listenFor({ hostname: host, port }: URL): string {
 
 /** Adds the declarations that `lockholm custody declare` would add with the same options. */
 function declareSetUp(file: DeclarationsFile, answers: Answers, company: string | undefined): void {
-  const { root, law, provider, 'provider-law': providerLaw } = answers;
+  const { root, jurisdiction, provider, 'provider-jurisdiction': providerJurisdiction } = answers;
   const selfHosted = answers['self-hosted'] === 'yes' ? [FIRST_ACCOUNT, company ?? []].flat().join() : 'no';
   const sealService = answers['seal-needs'] === 'machine' ? 'yes' : undefined;
-  declareAnswers(file, { root, law, provider, providerLaw, selfHosted, sealService }, contextOf(answers));
+  declareAnswers(
+    file,
+    { root, jurisdiction, provider, providerJurisdiction, selfHosted, sealService },
+    contextOf(answers),
+  );
 }
 
 /** Declares who operates the identity provider, because that party can get a token for any user. */
 export function declareIssuer(file: DeclarationsFile, answers: Answers): void {
-  const { 'sign-in': url, 'sign-in-operator': operator = '', 'sign-in-law': given } = answers;
+  const { 'sign-in': url, 'sign-in-operator': operator = '', 'sign-in-jurisdiction': given } = answers;
   if (url === undefined) return;
   // The same company may also be the hosting provider, and must keep the jurisdictions declared for that.
-  const laws = given && [given, ...jurisdictionsOf(operator, file.facts)].join();
-  declareAnswers(file, { issuer: `${url}=${operator}`, law: laws && `${url}=${laws}` }, contextOf(answers));
+  const jurisdictions = given && [given, ...jurisdictionsOf(operator, file.facts)].join();
+  declareAnswers(
+    file,
+    { issuer: `${url}=${operator}`, jurisdiction: jurisdictions && `${url}=${jurisdictions}` },
+    contextOf(answers),
+  );
 }
 
 const contextOf = ({ store }: Answers) => ({

@@ -71,7 +71,7 @@ const keyFiles = (least: number) => ({
     return people.map(({ name, file }) => `${name}=${file}`).join();
   },
 });
-const laws = { takes: '<laws>', parse: (answer: string) => jurisdictionsIn(answer).join() };
+const jurisdictions = { takes: '<jurisdictions>', parse: (answer: string) => jurisdictionsIn(answer).join() };
 const yesOrNo = { takes: '<yes|no>', parse: oneOf(['yes', 'no']), fallback: () => 'no' };
 const count = (min: number, max: number) => ({
   takes: '<number>',
@@ -222,8 +222,8 @@ export const signInQuestions: readonly Question[] = [
     applies: hasSignIn,
   },
   {
-    key: 'sign-in-law',
-    ...laws,
+    key: 'sign-in-jurisdiction',
+    ...jurisdictions,
     text: 'the jurisdiction of the identity provider’s operator',
     applies: ({ 'sign-in-operator': operator = OURSELVES }) => operator !== OURSELVES,
   },
@@ -308,7 +308,7 @@ export const questions: readonly Question[] = [
     parse: (answer) => listOf(answer).join(),
     fallback: () => process.env.SUDO_USER ?? processUser(),
   },
-  { key: 'law', ...laws, text: 'your jurisdiction, such as DE, or US,DE' },
+  { key: 'jurisdiction', ...jurisdictions, text: 'your jurisdiction, such as DE, or US,DE' },
   {
     key: 'provider',
     takes: '<name>',
@@ -316,8 +316,8 @@ export const questions: readonly Question[] = [
     parse: String,
   },
   {
-    key: 'provider-law',
-    ...laws,
+    key: 'provider-jurisdiction',
+    ...jurisdictions,
     text: 'the hosting provider’s jurisdiction',
     applies: ({ provider = OWN_HARDWARE }) => provider !== OWN_HARDWARE,
   },

@@ -60,12 +60,12 @@ lockholm init --restore THIS-FOLDER --from BACKUP --stolen instead, as
 described in docs/operations/incident-response.md.
 ${WITHOUT_LOCKHOLM}${FOOTER}`;
 
-function hostReadme({ title, seal, giveUp, unit }: MachineKind): string {
+function hostReadme({ title, seal, markLost, unit }: MachineKind): string {
   const hasSeal = seal === 'with-copy';
   const warning = hasSeal
     ? 'This folder contains the seal. Keep it in a safe, and never connect its disk\nto the server.'
     : 'This folder contains no keys and no data. The guide explains how to restore them.';
-  const markAsLost = giveUp === 'yes' ? '\n     On the server, run: lockholm machine mark-lost NAME' : '';
+  const markAsLost = markLost === 'yes' ? '\n     On the server, run: lockholm machine mark-lost NAME' : '';
   return `Recovery folder of a Lockholm ${title}
 
 ${warning}

@@ -141,10 +141,10 @@ const guideUrl = (page: string): string => quote(`file://${encodeURI(join(progra
  * Returns the values in which the unit of a key, HSM or volume host differs from a server's. Null removes a
  * line.
  */
-function machineValues({ title, unit, admission }: MachineKind, serve: string) {
+function machineValues({ title, unit, enrollment }: MachineKind, serve: string) {
   // Do not restart a tenant's host after exit code 2, which it returns once its account has marked it as
   // lost.
-  const ofProfile = admission === 'profile' ? ['RestartPreventExitStatus=2', ...profileLines()] : [];
+  const ofProfile = enrollment === 'profile' ? ['RestartPreventExitStatus=2', ...profileLines()] : [];
   return {
     Description: `Lockholm ${title}`,
     Documentation: guideUrl(unit.guide),

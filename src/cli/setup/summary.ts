@@ -75,7 +75,7 @@ function quorumLines({ layout, settings, recovery }: Plan): readonly string[] {
         ...steps.map((step) => (parseStep(step).instruction === '' ? step : `# ${step}`)),
         // The share holders' jurisdiction must be declared if the seal used a PKCS#11 token or a program,
         // because that may belong to another company. Otherwise they inherit the operator's jurisdiction.
-        ...(slot === 'file' ? [] : [`lockholm custody declare --law ${SLOT_HOLDERS}=YOUR_COUNTRY`]),
+        ...(slot === 'file' ? [] : [`lockholm custody declare --jurisdiction ${SLOT_HOLDERS}=YOUR_COUNTRY`]),
         `mv ${seal}.generation-* ${folder}/ && cp ${seal} ${folder}/seal`,
       ]
     : [
@@ -95,7 +95,7 @@ const SEAL_COSTS: Readonly<Record<Plan['sealNeeds'], string>> = {
 
 const COST_OF_KEY_HOST =
   'The server serves nothing while its key host is unavailable. If this machine is compromised or stolen, run\n' +
-  `lockholm machine cut-off there.\n${LIMIT_OF_KEY_HOST}`;
+  `lockholm machine revoke-access there.\n${LIMIT_OF_KEY_HOST}`;
 
 /**
  * Prints what an attacker with a stolen server can read, or what the chosen protection costs in availability.
@@ -130,7 +130,7 @@ export function selectCommands(layout: Layout): readonly string[] {
  * administrator is assumed to have kept the host's secrets.
  */
 export const declareMachine = (host: string): string =>
-  '# If other people administer that machine, add --root NAMES. If it is rented: --provider NAME --provider-law LAW\n' +
+  '# If other people administer that machine, add --root NAMES. If it is rented: --provider NAME --provider-jurisdiction JURISDICTION\n' +
   `  lockholm custody declare --machine ${quoteForShell(host)} --provider ${OWN_HARDWARE}`;
 
 /** Prints the commands that complete the setup of a server. */

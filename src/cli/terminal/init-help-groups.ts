@@ -7,7 +7,7 @@ const GROUPS = {
   'Network and TLS:': ['public-url', 'tls-cert', 'tls-key'],
   'Data and seal:': ['data', 'seal', 'seal-needs', 'seal-command', 'recovery-folder'],
   'Backup:': ['backup', 'backup-endpoint', 'backup-credentials'],
-  'Facts for the custody report:': ['law', 'provider', 'provider-law', 'root'],
+  'Facts for the custody report:': ['jurisdiction', 'provider', 'provider-jurisdiction', 'root'],
   'Account and single sign-on (SSO):': [
     'account',
     'sign-in',
@@ -17,7 +17,7 @@ const GROUPS = {
     'groups-claim',
     'replace-trust',
     'sign-in-operator',
-    'sign-in-law',
+    'sign-in-jurisdiction',
     'profile',
   ],
   'High availability:': [

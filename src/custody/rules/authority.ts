@@ -1,8 +1,8 @@
 /**
  * Custody rule 19 (docs/internals/custody-model.md): the parties (people, companies and roles) that the
- * government of a jurisdiction (`law`) can compel.
+ * government of a jurisdiction can compel.
  */
-import { jurisdictionsOverlap, type Law, parseJurisdiction } from '../jurisdictions.ts';
+import { type Jurisdiction, jurisdictionsOverlap, parseJurisdiction } from '../jurisdictions.ts';
 import type { FactIndex } from './clause.ts';
 
 /**
@@ -14,15 +14,23 @@ import type { FactIndex } from './clause.ts';
  */
 export function partiesUnderJurisdiction(world: FactIndex, name: string): readonly string[] {
   const asked = parseJurisdiction(name);
-  const laws = Map.groupBy(world.each('law'), ({ party }) => party);
-  const isReached = (law: Law | undefined) =>
-    law === undefined || (asked !== undefined && jurisdictionsOverlap(law, asked));
+  const jurisdictions = Map.groupBy(world.each('jurisdiction'), ({ party }) => party);
+  const isReached = (jurisdiction: Jurisdiction | undefined) =>
+    jurisdiction === undefined || (asked !== undefined && jurisdictionsOverlap(jurisdiction, asked));
   return world
     .each('party')
     .map(({ party }) => party)
-    .filter((party) => laws.get(party)?.some(({ law }) => isReached(parseJurisdiction(law))) ?? true);
+    .filter(
+      (party) =>
+        jurisdictions.get(party)?.some(({ jurisdiction }) => isReached(parseJurisdiction(jurisdiction))) ??
+        true,
+    );
 }
 
 /** Returns every valid jurisdiction that is declared for any party. */
-export const declaredJurisdictions = (world: FactIndex): readonly Law[] =>
-  [...new Set(world.each('law').flatMap(({ law }) => parseJurisdiction(law) ?? []))].sort();
+export const declaredJurisdictions = (world: FactIndex): readonly Jurisdiction[] =>
+  [
+    ...new Set(
+      world.each('jurisdiction').flatMap(({ jurisdiction }) => parseJurisdiction(jurisdiction) ?? []),
+    ),
+  ].sort();

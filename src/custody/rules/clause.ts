@@ -41,7 +41,7 @@ export const ruleNumbers = {
   accountControlsProcess: 4,
   readerReadsPlace: 5,
   hostReadsPlace: 6,
-  keeperHasSecret: 7,
+  holderHasSecret: 7,
   memoryRevealsSecret: 8,
   clearCopyRevealsSecret: 9,
   lockedCopyRevealsSecret: 10,

@@ -22,12 +22,12 @@ import {
  * Rule 7: a coalition has a secret if one of its members holds it. Every coalition includes `ANYBODY` (rule
  * 25).
  */
-export const keeperHasSecret: Rule = (world) =>
-  world.each('keeper').map((keeper) => ({
-    rule: ruleNumbers.keeperHasSecret,
-    head: has(keeper.secret),
-    body: keeper.party === ANYBODY ? [] : [member(keeper.party)],
-    facts: [keeper],
+export const holderHasSecret: Rule = (world) =>
+  world.each('holder').map((holder) => ({
+    rule: ruleNumbers.holderHasSecret,
+    head: has(holder.secret),
+    body: holder.party === ANYBODY ? [] : [member(holder.party)],
+    facts: [holder],
   }));
 
 /** Rule 8: a coalition that can read a process's memory has the secrets in it. */

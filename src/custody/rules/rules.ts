@@ -6,7 +6,7 @@
 import type { Clause, FactIndex } from './clause.ts';
 import {
   clearCopyRevealsSecret,
-  keeperHasSecret,
+  holderHasSecret,
   lockedCopyRevealsSecret,
   memoryRevealsSecret,
   sharesRevealSecret,
@@ -35,7 +35,7 @@ const now = [
     readerReadsPlace,
     hostReadsPlace,
     credentialReadsPlace,
-    keeperHasSecret,
+    holderHasSecret,
     memoryRevealsSecret,
     clearCopyRevealsSecret,
     lockedCopyRevealsSecret,

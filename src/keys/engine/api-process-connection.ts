@@ -120,7 +120,7 @@ export function serveApiProcess(socket: Socket, routes: Routes, log: Log, lane: 
     {
       frame,
       closed(reason) {
-        if (reason instanceof FrameError) log('front-pair-closed', { reason: reason.message });
+        if (reason instanceof FrameError) log('api-process-pair-closed', { reason: reason.message });
       },
     },
     { pauseWhenBlocked: true },

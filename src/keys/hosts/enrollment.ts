@@ -1,7 +1,7 @@
 /**
  * Enrolls a server with a host (a separate machine for keys, HSMs or volumes). A one-time code lets the
  * server fetch the host's pre-shared key, so that no operator copies the key by hand
- * (docs/internals/formats/hsm-host.md, "Admission").
+ * (docs/internals/formats/hsm-host.md, "Enrollment").
  *
  * Both ends derive temporary TLS credentials (a PSK identity and key) from the code's secret. The host keeps
  * them in a file for an hour. After a handshake with those credentials, the host removes the file, and sends
@@ -40,7 +40,7 @@ const LIFETIME_MS = 3_600_000;
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 const SECRET_LENGTH = 32;
 
-const codesFolder = (data: string): string => join(data, 'admissions');
+const codesFolder = (data: string): string => join(data, 'enrollments');
 
 /** Whether the text has the format of a code's secret. */
 export const isCodeSecret = (text: string): boolean => /^[A-Z2-7]{32}$/.test(text);

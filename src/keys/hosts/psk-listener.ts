@@ -27,7 +27,7 @@ export interface PskListenerOptions {
   /** Like `admits`, but called after the handshake, when the identity is authenticated. */
   readonly admitsIdentity?: (address: string, identity: string) => boolean;
   /** Handles the PSK identities of one-time enrollment codes, which never reach `keyOf` and `accept`. */
-  readonly admissions?: Enrollments | undefined;
+  readonly enrollments?: Enrollments | undefined;
   /** Returns the key of a PSK identity, or null to refuse it. */
   keyOf(identity: string): Buffer | null;
   /** Called with each client that has authenticated as `identity`. */
@@ -47,7 +47,7 @@ export class PskListener {
     this.#options = options;
     const identities = new WeakMap<TLSSocket, string>();
     const pskCallback = (client: TLSSocket, identity: string): Buffer | null => {
-      const key = (isEnrollmentIdentity(identity) ? options.admissions : options)?.keyOf(identity) ?? null;
+      const key = (isEnrollmentIdentity(identity) ? options.enrollments : options)?.keyOf(identity) ?? null;
       if (key !== null) identities.set(client, identity);
       return key;
     };
@@ -112,13 +112,13 @@ export class PskListener {
     for (const socket of this.#unauthenticated)
       if (socket.remotePort === client.remotePort && socket.remoteAddress === client.remoteAddress)
         this.#unauthenticated.delete(socket);
-    const { admitsIdentity, admissions, log } = this.#options;
+    const { admitsIdentity, enrollments, log } = this.#options;
     const from = peerAddress(client);
     if (admitsIdentity?.(from, identity) === false) {
       this.#reportRefusal('its address is not allowed', from);
       client.destroy();
     } else if (!isEnrollmentIdentity(identity)) this.#options.accept(keepAlive(client), identity);
-    else if (admissions?.answer(client, identity)) log('code-used', { from });
+    else if (enrollments?.answer(client, identity)) log('code-used', { from });
   }
 
   /**
@@ -128,9 +128,9 @@ export class PskListener {
   #reportRefusal(reason: string, from: string): void {
     this.#refused += 1;
     if (this.#refused > 1) return;
-    this.#options.log('stranger-refused', { from, reason });
+    this.#options.log('unknown-client-refused', { from, reason });
     setTimeout(() => {
-      if (this.#refused > 1) this.#options.log('strangers-refused', { more: this.#refused - 1 });
+      if (this.#refused > 1) this.#options.log('unknown-clients-refused', { more: this.#refused - 1 });
       this.#refused = 0;
     }, REPORT_MS).unref();
   }

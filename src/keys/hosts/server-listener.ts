@@ -72,7 +72,7 @@ export class ServerListener {
     this.#listener = new PskListener({
       kind,
       admitsIdentity: (address, identity) => isAllowed(address) || parsePeerIdentity(identity) !== undefined,
-      admissions: codesIn === undefined ? undefined : new Enrollments(codesIn, kind, () => key),
+      enrollments: codesIn === undefined ? undefined : new Enrollments(codesIn, kind, () => key),
       keyOf: (identity) => this.#keyOf(identity),
       accept: (client, identity) => this.#accept(client, identity),
       log: options.log,

@@ -125,9 +125,9 @@ export class BackupFiles {
 
 /**
  * Whether the host secret can currently decrypt the HSM's files and backups. It can unless the cluster is
- * activated and uses manual unlock (`attended`).
+ * activated and uses manual unlock.
  */
 async function hostCanOpen(link: HostLink): Promise<boolean> {
   const { activated, mode } = await link.call('describe', {});
-  return !activated || modes[mode] !== 'attended';
+  return !activated || modes[mode] !== 'manual';
 }

@@ -74,7 +74,7 @@ export class HostClient {
    */
   backupTarget: { readonly kind: BackupTargetKind; readonly recipient: string } = NO_TARGET;
   /** The ids of machines that were marked as lost. Such a host is only asked to identify itself. */
-  givenUp: ReadonlySet<string> = new Set();
+  markedLost: ReadonlySet<string> = new Set();
   readonly #statuses = new Map<string, HsmStatus>();
   /**
    * The ids of the HSMs that were placed on this host. A remote host is not trusted, so its reports about
@@ -247,7 +247,7 @@ export class HostClient {
     if (reply === undefined || !MACHINE_ID.test(reply.machine)) return link.close();
     setTimeout(() => void this.#identify(link), PING_MS).unref();
     const id = this.options.added?.id ?? reply.machine;
-    const isRefused = this.givenUp.has(id);
+    const isRefused = this.markedLost.has(id);
     if (isRefused)
       this.problem = `The HSM machine ${this.machine} was marked as lost, so it is refused. Start it with a new data folder.`;
     if (isRefused && this.#machineId !== undefined) link.close();

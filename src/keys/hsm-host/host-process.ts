@@ -119,7 +119,7 @@ export class HostProcess {
 
   #receive(message: FromHsmHost): void {
     if (message.type === 'pong') this.#liveness.answered();
-    if (message.type === 'secret-wanted') void this.#sendSecret(message.hsmId, message.family);
+    if (message.type === 'secret-requested') void this.#sendSecret(message.hsmId, message.family);
     if (message.type !== 'ready') return;
     this.#ready = true;
     void this.#pair();
@@ -138,7 +138,7 @@ export class HostProcess {
   async #pair(): Promise<void> {
     const pair = await this.#makePair();
     if (pair === undefined) return;
-    this.#send({ type: 'front' }, pair[0]);
+    this.#send({ type: 'api-process' }, pair[0]);
     this.#options.onPair(pair[1]);
   }
 

@@ -351,7 +351,7 @@ export class Host {
     for (const id of known.members)
       if (id !== hsm.id && hsm.request.removed.includes(id))
         await hsm.link().call('removeMember', { hsmId: id });
-    if (modes[known.mode] !== 'unattended') return;
+    if (modes[known.mode] !== 'automatic') return;
     for (const other of members) {
       const identity = other.state === 'joining' ? other.described?.identity : undefined;
       if (identity === undefined) continue;

@@ -26,7 +26,7 @@ export class HsmHosts {
   /** The port on which every HSM of the local host listens. */
   readonly localPort: number;
   /** The ids of the machines that their owners have marked as lost. */
-  readonly givenUp = new Set<string>();
+  readonly markedLost = new Set<string>();
   #all: readonly HostClient[];
   readonly #locations = new Map<string, Location>();
   /** This node's current period as leader, or undefined if another node leads. */
@@ -37,7 +37,7 @@ export class HsmHosts {
   constructor(all: readonly HostClient[], localPort = CLOUDHSM_PORT) {
     this.localPort = localPort;
     this.#all = all;
-    for (const host of all) host.givenUp = this.givenUp;
+    for (const host of all) host.markedLost = this.markedLost;
     this.local = all.find(({ machine }) => machine === undefined);
   }
 
@@ -131,7 +131,7 @@ export class HsmHosts {
    */
   find({ account, machine }: Location): HostClient | undefined {
     if (machine === undefined) return this.local;
-    if (this.givenUp.has(machine)) return undefined;
+    if (this.markedLost.has(machine)) return undefined;
     const found = this.usableBy(account).filter(({ machineId }) => machineId === machine);
     return found.length === 1 ? found[0] : undefined;
   }

@@ -21,7 +21,7 @@ process.on('message', (message: ToHsmHost, handle: unknown) => {
   const socket = handle as Socket | undefined;
   switch (message.type) {
     // A new connection from an API process.
-    case 'front':
+    case 'api-process':
       if (socket !== undefined) host.attach(socket);
       return;
     case 'peer':
@@ -52,7 +52,7 @@ function open(): Host {
       ...(JSON.parse(SETTINGS) as Pick<HostOptions, 'home' | 'machine' | 'devices'>),
       log,
       // The secret depends on the HSM's `family`: a cluster and the clusters restored from its backups.
-      requestSecret: (hsmId, family) => send({ type: 'secret-wanted', hsmId, family }),
+      requestSecret: (hsmId, family) => send({ type: 'secret-requested', hsmId, family }),
     });
   } catch (error) {
     log('host-refused', errorOrigin(error));

@@ -37,14 +37,14 @@ type Locked = Pick<StoreMetadata, 'lockedKey' | 'lockedCertificate'>;
 
 /**
  * Returns a function that wraps a key for each credential that may open it: the valid unlock codes, and the
- * host secret if the cluster uses automatic unlock (`unattended`) or is not yet activated.
+ * host secret if the cluster uses automatic unlock or is not yet activated.
  */
 export const wrapsFor =
   ({ unlockKey, formerUnlockKey, mode }: NewCluster, hostSecret: KeyObject) =>
   (key: KeyObject): readonly Wrap[] => {
     const unlockKeys = [unlockKey, formerUnlockKey].filter(({ length }) => length > 0);
     const wraps = unlockKeys.map((each) => wrapToUnlockKey(each, key));
-    const byHost = unlockKey.length === 0 || modes[mode] === 'unattended';
+    const byHost = unlockKey.length === 0 || modes[mode] === 'automatic';
     return byHost ? [...wraps, wrapToHost(hostSecret, key)] : wraps;
   };
 

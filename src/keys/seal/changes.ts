@@ -86,14 +86,14 @@ async function addSlot({ seal, keys }: OpenSeal, asked: NewSlot, settings: SealS
 }
 
 async function newSlot(asked: NewSlot, { seal, keys }: OpenSeal, settings: SealSettings): Promise<Slot> {
-  const { Kind: kind, OffDisk: isOffDisk = false, Threshold: threshold = 0, Custodians = [] } = asked;
+  const { Kind: kind, OffDisk: isOffDisk = false, Threshold: threshold = 0, Holders = [] } = asked;
   if (kind === 'file') return newFileSlot(keys.root);
   if (kind !== 'quorum') {
     const replaces = seal.slots.find((slot) => slot.kind === kind);
     return newProgramSlot({ kind, isOffDisk }, keys, settings, { replaces });
   }
   const earlier = [...seal.slots, ...seal.removed].filter((each) => each.kind === kind).length;
-  const holders = Custodians.map(({ Name, Recipient }) => ({ name: Name, recipient: Recipient }));
+  const holders = Holders.map(({ Name, Recipient }) => ({ name: Name, recipient: Recipient }));
   return newQuorumSlot({ id: `quorum-${earlier + 1}`, threshold, isProved: false }, holders, keys.root);
 }
 

@@ -240,18 +240,18 @@ export class ServerSeal {
       return { ...facts, ...(problem !== undefined && { Problem: problem }) };
     }
     const received = this.#shares.received(slot);
-    const Custodians = slot.shares.map(({ name: Name, recipient: Recipient, encrypted: Share }) => ({
+    const Holders = slot.shares.map(({ name: Name, recipient: Recipient, encrypted: Share }) => ({
       Name,
       Recipient,
       Share,
       Received: received.includes(Name),
     }));
-    return { ...known, Proved: slot.isProved, Threshold: slot.threshold, Custodians };
+    return { ...known, Proved: slot.isProved, Threshold: slot.threshold, Holders };
   }
 
-  #opened(keys: SealKeys, Slot: string, Custodians: readonly string[] = []): void {
+  #opened(keys: SealKeys, Slot: string, Holders: readonly string[] = []): void {
     if (this.isOpen) return;
-    this.#openedBy = { Slot, Custodians };
+    this.#openedBy = { Slot, Holders };
     this.#shares.clear();
     this.#adopt(keys);
   }

@@ -23,11 +23,11 @@ const slot = structure(
     Proved: flag,
     Threshold: count,
     /** The share holders of a quorum slot. `Share` is encrypted to `Recipient`, an age public key. */
-    Custodians: listOf(structure({ Name: text, Recipient: text, Share: text, Received: flag })),
+    Holders: listOf(structure({ Name: text, Recipient: text, Share: text, Received: flag })),
     /** Why its program failed at the last attempt. */
     Problem: text,
   },
-  ['Threshold', 'Custodians', 'Problem'],
+  ['Threshold', 'Holders', 'Problem'],
 );
 
 export const sealShape = structure(
@@ -49,7 +49,7 @@ export const sealShape = structure(
     Copies: listOf(structure({ Path: text, Slots: listOf(formerSlot) })),
     /** On a node of a high-availability cluster, the changed seal that the operator has yet to install. */
     Next: structure({ Path: text, Generation: count, Slots: listOf(formerSlot) }),
-    OpenedBy: structure({ Slot: text, Custodians: listOf(text) }),
+    OpenedBy: structure({ Slot: text, Holders: listOf(text) }),
     /**
      * Set on a server whose seal is on a key host. All paths then have the form `HOST:/path`. With `Problem`,
      * the key host is unavailable, and the rest is the last known state. `KeyId` identifies the pre-shared
@@ -73,8 +73,8 @@ const shareHolder = structure({
   Recipient: { type: 'string', pattern: 'age1[a-z0-9]{1,2000}' },
 });
 export const newSlotShape = structure(
-  { Kind: kind, OffDisk: flag, Threshold: count, Custodians: { ...listOf(shareHolder), max: 24 } },
-  ['OffDisk', 'Threshold', 'Custodians'],
+  { Kind: kind, OffDisk: flag, Threshold: count, Holders: { ...listOf(shareHolder), max: 24 } },
+  ['OffDisk', 'Threshold', 'Holders'],
 );
 export type NewSlot = ValueOf<typeof newSlotShape>;
 
@@ -125,18 +125,18 @@ export type SealReply = SealState & { readonly BackupKey?: BackupKey };
 export type CallSeal = (request: SealRequest) => Promise<SealReply>;
 
 /** Describes a slot, as in "2 of ana, ben, cho". */
-export function slotDescription({ Kind, Threshold, Custodians = [] }: NewSlot): string {
+export function slotDescription({ Kind, Threshold, Holders = [] }: NewSlot): string {
   if (Kind === 'file') return 'anyone who can read the seal';
-  if (Kind === 'quorum') return `${Threshold} of ${Custodians.map(({ Name }) => Name).join(', ')}`;
+  if (Kind === 'quorum') return `${Threshold} of ${Holders.map(({ Name }) => Name).join(', ')}`;
   return Kind === 'command'
     ? 'anyone who can run the program of the setting seal-command'
     : 'anyone with the device and the PIN of the setting seal-pkcs11';
 }
 
 /** Describes the share holders that a quorum still needs, as in "1 more of ben, cho". */
-export function missingShares({ Threshold = 0, Custodians = [] }: SlotState): string {
-  const missing = Custodians.filter(({ Received }) => !Received).map(({ Name }) => Name);
-  return `${Threshold - (Custodians.length - missing.length)} more of ${missing.join(', ')}`;
+export function missingShares({ Threshold = 0, Holders = [] }: SlotState): string {
+  const missing = Holders.filter(({ Received }) => !Received).map(({ Name }) => Name);
+  return `${Threshold - (Holders.length - missing.length)} more of ${missing.join(', ')}`;
 }
 
 /**

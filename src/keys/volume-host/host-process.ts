@@ -13,8 +13,8 @@ import { makePair } from '../../base/processes/socket-pair.ts';
 import { programFile } from '../../base/program-file.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 
-/** The IPC messages. `front` carries the host's end of a new connection with an API process. */
-export type ToVolumeProcess = 'front' | 'ping';
+/** The IPC messages. `api-process` carries the host's end of a new connection with an API process. */
+export type ToVolumeProcess = 'api-process' | 'ping';
 export type FromVolumeProcess = 'ready' | 'pong';
 
 export interface VolumeProcessOptions {
@@ -86,9 +86,9 @@ export class VolumeProcess {
       this.#child.start();
       this.#state = 'starting';
     } else if (this.#state === 'ready') {
-      const [hostEnd, frontEnd] = await makePair();
-      this.#send('front', hostEnd);
-      this.#options.onPair(frontEnd);
+      const [hostEnd, apiEnd] = await makePair();
+      this.#send('api-process', hostEnd);
+      this.#options.onPair(apiEnd);
     }
   }
 

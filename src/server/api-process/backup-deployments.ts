@@ -9,7 +9,7 @@ import { repeat } from '../../base/scheduling/repeat.ts';
 import type { BackupDeployment } from '../backup/deployment.ts';
 import { PROGRESS_ROW, progressTable } from '../backup/nodes/records.ts';
 import { listBackups } from '../backup/record.ts';
-import { isHeld, storeRecoveryMode } from '../backup/stored-recovery-mode.ts';
+import { isInRecoveryMode, storeRecoveryMode } from '../backup/stored-recovery-mode.ts';
 import { BRIEF_WAIT_MS, LEADER_WAIT_MS, STALL_MS } from '../backup/write/deadlines.ts';
 import { listGaps } from '../history/gaps.ts';
 
@@ -21,8 +21,8 @@ export const singleServerBackup: BackupDeployment = {
   snapshotOwner: () => undefined,
   isSnapshotRunningElsewhere: async () => false,
   recoverSnapshots: (recover) => recover(),
-  isHeld,
-  hold: storeRecoveryMode,
+  isInRecoveryMode,
+  enterRecoveryMode: storeRecoveryMode,
   isRecordedLoss: async () => false,
   leaderProgress: async () => undefined,
   othersMayPromote: false,
@@ -49,10 +49,10 @@ export const nodeBackup: BackupDeployment = {
   async recoverSnapshots(recover, { leader, closing }) {
     closing.defer(leader.whileLeading(() => repeat(RECOVERY_MS, recover)));
   },
-  // `isHeld` and `hold` read and set recovery mode. They do nothing here, because nodes store that mode in
-  // their database (`Membership.noteFailedStart`).
-  isHeld: () => false,
-  hold: () => undefined,
+  // `isInRecoveryMode` and `enterRecoveryMode` read and set recovery mode. They do nothing here, because
+  // nodes store that mode in their database (`Membership.noteFailedStart`).
+  isInRecoveryMode: () => false,
+  enterRecoveryMode: () => undefined,
   isRecordedLoss: async (rows, hash) => (await listGaps(rows)).some(({ leaves }) => leaves === hash),
   leaderProgress: async (rows) => (await rows.get(progressTable, PROGRESS_ROW))?.value,
   othersMayPromote: true,

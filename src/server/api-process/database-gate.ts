@@ -5,7 +5,7 @@
  * revocations. So at startup, and whenever the database has restarted, the node compares the database with
  * its *history* (a local record of how far the database had advanced) and with the backup repository
  * (`Reconciler`). The node's queries wait until the check passes. If the database was rolled back, the node
- * enters recovery mode until `lockholm recover` resolves that. In the code, that outcome is called `held`.
+ * enters recovery mode until `lockholm recover` resolves that.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
@@ -83,20 +83,20 @@ export async function passGate(
   const reconciler = new Reconciler(parts, { node, history, nodes, wasServing });
   /** Why the operator's last choice in `lockholm recover` could not be applied. */
   let failure: string | undefined;
-  for (let held = closing.use(recoveryModeApiProcess(settings, log)); ; ) {
+  for (let standIn = closing.use(recoveryModeApiProcess(settings, log)); ; ) {
     const choice = await readChoice(settings.data);
     if (choice !== undefined) {
       failure = undefined;
-      held.forgetFailure();
+      standIn.forgetFailure();
       await applyRecoveryChoice(choice, settings.data, parts).catch((error: unknown) => {
-        if (!(error instanceof BackupError) || !held.isShown) throw error;
+        if (!(error instanceof BackupError) || !standIn.isShown) throw error;
         failure = error.message;
       });
     }
     if (await awaitsRestore(settings.data, parts.database)) {
-      await held[Symbol.asyncDispose]();
+      await standIn[Symbol.asyncDispose]();
       await waitForRestore(postgres.database, settings, log);
-      held = closing.use(recoveryModeApiProcess(settings, log));
+      standIn = closing.use(recoveryModeApiProcess(settings, log));
     }
     const restore = await readPendingRestore(settings.data);
     const outcome = (restore && (await openForRestore(restore, parts))) ?? (await reconciler.attempt());
@@ -106,8 +106,8 @@ export async function passGate(
       postgres.database.onGated = () => restart(log, 'the database has restarted while this node started');
       return outcome.gap;
     }
-    if (outcome.is === 'held') await held.show({ ...outcome.hold, failure });
-    await delay(outcome.is === 'held' ? RECOVERY_MODE_POLL_MS : POLL_MS);
+    if (outcome.is === 'recovery-mode') await standIn.show({ ...outcome.recoveryMode, failure });
+    await delay(outcome.is === 'recovery-mode' ? RECOVERY_MODE_POLL_MS : POLL_MS);
   }
 }
 
@@ -145,7 +145,7 @@ export async function watchGate(
     });
     for (; ; await delay(POLL_MS)) {
       const outcome = await reconciler.attempt();
-      if (outcome.is === 'held') return outcome.hold.reason;
+      if (outcome.is === 'recovery-mode') return outcome.recoveryMode.reason;
       if (outcome.is === 'waiting') continue;
       if (!outcome.isIntact) {
         // If this fails, the lease expires instead.

@@ -46,7 +46,11 @@ export interface Deployment {
    * Enters recovery mode. Called if the data is behind its backup repository. Resolves when the next API
    * process can start.
    */
-  hold(error: RolledBackError, wasServing: boolean, halt: (error: Error) => Promise<void>): Promise<void>;
+  enterRecoveryMode(
+    error: RolledBackError,
+    wasServing: boolean,
+    halt: (error: Error) => Promise<void>,
+  ): Promise<void>;
   /** Opens the database. The data folder MUST be locked. The context's `closing` closes the database. */
   open(context: StartContext): Promise<OpenDatabase>;
 }

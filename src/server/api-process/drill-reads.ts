@@ -83,7 +83,7 @@ export async function readAll(apiProcess: ServingApiProcess, report: Report): Pr
  * serve the tenants who need those rows.
  */
 async function requireCurrentRows({ freshRows }: ServingApiProcess): Promise<void> {
-  if (freshRows.mode === 'held' || (await freshRows.compare()).length > 0)
+  if (freshRows.mode === 'recovery' || (await freshRows.compare()).length > 0)
     throw new Error('its rows contradict its audit log. On the live server, run: lockholm recover');
 }
 

@@ -54,7 +54,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   const region = settings.regions[0] ?? HOME_REGION;
   // Whether the server is in recovery mode, because its database contradicts the audit log. It then skips the
   // writes of a normal startup.
-  const isHeld = apiProcess.freshRows.mode === 'held';
+  const isInRecoveryMode = apiProcess.freshRows.mode === 'recovery';
   let endpoint = '';
   let isStarting = true;
   closing.defer(() => pipeline.throttled.flush());
@@ -67,7 +67,8 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   });
   closing.defer(() => trust.close());
   const tls = trust.api;
-  if (settings.tls === 'auto' && !isHeld) await storeAuthority(data, rows, apiProcess.authenticator);
+  if (settings.tls === 'auto' && !isInRecoveryMode)
+    await storeAuthority(data, rows, apiProcess.authenticator);
   const monitoring = startMonitoring({ ...apiProcess, trust, isStarting: () => isStarting });
   const { unready, degraded } = monitoring.monitor;
   const adminEndpoint = await listenForAdmin(monitoring);
@@ -94,7 +95,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   };
   const caller = operatorCaller(process.getuid?.() ?? 0, OPERATOR_ACCOUNT);
   const initialise = () =>
-    isHeld
+    isInRecoveryMode
       ? Promise.resolve()
       : applyInitFile({ ...apiProcess, region, ensureAccount: ensure, exclusively: membership.exclusively });
   if (apiProcess.domain.inForce.isDev && !settings.dev)
@@ -152,14 +153,14 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   });
 
   live.onChange = async () => {
-    if (settings.tls === 'auto' && !isHeld && (await renewLocalAuthority(data)))
+    if (settings.tls === 'auto' && !isInRecoveryMode && (await renewLocalAuthority(data)))
       await storeAuthority(data, rows, apiProcess.authenticator);
     trust.refresh();
     await apiProcess.sharedSettings.publish();
     await recordSettings(apiProcess, region);
   };
   apiProcess.custodians.onAdopted(() => recordInForce(apiProcess, region));
-  if (!isHeld) await recordSettings(apiProcess, region);
+  if (!isInRecoveryMode) await recordSettings(apiProcess, region);
   closing.defer(await placeOperatorSocket(data, (path) => local.listen({ path })));
   await initialise();
   const used = await explainListenError(
@@ -185,7 +186,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
     renew();
   }
   const caBundle = settings.tls === 'auto' ? authorityPath(data) : undefined;
-  if (!isHeld)
+  if (!isInRecoveryMode)
     await membership
       .prepareClients({
         rows,

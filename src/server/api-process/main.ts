@@ -67,7 +67,7 @@ exitWithParent();
 /** The socket pairs that connect this process to the two engines. A `lane` identifies one of the engines. */
 const pairs = new EnginePairs();
 const volumeHost = new VolumeClient(() =>
-  deployment.requestLocalVolumeHost(() => supervisor.volumeHostWanted()),
+  deployment.requestLocalVolumeHost(() => supervisor.requestVolumeHost()),
 );
 const seal = new SealClient((id, request) => supervisor.seal(id, request));
 let apiProcess: ApiProcess | undefined;
@@ -99,7 +99,7 @@ const deployment: Deployment =
   settings.store === null ? singleServer(settings, log) : node(settings.store, settings, log);
 const hsmHost = createHsmHosts(
   settings,
-  deployment.localHsmHosts(() => supervisor.hsmHostWanted()),
+  deployment.localHsmHosts(() => supervisor.requestHsmHost()),
   log,
 );
 const stopWatchingSandbox = watchSandbox(live, log, () => void drain(false));
@@ -179,7 +179,7 @@ try {
   }
   if (thrown instanceof RolledBackError) {
     // The data is older than its backup, so enter recovery mode.
-    await deployment.hold(thrown, supervisor.wasReady(), halt);
+    await deployment.enterRecoveryMode(thrown, supervisor.wasReady(), halt);
     process.exit(1);
   }
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;

@@ -36,7 +36,7 @@ export function node(url: string, settings: Settings, log: Log): Deployment {
     awaitDatabase: (wasServing) => waitForDatabase(url, settings, wasServing, log),
     isWorthRetrying: isWorthWaiting,
     // The next API process enters recovery mode in its startup check (database-gate.ts).
-    hold: async () => undefined,
+    enterRecoveryMode: async () => undefined,
     open: (context) => openPostgres(url, context),
   };
 }

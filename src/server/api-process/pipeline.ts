@@ -54,8 +54,8 @@ export async function openPipeline(
     log,
     beforeResolve(call) {
       handOver.check(call);
-      // `held` is recovery mode: the database contradicts the audit log.
-      if (freshRows.mode === 'held') requireAllowedInRecoveryMode(call);
+      // In recovery mode, the database contradicts the audit log.
+      if (freshRows.mode === 'recovery') requireAllowedInRecoveryMode(call);
       membership.checkCall(call);
       return suspension.check(call);
     },

@@ -35,16 +35,17 @@ export function recoveryModeApiProcess({ data, adminListen }: Settings, log: Log
     forgetFailure(): void {
       current &&= { ...current, failure: undefined };
     },
-    async show(hold: RecoveryMode): Promise<void> {
+    async show(recoveryMode: RecoveryMode): Promise<void> {
       const before = current;
-      current = hold;
-      if (hold.reason !== before?.reason) log.error('the server is in recovery mode', { reason: message() });
+      current = recoveryMode;
+      if (recoveryMode.reason !== before?.reason)
+        log.error('the server is in recovery mode', { reason: message() });
       if (before !== undefined) return;
       // Probes are not authenticated, so they get no details.
       if (adminListen !== null)
         closing.defer(await answerProbes(adminListen, 'RecoveryMode', 'run lockholm recover'));
       const operator = closing.adopt(
-        httpServer(() => [503, { code: RECOVERY_MODE_ERROR, message: message(), hold: current }]),
+        httpServer(() => [503, { code: RECOVERY_MODE_ERROR, message: message(), recoveryMode: current }]),
         (server) => void server.close().closeAllConnections(),
       );
       closing.defer(await placeOperatorSocket(data, (path) => once(operator.listen({ path }), 'listening')));
@@ -58,9 +59,9 @@ export function recoveryModeApiProcess({ data, adminListen }: Settings, log: Log
  * `lockholm recover` has prepared the replacement data, or has decided to keep the present data.
  */
 export async function enterRecoveryMode(error: RolledBackError, settings: Settings, log: Log): Promise<void> {
-  await using held = recoveryModeApiProcess(settings, log);
+  await using standIn = recoveryModeApiProcess(settings, log);
   // The recovery point to which `lockholm recover` can roll the server forward.
   const forward = { repository: settings.backup ?? '', point: error.newestPoint.hash };
-  await held.show({ reason: error.message, isNode: false, forward, hasBucket: settings.objects !== null });
+  await standIn.show({ reason: error.message, isNode: false, forward, hasBucket: settings.objects !== null });
   while (!isReplacing(settings.data) && !existsSync(pendingRestorePath(settings.data))) await delay(POLL_MS);
 }

@@ -107,7 +107,7 @@ export async function startServices(
   activation.whileLeading(backup.fillReplacementHosts);
   // No jobs run on a restored server or in recovery mode, so let the clock guard record the time here.
   // Otherwise a clock jump before the server goes live would count as downtime.
-  if (suspension.isDrill() || freshRows.mode === 'held') await base.guard.check(apiProcess.clock.now());
+  if (suspension.isDrill() || freshRows.mode === 'recovery') await base.guard.check(apiProcess.clock.now());
   // From here on the server acts on what it reads, so a database row that contradicts the audit log is an
   // error.
   if (freshRows.mode === 'starting') freshRows.mode = 'serving';

@@ -60,7 +60,7 @@ export function singleServer(settings: Settings, log: Log): Deployment {
       isRestart = wasServing;
     },
     isWorthRetrying: (error, wasServing) => wasServing && isDiskFailure(error),
-    hold(error, wasServing, halt) {
+    enterRecoveryMode(error, wasServing, halt) {
       // A server that has served clients must stop before it enters recovery mode, because its HSM host and
       // volume host still have its files open.
       if (wasServing) return halt(new Error(`${error.message} Start it again, and run: lockholm recover`));

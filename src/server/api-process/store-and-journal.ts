@@ -37,7 +37,7 @@ export async function openStoreAndJournal(
 ): Promise<{ readonly database: OpenDatabase; readonly storage: StoreAndJournal }> {
   const { settings, live, log, clock, closing } = context;
   const warn = () => log.warn('the last run did not shut down cleanly');
-  closing.defer(await lockDataFolder(settings.data, 'front-lock', LOCK_WAIT_MS, warn));
+  closing.defer(await lockDataFolder(settings.data, 'api-lock', LOCK_WAIT_MS, warn));
   const database = await deployment.open(context);
   const { node, leader, journalStore } = database;
   const home = { account: OPERATOR_ACCOUNT, region: HOME_REGION };

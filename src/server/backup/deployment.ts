@@ -27,12 +27,12 @@ export interface BackupDeployment {
    * Whether the data folder records that the server is in recovery mode, because it was found to be behind
    * its repository.
    */
-  isHeld(data: string): boolean;
+  isInRecoveryMode(data: string): boolean;
   /**
-   * Records recovery mode, so that `isHeld` returns true. A single server writes a file
+   * Records recovery mode, so that `isInRecoveryMode` returns true. A single server writes a file
    * (stored-recovery-mode.ts). Nodes store that state in their database instead.
    */
-  hold(data: string, time: number, backup: string | null): void;
+  enterRecoveryMode(data: string, time: number, backup: string | null): void;
   /** Whether a failover has lost the recovery point with this hash, and that loss was recorded. */
   isRecordedLoss(rows: Rows, hash: string): Promise<boolean>;
   /** Returns the repository that the leader last reported, and when, in milliseconds since the epoch. */

@@ -143,7 +143,7 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     if (finding.kind === 'row') rows.damage.report(finding);
     for (const listener of listeners) listener(finding);
   });
-  const lone = closing.adopt(
+  const onDemand = closing.adopt(
     new OnDemandBackups(source, events, log, deployment.snapshotOwner(apiProcess.node)),
     (open) => open.stop(),
   );
@@ -154,11 +154,11 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
   closing.defer(() => stopping.abort(new Error('the server stopped')));
   const cleanStop = prepareStops(apiProcess, continuous);
   const recover = () =>
-    lone.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
+    onDemand.recover().catch((error: unknown) => log.warn('a backup was not recorded', { error }));
   await deployment.recoverSnapshots(recover, apiProcess);
 
   async function mayRemove(): Promise<boolean> {
-    await lone.copied(parts.isDiskNearlyFull);
+    await onDemand.copied(parts.isDiskNearlyFull);
     if (await deployment.isSnapshotRunningElsewhere(rows)) return false;
     return (await continuous?.mayRemove()) ?? true;
   }
@@ -171,7 +171,7 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     rows,
     path,
     continuous,
-    lone,
+    onDemand,
     volumeHost,
     suspension: apiProcess.suspension,
     handOver: apiProcess.handOver,
@@ -189,7 +189,7 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     fillReplacementHosts: fillReplacementHosts({ rows, log, events, volumeHost, place }),
     onDemandBounds: () => live.current,
     async start() {
-      if (deployment.isHeld(data))
+      if (deployment.isInRecoveryMode(data))
         await refuseInRecoveryMode(
           path === null ? undefined : compare({ ...parts, path }, closing, stopping.signal),
         );
@@ -293,7 +293,7 @@ function writerParts(
       const isLasting = error instanceof OutdatedError && (error.isProven || hasCustodians);
       // Store recovery mode if the rollback is proven, or if one operator must not be able to bypass the
       // custodians' approval.
-      if (isLasting) hold(apiProcess, error, standing);
+      if (isLasting) enterRecoveryMode(apiProcess, error, standing);
       // The supervisor restarts the API process, which then enters recovery mode, or refuses to start.
       if (standing.isStarted) process.exit(1);
     },
@@ -331,7 +331,7 @@ function prepareStops(apiProcess: BackupStart, continuous: Backup | undefined): 
 }
 
 /** Records that the server was found behind, so that later starts are refused too. */
-function hold(
+function enterRecoveryMode(
   { settings, log, clock, audit, deployment }: BackupStart,
   reason: BackupError,
   { isStarted }: ComparisonState,
@@ -339,7 +339,11 @@ function hold(
   // A server that is replaced while it runs was up to date until now.
   const wasCurrent = isStarted && reason instanceof ReplacedError;
   try {
-    deployment.hold(settings.data, wasCurrent ? clock.now() : audit.lastTimeFound, settings.backup);
+    deployment.enterRecoveryMode(
+      settings.data,
+      wasCurrent ? clock.now() : audit.lastTimeFound,
+      settings.backup,
+    );
   } catch (error) {
     log.error('recovery mode could not be stored', { error });
   }

@@ -18,7 +18,7 @@ export interface BackupParts {
   /** The writer of the repository. */
   readonly continuous: Backup | undefined;
   /** The writer of on-demand backups. */
-  readonly lone: OnDemandBackups;
+  readonly onDemand: OnDemandBackups;
   readonly handOver: HandOver;
   /** Returns the limits on where on-demand backups may be written. */
   readonly onDemandBounds: () => TargetBounds;

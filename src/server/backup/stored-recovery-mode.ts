@@ -22,7 +22,7 @@ import type { PendingRestore } from './restore/pending-restore.ts';
 const REPOSITORY_MS = 30_000;
 
 /** Whether the server is in recovery mode. */
-export const isHeld = (data: string): boolean => existsSync(recoveryModePath(data));
+export const isInRecoveryMode = (data: string): boolean => existsSync(recoveryModePath(data));
 
 /**
  * Writes the file that keeps the server in recovery mode. `time` is the time of the server's state, in
@@ -30,7 +30,7 @@ export const isHeld = (data: string): boolean => existsSync(recoveryModePath(dat
  * function is synchronous, because the caller exits at once.
  */
 export function storeRecoveryMode(data: string, time: number, backup: string | null): void {
-  if (isHeld(data)) return;
+  if (isInRecoveryMode(data)) return;
   try {
     writeFileSync(recoveryModePath(data), `${time}\n${backup ?? ''}`, { mode: 0o600, flush: true });
   } finally {

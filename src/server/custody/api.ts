@@ -51,7 +51,7 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
         Assumed: found.assumed,
         Next: found.next,
         After: found.after && toApiRating(found.after),
-        Way: found.way,
+        Option: found.option,
         Steps: found.steps,
         Proof: found.proof,
         Notes: found.notes,

@@ -45,7 +45,7 @@ export class KeyHostListener {
     this.#listener = new PskListener({
       kind: KEY_HOST,
       admits: (address) => this.#isListed(address),
-      admissions: new Enrollments(data, KEY_HOST, () => this.#admission.key),
+      enrollments: new Enrollments(data, KEY_HOST, () => this.#admission.key),
       keyOf: () => this.#admission.key ?? null,
       accept: (client, identity) => this.#accept(client, identity),
       log,

@@ -25,10 +25,10 @@ export interface KeyHostState {
 }
 
 /**
- * The answer to `CutOff`, which revokes the access of all servers: the path of the new pre-shared key, and
- * the connections that have ended.
+ * The answer to `RevokeAccess`, which revokes the access of all servers: the path of the new pre-shared key,
+ * and the connections that have ended.
  */
-export interface CutOff extends Pick<KeyHostState, 'Connections'> {
+export interface Revocation extends Pick<KeyHostState, 'Connections'> {
   readonly KeyFile: string;
 }
 
@@ -39,7 +39,7 @@ export interface OperatorParts {
   readonly listener: KeyHostListener;
   readonly record: UseRecord;
   /** Ends all connections, and resolves with the path of a new pre-shared key. Rejects with advice. */
-  cutOff(): Promise<string>;
+  revokeAccess(): Promise<string>;
   readonly log: Log;
 }
 
@@ -52,9 +52,9 @@ export const serveOperator = (parts: OperatorParts): Promise<() => Promise<void>
   );
 
 async function answer(parts: OperatorParts, request: IncomingMessage): Promise<Reply> {
-  if (request.url === '/CutOff') {
+  if (request.url === '/RevokeAccess') {
     const { Connections } = describe(parts);
-    return [200, { Connections, KeyFile: await parts.cutOff() } satisfies CutOff];
+    return [200, { Connections, KeyFile: await parts.revokeAccess() } satisfies Revocation];
   }
   if (request.url === '/DescribeUses') {
     const question = (await json(request)) as UseQuestion;

@@ -56,11 +56,11 @@ export async function serveKeys(settings: Settings, read: () => Settings): Promi
   await ensureHostKey(settings.keyHostKey, KEY_HOST, data);
   const reloads = new TaskQueue();
   const reload = () => reloads.run(() => loadAccessRules(listener, read));
-  const cutOff = () => reloads.run(() => revokeAllServers(listener, read, data));
+  const revokeAccess = () => reloads.run(() => revokeAllServers(listener, read, data));
   await reload();
   const port = await explainListenError(settings.listen, listener.listen(settings.listen));
   const address = hostAndPort({ ...settings.listen, port });
-  closing.defer(await serveOperator({ data, address, keys: seal.keys, listener, record, cutOff, log }));
+  closing.defer(await serveOperator({ data, address, keys: seal.keys, listener, record, revokeAccess, log }));
 
   const stopping = new AbortController();
   const stopped = Promise.withResolvers<void>();

@@ -48,7 +48,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
         'The server started with database rows that contradict the audit log, so it accepts only operator commands.',
       advice: 'Run `lockholm recover` and follow its steps, then restart the server.',
       detect: ({ freshRows }) =>
-        freshRows.mode === 'held' ? 'rows of the database contradict the audit log' : undefined,
+        freshRows.mode === 'recovery' ? 'rows of the database contradict the audit log' : undefined,
     },
     AuditLogTruncated: {
       alert: 'AuditLogAltered',
@@ -79,7 +79,7 @@ export const logProblems: Problems<WatchedLog, LogState> = {
         'Find out who can write to the database, and check its disk. `lockholm admin scrub --report` lists the repaired rows. ' +
         'If a row was not repaired, calls that need it fail, and `lockholm recover` gives the next steps. When you know the cause, run `lockholm admin scrub --acknowledge`.',
       detect: ({ freshRows: { refused, mode } }, state) =>
-        refused.size > 0 || mode === 'held' ? `${refused.size} found so far` : state?.tampering,
+        refused.size > 0 || mode === 'recovery' ? `${refused.size} found so far` : state?.tampering,
     },
     CheckpointFailing: {
       level: 'critical',

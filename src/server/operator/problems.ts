@@ -135,7 +135,7 @@ export const serverProblems = {
       summary: 'The key host is unreachable or sealed, so keys cannot be used.',
       advice:
         '`lockholm seal show` and the server log name the cause. The server resumes automatically when the key ' +
-        'host is back. If it is sealed, its share holders run `lockholm seal unseal` there. After `lockholm machine cut-off`, the server ' +
+        'host is back. If it is sealed, its share holders run `lockholm seal unseal` there. After `lockholm machine revoke-access`, the server ' +
         'needs a copy of the new pre-shared key. Replace a lost key host with `lockholm init --restore`.',
       detect: ({ watch }) => watch.keyHostProblem,
     },

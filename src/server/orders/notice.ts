@@ -93,13 +93,13 @@ export const recordRead = (parts: OrderParts, id: string, item: string, read: Re
  * exist.
  */
 function custodyRows(rows: Rows, { terms }: Order, item: ListedItem, keys: readonly string[]) {
-  const { id, account, authority, law } = terms;
+  const { id, account, authority, jurisdiction } = terms;
   const names = new Set([itemName(item), item.resource, ...keys]);
   if (keys.length === 0) names.add(serviceKeyName(account));
   if (!item.resource.startsWith('arn:aws:s3:') && !item.ciphertext) names.add(resourcesName(account));
   return Array.fromAsync(names, async (name): Promise<RowsChange> => {
     const row = disclosedPrefix(name) + id;
     const exists = (await rows.get(disclosedTable, row)) !== undefined;
-    return exists ? {} : disclosedTable.insert(row, { id, account, authority, law });
+    return exists ? {} : disclosedTable.insert(row, { id, account, authority, jurisdiction });
   });
 }

@@ -76,12 +76,12 @@ export interface NodeReport {
  * - `open`: the node may serve. If `isIntact`, a running API process can continue. `gap` has yet to be
  *   written to the audit log.
  * - `waiting`: other nodes have yet to report, or to complete a restore.
- * - `held`: the node must stay in recovery mode.
+ * - `recovery-mode`: the node must stay in recovery mode.
  */
 export type Outcome =
   | { readonly is: 'open'; readonly head: GateHead; readonly gap: Gap | null; readonly isIntact: boolean }
   | { readonly is: 'waiting' }
-  | { readonly is: 'held'; readonly hold: RecoveryMode };
+  | { readonly is: 'recovery-mode'; readonly recoveryMode: RecoveryMode };
 
 /**
  * How long to wait for the reports of other nodes. A running node reaches the gate within a second, and one
@@ -154,7 +154,7 @@ export class Reconciler {
     if (this.#historyFor(head) === undefined) return { is: 'open', head, gap: null, isIntact: false };
     const reason =
       'The database has no audit log or no keys, although this node has seen them there. Restore a backup.';
-    return { is: 'held', hold: { reason, isNode: true } };
+    return { is: 'recovery-mode', recoveryMode: { reason, isNode: true } };
   }
 
   async #findOwnLoss(state: StoredState): Promise<Loss> {
@@ -232,25 +232,25 @@ export class Reconciler {
     if (found === undefined) return closeGate(inside).then(() => ({ is: 'waiting' }));
     const { reports, isComplete } = await this.#readReports(inside);
     await inside.query('SAVEPOINT compared');
-    const hold = async (
-      held: Omit<RecoveryMode, 'isNode'>,
+    const recoveryMode = async (
+      cause: Omit<RecoveryMode, 'isNode'>,
       lacked?: Archive<RecoveryPoint>,
     ): Promise<Outcome> => {
       await inside.query('ROLLBACK TO compared');
       await (lacked ? recoveryModeForRepository(inside, lacked.summary.number) : closeGate(inside));
-      return { is: 'held', hold: { ...held, isNode: true } };
+      return { is: 'recovery-mode', recoveryMode: { ...cause, isNode: true } };
     };
     const roll = await rollPartsFor(this.#parts, found, newest);
     const ahead = roll && (await this.#catchUp(roll));
-    if (ahead !== undefined && 'reason' in ahead) return hold(ahead, newest);
+    if (ahead !== undefined && 'reason' in ahead) return recoveryMode(ahead, newest);
     if (reports.some(({ point }) => point !== null && point >= FOREIGN_POINT))
-      return hold({
+      return recoveryMode({
         reason:
           'A node has found a recovery point of another server in its backup repository. If that server has replaced these nodes, stop them.',
       });
     // An older copy of the repository must not end recovery mode.
     if (reports.some(({ point }) => point !== null && point > (roll?.newest.summary.number ?? 0)))
-      return hold({
+      return recoveryMode({
         reason:
           'A node has found this database behind a recovery point of its backup repository that this node cannot read.',
       });
@@ -260,7 +260,7 @@ export class Reconciler {
     const end = ahead?.end ?? state.journal.lastTime;
     const forward = roll && ahead && { repository: roll.path, point: roll.newest.hash };
     const isUnasked = this.#parts.repository !== undefined && roll === undefined;
-    if (losses.includes('decisions')) return hold({ reason: lostDecisions(end, isUnasked), forward });
+    if (losses.includes('decisions')) return recoveryMode({ reason: lostDecisions(end, isUnasked), forward });
     const hasLost = ahead !== undefined || losses.some((loss) => loss !== 'nothing');
     // A node that has not reported may have answered calls in the lost time.
     const isGap = ahead !== undefined || losses.includes('events') || (hasLost && !isComplete);
@@ -276,7 +276,7 @@ export class Reconciler {
     } else if (roll && ahead) {
       const claimed = await claimRepository(roll).catch(repositoryProblem);
       if (typeof claimed !== 'string')
-        return hold({ reason: `The repository cannot be claimed: ${claimed.problem}.` }, newest);
+        return recoveryMode({ reason: `The repository cannot be claimed: ${claimed.problem}.` }, newest);
       await resetChangeFeed(inside, emptiedTables(this.#parts.tables), claimed);
     }
     const isRolledForward = ahead !== undefined && ahead.leaves === undefined;

@@ -1,12 +1,12 @@
 /**
  * The messages between `lockholm recover` and an API process in recovery mode, which the server enters when
- * its database has been rolled back: docs/internals/formats/history.md, "Holds".
+ * its database has been rolled back: docs/internals/formats/history.md, "Recovery mode".
  */
 import { recoveryChoicePath } from '../../base/files/data-files.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 
 /** The error code with which an API process in recovery mode refuses every call from the CLI. */
-export const RECOVERY_MODE_ERROR = 'HeldException';
+export const RECOVERY_MODE_ERROR = 'RecoveryModeException';
 
 /** Describes why the server is in recovery mode, and what the operator can do. */
 export interface RecoveryMode {

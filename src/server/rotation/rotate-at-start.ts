@@ -64,7 +64,7 @@ interface RotatingStart
  */
 export async function recordOpening({ OpenedBy }: SealState, events: EventParts): Promise<void> {
   if (OpenedBy === undefined || OpenedBy.Slot === 'file') return;
-  const facts = { slot: OpenedBy.Slot, custodians: [...OpenedBy.Custodians] };
+  const facts = { slot: OpenedBy.Slot, holders: [...OpenedBy.Holders] };
   await events.journal.append(encodeServerEvent(events, 'SealOpened', facts));
 }
 

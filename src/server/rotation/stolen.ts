@@ -39,11 +39,11 @@ async function findAutoUnlockFamilies(
   rows: Rows,
   clusters: readonly ClusterRecord[],
 ): Promise<readonly string[]> {
-  const all: readonly Pick<ClusterRecord, 'family' | 'start' | 'wasUnattended' | 'elsewhere'>[] = [
+  const all: readonly Pick<ClusterRecord, 'family' | 'start' | 'wasAutoUnlock' | 'elsewhere'>[] = [
     ...clusters,
     ...(await Array.fromAsync(scanAll(rows, hsmBackupTable, ''), ({ value }) => value)),
   ];
-  return all.flatMap(({ family, start, wasUnattended, elsewhere }) =>
-    (start === 'unattended' || wasUnattended) && elsewhere === undefined ? family : [],
+  return all.flatMap(({ family, start, wasAutoUnlock, elsewhere }) =>
+    (start === 'automatic' || wasAutoUnlock) && elsewhere === undefined ? family : [],
   );
 }

@@ -177,4 +177,6 @@ const describeItem = ({ suspect, place, name, time }: Item) => ({
 });
 
 const describeFinding = ({ state, reason, ...found }: Finding) =>
-  state === 'given-up' ? [] : [{ ...describeItem(found), State: state, ...(reason && { Reason: reason }) }];
+  state === 'loss-accepted'
+    ? []
+    : [{ ...describeItem(found), State: state, ...(reason && { Reason: reason }) }];

@@ -72,9 +72,9 @@ export interface Finding extends Item {
    * - `lost`: no good copy exists.
    * - `pending`: the repair failed, for example during an outage.
    * - `unreadable`: the item could not be examined, so it may or may not be damaged.
-   * - `given-up`: the operator has accepted the loss.
+   * - `loss-accepted`: the operator has accepted the loss.
    */
-  readonly state: 'lost' | 'pending' | 'unreadable' | 'given-up';
+  readonly state: 'lost' | 'pending' | 'unreadable' | 'loss-accepted';
   readonly reason?: string | undefined;
 }
 
@@ -148,7 +148,7 @@ export class ScrubRecords {
     const page = await this.#rows.scanPastDamage(scrubTable.as<Finding>(), FINDING, { limit });
     const all = page.length < limit ? page.length : await this.#rows.count(scrubTable, FINDING);
     const listed = page.flatMap((row) =>
-      isDamaged(row) || row.value.state === 'given-up' ? [] : [row.value],
+      isDamaged(row) || row.value.state === 'loss-accepted' ? [] : [row.value],
     );
     return { listed, unlisted: Math.max(0, all - page.length) };
   }

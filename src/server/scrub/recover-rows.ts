@@ -76,7 +76,7 @@ const checked = structure(
     /** Whether the audit log has lost its record of some rows, so that the list may be incomplete. */
     Incomplete: flag,
     /** Whether the server is in recovery mode, in which it serves only the operator until it is restarted. */
-    Held: flag,
+    RecoveryMode: flag,
     /** Identifies exactly these rows, in the states in which they were found. */
     Digest: text,
     /** The cause and the next step, if the database is corrupt. */
@@ -125,7 +125,7 @@ const checkRows = (parts: RecoveryParts) =>
         IsBackupUnavailable: copies === undefined,
         LostEntries: blocks.map(({ name }) => name),
         Incomplete: isIncomplete,
-        Held: parts.freshRows.mode === 'held',
+        RecoveryMode: parts.freshRows.mode === 'recovery',
         Digest: digest,
         ...(corruption !== undefined && { Corruption: corruption }),
         ...(settings.backup !== null &&
@@ -196,7 +196,8 @@ const acceptRows = (parts: RecoveryParts) =>
       if (isIncomplete) freshRows.log.isIncomplete = false;
       await retryConflicts(freshRows.log.save);
       await repairer.repair(damaged.map(({ table, id }) => ({ kind: 'row', table, id })));
-      for (const block of blocks) await records.setFinding(block.suspect, { ...block, state: 'given-up' });
+      for (const block of blocks)
+        await records.setFinding(block.suspect, { ...block, state: 'loss-accepted' });
       return { Count: refused.length + damaged.length };
     },
   });

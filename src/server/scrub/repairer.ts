@@ -48,8 +48,7 @@ export interface RepairerParts {
 }
 
 type Outcome = { readonly state: 'intact' } | (Pick<Finding, 'name' | 'reason'> & { readonly state: State });
-/** `mended` means that the item was repaired. */
-type State = 'mended' | Finding['state'];
+type State = 'repaired' | Finding['state'];
 
 /** Repairs the suspects that checks and failed reads report, one batch at a time. */
 export class Repairer {
@@ -142,12 +141,12 @@ export class Repairer {
 
   /** Records a repair that another part of the server has made. */
   noteRepair(suspect: Suspect, name: string): Promise<void> {
-    return this.#record(suspect, { state: 'mended', name });
+    return this.#record(suspect, { state: 'repaired', name });
   }
 
   /** Repairs and records damage that another part of the server has already confirmed. */
   async note(suspect: Suspect, { name, repair }: Damage): Promise<void> {
-    await this.#record(suspect, { state: (await repair()) ? 'mended' : 'lost', name });
+    await this.#record(suspect, { state: (await repair()) ? 'repaired' : 'lost', name });
   }
 
   #repairAll(suspects: readonly Suspect[], signal?: AbortSignal): Promise<readonly Suspect[]> {
@@ -159,7 +158,7 @@ export class Repairer {
         signal?.throwIfAborted();
         const outcome = await this.#attempt(suspect, suspects);
         // Shutdown closes the repository, so a failure during shutdown is not recorded as a finding.
-        if (outcome.state === 'mended') repaired.push(suspect);
+        if (outcome.state === 'repaired') repaired.push(suspect);
         else signal?.throwIfAborted();
         if (outcome.state === 'pending') failed.push(suspect);
         if (outcome.state === 'intact')
@@ -192,7 +191,7 @@ export class Repairer {
     try {
       damage = await this.#parts.examine(suspect, batch);
       if (damage === undefined) return { state: 'intact' };
-      return { state: (await damage.repair()) ? 'mended' : 'lost', name: damage.name };
+      return { state: (await damage.repair()) ? 'repaired' : 'lost', name: damage.name };
     } catch (error) {
       if (damage !== undefined) return { state: 'pending', name: damage.name, reason: messageOf(error) };
       if (isOutage(error)) throw error;
@@ -209,7 +208,7 @@ export class Repairer {
     if (outcome.state === 'intact') return records.setFinding(suspect, undefined);
     const { state, name, reason } = outcome;
     const item = { suspect, name, place: placeOf(suspect), time: clock.now() };
-    await (state === 'mended' ? this.#recordRepair(item) : this.#recordFinding({ ...item, state, reason }));
+    await (state === 'repaired' ? this.#recordRepair(item) : this.#recordFinding({ ...item, state, reason }));
   }
 
   async #recordRepair(item: Item): Promise<void> {
@@ -226,7 +225,7 @@ export class Repairer {
     const { records, journal, log } = this.#parts;
     const { suspect, name, state, reason } = finding;
     const known = await records.finding(suspect);
-    if (known?.name === name && (known.state === state || known.state === 'given-up')) return;
+    if (known?.name === name && (known.state === state || known.state === 'loss-accepted')) return;
     if (state === 'unreadable') log.error('data could not be checked', { ...factsOf(finding), reason });
     else
       log.error('damaged data was not repaired', { ...factsOf(finding), reason: reason ?? 'no good copy' });

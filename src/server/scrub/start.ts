@@ -118,7 +118,7 @@ export async function openScrub(apiProcess: ScrubStart): Promise<Scrub> {
     pruningStopped: () => (copies?.awaitsRetry ? undefined : copies?.pruningStopped),
     failingChecks: async () => failingChecks(await readScrubState(records)),
     async repairInRecoveryMode() {
-      if (freshRows.mode !== 'held') return false;
+      if (freshRows.mode !== 'recovery') return false;
       const repaired = await repairer.repairReported();
       return endsRecoveryMode(apiProcess, records, repaired);
     },
@@ -326,9 +326,9 @@ async function endsRecoveryMode(
   records: ScrubRecords,
   repaired: readonly Suspect[],
 ) {
-  if (freshRows.mode !== 'held' || !repaired.some(({ kind }) => kind === 'log')) return false;
+  if (freshRows.mode !== 'recovery' || !repaired.some(({ kind }) => kind === 'log')) return false;
   for await (const { suspect, state } of records.findings())
-    if (suspect.kind === 'log' && state !== 'given-up') return false;
+    if (suspect.kind === 'log' && state !== 'loss-accepted') return false;
   return true;
 }
 

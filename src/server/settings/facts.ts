@@ -25,7 +25,7 @@ export interface DeclaredFact {
  */
 const declarable = {
   party: ['party', 'kind', 'owner'],
-  law: ['party', 'law'],
+  jurisdiction: ['party', 'jurisdiction'],
   selfhosted: ['account'],
   hosted: [],
   root: ['party', 'host'],
@@ -34,7 +34,7 @@ const declarable = {
   account: ['party', 'user'],
   confined: ['party'],
   net: ['party', 'process'],
-  keeper: ['party', 'secret'],
+  holder: ['party', 'secret'],
   share: ['party', 'secret'],
   quorum: ['secret', 'k'],
   sole: ['party', 'material'],
@@ -85,7 +85,7 @@ function parsedText(raw: string): unknown {
 function declaredFact(item: unknown, path: readonly (string | number)[]): DeclaredFact {
   if (typeof item !== 'object' || item === null || Array.isArray(item)) {
     throw new NotAllowed(
-      'a fact, such as {fact: law, party: ..., law: ..., declared-by: ..., declared-at: ...}',
+      'a fact, such as {fact: jurisdiction, party: ..., jurisdiction: ..., declared-by: ..., declared-at: ...}',
       path,
     );
   }

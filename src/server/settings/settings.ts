@@ -5,6 +5,7 @@
  */
 
 import { resolve } from 'node:path';
+import { refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { backupSettingProblems } from './backup.ts';
 import { consoleProblems, widestHost } from './console.ts';
@@ -20,6 +21,7 @@ import { signInProblems } from './sign-in.ts';
 import {
   byDefault,
   CONFIG_VARIABLE,
+  configuredDataFolder,
   givenInputs,
   readYaml,
   refuseUnknownVariables,
@@ -38,9 +40,20 @@ export type { Settings, WrittenRow } from './table.ts';
 
 /**
  * Merges flags, environment, file and defaults into frozen settings. Throws SettingsError listing the
- * problems.
+ * problems, or DataFolderError if the settings are invalid and belong to the data of a development version.
  */
 export function loadSettings(sources: SettingSources): Settings {
+  try {
+    return mergeSettings(sources);
+  } catch (error) {
+    // Correcting such a file would not help, and the development version could then no longer read it.
+    const data = error instanceof SettingsError ? configuredDataFolder(sources) : undefined;
+    if (data !== undefined) refuseDevelopmentFolder(data);
+    throw error;
+  }
+}
+
+function mergeSettings(sources: SettingSources): Settings {
   const { flags } = sources;
   const problems: string[] = [];
   const values = readValues(sources, problems);

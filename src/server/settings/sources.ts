@@ -140,6 +140,25 @@ export function givenInputs(
   return [wrap(flags[name], `--${key}`), wrap(env[variableName], variableName), inFile.get(key)];
 }
 
+/**
+ * Returns the data folder that belongs to the configuration file, without validating any setting. Returns
+ * undefined if there is no readable file.
+ */
+export function configuredDataFolder({ flags, env, cwd, configFolder }: SettingSources): string | undefined {
+  const file = flags.config ?? env[CONFIG_VARIABLE];
+  if (file === undefined) return undefined;
+  const path = resolve(cwd, file);
+  try {
+    const inFile = parseDocument(readText(path)).get('data');
+    const given = flags.data ?? env.LOCKHOLM_DATA;
+    return given === undefined && typeof inFile === 'string'
+      ? resolve(configFolder ?? dirname(path), inFile)
+      : resolve(cwd, given ?? 'data');
+  } catch {
+    return undefined;
+  }
+}
+
 /** Returns the default of a setting as an input. `data` is the path of the data folder. */
 export function byDefault(setting: WrittenRow, data: string, cwd: string): SettingInput {
   const raw = typeof setting.default === 'string' ? setting.default : setting.default(data);

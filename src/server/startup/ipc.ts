@@ -54,7 +54,8 @@ export type ToApiProcess =
 /**
  * Messages to the supervisor.
  * - `pair-lost`: the socket to that engine has closed; requests a new one.
- * - `hsm-host-wanted`, `volume-host-wanted`: requests a socket to that host. The first request starts the
+ * - `hsm-host-requested`, `volume-host-requested`: requests a socket to that host. The first request starts
+ * the
  *   host.
  * - `reload`: reload the settings, and answer with `reloaded`.
  * - `seal`: a call about the seal.
@@ -66,8 +67,8 @@ export type ToApiProcess =
  */
 export type FromApiProcess =
   | { readonly type: 'pair-lost'; readonly lane: Lane }
-  | { readonly type: 'hsm-host-wanted' }
-  | { readonly type: 'volume-host-wanted' }
+  | { readonly type: 'hsm-host-requested' }
+  | { readonly type: 'volume-host-requested' }
   | { readonly type: 'reload' }
   | { readonly type: 'seal'; readonly id: number; readonly request: SealRequest }
   | { readonly type: 'pong' }
@@ -125,8 +126,8 @@ export function listenToSupervisor(channel: ApiProcessChannel): SupervisorChanne
     settings: settings.promise,
     wasReady: () => wasReady,
     pairLost: (lane) => send({ type: 'pair-lost', lane }),
-    hsmHostWanted: () => send({ type: 'hsm-host-wanted' }),
-    volumeHostWanted: () => send({ type: 'volume-host-wanted' }),
+    requestHsmHost: () => send({ type: 'hsm-host-requested' }),
+    requestVolumeHost: () => send({ type: 'volume-host-requested' }),
     reload: () => send({ type: 'reload' }),
     seal: (id, request) => send({ type: 'seal', id, request }),
     ready: (addresses) => send({ type: 'ready', ...addresses }),
@@ -141,8 +142,8 @@ export interface SupervisorChannel {
   /** Whether an earlier API process has served clients. It is known once the settings are. */
   wasReady(): boolean;
   pairLost(lane: Lane): void;
-  hsmHostWanted(): void;
-  volumeHostWanted(): void;
+  requestHsmHost(): void;
+  requestVolumeHost(): void;
   /** Requests a reload. Its result is passed to `reloaded`. */
   reload(): void;
   seal(id: number, request: SealRequest): void;
@@ -178,7 +179,12 @@ export function isFromApiProcess(message: unknown): message is FromApiProcess {
   if (type === 'drill') return counts instanceof Object;
   if (type === 'stopped') return typeof problem === 'string';
   if (type === 'refused') return typeof text === 'string';
-  if (type === 'hsm-host-wanted' || type === 'volume-host-wanted' || type === 'reload' || type === 'pong')
+  if (
+    type === 'hsm-host-requested' ||
+    type === 'volume-host-requested' ||
+    type === 'reload' ||
+    type === 'pong'
+  )
     return true;
   return type === 'pair-lost' && lanes.some((name) => name === lane);
 }

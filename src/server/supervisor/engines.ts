@@ -230,7 +230,7 @@ export class Engines implements RunningEngines {
     const pair = await this.#makePair();
     engine.pairing = false;
     if (pair === undefined) return;
-    this.#send(lane, { type: 'front' }, pair[1]);
+    this.#send(lane, { type: 'api-process' }, pair[1]);
     this.#options.onPair(lane, pair[0], engine.starts - 1);
   }
 

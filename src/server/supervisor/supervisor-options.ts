@@ -85,8 +85,8 @@ export interface Supervisor {
   /** Reads the settings again, as for SIGHUP. The API process logs the result. */
   reload(): void;
   /**
-   * Returns the process id of an engine, the API process (`front`) or the HSM host, for the status and for
+   * Returns the process id of an engine, the API process or the HSM host, for the status and for
    * tests. Returns undefined while that child is being restarted.
    */
-  pid(child: Lane | 'front' | 'hsm-host'): number | undefined;
+  pid(child: Lane | 'api-process' | 'hsm-host'): number | undefined;
 }

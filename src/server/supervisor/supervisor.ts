@@ -127,7 +127,7 @@ class RunningSupervisor implements Supervisor {
       backoff,
     });
     const plan = {
-      name: 'front',
+      name: 'api-process',
       spawn: () => this.#spawnApiProcess(),
       failed: (error: Error) => this.#fail(error.message),
       message: (message: unknown) => {
@@ -137,8 +137,8 @@ class RunningSupervisor implements Supervisor {
         else if (message.type === 'drill') options.onDrill?.(message.counts, message.isComplete);
         else if (message.type === 'refused') this.#apiProcessRefused(message.message);
         else if (message.type === 'stopped') this.#backupProblem = message.problem;
-        else if (message.type === 'hsm-host-wanted') this.#hsms.requestPair();
-        else if (message.type === 'volume-host-wanted') this.#volumes.requestPair();
+        else if (message.type === 'hsm-host-requested') this.#hsms.requestPair();
+        else if (message.type === 'volume-host-requested') this.#volumes.requestPair();
         else if (message.type === 'reload') (options.onReloadRequested ?? (() => this.reload()))();
         else if (message.type === 'seal') void this.#callSeal(message.id, message.request);
         else this.#engines.requestPair(message.lane);
@@ -174,9 +174,9 @@ class RunningSupervisor implements Supervisor {
     void this.#shutDown(() => this.#stopApiProcess());
   }
 
-  pid(child: Lane | 'front' | 'hsm-host'): number | undefined {
+  pid(child: Lane | 'api-process' | 'hsm-host'): number | undefined {
     if (child === 'hsm-host') return this.#hsms.pid;
-    return child === 'front' ? this.#apiProcess.pid : this.#engines.pid(child);
+    return child === 'api-process' ? this.#apiProcess.pid : this.#engines.pid(child);
   }
 
   #startEngines(): RunningEngines {

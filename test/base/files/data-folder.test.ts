@@ -175,7 +175,7 @@ describe('the lock of a data folder', () => {
       refusal('locked', new RegExp(`process ${process.pid}`)),
     );
     await assert.rejects(lockDataFolder(path, 'lock'), { holder: process.pid });
-    const other = await lockDataFolder(path, 'front-lock');
+    const other = await lockDataFolder(path, 'api-lock');
     release();
     release();
     assert.equal(existsSync(join(path, 'lock.pid')), false);
@@ -214,8 +214,8 @@ describe('the lock of a data folder', () => {
   });
 
   it('is awaited no longer than the timeout', async () => {
-    const release = await lockDataFolder(path, 'front-lock');
-    await assert.rejects(lockDataFolder(path, 'front-lock', 60), { code: 'locked' });
+    const release = await lockDataFolder(path, 'api-lock');
+    await assert.rejects(lockDataFolder(path, 'api-lock', 60), { code: 'locked' });
     release();
   });
 });

@@ -32,11 +32,11 @@ test('conditions and files are checked', async () => {
   writeFileSync(join(cwd, 'junk'), '{"calls":[]}');
   for (const [args, code, message] of [
     [
-      ['--demo', '--fail-if', 'cheap-way', '--fail-if', 'Yes, permanently'],
+      ['--demo', '--fail-if', 'exported-from-cloudhsm', '--fail-if', 'Yes, permanently'],
       3,
-      /A condition is met: cheap-way, Yes, permanently\./,
+      /A condition is met: exported-from-cloudhsm, Yes, permanently\./,
     ],
-    [['--demo', '--fail-if', 'cheap'], 2, /--fail-if takes .* cheap-way/],
+    [['--demo', '--fail-if', 'cheap'], 2, /--fail-if takes .* exported-from-cloudhsm/],
     [['--from', 'junk'], 2, /junk: It is not a file that/],
     [['--from', 'junk', '--profile', 'a'], 2, /cannot be used with/],
   ] as const) {

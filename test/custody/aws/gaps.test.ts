@@ -55,7 +55,7 @@ const reasons = ({ gaps }: AwsReport) => gaps.map(({ reason }) => reason);
 /** Returns the exit codes of the checks that do not pass. */
 function failing(report: AwsReport): Record<string, number> {
   const codes = [
-    ['for-ever', runAwsCheck(report, { level: 'for-ever' })],
+    ['permanently', runAwsCheck(report, { level: 'permanently' })],
     ...findingKinds.map((finding) => [finding, runAwsCheck(report, { finding })]),
   ];
   return Object.fromEntries(codes.filter(([, code]) => code !== 0));
@@ -98,7 +98,7 @@ test('a bucket whose default key is deleted may have older objects, so it does n
       };
     return input.KeyId === keyArn('gone') && refuse('NotFoundException');
   });
-  assert.deepEqual(failing(report), { 'for-ever': 4, 'key-at-risk': 3 });
+  assert.deepEqual(failing(report), { permanently: 4, 'key-at-risk': 3 });
 });
 
 test('data under a deleted multi-Region key is not lost while a replica remains', async () => {
@@ -110,7 +110,7 @@ test('data under a deleted multi-Region key is not lost while a replica remains'
     if (call === 'kms:DescribeKey' && input.KeyId === replica) return metadata('AWS_KMS');
     return withKey(gone, () => refuse('NotFoundException'))(request);
   });
-  assert.deepEqual(failing(report), { 'for-ever': 3, 'key-at-risk': 3 });
+  assert.deepEqual(failing(report), { permanently: 3, 'key-at-risk': 3 });
   assert.equal(report.findings[0]?.text, `Key mrk-1 is deleted, but its replica in ${FAR} can restore it.`);
 });
 
@@ -127,7 +127,7 @@ test('only the account of a key can say that it is deleted', async () => {
 test("another account's key is described once, and counts if it is imported", async () => {
   for (const arn of [FOREIGN_KEY, FOREIGN_KEY.replace(':key/', ':alias/')]) {
     const { report, sent, saved } = await examine(withKey(arn, () => metadata('EXTERNAL')));
-    assert.deepEqual([reasons(report), failing(report)], [[], { 'for-ever': 3, imported: 3 }]);
+    assert.deepEqual([reasons(report), failing(report)], [[], { permanently: 3, imported: 3 }]);
     assert.equal(sent.filter(({ input }) => JSON.stringify(input).includes(arn)).length, 1);
     await refuseEachCall(saved);
   }
@@ -136,7 +136,12 @@ test("another account's key is described once, and counts if it is imported", as
 test('a key that its owner hides is one gap, which does not spoil the checks of access', async () => {
   const { report } = await examine(withKey(FOREIGN_KEY, () => refuse('AccessDeniedException')));
   assert.match(reasons(report).join('\n'), /^kms:DescribeKey .* another account: ask its owner[^\n]*$/);
-  assert.deepEqual(failing(report), { 'for-ever': 4, 'cheap-way': 4, imported: 4, 'key-at-risk': 4 });
+  assert.deepEqual(failing(report), {
+    permanently: 4,
+    'exported-from-cloudhsm': 4,
+    imported: 4,
+    'key-at-risk': 4,
+  });
 });
 
 test("a key's name cannot create a key of AWS, or choose the host of a request", async () => {
@@ -194,9 +199,9 @@ test('a refused call is one gap, and spoils only the checks that depend on it', 
     ['cloudtrail:LookupEvents', []],
     ['cloudhsm:DescribeBackups', ['other-accounts']],
     ['kms:GetKeyPolicy', ['public', 'other-accounts']],
-    ['kms:DescribeKey', ['for-ever', 'cheap-way', 'imported', 'key-at-risk']],
-    ['kms:ListKeys', ['cheap-way', 'imported', 'public', 'other-accounts', 'key-at-risk']],
-    ['ec2:DescribeRegions', ['for-ever', ...findingKinds]],
+    ['kms:DescribeKey', ['permanently', 'exported-from-cloudhsm', 'imported', 'key-at-risk']],
+    ['kms:ListKeys', ['exported-from-cloudhsm', 'imported', 'public', 'other-accounts', 'key-at-risk']],
+    ['ec2:DescribeRegions', ['permanently', ...findingKinds]],
   ] as const) {
     const { report } = await examine(({ call, region }) => call === refused && region === REGION && refuse());
     assert.equal(report.gaps.length, 1, refused);

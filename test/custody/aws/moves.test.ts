@@ -21,22 +21,25 @@ test('exactly those kinds are moved that an external key improves, and they get 
   assert.deepEqual(gaps, []);
   assert.deepEqual(
     new Map(before.plan.moves.map(({ arn, becomes }) => [arn, becomes])),
-    new Map(resources.flatMap(({ arn, possible }) => (possible === 'for-ever' ? [] : [[arn, possible]]))),
+    new Map(resources.flatMap(({ arn, possible }) => (possible === 'permanently' ? [] : [[arn, possible]]))),
   );
-  assert.deepEqual(resources.flatMap(({ kind, possible }) => (possible === 'for-ever' ? kind : [])).sort(), [
-    'DynamoDB table',
-    'EBS volume',
-    'EFS file system',
-    'EKS cluster',
-    'ElastiCache group',
-    'Lambda function',
-    'OpenSearch domain',
-    'RDS cluster',
-    'RDS cluster snapshot',
-    'RDS instance',
-    'RDS snapshot',
-    'Redshift cluster',
-  ]);
+  assert.deepEqual(
+    resources.flatMap(({ kind, possible }) => (possible === 'permanently' ? kind : [])).sort(),
+    [
+      'DynamoDB table',
+      'EBS volume',
+      'EFS file system',
+      'EKS cluster',
+      'ElastiCache group',
+      'Lambda function',
+      'OpenSearch domain',
+      'RDS cluster',
+      'RDS cluster snapshot',
+      'RDS instance',
+      'RDS snapshot',
+      'Redshift cluster',
+    ],
+  );
 });
 
 test('the demo moves neither its volumes nor its databases', async () => {
@@ -72,7 +75,10 @@ test('a snapshot is not known if the volumes that may share its data key cannot 
     ...everyKind('EXTERNAL_KEY_STORE'),
     'ec2:DescribeVolumes': () => refuse(),
   });
-  assert.deepEqual([levelOf(report, 'EBS snapshot'), levelOf(report, 'S3 bucket')], ['not-known', 'for-now']);
+  assert.deepEqual(
+    [levelOf(report, 'EBS snapshot'), levelOf(report, 'S3 bucket')],
+    ['not-known', 'until-revoked'],
+  );
 });
 
 test('a snapshot is not known if a deleted disk may have linked it to an attached volume', async () => {
@@ -82,9 +88,9 @@ test('a snapshot is not known if a deleted disk may have linked it to an attache
     [[attached], 'deleted', 'not-known'],
     [[attached], 'vol-ffffffff', 'not-known'],
     [[{ ...attached, SnapshotId: 'deleted' }, detached], 'detached', 'not-known'],
-    [[attached, detached], 'detached', 'for-now'],
-    [[detached], 'deleted', 'for-now'],
-    [[{ ...attached, KmsKeyId: keyArn('other') }], 'deleted', 'for-now'],
+    [[attached, detached], 'detached', 'until-revoked'],
+    [[detached], 'deleted', 'until-revoked'],
+    [[{ ...attached, KmsKeyId: keyArn('other') }], 'deleted', 'until-revoked'],
   ] as const) {
     const report = await reportWith({
       ...everyKind('EXTERNAL_KEY_STORE'),
@@ -104,6 +110,6 @@ test('a baseline does not excuse a volume that has been attached since', async (
   const { changes } = compareReports(await withVolume('available'), await withVolume('in-use'));
   assert.deepEqual(
     changes.map(({ change, level }) => [change, level]),
-    [['worse', 'for-ever']],
+    [['worse', 'permanently']],
   );
 });

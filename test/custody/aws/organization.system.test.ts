@@ -52,7 +52,7 @@ test("the page's command finds a CloudHSM key export across accounts, and a refu
   const report: AwsReport = JSON.parse(stdout);
   assert.deepEqual(report.accounts.map(({ id }) => id).sort(), [MANAGEMENT, SHOP, HSMS, LOCKED]);
   assert.match(
-    report.findings.find(({ kind }) => kind === 'cheap-way')?.text ?? '',
+    report.findings.find(({ kind }) => kind === 'exported-from-cloudhsm')?.text ?? '',
     /payroll .* cluster-central/,
   );
   assert.deepEqual(

@@ -18,7 +18,7 @@ test('the page explains the answers and counts that could be misread', () => {
   const page = awsPage(demo);
   assert.match(page, /restoring a backup of your CloudHSM cluster, or the data is not encrypted/);
   assert.match(page, /Possibly used by 2 resources\. This is evidence, not proof/);
-  assert.doesNotMatch(page, /becomes <span class="level for-ever"/);
+  assert.doesNotMatch(page, /becomes <span class="level permanently"/);
   assert.deepEqual(
     compareOptions(demo).flatMap(({ name, ifStatementsHold }) =>
       ifStatementsHold === 'not-known' ? name : [],
@@ -50,7 +50,8 @@ test('only encrypting before AWS gets a green "No", and "until revoked" always s
   assert.equal(page.match(/class="(?:level )?no"/g)?.length, 1);
   assert.match(page, /class="on-trust"/);
   for (const { ifStatementsHold, protection } of report.resources)
-    if (ifStatementsHold === 'for-now') assert.doesNotMatch(report.protections[protection].cutOff, /^No/);
+    if (ifStatementsHold === 'until-revoked')
+      assert.doesNotMatch(report.protections[protection].revocation, /^No/);
 });
 
 test('resources that need the same step share one recommendation', () => {

@@ -97,7 +97,10 @@ interface Choice {
   readonly baseline?: string;
 }
 
-async function judge(text: string, { only = [], except = [], baseline }: Choice = {}): Promise<AwsReport> {
+async function evaluateFacts(
+  text: string,
+  { only = [], except = [], baseline }: Choice = {},
+): Promise<AwsReport> {
   const { head, surveys } = await replay(text);
   const selection = { only: only.map(parseSelector), except: except.map(parseSelector) };
   return buildAwsReport(head, surveys, {
@@ -109,7 +112,7 @@ async function judge(text: string, { only = [], except = [], baseline }: Choice 
 /** Returns the exit codes of the checks that do not pass. */
 function failing(report: AwsReport): Record<string, number> {
   const codes = [
-    ['for-ever', runAwsCheck(report, { level: 'for-ever' })],
+    ['permanently', runAwsCheck(report, { level: 'permanently' })],
     ...findingKinds.map((finding) => [finding, runAwsCheck(report, { finding })]),
   ];
   return Object.fromEntries(codes.filter(([, code]) => code !== 0));
@@ -124,7 +127,7 @@ test('a pipeline is red, green after one bucket has moved, and red after a key i
   const guard = async (state: State, ...more: readonly string[]) => {
     writeFileSync(join(cwd, 'now'), await save(state));
     return run(
-      ...'--from now --only tag:data=secret --fail-if for-ever --fail-if imported'.split(' '),
+      ...'--from now --only tag:data=secret --fail-if permanently --fail-if imported'.split(' '),
       ...more,
     );
   };
@@ -159,7 +162,7 @@ test('resources are selected by ARN, kind and tag, and a selector that matches n
     [{ only: ['tag:data=sec*'] }, ['snap-1', 'payroll']],
   ] as const)
     assert.deepEqual(
-      (await judge(saved, choice)).resources.map(({ name }) => name),
+      (await evaluateFacts(saved, choice)).resources.map(({ name }) => name),
       names,
     );
   writeFileSync(join(cwd, 'now'), saved);
@@ -180,7 +183,9 @@ test('a key can be left out, unless selected data is under it', async () => {
     ['xks', undefined],
     ['imported', 3],
   ] as const) {
-    const report = await judge(await save({ payroll, keys: withImport }), { except: [keyArn('imported')] });
+    const report = await evaluateFacts(await save({ payroll, keys: withImport }), {
+      except: [keyArn('imported')],
+    });
     assert.equal(failing(report).imported, code);
   }
 });
@@ -190,14 +195,14 @@ test('unencrypted databases come before an unused key, and no move needs what a 
     'rds:DescribeDBInstances': { DBInstances: [{ DBInstanceIdentifier: 'db', StorageEncrypted: false }] },
   };
   const moves = ({ plan }: AwsReport) => plan.moves.map(({ name, to }) => `${name} ${to}`).join(', ');
-  const report = await judge(await save({ payroll: 'xks', keys: withImport, answers }));
+  const report = await evaluateFacts(await save({ payroll: 'xks', keys: withImport, answers }));
   assert.deepEqual(
     report.findings.map(({ kind }) => kind),
     ['unencrypted', 'imported'],
   );
   assert.equal(moves(report), 'logs external, colour external');
   assert.equal(report.plan.monthlyUsd, 1);
-  const china = await judge(await save({ answers, partition: 'aws-cn' }));
+  const china = await evaluateFacts(await save({ answers, partition: 'aws-cn' }));
   assert.equal(moves(china), 'logs in-front, payroll in-front');
   // That is the server's own answer about a migrated bucket.
   for (const { becomes } of china.plan.moves) assert.equal(becomes, 'not-known');
@@ -209,8 +214,8 @@ const blocked = { PublicAccessBlockConfiguration: { RestrictPublicBuckets: true 
 
 /** Each row has a baseline, a later state, and the checks that then fail. */
 const regressions: readonly (readonly [State, State, readonly string[]])[] = [
-  [{ payroll: 'kms' }, {}, ['for-ever']],
-  [{}, { answers: snapshot }, ['for-ever', 'unencrypted']],
+  [{ payroll: 'kms' }, {}, ['permanently']],
+  [{}, { answers: snapshot }, ['permanently', 'unencrypted']],
   [{ keys: withImport }, { keys: withImport, payroll: 'imported' }, ['imported']],
   [{ answers: shared }, { answers: shared, payroll: 'kms' }, ['other-accounts']],
   [
@@ -247,21 +252,21 @@ test('a baseline fails only what is new or worse, even if a call of either run i
   const only = ['tag:data=secret'];
   for (const [earlier, later, checks] of regressions) {
     const [baseline, now] = [await save(earlier), await save(later)];
-    assert.deepEqual(failing(await judge(now, { baseline: now })), {});
-    assert.deepEqual(Object.keys(failing(await judge(now, { baseline, only }))), checks);
+    assert.deepEqual(failing(await evaluateFacts(now, { baseline: now })), {});
+    assert.deepEqual(Object.keys(failing(await evaluateFacts(now, { baseline, only }))), checks);
     for (const [call, text] of withEachRefused(now))
-      assertStillFails(await judge(text, { baseline, only }), checks, call);
+      assertStillFails(await evaluateFacts(text, { baseline, only }), checks, call);
     for (const [call, text] of withEachRefused(baseline))
-      assertStillFails(await judge(now, { baseline: text, only }), checks, call);
+      assertStillFails(await evaluateFacts(now, { baseline: text, only }), checks, call);
   }
 });
 
 test('a gap counts even if the baseline has it too, and what it hides is not reported as gone', async () => {
   const hidden = await save({ answers: { 'ec2:DescribeSnapshots': () => refuse() } });
-  const codes = failing(await judge(hidden, { baseline: hidden }));
-  assert.deepEqual([codes['for-ever'], codes.unencrypted], [4, 4]);
+  const codes = failing(await evaluateFacts(hidden, { baseline: hidden }));
+  assert.deepEqual([codes.permanently, codes.unencrypted], [4, 4]);
   assert.deepEqual(
-    (await judge(hidden, { baseline: await save({ answers: snapshot }) })).baseline?.changes,
+    (await evaluateFacts(hidden, { baseline: await save({ answers: snapshot }) })).baseline?.changes,
     [],
   );
 });
@@ -272,15 +277,17 @@ test('no refused call lets a selection pass, and unreadable tags hide no data', 
     { only: ['tag:data=secret'], except: ['kind:kms-key'] },
     { only: ['kind:s3-bucket'], except: ['tag:data'] },
   ]) {
-    const before = await judge(saved, choice);
+    const before = await evaluateFacts(saved, choice);
     for (const [call, text] of withEachRefused(saved)) {
       // A selector that matches nothing fails the run too.
-      const report = await judge(text, choice).catch((error) => assert.equal(error.name, 'SelectionError'));
+      const report = await evaluateFacts(text, choice).catch((error) =>
+        assert.equal(error.name, 'SelectionError'),
+      );
       if (report) assertStillFails(report, Object.keys(failing(before)), call);
     }
   }
   const unread = await save({ answers: { 'tag:GetResources': () => refuse() } });
-  const report = await judge(unread, { only: ['tag:data=misspelt'] });
+  const report = await evaluateFacts(unread, { only: ['tag:data=misspelt'] });
   assert.deepEqual([report.resources.length, failing(report).public], [3, 4]);
   assert.match(report.gaps[0]?.reason ?? '', /^tag:GetResources failed/);
 });
@@ -294,7 +301,9 @@ test('a baseline excuses neither new signs of a CloudHSM key export nor an earli
   });
   const changesOf = (was: Partial<AwsFinding>, now: Partial<AwsFinding>) =>
     compareReports(having(was), having(now)).changes.map(({ change, text }) => `${change}: ${text}`);
-  assert.deepEqual(changesOf({ kind: 'imported' }, { kind: 'cheap-way' }), ['worse: This evidence is new.']);
+  assert.deepEqual(changesOf({ kind: 'imported' }, { kind: 'exported-from-cloudhsm' }), [
+    'worse: This evidence is new.',
+  ]);
   assert.deepEqual(changesOf({ due: '2030-02-01' }, { due: '2030-01-01' }), [
     'worse: The previous date was 2030-02-01.',
   ]);

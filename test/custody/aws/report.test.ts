@@ -44,13 +44,13 @@ const oneKey = (metadata: object): Answers => ({
 
 test('each protection gets its documented levels, with and without trust in the statements of AWS', () => {
   const expected = [
-    ['none', 'for-ever', 'for-ever', 'for-ever'],
-    ['aws-owned', 'for-ever', 'for-now', 'for-now'],
-    ['aws-managed', 'for-ever', 'for-now', 'no'],
-    ['kms', 'for-ever', 'for-now', 'no'],
-    ['imported', 'for-ever', 'for-now', 'not-known'],
-    ['cloudhsm', 'for-ever', 'for-now', 'no'],
-    ['external', 'for-now', 'for-now', 'no'],
+    ['none', 'permanently', 'permanently', 'permanently'],
+    ['aws-owned', 'permanently', 'until-revoked', 'until-revoked'],
+    ['aws-managed', 'permanently', 'until-revoked', 'no'],
+    ['kms', 'permanently', 'until-revoked', 'no'],
+    ['imported', 'permanently', 'until-revoked', 'not-known'],
+    ['cloudhsm', 'permanently', 'until-revoked', 'no'],
+    ['external', 'until-revoked', 'until-revoked', 'no'],
     ['in-front', 'no', 'no', 'no'],
     ['unknown', 'not-known', 'not-known', 'not-known'],
   ] as const;
@@ -67,10 +67,10 @@ test('each protection gets its documented levels, with and without trust in the 
 
 test('a disconnected key store is no better than a connected one', async () => {
   const report = await reportWith(oneKey({ Origin: 'EXTERNAL_KEY_STORE', KeyState: 'Unavailable' }));
-  assert.equal(report.level, 'for-now');
+  assert.equal(report.level, 'until-revoked');
   assert.deepEqual(texts(report, 'key-at-risk'), ['Key k is in a key store that is disconnected.']);
   assert.deepEqual(
-    [runAwsCheck(report, { level: 'for-ever' }), runAwsCheck(report, { level: 'for-now' })],
+    [runAwsCheck(report, { level: 'permanently' }), runAwsCheck(report, { level: 'until-revoked' })],
     [0, 3],
   );
 });
@@ -94,7 +94,7 @@ test('if a list cannot be read, "Yes, until revoked" becomes "Not known"', async
     });
     assert.equal(report.level, 'not-known');
     assert.deepEqual(
-      [runAwsCheck(report, { level: 'for-ever' }), runAwsCheck(report, { finding: 'unencrypted' })],
+      [runAwsCheck(report, { level: 'permanently' }), runAwsCheck(report, { finding: 'unencrypted' })],
       [4, 4],
     );
   }
@@ -146,7 +146,7 @@ test('encryption settings are read correctly where their flag is misleading', as
 
 test('a CloudHSM key export comes first, and names the key, the cluster, the data and the caller', async () => {
   const [first] = (await reportWith({})).findings;
-  assert.equal(first?.kind, 'cheap-way');
+  assert.equal(first?.kind, 'exported-from-cloudhsm');
   assert.match(first.text, /alias\/payroll .* cluster-demo2example/);
   assert.ok(first.data.some(({ arn }) => arn === 'arn:aws:s3:::example-payroll'));
   assert.match(
@@ -167,7 +167,10 @@ test('one sign is enough to report a CloudHSM key export, and a key without any 
   );
   assert.match(await first(running), /payroll was imported while a short-lived HSM existed/);
   const report = await reportWith({ ...noEvents, ...running });
-  assert.deepEqual([texts(report, 'cheap-way').length, texts(report, 'imported').length], [0, 2]);
+  assert.deepEqual(
+    [texts(report, 'exported-from-cloudhsm').length, texts(report, 'imported').length],
+    [0, 2],
+  );
 });
 
 test('a backup is not a sign of a CloudHSM key export if its cluster runs, it is deleted, or its date is far off', async () => {
@@ -186,7 +189,7 @@ test('a backup is not a sign of a CloudHSM key export if its cluster runs, it is
         Clusters: region === 'eu-west-1' ? [{ ClusterId: 'running', Hsms: [{}] }] : [],
       }),
     });
-    assert.deepEqual(texts(report, 'cheap-way'), []);
+    assert.deepEqual(texts(report, 'exported-from-cloudhsm'), []);
   }
 });
 
@@ -196,7 +199,7 @@ test('an account with only keys is not known, and its keys are still at risk', a
     's3:ListBuckets': { Buckets: [] },
   });
   assert.deepEqual(
-    [runAwsCheck(report, { level: 'for-ever' }), runAwsCheck(report, { finding: 'key-at-risk' })],
+    [runAwsCheck(report, { level: 'permanently' }), runAwsCheck(report, { finding: 'key-at-risk' })],
     [4, 3],
   );
 });
@@ -238,7 +241,7 @@ test('a replica in a Region that was left out makes the level not known', async 
   const replicated = {
     ReplicationConfiguration: { Rules: [{ Destination: { Bucket: 'arn:aws:s3:::copy' } }] },
   };
-  assert.equal((await reportOf(recordingWith(answers, [REGION]))).level, 'for-now');
+  assert.equal((await reportOf(recordingWith(answers, [REGION]))).level, 'until-revoked');
   assert.equal(
     (await reportOf(recordingWith({ ...answers, 's3:GetBucketReplication': replicated }, [REGION]))).level,
     'not-known',
@@ -356,7 +359,7 @@ test('the saved vector still gives the same answers', async () => {
   const report = await reportOf(Recording.parse(text));
   assert.deepEqual(
     [report.level, report.resources.length, report.findings[0]?.kind],
-    ['for-ever', 28, 'cheap-way'],
+    ['permanently', 28, 'exported-from-cloudhsm'],
   );
 });
 

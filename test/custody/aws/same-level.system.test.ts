@@ -51,7 +51,7 @@ function randomFamily(): readonly Disk[] {
 /** The provider's HSMs stand for CloudHSM, and those on the tenant's machine for an external key store. */
 const clusterAt = (host: string | undefined): HsmCluster => ({
   id: 'cluster-1',
-  mode: 'attended',
+  mode: 'manual',
   isOnOwnMachine: host !== undefined,
   members: [{ id: 'hsm-1', host, user: host && 'tenant', isUnlocked: true }],
   backups: [],
@@ -145,6 +145,12 @@ test('the same arrangement gets the same level from the server and from the repo
   }
   assert.deepEqual(
     seen,
-    new Set(['bucket for-now', 'vol for-now', 'vol for-ever', 'snap for-now', 'snap for-ever']),
+    new Set([
+      'bucket until-revoked',
+      'vol until-revoked',
+      'vol permanently',
+      'snap until-revoked',
+      'snap permanently',
+    ]),
   );
 });

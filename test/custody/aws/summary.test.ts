@@ -25,7 +25,7 @@ test('the summary fits 80 columns and cuts off no sentence, with every finding, 
   };
   const changes = Array.from({ length: 9 }, () => ({ change: 'new', arn: '', text: long }) as const);
   for (const report of [demo, crowded, { ...crowded, baseline: { at: demo.at, changes } }])
-    for (const level of ['for-ever', 'for-now', 'not-known'] as const) {
+    for (const level of ['permanently', 'until-revoked', 'not-known'] as const) {
       const lines = awsSummary({ ...report, level }, 80);
       assert.ok(
         lines.every((line) => line.length <= 80 && !line.endsWith('…')),

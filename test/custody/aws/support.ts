@@ -47,8 +47,8 @@ export function refuse(name = 'AccessDenied'): never {
 }
 
 const checks: readonly AwsCheck[] = [
-  { level: 'for-ever' },
-  { level: 'for-now' },
+  { level: 'permanently' },
+  { level: 'until-revoked' },
   ...findingKinds.map((finding) => ({ finding })),
 ];
 

@@ -38,7 +38,7 @@ const newKey = { label: 'key', usage: keyUsages.indexOf('data'), extractable: fa
 const tagged = (Value: string) => ({
   TagList: [
     { Key: 'lockholm:device', Value },
-    { Key: 'lockholm:mode', Value: 'unattended' },
+    { Key: 'lockholm:mode', Value: 'automatic' },
   ],
 });
 

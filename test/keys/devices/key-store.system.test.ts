@@ -223,9 +223,9 @@ test('a PIN that has changed is tried once by the whole cluster, even across a r
 
 test('the custody report credits a device once it is declared to be hardware, as the guide says', async () => {
   const ask = () => run('lockholm custody ask root alias/payroll --json || true');
-  assert.match(await ask(), /^ {2}"Level": "for-ever"/m);
+  assert.match(await ask(), /^ {2}"Level": "permanently"/m);
   assert.match(await run(`${declaration.trim()} || true`), /Yes, until revoked/);
-  assert.match(await ask(), /^ {2}"Level": "for-now"/m);
+  assert.match(await ask(), /^ {2}"Level": "until-revoked"/m);
   await run('lockholm custody declare --hardware safe=no');
 });
 
@@ -234,13 +234,13 @@ test('the custody report counts the token for a thief of the disk, unless its PI
     const { CloudHsmClusterId: id } = await requireStore(api, name);
     const tag = 'Key=lockholm:secrets-on,Value=elsewhere';
     await run(`aws cloudhsmv2 tag-resource --resource-id ${id} --tag-list ${tag}`);
-    return run(`lockholm custody ask thief-of-disk ${alias} --json || true`);
+    return run(`lockholm custody ask attacker-with-disk ${alias} --json || true`);
   };
   await run('lockholm key-store disconnect vault');
   await runOnNss('lockholm hsm unlock\nlockholm key-store disconnect vault2');
   assert.match(
     await thief('vault', 'alias/payroll'),
-    /"Level": "for-ever"[\s\S]*take the key from the device safe/,
+    /"Level": "permanently"[\s\S]*take the key from the device safe/,
   );
   assert.match(await thief('vault2', 'alias/payroll2'), /"Level": "(?:no|only-through)"/);
   const report = await run('lockholm custody report alias/payroll');

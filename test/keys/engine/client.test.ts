@@ -211,7 +211,7 @@ test('arbitrary bytes from an API process get a reply or close its socket pair, 
     await ended;
   }
   assert.equal((await client.call('random', { length: 4 })).value.length, 4);
-  assert.ok(logged.filter((event) => event === 'front-pair-closed').length > 20);
+  assert.ok(logged.filter((event) => event === 'api-process-pair-closed').length > 20);
   assert.equal(logged.includes('request-failed'), false);
 });
 

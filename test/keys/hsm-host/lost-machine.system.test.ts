@@ -203,7 +203,7 @@ test('a key that was seconds old outlasts a move to a bucket and a rotation, and
   await decrypts();
   await (await useNewKey(shop))();
   assert.match(await status(), /marked as lost\. Its machine may still have the keys/);
-  const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'GiveUpHsm' }] as const;
+  const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'MarkHsmLost' }] as const;
   const events = await allPages(async (NextToken) => {
     const request = { LookupAttributes, ...(NextToken && { NextToken }) };
     const page = await shop.call(cloudtrail, 'LookupEvents', request);
@@ -263,7 +263,7 @@ test('a tenant that declines restores from its own folder, also if the store was
   assert.match((await run('laptop', rehearse)).output, /^lockholm: .* is damaged: .*\n$/);
 
   const lost = await waitFor('the loss', async () =>
-    (await machinesOf(shop)).find(({ Connected, GivenUp }) => !Connected && !GivenUp),
+    (await machinesOf(shop)).find(({ Connected, MarkedLost }) => !Connected && !MarkedLost),
   );
   await shell('laptop', `lockholm machine mark-lost ${lost.MachineId} --profile shop --yes`);
   await shell('laptop', 'lockholm key-store disconnect vault --profile shop');
@@ -294,7 +294,7 @@ test('erased HSMs are not replaced from an earlier backup, and their restore can
   await rename(path('bank', 'lockholm-secrets'), path('bank-safe'));
   const bankDecrypts = await useNewKey(bank);
   const { ClusterId = '', Hsms = [] } = await clusterOf(bank);
-  for (const { HsmId = '' } of Hsms) await bank.call(own, 'GiveUpHsm', { ClusterId, HsmId, Erase: true });
+  for (const { HsmId = '' } of Hsms) await bank.call(own, 'MarkHsmLost', { ClusterId, HsmId, Erase: true });
   await waitFor('the erasure', async () => (await clusterOf(bank)).Hsms?.length === 0 || undefined);
   await assert.rejects(
     bank.call(cloudhsm, 'CreateHsm', { ClusterId, AvailabilityZone: 'us-east-1a' }),
@@ -321,7 +321,7 @@ test("after the operator's host is lost, one command of the operator and one of 
     'a tenant gets only the header',
   );
   await assert.rejects(shop.call(own, 'GetHsmImage', { ClusterId }), /NotFound/);
-  await assert.rejects(bank.call(own, 'GiveUpHsm', { ClusterId, HsmId }), /machine of .* answers/);
+  await assert.rejects(bank.call(own, 'MarkHsmLost', { ClusterId, HsmId }), /machine of .* answers/);
 
   const former = operators;
   await Promise.all([former.kill(), server.stop(), rm(path('bank'), { recursive: true })]);

@@ -114,7 +114,7 @@ test('clusters stay on the machine where they were created', async () => {
     const isOther = /It is not on localhost, which the settings name/;
     await user.hsmReaches(made.id, made.hsm, 'DEGRADED', isOther);
     await assert.rejects(remove(made.id, made.hsm), isOther);
-    await user.giveUpHsm(spare.id, spare.hsm, false);
+    await user.markHsmLost(spare.id, spare.hsm, false);
     await assert.rejects(
       remove(here.id, here.hsm),
       /It is on the server's own machine, .* while the settings name localhost/,
@@ -146,7 +146,7 @@ test('a second server is refused with a reason, and a server without the key doe
     late.close();
     await second.stop();
   }
-  assert.match(machine.output(), /stranger-refused/);
+  assert.match(machine.output(), /unknown-client-refused/);
   await assert.rejects(
     startServer({
       args: machinesFlag({

@@ -121,10 +121,10 @@ async function assertHasAllKeys(hsm: string, cluster = id, handles = acknowledge
   connection.close();
 }
 
-test('HSMs on two hosts replicate once an administrator approves, even in unattended mode', async () => {
+test('HSMs on two hosts replicate once an administrator approves, even in automatic unlock mode', async () => {
   ({ id, hsm: a.hsm } = await user.active({
     SubnetIds,
-    TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }],
+    TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }],
   }));
   await assert.rejects(user.createHsm(id, 'us-east-1d'), /is no machine for this account in us-east-1d/);
   b.hsm = await user.join(id, a.hsm, b.zone);
@@ -229,9 +229,9 @@ test('a backup is restored on each host that made it, and on another that is giv
   assert.deepEqual([a, b, c].map(file).map(existsSync), [false, true, true]);
 
   const near = await user.create({ SubnetIds, SourceBackupId });
-  const unattended = await user.createHsm(near, c.zone);
-  await user.hsmReaches(near, unattended, 'ACTIVE');
-  await assertHasAllKeys(unattended, near);
+  const automatic = await user.createHsm(near, c.zone);
+  await user.hsmReaches(near, automatic, 'ACTIVE');
+  await assertHasAllKeys(automatic, near);
 
   const far = await user.create({ SubnetIds, SourceBackupId });
   await assert.rejects(

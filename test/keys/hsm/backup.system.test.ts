@@ -136,9 +136,9 @@ test('altered backups and data that is not a backup are refused', async () => {
   assert.equal((await restored.describe()).state, 'locked');
 });
 
-test('an unattended backup is restored without the unlock code on the same server only', async () => {
+test('an auto-unlock backup is restored without the unlock code on the same server only', async () => {
   const cluster = newCluster();
-  const one = await cluster.active({ mode: 'unattended' });
+  const one = await cluster.active({ mode: 'automatic' });
   const blob = await backUp(one);
   const { clusterCertificate } = await one.describe();
   await one.stop();

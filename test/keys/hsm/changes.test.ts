@@ -165,7 +165,7 @@ test('malformed credentials and identities are refused', async () => {
   await assert.rejects(call('setDevicePin', { pin: '1234' }), /without a device/);
 });
 
-test('a host approves no member in attended mode, and removes only other members', async () => {
+test('a host approves no member in manual unlock mode, and removes only other members', async () => {
   const active = await activeHsm();
   const { hsm, machine } = active;
   const before = machine.describe();

@@ -83,14 +83,14 @@ async function assertUseless(copied: ValueOf<'cluster'>, pinned: string): Promis
 }
 
 test('a key that was copied before activation gets no password', async () => {
-  hsm = await cluster.first({ mode: 'unattended' });
+  hsm = await cluster.first({ mode: 'automatic' });
   await cluster.initialize(hsm);
   commands = new HsmCommands(cluster, hsm);
   inactive = copyCluster();
   const made = await commands.json<Record<string, string>>(
     'cluster',
     'activate',
-    '--unattended',
+    '--automatic-unlock',
     '--password-file',
     'admin.txt',
   );

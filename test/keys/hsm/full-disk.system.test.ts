@@ -18,7 +18,7 @@ const limitFiles = (pid: number | undefined, bytes: Bytes) =>
 
 test('on a full disk keys can be used but not created, and no change is left half done', async () => {
   const [cluster] = clusters;
-  const hsm = await cluster.active({ mode: 'unattended' });
+  const hsm = await cluster.active({ mode: 'automatic' });
   const alice = await cluster.login(hsm);
   const made = { label: 'k', usage: 0, extractable: false };
   const { key } = await alice.call('generateKey', made);
@@ -84,7 +84,7 @@ test('a key whose record cannot be overwritten on a full disk is still deleted o
 
 test('an HSM on a full disk reports it, and starts automatically once there is space', async () => {
   const [, , cluster] = clusters;
-  const hsm = await cluster.active({ mode: 'unattended' });
+  const hsm = await cluster.active({ mode: 'automatic' });
   await hsm.stop();
   // The limit applies to processes that are started from here on.
   limitFiles(process.pid, statSync(hsm.path('log')).size + 1);

@@ -55,7 +55,7 @@ test('an unknown mode is refused', async () => {
   const hsm = new LocalHsm({ folder: folder(), mode: 'other' as Mode });
   await assert.rejects(hsm.start(), { code: 'refused' });
   hsm.drop();
-  const next = await new LocalHsm({ folder: folder(), mode: 'unattended' }).start();
+  const next = await new LocalHsm({ folder: folder(), mode: 'automatic' }).start();
   await next.activate();
   const { vault } = next.machine.unlocked.hsm;
   vault.draft('cluster', 'cluster', { ...next.machine.unlocked.hsm.cluster, mode: 7 });
@@ -112,7 +112,7 @@ test('an HSM that is erased during its activation stays erased', async () => {
 });
 
 test('an altered superblock cannot change the reaction to tampering', async () => {
-  const first = await new LocalHsm({ folder: folder(), mode: 'unattended' }).start();
+  const first = await new LocalHsm({ folder: folder(), mode: 'automatic' }).start();
   await first.activate();
   first.stop();
   for (const name of ['slot-a', 'slot-b'] as const) {
@@ -132,7 +132,7 @@ test('an altered superblock cannot change the reaction to tampering', async () =
 });
 
 test('a truncated audit log is detected even if nothing else was stored since', async () => {
-  const first = await new LocalHsm({ folder: folder(), mode: 'unattended' }).start();
+  const first = await new LocalHsm({ folder: folder(), mode: 'automatic' }).start();
   await first.activate();
   first.machine.audit?.write('LOGIN', { user: 'admin' });
   const { size } = statSync(first.path('audit'));

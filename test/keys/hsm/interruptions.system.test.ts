@@ -51,9 +51,9 @@ const opens = (hsm: LocalHsm, code: string): Promise<boolean> =>
     () => false,
   );
 
-test('after an interrupted setMode the seal does not open an attended HSM', async () => {
-  const { hsm, code } = await active({ mode: 'unattended' });
-  const plans = await hsm.cuts(async () => hsm.cluster.setMode({ mode: modes.indexOf('attended') }, ADMIN));
+test('after an interrupted setMode the seal does not open a manual-unlock HSM', async () => {
+  const { hsm, code } = await active({ mode: 'automatic' });
+  const plans = await hsm.cuts(async () => hsm.cluster.setMode({ mode: modes.indexOf('manual') }, ADMIN));
   const seen = new Set<string>();
   await fromEach(plans, async (cut, at) => {
     const { machine } = cut;
@@ -61,12 +61,12 @@ test('after an interrupted setMode the seal does not open an attended HSM', asyn
     if (machine.state === 'locked') await cut.unlock(code);
     assert.equal(machine.state, 'active', `cut ${at}`);
   });
-  assert.deepEqual([...seen], ['unattended active', 'attended locked']);
+  assert.deepEqual([...seen], ['automatic active', 'manual locked']);
   hsm.drop();
 });
 
 test('an interrupted change of mode by another member is completed by the next start', async () => {
-  const { hsm, code } = await active({ mode: 'unattended' });
+  const { hsm, code } = await active({ mode: 'automatic' });
   const { vault } = hsm.machine.unlocked.hsm;
   const [cluster] = vault.changesMissingFrom(new Map()).filter(({ id }) => id === 'cluster');
   assert.ok(cluster);
@@ -77,7 +77,7 @@ test('an interrupted change of mode by another member is completed by the next s
   });
   await fromEach(plans.slice(1), async (cut, at) => {
     const { machine } = cut;
-    assert.equal(`${modes[machine.mode]} ${machine.state}`, 'attended locked', `cut ${at}`);
+    assert.equal(`${modes[machine.mode]} ${machine.state}`, 'manual locked', `cut ${at}`);
     await cut.unlock(code);
     assert.equal(machine.state, 'active');
   });
@@ -139,8 +139,8 @@ test('after an interrupted initialize an initialized HSM has its certificate', a
 });
 
 test('after an interrupted rewrite the next start erases the old chain', async () => {
-  const { hsm, code } = await active({ mode: 'unattended' });
-  const plans = await hsm.cuts(async () => hsm.cluster.setMode({ mode: modes.indexOf('attended') }, ADMIN));
+  const { hsm, code } = await active({ mode: 'automatic' });
+  const plans = await hsm.cuts(async () => hsm.cluster.setMode({ mode: modes.indexOf('manual') }, ADMIN));
   await fromEach(plans, async (cut, at) => {
     if (cut.machine.state === 'locked') await cut.unlock(code);
     const { facts } = cut.machine.unlocked.hsm.vault.store;

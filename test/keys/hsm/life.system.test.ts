@@ -137,7 +137,7 @@ test('a new unlock code replaces the old one', async () => {
   assert.equal((await hsm.describe()).keys, 1);
 });
 
-test('in unattended mode it starts without the unlock code, and in attended mode it does not', async () => {
+test('in automatic unlock mode it starts without the unlock code, and in manual unlock mode it does not', async () => {
   const admin = await cluster.login(hsm, ADMIN);
   await admin.call('setMode', { mode: 1 });
   await hsm.kill();

@@ -40,7 +40,7 @@ test('an HSM gets no key before an administrator approves it', async () => {
   assert.equal(
     await refusal(one.asked.call('approveMember', { hsmId: 'hsm-stranger2345', identity })),
     'not-allowed',
-    'the host approves nobody in attended mode',
+    'the host approves nobody in manual unlock mode',
   );
   const admin = await cluster.login(one, ADMIN);
   const alice = await cluster.login(one);
@@ -64,10 +64,10 @@ test('an HSM gets no key before an administrator approves it', async () => {
   await cluster.reaches(stranger, 'active');
 });
 
-test('in unattended mode the host approves members', async () => {
+test('in automatic unlock mode the host approves members', async () => {
   const cluster = new TestCluster();
   clusters.push(cluster);
-  const one = await cluster.active({ mode: 'unattended' });
+  const one = await cluster.active({ mode: 'automatic' });
   const other = cluster.hsm('hsm-second23456', { bootstrap: 'join' });
   await other.start();
   const { identity } = await other.describe();

@@ -19,7 +19,7 @@ let second: HostedHsm;
 let alice: ObjectClient;
 const login = async (hsm: HostedHsm, who?: typeof BOB) => new ObjectClient(await cluster.login(hsm, who));
 before(async () => {
-  first = await cluster.active({ mode: 'unattended' });
+  first = await cluster.active({ mode: 'automatic' });
   await (await cluster.login(first, ADMIN)).call('createUser', { ...BOB, role: 1 });
   second = await cluster.join(first, 'hsm-second23456');
   alice = await login(first);

@@ -64,7 +64,7 @@ async function linkTo(
 test('an HSM that joins one cluster while another sends it keys takes no more from that one', async (t) => {
   const planted = new TestCluster();
   t.after(() => planted.remove());
-  const hostile = await planted.active({ mode: 'unattended' });
+  const hostile = await planted.active({ mode: 'automatic' });
   const lured = planted.hsm('hsm-lured234567', { bootstrap: 'join' });
   await lured.start();
   const admin = await planted.login(hostile, ADMIN);
@@ -116,8 +116,8 @@ async function approvedTwice(t: TestContext, bootstrap: 'join' | 'restore') {
   t.after(() => Promise.all([real.remove(), planted.remove()]));
   const lured = planted.hsm(LURED, { bootstrap });
   const [member, hostile] = await Promise.all([
-    real.active({ mode: 'unattended' }),
-    planted.active({ hsmId: 'hsm-hostile2345', mode: 'unattended' }),
+    real.active({ mode: 'automatic' }),
+    planted.active({ hsmId: 'hsm-hostile2345', mode: 'automatic' }),
     lured.start(),
   ]);
   const { identity } = await lured.describe();
@@ -163,7 +163,7 @@ test('an HSM that joined a restored copy is not admitted to the original, which 
   t.after(() => real.remove());
   const copy = real.hsm('hsm-copy2345678', { bootstrap: 'restore' });
   const lured = real.hsm(LURED, { bootstrap: 'join' });
-  const [member] = await Promise.all([real.active({ mode: 'unattended' }), copy.start(), lured.start()]);
+  const [member] = await Promise.all([real.active({ mode: 'automatic' }), copy.start(), lured.start()]);
   await restoreForged(copy, member);
   const identity = Buffer.from((await lured.describe()).identity);
   for (const each of [member, copy]) await each.asked.call('approveMember', { hsmId: LURED, identity });
@@ -175,7 +175,7 @@ test('an HSM that joined a restored copy is not admitted to the original, which 
 test('a handshake that began under the approved identity is dropped once the HSM has joined', async (t) => {
   const planted = new TestCluster();
   t.after(() => planted.remove());
-  const hostile = await planted.active({ mode: 'unattended' });
+  const hostile = await planted.active({ mode: 'automatic' });
   const lured = planted.hsm(LURED, { bootstrap: 'join' });
   await lured.start();
   const [late, key] = ['hsm-late2345678', newKey()];

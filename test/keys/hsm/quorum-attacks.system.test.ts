@@ -86,7 +86,7 @@ test('all crypto users and one administrator obtain no stored key', async () => 
     lowerQuorum: () => pick(admins).call('setQuorum', { size: 1 }),
     newMember: () =>
       pick(admins).call('approveMember', { hsmId: 'hsm-puppet23456', identity: spkiOfKey(newKey()) }),
-    unattended: () => pick(admins).call('setMode', { mode: 1 }),
+    automatic: () => pick(admins).call('setMode', { mode: 1 }),
     unlockCode: () => pick(admins).call('replaceUnlockCode', {}),
     trust: () => pick(admins).call('trustKey', { handle: pick(recipients), template: [], trusted: true }),
   };

@@ -46,7 +46,7 @@ test('the host has the rollback mark when a start, initialization, activation or
 });
 
 test('the host has the rollback mark when a restore returns', async () => {
-  const { machine } = await activeHsm({ mode: 'unattended' });
+  const { machine } = await activeHsm({ mode: 'automatic' });
   const restored = await newHsm({ bootstrap: 'restore' }).start();
   restored.machine.writeBackup(machine.backups.read({ offset: 0, length: machine.backup().size }).part);
   await restored.machine.restore(machine.describe());
@@ -121,7 +121,7 @@ test('a start on a full disk is retried, unless the HSM was stopped', async (t) 
 
 test('a start also waits for space if it has to finish a change of credentials', async (t) => {
   t.mock.timers.enable({ apis: ['setTimeout'] });
-  const { local, hsm } = await activeHsm({ mode: 'unattended' });
+  const { local, hsm } = await activeHsm({ mode: 'automatic' });
   hsm.vault.put('cluster', 'cluster', { ...hsm.cluster, formerUnlockKey: hsm.cluster.unlockKey });
   const freeSpace = failStoreAt(t, 'rewrite');
   const { machine } = await restart(local);

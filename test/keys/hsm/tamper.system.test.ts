@@ -12,11 +12,11 @@ after(async () => {
   for (const cluster of clusters) await cluster.remove();
 });
 
-/** In unattended mode, so that a start opens the store without the unlock code. */
+/** In automatic unlock mode, so that a start opens the store without the unlock code. */
 async function withKeys(count: number): Promise<{ cluster: TestCluster; hsm: HostedHsm; handles: string[] }> {
   const cluster = new TestCluster();
   clusters.push(cluster);
-  const hsm = await cluster.active({ mode: 'unattended' });
+  const hsm = await cluster.active({ mode: 'automatic' });
   const alice = await cluster.login(hsm);
   const handles: string[] = [];
   for (let i = 0; i < count; i += 1) {
@@ -98,7 +98,7 @@ test('a running HSM detects a changed byte at the next use, and forgets all keys
 
 test('no change is acknowledged after the log was altered, and a restart keeps the reason for erasing', async () => {
   const { cluster, hsm } = await withKeys(1);
-  const other = await cluster.join(hsm, 'hsm-second23456', { mode: 'unattended' });
+  const other = await cluster.join(hsm, 'hsm-second23456', { mode: 'automatic' });
   const alice = await cluster.login(other);
   const made = { label: 'k', usage: 0, extractable: false };
   await alice.call('generateKey', made);

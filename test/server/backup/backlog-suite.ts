@@ -59,7 +59,7 @@ export function backlogSuite(
     });
 
     /** Starts an API process that has no repository until `startBackup`. */
-    async function startFront() {
+    async function startApiProcess() {
       const commits = new CommitTracker(openBacklog(store, data), tables, () => state.refusesInOutage);
       const rows = await openRows(commits.store, authenticator);
       return {
@@ -104,7 +104,7 @@ export function backlogSuite(
       [...files].some(
         ([file, bytes]) => /^(?:points|snapshots)\//.test(file) && bytes.includes(`a/r/k/${id}`),
       );
-    return { ...(await startFront()), startFront, store, state, lines, isInRepository };
+    return { ...(await startApiProcess()), startApiProcess, store, state, lines, isInRepository };
   }
 
   test(`${name}: a key or a right is acknowledged only once the repository has it`, async (t) => {
@@ -146,14 +146,14 @@ export function backlogSuite(
   });
 
   test(`${name}: a key that missed the repository is unusable until a recovery point has it, even after a restart`, async (t) => {
-    const { create, startBackup, startFront, state, isInRepository } = await setUp(t);
+    const { create, startBackup, startApiProcess, state, isInRepository } = await setUp(t);
     const backup = await startBackup();
     await create(materials, 'old');
     state.failing = ['append'];
     await assert.rejects(create(materials, 'new'), REFUSED);
     await backup.stop();
 
-    const next = await startFront();
+    const next = await startApiProcess();
     await next.startBackup();
     await next.use('old');
     await assert.rejects(async () => next.use('new'), REFUSED);

@@ -174,7 +174,7 @@ for (const place of ['folder', 'bucket']) {
     assert.equal((await copies.readRanges(small)).filter(Boolean).length, 20 - lost);
     assert.deepEqual(
       (await server.scrub()).map(({ outcome }) => outcome),
-      ['mended', 'superseded', 'mended'],
+      ['repaired', 'superseded', 'repaired'],
     );
     assert.deepEqual((await restore()).losses, []);
   });
@@ -210,9 +210,9 @@ for (const place of ['folder', 'bucket']) {
     assert.deepEqual(await server.scrub(), [{ name, outcome: 'lost' }]);
     assert.equal(await server.copies.readFile(whole, ignore), false);
     await writeFile(join(server.source.data, whole.path), large);
-    assert.deepEqual(await server.scrub(), [{ name, outcome: 'mended' }]);
+    assert.deepEqual(await server.scrub(), [{ name, outcome: 'repaired' }]);
     await server.files.remove(name);
-    assert.deepEqual(await server.scrub(), [{ name, outcome: 'mended' }]);
+    assert.deepEqual(await server.scrub(), [{ name, outcome: 'repaired' }]);
     assert.equal(await server.copies.readFile(whole, ignore), true);
     assert.equal(server.pruningStopped(), undefined);
   });

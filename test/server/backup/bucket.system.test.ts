@@ -287,7 +287,7 @@ test('an HSM cluster, and objects that are in a bucket themselves, are backed up
   const objectsIn = (place: BucketSettings) => ['--objects', place.url, ...bucketFlags('objects', place)];
   await using other = await startSite(objectsIn(before), repository);
   const { id } = await new HsmUser(other.server()).active({
-    TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }],
+    TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }],
   });
   const body = 'plain secret'.repeat(200_000);
   succeeded(await other.s3('PUT', '/files/large', { body }));

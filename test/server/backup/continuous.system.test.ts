@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { cp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
-import { isHeld } from '../../../src/server/backup/stored-recovery-mode.ts';
+import { isInRecoveryMode } from '../../../src/server/backup/stored-recovery-mode.ts';
 import { verifyRepository } from '../../../src/server/backup/verify.ts';
 import { credentialsIn, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
@@ -106,7 +106,7 @@ test('a drill changes no byte of the repository, and its promotion stops the old
     site.start('data').then((old) => old.stop()),
     /behind its backup repository/,
   );
-  assert.ok(isHeld(path('data')));
+  assert.ok(isInRecoveryMode(path('data')));
 });
 
 test('after going back in time, old credentials and anonymous calls are refused until the account is resumed', async () => {

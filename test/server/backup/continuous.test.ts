@@ -170,7 +170,7 @@ test('a server that is handed over captures nothing, and writes only its last re
   assert.deepEqual([number, isFinal, capture.mock.callCount()], [1, true, 0]);
 });
 
-async function setUpLoneSnapshots(t: TestContext) {
+async function setUpOnDemandBackups(t: TestContext) {
   const { source } = setUp(t);
   const { folder, cutPower } = await createVolatileFolder(t);
   source.data = join(folder, 'data');
@@ -184,7 +184,7 @@ async function setUpLoneSnapshots(t: TestContext) {
 }
 
 test('an on-demand backup is refused wherever it could do harm', async (t) => {
-  const { folder, begin } = await setUpLoneSnapshots(t);
+  const { folder, begin } = await setUpOnDemandBackups(t);
   await mkdir(join(folder, 'backup/points'), { recursive: true });
   await writeFile(join(folder, 'backup', IDENTITY_FILE), '');
   await symlink('..', join(folder, 'link'));
@@ -202,7 +202,7 @@ test('an on-demand backup is refused wherever it could do harm', async (t) => {
 });
 
 test('one on-demand backup is written at a time, and its name is durable when it is recorded', async (t) => {
-  const { folder, begin, recorded, cutPower, source } = await setUpLoneSnapshots(t);
+  const { folder, begin, recorded, cutPower, source } = await setUpOnDemandBackups(t);
   const [first, second] = await Promise.all([begin(join(folder, 'first')), begin(join(folder, 'second'))]);
   await recorded;
   assert.equal(second, undefined);
@@ -211,7 +211,7 @@ test('one on-demand backup is written at a time, and its name is durable when it
 });
 
 test('an on-demand backup that a kill has interrupted is removed, and recorded as failed', async (t) => {
-  const { folder, snapshots, source } = await setUpLoneSnapshots(t);
+  const { folder, snapshots, source } = await setUpOnDemandBackups(t);
   // Start the repository's real process.
   t.mock.restoreAll();
   const record = { id: 'a', path: join(folder, 'killed'), created: 0, status: 'Running' } as const;
@@ -224,7 +224,7 @@ test('an on-demand backup that a kill has interrupted is removed, and recorded a
 });
 
 test('the captures of an on-demand backup are dropped, unless a repository needs them', async (t) => {
-  const { snapshots, source } = await setUpLoneSnapshots(t);
+  const { snapshots, source } = await setUpOnDemandBackups(t);
   const { mock } = t.mock.method(source.captures, 'drop');
   for (const isContinuous of [true, false]) {
     source.isContinuous = isContinuous;

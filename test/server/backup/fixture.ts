@@ -97,7 +97,7 @@ export async function setUp(t: TestContext) {
       await journal.append(event());
     },
     /** Returns a writer and a pruner that die after this many changes to the repository. */
-    async open(steps = Infinity, isLone = false, faults: Partial<UnguardedAccess> = {}) {
+    async open(steps = Infinity, isOnDemand = false, faults: Partial<UnguardedAccess> = {}) {
       let left = steps;
       const step = <T>(work: () => Promise<T>) => (left-- > 0 ? work() : Promise.reject(new Error('killed')));
       const access = guardRemovals({
@@ -116,7 +116,7 @@ export async function setUp(t: TestContext) {
         ...(await readHead(folder, source)),
         source,
         repository: pruner.repository,
-        isLone,
+        isOnDemand,
         announce: ignore,
         failed: ignore,
       });

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { markVolumeHostLost } from '../../../src/server/backup/operations/give-up-volume-host.ts';
+import { markVolumeHostLost } from '../../../src/server/backup/operations/mark-volume-host-lost.ts';
 import { fillReplacementHosts } from '../../../src/server/backup/volumes/replacement-host.ts';
 import { createEncoder } from '../../../src/server/platform/audit/event.ts';
 import { enrollVolumeHost, findHost } from '../../../src/server/services/ec2/host-record.ts';
@@ -28,7 +28,7 @@ async function setUp(t: TestContext, isDrill = false) {
   return {
     rows,
     admit: (id: string) => enrollVolumeHost(rows, id, 'volumes', Date.now()),
-    giveUp: async () => operation.run({}, newCall({ commit: (change) => rows.commit(change) }), null),
+    markLost: async () => operation.run({}, newCall({ commit: (change) => rows.commit(change) }), null),
     fill: (id: string) =>
       new Promise((resolve) => {
         const lead = fillReplacementHosts({
@@ -52,25 +52,25 @@ async function setUp(t: TestContext, isDrill = false) {
 test('neither a drill nor a server that never had a volume host can mark one as lost', async (t) => {
   const drill = await setUp(t, true);
   await drill.admit('lost');
-  await assert.rejects(drill.giveUp(), /Promote this server first/);
-  await assert.rejects((await setUp(t)).giveUp(), /never used a separate volume host/);
+  await assert.rejects(drill.markLost(), /Promote this server first/);
+  await assert.rejects((await setUp(t)).markLost(), /never used a separate volume host/);
 });
 
 test('marking a host as lost can be repeated, and the next is enrolled after it was filled', async (t) => {
-  const { rows, admit, giveUp, fill } = await setUp(t);
+  const { rows, admit, markLost, fill } = await setUp(t);
   await admit('lost');
-  await giveUp();
-  await giveUp();
-  assert.deepEqual((await findHost(rows))?.value.givenUp, ['lost']);
+  await markLost();
+  await markLost();
+  assert.deepEqual((await findHost(rows))?.value.markedLost, ['lost']);
   await assert.rejects(admit('new'), { code: 'refused', message: /has yet to fill it/ });
   await fill('new');
   await admit('new');
 });
 
 test('a leader without the repository does not write off the volumes that are in it', async (t) => {
-  const { rows, admit, giveUp, fill } = await setUp(t);
+  const { rows, admit, markLost, fill } = await setUp(t);
   await admit('lost');
-  await giveUp();
+  await markLost();
   await overwriteRow(rows, 'volume-capture', 'capture', { id: 'capture', time: 1 });
   await assert.rejects(fill('new'), /not filled from the backup: this node has no setting backup/);
   assert.equal((await findHost(rows))?.value.id, 'lost');

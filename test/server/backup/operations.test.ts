@@ -98,10 +98,10 @@ refuses(
   { Path: '/new' },
   {
     'for an unusable target': [
-      { parts: { lone: { begin: failing(new BackupError('target', 'it is full')) } } },
+      { parts: { onDemand: { begin: failing(new BackupError('target', 'it is full')) } } },
       /it is full/,
     ],
-    'during another backup': [{ parts: { lone: { begin: async () => undefined } } }, /is being written/],
+    'during another backup': [{ parts: { onDemand: { begin: async () => undefined } } }, /is being written/],
   },
 );
 refuses('DescribeBackup', { BackupId: 'b' }, { 'for an unknown id': [{}, /There is no backup b/] });
@@ -287,7 +287,7 @@ test('a suspended account admits only the operator, services, and its own new ac
 test('an API process starts its work once, and not at all if it is in recovery mode for refused rows', async () => {
   const { suspension } = (await serverIn({})).parts;
   for (const [mode, expected] of [
-    ['held', []],
+    ['recovery', []],
     ['serving', ['hosts', 'work']],
   ] as const) {
     const started: string[] = [];

@@ -164,16 +164,16 @@ test('after the loss of database and host, a restore has the same bytes, and mar
 });
 
 test('after a host is abandoned, calls stop waiting, the old host is refused, and a new one is filled from the backup', async () => {
-  const giveUp = (...flags: string[]) =>
+  const markLost = (...flags: string[]) =>
     lockholm(['machine', 'mark-lost', 'volume-host', '--data', server.data, ...flags]);
-  assert.match((await giveUp('--yes')).stderr, /answers, so it is not lost/);
+  assert.match((await markLost('--yes')).stderr, /answers, so it is not lost/);
   const unsaved = await newVolume();
   await host.stop('SIGKILL');
-  const unconfirmed = await giveUp();
+  const unconfirmed = await markLost();
   assert.match(unconfirmed.stdout, new RegExp(`${unsaved} .* LOST`));
   assert.match(unconfirmed.stderr, /Writes since the last capture.*add --yes/s);
   assert.equal(await stateOf(volume), 'attached');
-  assert.equal((await giveUp('--yes')).code, 0);
+  assert.equal((await markLost('--yes')).code, 0);
   await until(async () => (await stateOf(volume)) === 'available');
 
   const images = () => readdirSync(path('new-host', 'volumes'), { recursive: true }).sort();

@@ -102,8 +102,8 @@ test('the advice removes one statement from a public bucket, even if its name is
   await s3.putBucketPolicy({ Bucket, Policy: policyOf(open) });
   assert.equal(await attack(), 200);
   assert.equal(
-    await follow('thief of a backup', 's3://public', /^lockholm policy remove-statement .*$/),
-    'for-now, then not-known',
+    await follow('stolen backup', 's3://public', /^lockholm policy remove-statement .*$/),
+    'until-revoked, then not-known',
   );
   assert.equal(await attack(), 403);
 });
@@ -131,7 +131,7 @@ test('the advice removes a partner’s statement, grant and trust', async () => 
   const { CiphertextBlob } = await kms.encrypt({ KeyId, Plaintext: Buffer.from('text') });
   const attack = () => new KMS(clientOf(at('partner'))).decrypt({ CiphertextBlob, DryRun: true });
   await assert.rejects(attack, { name: 'DryRunOperationException' });
-  assert.equal(await follow('partner', KeyId, /^.*\n.*\n.*role\/guest 0$/), 'for-now, then no');
+  assert.equal(await follow('partner', KeyId, /^.*\n.*\n.*role\/guest 0$/), 'until-revoked, then no');
   await assert.rejects(attack, { name: 'AccessDeniedException' });
 });
 
@@ -156,12 +156,12 @@ test('the advice ends the session of a partner whose trust was removed', async (
     new KMS({ ...clientOf(at('partner')), credentials }).decrypt({ CiphertextBlob, DryRun: true });
   assert.equal(
     await follow('partner', KeyId, /visitor 0\n.*revoke-sessions --yes$/, /remove-statement/),
-    'for-now, then for-now',
+    'until-revoked, then until-revoked',
   );
   await assert.rejects(attack, { name: 'DryRunOperationException' });
   assert.equal(
     await follow('partner', KeyId, /^lockholm admin domain revoke-sessions --yes$/),
-    'for-now, then no',
+    'until-revoked, then no',
   );
   await assert.rejects(attack, ({ name }: Error) => name !== 'DryRunOperationException');
 });
@@ -210,9 +210,12 @@ test('an object that moved to the tenant’s HSMs is readable until its earlier 
     lockholm key create NEW_KEY --key-store NEW_STORE
     lockholm key rekey s3://moved --key NEW_KEY
     lockholm admin storage erase`);
-  assert.equal((await ask('operator', 's3://moved')).Level, 'for-ever');
+  assert.equal((await ask('operator', 's3://moved')).Level, 'permanently');
   assert.equal(await readFromBackup('earlier'), 'text');
-  assert.equal(await follow('operator', 's3://moved', /backup delete \S+ --yes$/s), 'for-ever, then for-now');
+  assert.equal(
+    await follow('operator', 's3://moved', /backup delete \S+ --yes$/s),
+    'permanently, then until-revoked',
+  );
   await run('lockholm key-store disconnect NEW_STORE');
   assert.equal((await ask('operator', 's3://moved')).Answer, 'Only through you');
   await assert.rejects(s3.getObject(object), { name: /^KMS/ });
@@ -229,19 +232,19 @@ test('a rewrapped object stays in doubt for the holders of its earlier key', asy
   assert.equal((await ask('operator', 's3://moved/a')).Level, 'only-through');
   assert.equal(
     await follow('operator', 's3://moved/rewrapped', /Copy the data/, /storage erase|backup delete/),
-    'for-ever, then not-known',
+    'permanently, then not-known',
   );
 });
 
-test('a thief of the disk can use the credentials file, although the server listens on loopback', async () => {
+test('a stolen disk can use the credentials file, although the server listens on loopback', async () => {
   await rm(at('seal'));
   const KeyId = await newKey();
   const attack = async () =>
     new KMS(clientOf(server.credentialsFile)).generateDataKey({ KeyId, NumberOfBytes: 16 });
   await attack();
   assert.equal(
-    await follow('thief of the disk', KeyId, /^mv DATA_FOLDER\/credentials .*\nAttach that disk .*$/),
-    'for-now, then only-through',
+    await follow('stolen disk', KeyId, /^mv DATA_FOLDER\/credentials .*\nAttach that disk .*$/),
+    'until-revoked, then only-through',
   );
   await assert.rejects(attack, { code: 'ENOENT' });
 });

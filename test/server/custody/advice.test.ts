@@ -56,7 +56,7 @@ test('if imported material was deleted, the advice is not to move to a key that 
   for (const given of [{}, { sources: { viewer: ACCOUNT } }]) {
     const ask = (who: string) => reporterOf(kms, given).ask(who, KeyId);
     const provider = await ask('operator');
-    const strangers = await ask('strangers');
+    const strangers = await ask('external-principals');
     assert.deepEqual([provider.answer, strangers.answer], ['Not known', 'No']);
     assert.match(provider.because, /could once copy the key material/);
     assert.deepEqual(strangers.caveats, [
@@ -121,7 +121,7 @@ test('an object with an unknown history is in doubt for a thief of a backup', as
   ] as const) {
     await storeObject(more);
     const reporter = reporterOf(kms, { backups: [backupAt(kms.clock.time)] });
-    assert.equal((await reporter.ask('thief of a backup', 's3://old')).level, expected);
+    assert.equal((await reporter.ask('stolen backup', 's3://old')).level, expected);
   }
 });
 

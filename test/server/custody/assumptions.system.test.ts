@@ -28,7 +28,7 @@ const asked = async (arn: string, given: Given) => {
 async function declaredBy(command: string): Promise<readonly Declared[]> {
   const folder = await temporaryFolder();
   const config = join(folder.path, 'lockholm.yaml');
-  const words = command.replace('=LAW', '=DE').replaceAll("'", '').split(' ').slice(1);
+  const words = command.replace('=JURISDICTION', '=DE').replaceAll("'", '').split(' ').slice(1);
   const { code, stderr } = await inThisProcess(registerCustody, [...words, '--config', config], {});
   assert.equal(code, 0, `${command}: ${stderr}`);
   const { facts } = loadSettings({ flags: { config }, env: {}, cwd: folder.path });
@@ -51,7 +51,7 @@ test('each suggested command works, and resolves its assumption for the first na
 
 test("suggested declarations assign the tenant's people to the tenant", async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
-  const kinds = ['staff', 'service-account', 'root', 'keeper', 'build'];
+  const kinds = ['staff', 'service-account', 'root', 'seal-holder', 'build'];
   const declared = kinds.map((kind) => declare('party', { party: `a ${kind}`, kind, owner: 'operator' }));
   const { open } = await asked(arn, { declared });
   const [declaration] = await declaredBy(open.get('who the people are')?.declare ?? '');
@@ -63,10 +63,14 @@ test("the row of an authority has a hint until each party's jurisdiction is decl
   const { report, open } = await asked(arn, { declared: [] });
   const undeclared = report.subjects[0]?.rows.find(({ actor }) => actor.kind === 'authority');
   assert.equal(undeclared?.cells.M.text, 'alone');
-  assert.match(undeclared?.hint ?? '', /declare it for each: lockholm custody declare --law /);
-  const parties = [...open.values()].find(({ declare: proposed }) => proposed.includes('--law'))?.names ?? [];
+  assert.match(undeclared?.hint ?? '', /declare it for each: lockholm custody declare --jurisdiction /);
+  const parties =
+    [...open.values()].find(({ declare: proposed }) => proposed.includes('--jurisdiction'))?.names ?? [];
   const declared = parties.map((party) =>
-    declare('law', { party, law: ['tenant', 'root-credential'].includes(party) ? 'DE' : 'US' }),
+    declare('jurisdiction', {
+      party,
+      jurisdiction: ['tenant', 'root-credential'].includes(party) ? 'DE' : 'US',
+    }),
   );
   declared.push(declare('provider', { party: 'root', host: 'this' }));
   const rows = (await asked(arn, { declared })).report.subjects[0]?.rows ?? [];
@@ -81,9 +85,11 @@ test("the row of an authority has a hint until each party's jurisdiction is decl
 });
 
 test("the operator's jurisdiction is not asked for again because of an unnamed former administrator", () => {
-  const laws = { about: 'who is under which law', assumed: '', declare: '' };
-  assert.deepEqual(missingOptions([{ ...laws, names: ['root'] }]), []);
-  assert.deepEqual(missingOptions([{ ...laws, names: ['root', 'staff'] }]), ['--law LAW']);
+  const jurisdictions = { about: 'who is under which jurisdiction', assumed: '', declare: '' };
+  assert.deepEqual(missingOptions([{ ...jurisdictions, names: ['root'] }]), []);
+  assert.deepEqual(missingOptions([{ ...jurisdictions, names: ['root', 'staff'] }]), [
+    '--jurisdiction JURISDICTION',
+  ]);
 });
 
 test('an empty report has no assumptions', () => {

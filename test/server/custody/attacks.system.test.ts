@@ -26,8 +26,8 @@ const permissions = [
     's3:*',
   ].map((action) => [allow(action)]),
   [allow('sts:AssumeRole')],
-  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'for-now'))],
-  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'for-now')), allow('kms:TagResource')],
+  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'until-revoked'))],
+  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'until-revoked')), allow('kms:TagResource')],
   [allow('kms:Decrypt'), allow('kms:*', '*', { Effect: 'Deny' })],
 ];
 
@@ -78,7 +78,7 @@ async function attack(
         { RoleName: nameOf(self), PolicyName: 'own', PolicyDocument: policyOf(allow('*')) },
         as,
       );
-    await firm.call('kms:TagResource', { KeyId, Tags: [{ TagKey: 'open', TagValue: 'for-now' }] }, as);
+    await firm.call('kms:TagResource', { KeyId, Tags: [{ TagKey: 'open', TagValue: 'until-revoked' }] }, as);
     await firm.call('kms:CreateGrant', { KeyId, GranteePrincipal: self, Operations: ['Decrypt'] }, as);
     await firm.call(
       'kms:PutKeyPolicy',
@@ -107,7 +107,7 @@ test('no attack succeeds after a "No", and most attacks that fail were predicted
     for (const reader of readers)
       assert.ok(listed.includes(reader), `round ${round}: who-can omits ${reader}`);
     const hasRead = readers.length > 0 || (await attack(arranged, true)).length > 0;
-    if (hasRead) assert.equal(Level, 'for-now', `round ${round}`);
+    if (hasRead) assert.equal(Level, 'until-revoked', `round ${round}`);
     counts[hasRead ? 'succeeded' : 'failed']++;
     if (Level === 'no') counts.no++;
     for (const RoleName of arranged.roles.map(nameOf)) {

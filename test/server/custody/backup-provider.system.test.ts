@@ -14,7 +14,7 @@ test('the provider of a backup in a bucket needs the seal, and counts after the 
   const deleted = { time: kms.clock.time, how: 'declared', entry: '' } as const;
   const backups = [backupAt(kms.clock.time, { where: 'bucket', deleted })];
   const [found] = (await reporterOf(kms, { backups }).about(Arn)).subjects;
-  assert.deepEqual(reportedCells(found ?? assert.fail(), ['backup-provider']), [both(needs('seal keeper'))]);
+  assert.deepEqual(reportedCells(found ?? assert.fail(), ['backup-provider']), [both(needs('seal holder'))]);
 });
 
 test('the storage provider has the backups in a bucket too, unless both providers are declared', async (t) => {
@@ -30,8 +30,8 @@ test('the storage provider has the backups in a bucket too, unless both provider
     return reportedCells(found ?? assert.fail(), ['bucket-provider']);
   };
   const holdsNothing = { material: 'O or K and X.', use: 'O or X or T.' };
-  assert.deepEqual(await cells('bucket'), [both(needs('seal keeper'))]);
-  assert.deepEqual(await cells('bucket', 'backup-provider'), [both(needs('seal keeper'))]);
+  assert.deepEqual(await cells('bucket'), [both(needs('seal holder'))]);
+  assert.deepEqual(await cells('bucket', 'backup-provider'), [both(needs('seal holder'))]);
   assert.deepEqual(await cells('bucket', 'backup-provider', 'bucket-provider'), [holdsNothing]);
   assert.deepEqual(await cells('machine'), [{ ...holdsNothing, material: 'O.' }]);
 });

@@ -21,7 +21,7 @@ import { Operator } from './declaring.ts';
 
 export const [SERVER, HSM_HOST, VOLUME_HOST] = ['this', 'hsms.example', 'volumes.example'];
 export const OWN: Answers = { provider: 'nobody' };
-export const ACME: Answers = { provider: 'Acme', providerLaw: 'US' };
+export const ACME: Answers = { provider: 'Acme', providerJurisdiction: 'US' };
 
 const MINUTE_MS = 60_000;
 
@@ -57,7 +57,7 @@ export class Site {
 
   /** Declares the company, and who provides each machine. */
   declareAll(providers: Readonly<Record<string, Answers>> = {}): this {
-    this.declare(SERVER, { selfHosted: ACCOUNT, law: 'Germany', ...(providers[SERVER] ?? OWN) });
+    this.declare(SERVER, { selfHosted: ACCOUNT, jurisdiction: 'Germany', ...(providers[SERVER] ?? OWN) });
     for (const host of [HSM_HOST, VOLUME_HOST])
       this.declare(host, { root: 'root', ...(providers[host] ?? OWN) });
     return this;
@@ -122,7 +122,7 @@ export class Site {
     const created = this.#tick();
     const hsm = { id: `hsm-${hex(11)}`, state: 'ACTIVE', beginning: 'first', created };
     await this.#writeCluster({
-      ...{ account: ACCOUNT, region: REGION, id, family: id, state: 'ACTIVE', start: 'attended', created },
+      ...{ account: ACCOUNT, region: REGION, id, family: id, state: 'ACTIVE', start: 'manual', created },
       ...{ subnets: {}, tags: [], nextBackup: 0, hsms: [isOnServer ? hsm : { ...hsm, machine: 'hsms' }] },
       ...(!isOnServer && { elsewhere: 'hsms', machines: [{ id: 'hsms', names: [HSM_HOST], since: 0 }] }),
       ...more,
@@ -145,7 +145,7 @@ export class Site {
       id,
       clusterId,
       family: clusterId,
-      start: 'attended',
+      start: 'manual',
       tags: [],
     };
     const times = { state: 'DELETED', created: this.#tick(), deletion: this.#tick() };
@@ -217,7 +217,7 @@ export class Site {
       otherMachine: HSM_HOST,
       isOtherHere: () => false,
       stateOf: () => 'active',
-      isUnattended: () => false,
+      isAutoUnlock: () => false,
       recordExports: async () => true,
       copied: async () => new Set(),
     });

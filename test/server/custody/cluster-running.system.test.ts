@@ -28,7 +28,7 @@ import { connectByIdentity, HsmUser } from '../../support/cloudhsm.ts';
 import { AES, ObjectClient, READABLE } from '../../support/hsm-objects.ts';
 import { assertAlone, commandOnly, type RunningServer, reportedCells, startRunning } from './running.ts';
 
-const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+const actors = ['staff', 'service-account', 'operator-as-one', 'attacker-with-disk', 'attacker-with-backup'];
 const ALICE = { user: 'alice', password: 'alice-password' };
 const closing: (() => unknown)[] = [];
 after(async () => {
@@ -102,7 +102,7 @@ test("a cluster on the operator's machine is evaluated like a disconnected key s
 
   const why = await server.custody('ask', 'root', id, '--question', 'material');
   assert.match(why.stdout, /They can get the keys of cluster-\w+\. \[rule 8\]/);
-  const broken = await server.custody('report', id, '--fail-if', 'provider for-ever');
+  const broken = await server.custody('report', id, '--fail-if', 'provider permanently');
   assert.deepEqual([broken.code, broken.stderr.includes(`${id}: Yes, permanently`)], [3, true]);
   const page = join(server.folder, 'page.html');
   assert.equal((await server.custody('report', id, '--html', page)).code, 0);
@@ -134,15 +134,15 @@ test("a cluster on the operator's machine is evaluated like a disconnected key s
   assert.match(locked?.notes.join() ?? '', /locked software HSM has nothing that its machine lacks/);
 });
 
-test('a cluster that is switched to unattended mode is evaluated as such at once', async () => {
+test('a cluster that is switched to automatic unlock mode is evaluated as such at once', async () => {
   const server = await running();
   const user = new HsmUser(server);
   closing.push(() => user.close());
   const { id, hsm } = await user.active();
-  assert.deepEqual(await server.cells(id, ['thief-of-disk']), [both(needs('tenant'))]);
+  assert.deepEqual(await server.cells(id, ['attacker-with-disk']), [both(needs('tenant'))]);
   const admin = await user.login(id, hsm);
-  await admin.call('setMode', { mode: modes.indexOf('unattended') });
-  assert.deepEqual(await server.cells(id, ['thief-of-disk']), [both(alone)]);
+  await admin.call('setMode', { mode: modes.indexOf('automatic') });
+  assert.deepEqual(await server.cells(id, ['attacker-with-disk']), [both(alone)]);
 });
 
 test("with a cluster on the tenant's machine, the operator holds at most locked copies", async () => {
@@ -197,7 +197,7 @@ test('an exported key is evaluated separately, with an unknown holder until its 
   assert.deepEqual([cluster?.name, left?.name, others], [id, name, []]);
   const all = (await server.report()).subjects.map((subject) => subject.name);
   assert.deepEqual(all, [KeyId, id, name]);
-  const opened = reportedCells(left, ['staff', 'operator-as-one', 'thief-of-disk']);
+  const opened = reportedCells(left, ['staff', 'operator-as-one', 'attacker-with-disk']);
   assert.deepEqual(opened, [both(onlyThrough('operator', 'tenant')), both(alone), both(alone)], 'KMS has it');
 
   // Under a key of her own: with it she reads what KMS encrypted, and KMS is not asked.

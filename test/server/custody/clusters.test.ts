@@ -34,7 +34,7 @@ const cluster: ClusterRecord = {
   created: 0,
   hsmType: 'hsm2m.medium',
   mode: 'NON_FIPS',
-  start: 'attended',
+  start: 'manual',
   subnets: {},
   retentionDays: 90,
   family: 'cluster-1',
@@ -61,7 +61,7 @@ const clustersNow = (parts: Partial<ClusterParts> = {}) =>
     rows: kms.rows,
     now: () => 10,
     stateOf: () => 'locked',
-    isUnattended: () => false,
+    isAutoUnlock: () => false,
     recordExports: async () => true,
     machine: async () => machine,
     copied: async () => new Set(),
@@ -78,7 +78,7 @@ const material = {
 };
 const held = async () => (await clustersNow().clustersWithMaterial(material))?.[0] ?? assert.fail();
 
-test('a backup made in unattended mode stays under the seal after the mode changes', async () => {
+test('a backup made in automatic unlock mode stays under the seal after the mode changes', async () => {
   await put('hsm-cluster', clusterRowId(place, cluster.id), cluster);
   const opened = async (made: BackupContent | undefined) => {
     const { content: _, ...backup } = { ...newBackup(cluster, 'backup-1', 2), content: undefined };
@@ -168,8 +168,8 @@ test('a restored cluster has unknown exports if the source HSMs were removed bef
 test('the keys of a restored cluster also count as held by the source cluster', async () => {
   const hsm = { id: 'hsm-5', zone: '', eniId: '', address: '', beginning: 'first', created: 0 } as const;
   const first = { ...cluster, id: 'cluster-first222222', hsms: [{ ...hsm, state: 'ACTIVE' }] } as const;
-  const source = { ...first, family: first.id, start: 'unattended' } as const;
-  const restored = { ...source, id: 'cluster-second22222', created: 5, start: 'attended' } as const;
+  const source = { ...first, family: first.id, start: 'automatic' } as const;
+  const restored = { ...source, id: 'cluster-second22222', created: 5, start: 'manual' } as const;
   await put('hsm-cluster', clusterRowId(place, source.id), source);
   await put('hsm-cluster', clusterRowId(place, restored.id), {
     ...restored,
@@ -177,10 +177,10 @@ test('the keys of a restored cluster also count as held by the source cluster', 
   });
   const thief = async () => {
     const [found] = (await reporterOf(kms, { hsm: clustersNow() }).about(restored.id)).subjects;
-    return reportedCells(found, ['thief-of-disk']);
+    return reportedCells(found, ['attacker-with-disk']);
   };
   assert.deepEqual(await thief(), [both(alone)], 'the seal opens the first');
-  await put('hsm-cluster', clusterRowId(place, source.id), { ...source, start: 'attended' });
+  await put('hsm-cluster', clusterRowId(place, source.id), { ...source, start: 'manual' });
   assert.deepEqual(await thief(), [both(needs('tenant'))]);
 });
 

@@ -32,18 +32,18 @@ before(async () => {
 after(() => kms.stop());
 const { request, emptyKey, importInto, pass, runJobs } = importing(() => kms);
 
-const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+const actors = ['staff', 'service-account', 'operator-as-one', 'attacker-with-disk', 'attacker-with-backup'];
 /** The service account, and with it the operator, could copy the material while the server had it. */
 const afterDeletion = (cell: string) =>
   actors.map((actor) => both(['service-account', 'operator-as-one'].includes(actor) ? 'not known' : cell));
 const newKey = async (): Promise<string> => (await kms.call('CreateKey')).KeyMetadata.Arn;
-async function judged(subject: string, given: Given = {}) {
+async function evaluation(subject: string, given: Given = {}) {
   const [found] = (await reporterOf(kms, given).about(subject)).subjects;
   assert.ok(found);
   return found;
 }
 const cells = async (subject: string, given: Given = {}) =>
-  reportedCells(await judged(subject, given), actors);
+  reportedCells(await evaluation(subject, given), actors);
 
 test('case 2d: a destroyed key has no recorded reader once the last backup is gone and the store erased', async () => {
   const arn = await newKey();
@@ -51,11 +51,11 @@ test('case 2d: a destroyed key has no recorded reader once the last backup is go
   await kms.call('ScheduleKeyDeletion', { KeyId: arn, PendingWindowInDays: 7 });
   await pass(8);
   await runJobs();
-  assert.equal((await judged(arn)).state, 'Destroyed');
+  assert.equal((await evaluation(arn)).state, 'Destroyed');
   const [staff, ...others] = await cells(arn, { backups: [kept] });
-  assert.deepEqual(others.at(-1), both(needs('seal keeper')));
+  assert.deepEqual(others.at(-1), both(needs('seal holder')));
   assert.equal(staff?.use, alone, 'it restores the backup with a command');
-  const { lineage } = await judged(arn, { backups: [kept] });
+  const { lineage } = await evaluation(arn, { backups: [kept] });
   assert.deepEqual([lineage[0]?.inBackups, lineage[0]?.outlivedByBackup], [[kept.id], true]);
   assert.match(
     reportText(await reporterOf(kms).about(arn), 400, true),
@@ -68,7 +68,7 @@ test('case 2d: a destroyed key has no recorded reader once the last backup is go
   assert.deepEqual(await cells(arn, { backups: [later] }), afterDeletion('nobody on record'));
   const pending = await cells(arn, { sources: { erasurePending: async () => true } });
   assert.match(pending[1]?.material ?? '', /^alone/);
-  assert.equal((await judged(arn.slice(-36))).name, arn, 'its id alone is enough');
+  assert.equal((await evaluation(arn.slice(-36))).name, arn, 'its id alone is enough');
 });
 
 test('a seal outside the data folder changes no verdict, and one that needs a quorum stops the thief', async () => {
@@ -80,11 +80,11 @@ test('a seal outside the data folder changes no verdict, and one that needs a qu
   const seal = { ...apart, isThere: false, needsQuorum: true };
   // The thief finds a credential, and a proxy on the machine may lead to the API process.
   assert.deepEqual((await cells(arn, { backups, machine: { seal } }))[3], {
-    material: needs('seal keeper'),
+    material: needs('seal holder'),
     use: alone,
   });
   const noFile = { seal, accessKeysInFolder: [] };
-  assert.deepEqual((await cells(arn, { backups, machine: noFile }))[3], both(needs('seal keeper')));
+  assert.deepEqual((await cells(arn, { backups, machine: noFile }))[3], both(needs('seal holder')));
 });
 
 test('staff can read key material by default, but only use the key if they are confined', async () => {
@@ -97,7 +97,7 @@ test('staff can read key material by default, but only use the key if they are c
 test('backups with the same content count as one place, and each is listed', async () => {
   const arn = await newKey();
   const backups = [1, 2, 3].map((n) => backupAt(kms.clock.time + n));
-  const { facts, lineage } = await judged(arn, { backups });
+  const { facts, lineage } = await evaluation(arn, { backups });
   const places = facts.flatMap((fact) =>
     fact.fact === 'place' && fact.kind === 'backup' ? [fact.place] : [],
   );
@@ -113,7 +113,7 @@ const password = { canConnect: false, passwordDiscarded: false, passwordSince: 0
 const store = { id: 'cks-1', isConnected: true, ...password };
 const cluster: HsmCluster = {
   id: 'cluster-1',
-  mode: 'attended',
+  mode: 'manual',
   members: [member],
   backups: [{ id: 'backup-1', host: HOST, until: undefined, sealOpens: false }],
   open: { machines: [[HOST]], from: 0, to: undefined },
@@ -124,7 +124,7 @@ const onTenants = { machines: [['tenants']], from: 0, to: undefined };
 const disconnected = { ...store, isConnected: false, passwordDiscarded: true };
 const withTenant = both(needs('tenant'));
 const useOnly = { material: needs('tenant'), use: alone };
-const openedBySeal = [both(alone), both(alone), both(alone), both(needs('seal keeper', 'tenant'))];
+const openedBySeal = [both(alone), both(alone), both(alone), both(needs('seal holder', 'tenant'))];
 // The report assumes that the server's user and root could copy a key from unlocked HSMs on the server.
 const [inDoubt, inDoubtAndUsing] = [both('not known'), { material: 'not known', use: alone }];
 const case5s = [both(onlyThrough('tenant')), inDoubt, inDoubt, withTenant, withTenant];
@@ -137,7 +137,7 @@ for (const [name, given, backed, ...expected] of [
     true,
     { material: onlyThrough('operator', 'tenant'), use: alone },
     ...[inDoubtAndUsing, both(alone), useOnly],
-    { material: needs('tenant'), use: needs('seal keeper', 'tenant') },
+    { material: needs('tenant'), use: needs('seal holder', 'tenant') },
   ],
   [
     '4t',
@@ -145,7 +145,7 @@ for (const [name, given, backed, ...expected] of [
     true,
     { material: onlyThrough('tenant'), use: alone },
     ...[useOnly, useOnly, useOnly],
-    { material: needs('tenant'), use: needs('seal keeper', 'tenant') },
+    { material: needs('tenant'), use: needs('seal holder', 'tenant') },
   ],
   [
     '5',
@@ -164,13 +164,13 @@ for (const [name, given, backed, ...expected] of [
   ],
   [
     '7',
-    { ...cluster, mode: 'unattended', backups: [{ ...cluster.backups[0], sealOpens: true }] },
+    { ...cluster, mode: 'automatic', backups: [{ ...cluster.backups[0], sealOpens: true }] },
     true,
     { material: onlyThrough('operator'), use: alone },
     ...openedBySeal,
   ],
   [
-    '5s, with a backup of unattended days',
+    '5s, with a backup of auto-unlock days',
     {
       ...cluster,
       members: [{ ...member, isUnlocked: false }],
@@ -210,7 +210,7 @@ test("a former root on the tenant's HSM machine could have taken a copy", async 
       facts: [...commandOnly, declare('root', { party: 'tenant', host: 'renamed' })],
     },
   ];
-  const { exposed } = await judged(arn, {
+  const { exposed } = await evaluation(arn, {
     declared: rootIs('tenant'),
     hsm: inClusters({ ...cluster, members, open }),
     sources: { declarations },
@@ -221,13 +221,13 @@ test("a former root on the tenant's HSM machine could have taken a copy", async 
 
 test("a crypto user appears in the report of a key store's key, but cannot read or use it alone", async () => {
   const arn = await hsmKey(kms);
-  const keeper = declare('keeper', { party: 'ops', secret: 'crypto-user:cluster-1' });
-  const declared = [declare('party', { party: 'ops', kind: 'crypto-user', owner: 'operator' }), keeper];
+  const holder = declare('holder', { party: 'ops', secret: 'crypto-user:cluster-1' });
+  const declared = [declare('party', { party: 'ops', kind: 'crypto-user', owner: 'operator' }), holder];
   const hsm = inClusters({ ...cluster, members: [{ ...member, isUnlocked: false }], store: disconnected });
-  assert.deepEqual(reportedCells(await judged(arn, { hsm }), ['crypto-user']), [
+  assert.deepEqual(reportedCells(await evaluation(arn, { hsm }), ['crypto-user']), [
     { material: onlyThrough('operator and tenant'), use: onlyThrough('tenant') },
   ]);
-  assert.deepEqual(reportedCells(await judged(arn, { hsm, declared }), ['ops']), [
+  assert.deepEqual(reportedCells(await evaluation(arn, { hsm, declared }), ['ops']), [
     both(onlyThrough('tenant')),
   ]);
 });
@@ -270,21 +270,21 @@ test('case 6: made in an HSM, wrapped out, imported, with the HSM’s receipt', 
     both(alone),
     both(alone),
     both(alone),
-    both(needs('seal keeper', 'tenant')),
+    both(needs('seal holder', 'tenant')),
   ];
   assert.deepEqual(await cells(KeyId, { hsm, backups }), expected);
-  assert.deepEqual((await judged(KeyId, { hsm })).arrangements, ['HSM key exported to KMS']);
+  assert.deepEqual((await evaluation(KeyId, { hsm })).arrangements, ['HSM key exported to KMS']);
   const report = await reporterOf(kms, { hsm }).about(KeyId);
   for (const shown of [reportText(report, 400, true), reportPage(report)])
     assert.match(shown, /imported \S+Z from HSM hsm-1 of cluster-1, by its receipt for .* [0-9a-f]{64}/);
   const unheard = { ...noHsms, clustersWithMaterial: async () => [{ ...kept, mayHaveUnknownExports: true }] };
   assert.match((await cells(KeyId, { hsm: unheard }))[0]?.material ?? '', /^O or (?:T or )?not known/);
   assert.match(
-    (await judged(KeyId, { hsm: unheard })).notes.join(),
+    (await evaluation(KeyId, { hsm: unheard })).notes.join(),
     /removed before it reported.*--only-copy/,
   );
   // If this server does not know the HSMs, the import is like any other.
-  assert.match((await judged(KeyId, { backups })).notes.join(), /assumes that you imported the key/);
+  assert.match((await evaluation(KeyId, { backups })).notes.join(), /assumes that you imported the key/);
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
   assert.deepEqual(await cells(KeyId, { hsm }), case5s);
 });
@@ -317,7 +317,7 @@ test("case 3d: deleted material whose only copy is the importer's, whether that 
   await importInto(KeyId, randomBytes(32));
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
   assert.deepEqual(await cells(KeyId), afterDeletion(onlyThrough('tenant')));
-  const [material] = (await judged(KeyId)).lineage;
+  const [material] = (await evaluation(KeyId)).lineage;
   const tenant = declare('party', { party: 'Example', kind: 'tenant', owner: 'tenant' });
   const sole = declare('sole', { party: 'Example', material: material?.material ?? '' });
   assert.deepEqual(
@@ -343,7 +343,7 @@ test('material shared by two keys is reported for both', async () => {
   const [a, b] = [await emptyKey(), await emptyKey()];
   await importInto(a.KeyId, material);
   await importInto(b.KeyId, material);
-  const { lineage } = await judged(a.KeyId);
+  const { lineage } = await evaluation(a.KeyId);
   assert.match(lineage[0]?.sameAs.join() ?? '', new RegExp(`^eu-central-1/${b.KeyId}/[0-9a-f]{64}$`));
 });
 
@@ -354,10 +354,10 @@ test('a replica gives the same access as its multi-Region key, even after that k
   await kms.call('ReplicateKey', { KeyId, ReplicaRegion: region });
   assert.deepEqual(await cells(KeyId), original);
   const replica = `arn:aws:kms:${region}:${ACCOUNT}:key/${KeyId}`;
-  const told = await judged(KeyId);
+  const told = await evaluation(KeyId);
   assert.match(told.notes.join(), new RegExp(`can also be decrypted with ${replica}`));
   assert.deepEqual(
-    (await judged(replica)).lineage[0]?.events.map(({ event }) => event),
+    (await evaluation(replica)).lineage[0]?.events.map(({ event }) => event),
     ['replicated'],
   );
 
@@ -366,7 +366,7 @@ test('a replica gives the same access as its multi-Region key, even after that k
   await pass(8);
   await runJobs();
   const destroyed = `arn:aws:kms:${home}:${ACCOUNT}:key/${KeyId}`;
-  assert.equal((await judged(destroyed)).state, 'Destroyed');
+  assert.equal((await evaluation(destroyed)).state, 'Destroyed');
   assert.deepEqual(await cells(destroyed), original);
   await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, { region });
   await pass(8);
@@ -391,6 +391,6 @@ test('a full report lists each subject once at any page size, with destroyed key
   const [names, byOne] = [await all(100), await all(1)];
   assert.deepEqual(byOne, names);
   assert.equal(new Set(names).size, names.length);
-  const states = await Promise.all(names.slice(-2).map(async (name) => (await judged(name)).state));
+  const states = await Promise.all(names.slice(-2).map(async (name) => (await evaluation(name)).state));
   assert.deepEqual([names.includes(destroyed), states], [true, ['Destroyed', 'Destroyed']]);
 });

@@ -61,7 +61,7 @@ test('a foreign government and strangers get "No", without a warning', async () 
   await writeFile(config, `${settings}\nweb-identity-issuers: [https://ci.example.com]\n`);
   await assert.rejects(callOperator(data, 'ReloadSettings', {}), { code: 'ApprovalRequiredException' });
   await runApproved(data, 'ApproveSettings', {});
-  for (const who of ['US government', 'any other government', 'strangers']) {
+  for (const who of ['US government', 'any other government', 'external-principals']) {
     const { Answer, Warnings, Caveats, Assumed, Steps } = await ask(who);
     assert.deepEqual([Answer, Warnings, Caveats, Assumed, Steps], ['No', [], [], undefined, []], who);
   }
@@ -70,23 +70,23 @@ test('a foreign government and strangers get "No", without a warning', async () 
 });
 
 test('a thief of the backup has the seal, which is on the same disk here', async () => {
-  assert.equal((await ask('thief of a backup')).Level, 'for-ever');
+  assert.equal((await ask('stolen backup')).Level, 'permanently');
 });
 
 test('with an identity provider or a machine from the US, that government gets "Yes"', async () => {
-  await custody('declare', '--issuer', `${issuer}=Acme ID`, '--law', `${issuer}=US`);
+  await custody('declare', '--issuer', `${issuer}=Acme ID`, '--jurisdiction', `${issuer}=US`);
   const rented = await ask('US government');
   assert.equal(rented.Answer, 'Yes, until revoked');
   assert.match(rented.Because, /can order Acme ID to/);
-  assert.equal((await ask('strangers')).Answer, 'No');
-  await custody('declare', '--provider', 'Acme Hosting', '--provider-law', 'US');
+  assert.equal((await ask('external-principals')).Answer, 'No');
+  await custody('declare', '--provider', 'Acme Hosting', '--provider-jurisdiction', 'US');
   assert.equal((await ask('US government')).Answer, 'Yes, permanently');
 });
 
 test('a jurisdiction can be declared for a former company, which only the report still names', async () => {
   await custody('declare', '--provider', 'Rack');
   await custody('declare', '--provider', 'nobody', '--issuer', `${issuer}=us`);
-  await custody('declare', '--law', 'Rack=DE');
+  await custody('declare', '--jurisdiction', 'Rack=DE');
   const { Answer, Warnings } = await ask('Japanese government');
   assert.deepEqual([Answer, Warnings], ['No', []]);
 });

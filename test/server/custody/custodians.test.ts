@@ -31,7 +31,7 @@ const notes = async (given?: Given) => (await reporterOf(kms, given).about(arn))
 
 test('a server without custodians says so', async () => {
   assert.match(await notes(), /no multi-party approval/);
-  assert.equal(await level('staff'), 'for-now');
+  assert.equal(await level('staff'), 'until-revoked');
 });
 
 test('confined staff need the weakest quorum, and those with access to the machine need none', async () => {
@@ -39,8 +39,9 @@ test('confined staff need the weakest quorum, and those with access to the machi
   assert.match((await ask('staff')).answer, /^Only through a custodian/);
   assert.equal(await level('ana'), 'only-through');
   assert.match(await notes(), /2 of 3 custodians together.*still needs no approval.*cannot be delayed/s);
-  for (const who of ['root', 'service account', 'operator']) assert.equal(await level(who), 'for-ever', who);
-  assert.equal(await level('staff', { declared: [] }), 'for-ever');
+  for (const who of ['root', 'service account', 'operator'])
+    assert.equal(await level(who), 'permanently', who);
+  assert.equal(await level('staff', { declared: [] }), 'permanently');
   assert.doesNotMatch(await notes({ declared: [] }), /together/);
 });
 
@@ -57,9 +58,9 @@ test('an authority over staff can compel a quorum, unless the custodians are und
   const declared = [
     ...commandOnly,
     declare('provider', { party: 'root', host: HOST }),
-    declare('law', { party: 'staff', law: 'US' }),
-    ...['root', 'service-account', 'keeper', 'build', 'tenant'].map((party) =>
-      declare('law', { party, law: 'CH' }),
+    declare('jurisdiction', { party: 'staff', jurisdiction: 'US' }),
+    ...['root', 'service-account', 'seal-holder', 'build', 'tenant'].map((party) =>
+      declare('jurisdiction', { party, jurisdiction: 'CH' }),
     ),
   ];
   const useBy = async (given: Given) =>
@@ -67,7 +68,7 @@ test('an authority over staff can compel a quorum, unless the custodians are und
       ({ actor }) => actor.id === 'authority:US',
     )?.cells.U.answer;
   assert.equal(await useBy({ declared }), 'alone');
-  const abroad = names.map((party) => declare('law', { party, law: 'CH' }));
+  const abroad = names.map((party) => declare('jurisdiction', { party, jurisdiction: 'CH' }));
   assert.equal(await useBy({ declared: [...declared, ...abroad] }), 'needs');
 });
 
@@ -75,12 +76,12 @@ test('advice does not promise that your own HSMs stop a government that can comp
   const declared = [
     ...commandOnly,
     declare('provider', { party: 'root', host: HOST }),
-    ...['staff', 'root', 'service-account', 'keeper', 'build', 'tenant'].map((party) =>
-      declare('law', { party, law: 'CH' }),
+    ...['staff', 'root', 'service-account', 'seal-holder', 'build', 'tenant'].map((party) =>
+      declare('jurisdiction', { party, jurisdiction: 'CH' }),
     ),
   ];
   const { level: now, next } = await ask('US government', { declared });
-  assert.equal(now, 'for-now');
+  assert.equal(now, 'until-revoked');
   assert.match(next, /^Run Lockholm on your own machine/);
 });
 
@@ -97,6 +98,6 @@ test('the report names older backups, delayed notice and overdue reviews', async
 
 test('staff act alone while an access key from before the rules is active', async () => {
   await withCredential(kms);
-  assert.equal(await level('staff'), 'for-now');
+  assert.equal(await level('staff'), 'until-revoked');
   assert.match(await notes(), /replace these: AKIA/);
 });

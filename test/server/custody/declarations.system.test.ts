@@ -43,7 +43,7 @@ test('a former root is reported as a former administrator, with the period of ex
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const made = kms.clock.time;
   const ann = rootIs('ann');
-  const bob = [...rootIs('bob'), declare('law', { party: 'bob', law: 'DE' })];
+  const bob = [...rootIs('bob'), declare('jurisdiction', { party: 'bob', jurisdiction: 'DE' })];
   const history = [then(made - 5, ann), then(made + 10, bob)];
   const given = { declared: bob, sources: { declarations: async () => history } };
   const [found] = (await reporterOf(kms, given).about(arn)).subjects;
@@ -65,7 +65,7 @@ test('a former root is reported as a former administrator, with the period of ex
 test('a current root is not a former administrator, even if its owner is undeclared', async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const bob = [declare('root', { party: 'bob', host: HOST })];
-  const declared = [...bob, declare('law', { party: 'bob', law: 'DE' })];
+  const declared = [...bob, declare('jurisdiction', { party: 'bob', jurisdiction: 'DE' })];
   const given = { declared, sources: { declarations: async () => [then(1, bob), then(2, declared)] } };
   const [found] = (await reporterOf(kms, given).about(arn)).subjects;
   const row = (id: string) => found?.rows.find(({ actor }) => actor.id === id)?.actor;
@@ -76,15 +76,15 @@ test('a current root is not a former administrator, even if its owner is undecla
 test('a former holder of the seal still counts as one, regardless of later declarations', async () => {
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const staff = [declare('party', { party: 'ann', kind: 'staff', owner: 'operator' })];
-  const keeper = declare('keeper', { party: 'ann', secret: 'seal' });
+  const holder = declare('holder', { party: 'ann', secret: 'seal' });
   const keeps = async (history: readonly DeclaredSince[]) => {
     const given = { declared: staff, sources: { declarations: async () => history } };
     const [found] = (await reporterOf(kms, given).about(arn)).subjects;
     return found?.facts.some(
-      (fact) => fact.fact === 'keeper' && fact.party === 'ann' && fact.secret === 'seal',
+      (fact) => fact.fact === 'holder' && fact.party === 'ann' && fact.secret === 'seal',
     );
   };
-  assert.equal(await keeps([then(1, [...staff, keeper]), then(2, staff)]), true);
+  assert.equal(await keeps([then(1, [...staff, holder]), then(2, staff)]), true);
   assert.equal(await keeps([then(1, staff)]), false);
 });
 
@@ -98,7 +98,7 @@ test('former holders of shares can still rebuild the seal, by the quorum of thei
   const sources = { declarations: async () => [then(1, split('ann', 'bob')), then(2, declared)] };
   const backups = [backupAt(kms.clock.time)];
   const [found] = (await reporterOf(kms, { declared, sources, backups }).about(arn)).subjects;
-  const ways = found?.rows.find(({ actor }) => actor.id === 'thief-of-backup')?.cells.M.ways ?? [];
+  const ways = found?.rows.find(({ actor }) => actor.id === 'attacker-with-backup')?.cells.M.ways ?? [];
   assert.ok(ways.some(({ needs }) => needs.flatMap(({ of }) => of).join() === 'ann,bob'));
 });
 
@@ -213,7 +213,7 @@ test('a declaration about an unknown machine applies to this one, with a warning
 test('an unknown name in a declaration is interpreted as the worst case', async () => {
   for (const [fact, about, worst] of [
     ['account', { user: 'lokholm' }, { user: machine.user }],
-    ['keeper', { secret: 'Seal' }, { secret: 'seal' }],
+    ['holder', { secret: 'Seal' }, { secret: 'seal' }],
     ['reader', { place: 'data' }, { place: 'data-folder' }],
   ] as const) {
     const { found, warnings } = await declaredTo(hoster, declare(fact, { party: 'Hoster', ...about }));
@@ -238,7 +238,7 @@ test('a declaration does not override facts that the server observed', async () 
   ];
   const arn = (await kms.call('CreateKey')).KeyMetadata.Arn;
   const { subjects, warnings } = await reporterOf(kms, { declared, machine: { seal } }).about(arn);
-  assert.deepEqual(reportedCells(subjects[0], ['staff', 'thief-of-disk']), [both(alone), both(alone)]);
+  assert.deepEqual(reportedCells(subjects[0], ['staff', 'attacker-with-disk']), [both(alone), both(alone)]);
   assert.match(warnings.join(), /seal-file is still where it was/);
   const chooses = subjects[0]?.facts.filter((fact) => fact.fact === 'chooses' && fact.process === 'engine');
   assert.ok(chooses?.some((fact) => 'party' in fact && fact.party === 'root'));
@@ -249,7 +249,7 @@ test('a share without a declared quorum counts as the whole seal', async () => {
   const declared = [declare('share', { party: 'ann', secret: 'seal' })];
   const backups = [backupAt(kms.clock.time)];
   const [found] = (await reporterOf(kms, { declared, backups }).about(arn)).subjects;
-  const ways = found?.rows.find(({ actor }) => actor.id === 'thief-of-backup')?.cells.M.ways ?? [];
+  const ways = found?.rows.find(({ actor }) => actor.id === 'attacker-with-backup')?.cells.M.ways ?? [];
   assert.ok(ways.some(({ needs }) => needs.length === 1 && needs[0]?.of.includes('ann')));
 });
 
@@ -258,7 +258,7 @@ test('a former holder of a share without a quorum still has the whole seal', asy
   const history = [then(1, [declare('share', { party: 'ann', secret: 'seal' })]), then(2, [])];
   const given = { sources: { declarations: async () => history }, backups: [backupAt(kms.clock.time)] };
   const [found] = (await reporterOf(kms, given).about(arn)).subjects;
-  const ways = found?.rows.find(({ actor }) => actor.id === 'thief-of-backup')?.cells.M.ways ?? [];
+  const ways = found?.rows.find(({ actor }) => actor.id === 'attacker-with-backup')?.cells.M.ways ?? [];
   assert.ok(ways.some(({ needs }) => needs.length === 1 && needs[0]?.of.includes('ann')));
 });
 

@@ -40,16 +40,19 @@ test('asks whose server it is, for the jurisdiction, the hosting company and the
     ['provider', 'Acme', 'box'],
     ['root', 'Bob', 'box'],
     ['root', 'Cem', 'box'],
-    ['law', 'Acme', 'US'],
-    ['law', 'operator', 'EU'],
-    ['law', 'operator', 'CH'],
+    ['jurisdiction', 'Acme', 'US'],
+    ['jurisdiction', 'operator', 'EU'],
+    ['jurisdiction', 'operator', 'CH'],
     ['selfhosted', '000000000000'],
   ])
     assert.ok(
       facts.some((fact) => fact.join() === wanted.join()),
       `${wanted}: ${JSON.stringify(facts)}`,
     );
-  assert.ok(!facts.some(([fact, party]) => fact === 'law' && party === 'owner'), 'Enter declares nothing');
+  assert.ok(
+    !facts.some(([fact, party]) => fact === 'jurisdiction' && party === 'owner'),
+    'Enter declares nothing',
+  );
   // Asked again, Enter keeps everything.
   await declare({ ...none, config }, {}, terminal([]));
   assert.deepEqual(factsIn(config), facts);
@@ -60,13 +63,13 @@ test('replaces the earlier answer to the same question, and nothing else', async
   const by = 'declared-by: Eve, declared-at: 2026-11-24';
   const kept = [
     '# by the auditor',
-    `  - {fact: law, party: staff, law: CH, ${by}}`,
+    `  - {fact: jurisdiction, party: staff, jurisdiction: CH, ${by}}`,
     `  - {fact: provider, party: Old, host: other, ${by}}`,
     'log-level: debug # for now',
   ];
   const before = `${kept[0]}\nfacts:\n${kept[1]}\n${kept[2]}\n  - {fact: provider, party: Old, host: box, ${by}}\n${kept[3]}\n`;
   await writeFile(config, before, { mode: 0o640 });
-  await declare({ ...none, config, provider: 'New', law: ['operator=EU'] }, {}, terminal([]));
+  await declare({ ...none, config, provider: 'New', jurisdiction: ['operator=EU'] }, {}, terminal([]));
   const plain = (text: string) => text.replaceAll(/(?<=\{) | (?=\})/g, '');
   const text = plain(await readFile(config, 'utf8'));
   for (const line of kept) assert.ok(text.includes(line), `${line}\n${text}`);
@@ -79,19 +82,19 @@ test('replaces the earlier answer to the same question, and nothing else', async
     ],
   );
   assert.deepEqual(
-    facts.filter(([fact, party]) => fact === 'law' && party === 'staff'),
-    [['law', 'staff', 'CH']],
+    facts.filter(([fact, party]) => fact === 'jurisdiction' && party === 'staff'),
+    [['jurisdiction', 'staff', 'CH']],
   );
 });
 
 test('a misspelled party, jurisdiction or account is refused with a suggestion, and nothing is written', async () => {
   const config = join(folder.path, 'misspelled.yaml');
   for (const [options, message] of [
-    [{ law: ['operater=DE'] }, /did you mean "operator"/],
-    [{ law: ['operator=Germny'] }, /did you mean "Germany"/],
-    [{ law: ['operator=UN'] }, /not a country/],
-    [{ provider: 'Acme', law: ['Acne=US'] }, /did you mean "Acme"/],
-    [{ provider: 'nobody', providerLaw: 'US' }, /needs --provider with a name/],
+    [{ jurisdiction: ['operater=DE'] }, /did you mean "operator"/],
+    [{ jurisdiction: ['operator=Germny'] }, /did you mean "Germany"/],
+    [{ jurisdiction: ['operator=UN'] }, /not a country/],
+    [{ provider: 'Acme', jurisdiction: ['Acne=US'] }, /did you mean "Acme"/],
+    [{ provider: 'nobody', providerJurisdiction: 'US' }, /needs --provider with a name/],
     [{ role: ['Ann=boss'] }, /A role is one of/],
     [{ selfHosted: 'shop' }, /no account "shop"/],
   ] as const)
@@ -107,7 +110,7 @@ test('without a terminal it names an alternative and changes nothing', async () 
     message: /give the answers as options/,
   });
   await assert.rejects(readFile(config), { code: 'ENOENT' });
-  await assert.rejects(declare({ ...none, config, law: ['Acme'] }, {}), /not a country/);
+  await assert.rejects(declare({ ...none, config, jurisdiction: ['Acme'] }, {}), /not a country/);
   await assert.rejects(
     declare({ ...none, config, provider: 'A' }, { LOCKHOLM_FACTS: '[]' }),
     /LOCKHOLM_FACTS/,
@@ -116,7 +119,7 @@ test('without a terminal it names an alternative and changes nothing', async () 
 
 test('your own machine stays yours under new administrators, and its former hosting company is removed', async () => {
   const config = join(folder.path, 'own.yaml');
-  await declare({ ...none, config, provider: 'Acme', providerLaw: 'US' }, {});
+  await declare({ ...none, config, provider: 'Acme', providerJurisdiction: 'US' }, {});
   await declare({ ...none, config, provider: 'nobody' }, {});
   await declare({ ...none, config, root: 'Bob' }, {});
   assert.deepEqual(factsIn(config), [

@@ -7,8 +7,8 @@ import { type TestContext, test } from 'node:test';
 import { S3 } from '@aws-sdk/client-s3';
 import {
   type CompareEncryptionResponse,
+  optionIdValues,
   type SetUp,
-  wayIdValues,
 } from '../../../src/base/aws/shapes/lockholm.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { answerParagraphs } from '../../../src/custody/levels.ts';
@@ -40,8 +40,8 @@ const always = {
   'Attacker with root': row('ever ever now you ever'),
   'Stolen server': row('ever now now you ever'),
 };
-const SELF_HOSTED = ['--self-hosted', '000000000000', '--law', 'owner=Germany'];
-const noJurisdictions = { OperatorLaws: [], HostLaws: [], YourLaws: [] };
+const SELF_HOSTED = ['--self-hosted', '000000000000', '--jurisdiction', 'owner=Germany'];
+const noJurisdictions = { OperatorJurisdictions: [], HostJurisdictions: [], YourJurisdictions: [] };
 
 interface Case {
   readonly name: string;
@@ -62,27 +62,33 @@ const cases: readonly Case[] = [
   },
   {
     name: 'a US provider has a German tenant',
-    declare: ['--provider', 'nobody', '--law', 'operator=US', '--law', 'owner=DE'],
-    setUp: { RunBy: 'provider', Machine: 'own', ...noJurisdictions, OperatorLaws: ['US'], YourLaws: ['DE'] },
+    declare: ['--provider', 'nobody', '--jurisdiction', 'operator=US', '--jurisdiction', 'owner=DE'],
+    setUp: {
+      RunBy: 'provider',
+      Machine: 'own',
+      ...noJurisdictions,
+      OperatorJurisdictions: ['US'],
+      YourJurisdictions: ['DE'],
+    },
     columns: { 'The provider': PROVIDER, 'US government': PROVIDER, 'German government': HOME },
   },
   {
     name: 'you run the server at a US company',
-    declare: [...SELF_HOSTED, '--provider', 'Acme Hosting', '--law', 'Acme Hosting=USA'],
+    declare: [...SELF_HOSTED, '--provider', 'Acme Hosting', '--jurisdiction', 'Acme Hosting=USA'],
     setUp: {
       RunBy: 'you',
       Machine: 'rented',
       Host: 'Acme Hosting',
       ...noJurisdictions,
-      HostLaws: ['US'],
-      YourLaws: ['DE'],
+      HostJurisdictions: ['US'],
+      YourJurisdictions: ['DE'],
     },
     columns: { 'Acme Hosting': PROVIDER, 'US government': PROVIDER, 'German government': HOME },
   },
   {
     name: 'you run the server on your own hardware in Germany',
     declare: [...SELF_HOSTED, '--provider', 'nobody'],
-    setUp: { RunBy: 'you', Machine: 'own', ...noJurisdictions, YourLaws: ['DE'] },
+    setUp: { RunBy: 'you', Machine: 'own', ...noJurisdictions, YourJurisdictions: ['DE'] },
     columns: { 'German government': HOME, 'Any other government': NEVER },
     others: { 'US government': NEVER },
   },
@@ -109,11 +115,11 @@ async function start(t: TestContext, declare: readonly string[]) {
 
 /** Returns the columns of the comparison, as a tenant gets them. */
 async function columnsOf(server: TestServer, SetUp?: SetUp) {
-  const { Parties, Ways } = JSON.parse(
+  const { Parties, Options } = JSON.parse(
     succeeded(await anyCaller(server)('lockholm:CompareEncryption', { SetUp })),
   ) as CompareEncryptionResponse;
   return Object.fromEntries(
-    Parties.map(({ Name }, i) => [Name, Ways.map(({ Ratings }) => Ratings[i]?.Answer)]),
+    Parties.map(({ Name }, i) => [Name, Options.map(({ Ratings }) => Ratings[i]?.Answer)]),
   );
 }
 
@@ -121,20 +127,29 @@ for (const [position, { name, declare, columns, others }] of cases.entries())
   test(`every cell has the expected answer if ${name}`, async (t) => {
     const server = await start(t, declare);
     assert.deepEqual(await columnsOf(server), { ...columns, ...always });
-    for (const [Who, expected] of Object.entries({ ...columns, ...always, ...others, strangers: NEVER }))
-      for (const [index, id] of wayIdValues.entries()) {
+    for (const [Who, expected] of Object.entries({
+      ...columns,
+      ...always,
+      ...others,
+      'external-principals': NEVER,
+    }))
+      for (const [index, id] of optionIdValues.entries()) {
         // The first four ways are one block.
         if (index > 0 && index < 4) continue;
-        const { Answer, Because, Noticed, Next, After, Way } = await callOperator(server.data, 'AskCustody', {
-          Who,
-          Subject: `way:${id}`,
-        });
+        const { Answer, Because, Noticed, Next, After, Option } = await callOperator(
+          server.data,
+          'AskCustody',
+          {
+            Who,
+            Subject: `option:${id}`,
+          },
+        );
         const text = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer).join(' ');
         assert.equal(Answer, expected[index], `${Who}, ${id}: ${text}`);
         // The tour checks the cells against real keys, and so the promise of a move to another way.
-        if (Way) assert.equal(After?.Answer, expected[wayIdValues.indexOf(Way)], text);
+        if (Option) assert.equal(After?.Answer, expected[optionIdValues.indexOf(Option)], text);
         // The first screen shows this step below its conclusion, which names the same way.
-        if (/^Yes/.test(Answer) && !(Who in always)) assert.equal(Way, 'own-server', text);
+        if (/^Yes/.test(Answer) && !(Who in always)) assert.equal(Option, 'own-server', text);
       }
     // The previous set-up, as a "what if", must get its own answers.
     const other = cases.at(position - 1) ?? assert.fail();
@@ -155,7 +170,7 @@ test('the steps to a server on your own machine give the promised level', async 
   const Who = 'US government';
   const { Steps, After } = await callOperator(provider.data, 'AskCustody', {
     Who,
-    Subject: 'way:default-key',
+    Subject: 'option:default-key',
   });
 
   const [declaration = '', start = '', ...others] = Steps;

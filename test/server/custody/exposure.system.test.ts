@@ -33,7 +33,7 @@ test('deleting imported material leaves its objects "Not known" for the provider
   const site = siteWith({ [SERVER]: ACME });
   const key = await site.importKey();
   const object = await site.putObject(key);
-  assert.deepEqual(await site.levels(object, US), ['for-ever']);
+  assert.deepEqual(await site.levels(object, US), ['permanently']);
   await deleteMaterial(site, key);
   await assertExposed(site, key, object);
   const { because } = await site.ask(US, object);
@@ -54,7 +54,7 @@ test('a provider that arrives after the deletion counts if a backup still had th
   const key = await site.createKey();
   site.createBackup();
   await site.destroyKey(key);
-  assert.deepEqual(await site.declare(SERVER, ACME).levels(key, US), ['for-ever']);
+  assert.deepEqual(await site.declare(SERVER, ACME).levels(key, US), ['permanently']);
   site.deleteBackups();
   await assertExposed(site, key);
 });
@@ -63,7 +63,7 @@ test('the first declaration replaces the defaults, also for the time before it',
   const [own, rented] = [new Site(kms), new Site(kms)];
   const key = await own.createKey();
   await own.destroyKey(key);
-  own.declare(SERVER, { selfHosted: ACCOUNT, law: 'Germany' });
+  own.declare(SERVER, { selfHosted: ACCOUNT, jurisdiction: 'Germany' });
   assert.deepEqual(await own.levels(key, US), ['not-known'], 'the machine counts as rented');
   assert.deepEqual(await own.declareAll().levels(key, US, GERMANY), ['no', 'only-through']);
   await assertExposed(rented.declareAll({ [SERVER]: ACME }), key);
@@ -71,13 +71,13 @@ test('the first declaration replaces the defaults, also for the time before it',
 
 test('a government keeps the keys from the time when the provider or the operator was under its jurisdiction', async () => {
   const rented = siteWith({ [SERVER]: ACME });
-  const hosted = new Site(kms).declare(SERVER, { ...OWN, law: ['US', 'owner=Germany'] });
+  const hosted = new Site(kms).declare(SERVER, { ...OWN, jurisdiction: ['US', 'owner=Germany'] });
   const key = await rented.createKey();
-  rented.declare(SERVER, { providerLaw: 'Japan' });
-  hosted.declare(SERVER, { law: 'Japan' });
+  rented.declare(SERVER, { providerJurisdiction: 'Japan' });
+  hosted.declare(SERVER, { jurisdiction: 'Japan' });
   const later = await rented.createKey();
   for (const site of [rented, hosted]) {
-    assert.deepEqual(await site.levels(key, US, JAPAN, CONTROL), ['not-known', 'for-ever', 'no']);
+    assert.deepEqual(await site.levels(key, US, JAPAN, CONTROL), ['not-known', 'permanently', 'no']);
     assert.deepEqual(await site.levels(later, US), ['no']);
   }
 });
@@ -88,7 +88,7 @@ test('a longer history of the same declarations adds no exposures', async () => 
     const site = siteWith({ [SERVER]: ACME });
     const key = await site.createKey();
     for (let entry = 0; entry < length; entry++) site.declare(SERVER, ACME);
-    const { sources } = site.declare(SERVER, { providerLaw: 'Japan' });
+    const { sources } = site.declare(SERVER, { providerJurisdiction: 'Japan' });
     const found = await findWithHistory(sources, key);
     const { facts } = await collectEvidence(sources, await Collector.open(sources), found);
     counts.push(facts.facts.filter(({ fact }) => fact === 'ever').length);
@@ -101,7 +101,7 @@ test('replacing the provider of a volume host protects only volumes with a new d
   const key = await site.createKey();
   const volume = await site.createVolume(key);
   await volume.attach();
-  assert.deepEqual(await site.levels(volume.id, US), ['for-ever']);
+  assert.deepEqual(await site.levels(volume.id, US), ['permanently']);
   await assertExposed(site.declare(VOLUME_HOST, OWN), volume.id);
   await volume.detach();
   await assertExposed(site, volume.id, await volume.snapshot());
@@ -135,8 +135,8 @@ test('a provider that arrives after the HSMs are gone counts if it could open th
 
 test('a provider counts if a server backup may have had HSM images that it has pruned since', async () => {
   for (const more of [
-    { start: 'unattended' },
-    { wasUnattended: true },
+    { start: 'automatic' },
+    { wasAutoUnlock: true },
     { secretsOn: { server: kms.clock.time } },
   ])
     for (const days of [1, 10]) {
@@ -151,11 +151,11 @@ test('a provider counts if a server backup may have had HSM images that it has p
 
 test('taking over a server does not undo the access of its earlier operator', async () => {
   for (const first of ['no', ACCOUNT, undefined]) {
-    const site = new Site(kms).declare(SERVER, { ...OWN, selfHosted: first, law: 'Germany' });
+    const site = new Site(kms).declare(SERVER, { ...OWN, selfHosted: first, jurisdiction: 'Germany' });
     for (const host of [HSM_HOST, VOLUME_HOST]) site.declare(host, { root: 'root', ...OWN });
     if (first === ACCOUNT) site.declare(SERVER, { selfHosted: 'no' });
     const key = await site.createKey();
-    assert.deepEqual(await site.levels(key, GERMANY), ['for-ever']);
+    assert.deepEqual(await site.levels(key, GERMANY), ['permanently']);
     site.declare(SERVER, { selfHosted: ACCOUNT });
     if (first === undefined) assert.deepEqual(await site.levels(key, GERMANY), ['only-through']);
     else assert.deepEqual(await site.levels(key, GERMANY, 'provider', US), ['not-known', 'not-known', 'no']);
@@ -166,18 +166,18 @@ test('taking over a server does not undo the access of its earlier operator', as
 test('a provider that could only use a key does not count', async () => {
   const site = siteWith({ [SERVER]: ACME }).useKeyHost('vault.example', OWN);
   const [key, cluster] = [await site.createKey(), await site.createCluster()];
-  assert.deepEqual(await site.levels(key, US), ['for-now']);
+  assert.deepEqual(await site.levels(key, US), ['until-revoked']);
   await site.destroyKey(key);
   await site.deleteCluster();
   for (const subject of [key, cluster]) assert.deepEqual(await site.levels(subject, US), ['no']);
 });
 
 test('a former provider of backups counts if its government can also order a holder of the seal', async () => {
-  const site = siteWith().declare(SERVER, { role: 'Store=backup-provider', law: 'Store=US' });
+  const site = siteWith().declare(SERVER, { role: 'Store=backup-provider', jurisdiction: 'Store=US' });
   const key = await site.createKey();
   site.createBackup({ where: 'bucket' });
-  site.declare(SERVER, { keeper: 'seal=Kim', law: 'Kim=US' });
-  assert.deepEqual(await site.levels(key, US), ['for-ever']);
+  site.declare(SERVER, { holder: 'seal=Kim', jurisdiction: 'Kim=US' });
+  assert.deepEqual(await site.levels(key, US), ['permanently']);
   await site.destroyKey(key);
   site.deleteBackups();
   assert.deepEqual(await site.levels(key, US, 'Store', CONTROL), ['not-known', 'no', 'no']);
@@ -281,8 +281,8 @@ test('after "Yes, permanently", no sequence of changes leads to "No" or "Only th
     OWN,
     ACME,
     ACME,
-    { ...ACME, providerLaw: 'JP' },
-    { provider: 'Kumo', providerLaw: 'JP' },
+    { ...ACME, providerJurisdiction: 'JP' },
+    { provider: 'Kumo', providerJurisdiction: 'JP' },
   ];
   const parties = [US, JAPAN, 'provider'];
   let doubts = 0;
@@ -301,7 +301,7 @@ test('after "Yes, permanently", no sequence of changes leads to "No" or "Only th
             !able.has(party) || !isSafe(level),
             `${party}: ${level} for ${subject} after:\n${history}`,
           );
-          if (level === 'for-ever') able.add(party);
+          if (level === 'permanently') able.add(party);
           if (level === 'not-known') doubts++;
         }
       }
@@ -316,7 +316,7 @@ test('a company on its own hardware gets "No" without a warning after every sequ
   for (let round = 0; round < rounds(7); round++)
     await runSequence(round, [OWN], random, async (site, subjects, history) => {
       for (const subject of subjects) {
-        const levels = await site.levels(subject, US, 'strangers', GERMANY);
+        const levels = await site.levels(subject, US, 'external-principals', GERMANY);
         assert.deepEqual(levels, ['no', 'no', 'only-through'], `${subject} after:\n${history}`);
       }
     });

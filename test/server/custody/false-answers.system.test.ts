@@ -52,7 +52,7 @@ const byQuorum = { path: '/stick/seal', isThere: false, inDataFolder: false, nee
 const cluster = (more: Partial<HsmCluster> = {}) =>
   inClusters({
     id: 'cluster-1',
-    mode: 'attended',
+    mode: 'manual',
     members: [{ id: 'hsm-1', host: HOST, user: undefined, isUnlocked: true }],
     backups: [],
     open: undefined,
@@ -62,14 +62,14 @@ const cluster = (more: Partial<HsmCluster> = {}) =>
   });
 
 test('an order reaches an operator under a jurisdiction that contains it, is part of it, or has another name', async () => {
-  const operatorUnder = (law: string): Given => ({
+  const operatorUnder = (jurisdiction: string): Given => ({
     declared: [
       ownMachine,
-      declare('law', { party: 'operator', law }),
-      declare('law', { party: 'owner', law: 'CH' }),
+      declare('jurisdiction', { party: 'operator', jurisdiction }),
+      declare('jurisdiction', { party: 'owner', jurisdiction: 'CH' }),
     ],
   });
-  for (const [law, government] of [
+  for (const [jurisdiction, government] of [
     ['DE', 'EU'],
     ['EU', 'German'],
     ['USA', 'US'],
@@ -78,7 +78,11 @@ test('an order reaches an operator under a jurisdiction that contains it, is par
     // A configuration file can have any text.
     ['Germny', 'US'],
   ] as const)
-    assert.equal(await level(`${government} government`, operatorUnder(law)), 'for-ever', law);
+    assert.equal(
+      await level(`${government} government`, operatorUnder(jurisdiction)),
+      'permanently',
+      jurisdiction,
+    );
   assert.equal(await level('US government', operatorUnder('DE')), 'no');
 });
 
@@ -99,21 +103,21 @@ test('a thief opens a seal on another disk or in a TPM, but not one that needs p
   const seal = new ServerSeal(path, () => ({ data, sealCommand: null, sealPkcs11: null }));
   const thief = async (describe: CallSeal, declared: readonly Declared[] = []) => {
     const machine = await machineOf({ data, seal: describe, endpoint: () => '' }, '::1');
-    return reporterOf(kms, { declared, machine: { seal: machine.seal } }).ask('thief', key);
+    return reporterOf(kms, { declared, machine: { seal: machine.seal } }).ask('stolen-server', key);
   };
   const remote = [declare('remote', { secret: 'seal' })];
   for (const kind of ['file', 'command', 'pkcs11'] as const) {
     const { level: now, next, after, steps } = await thief(withSlots(seal, kind));
     assert.deepEqual(
       [now, next, after?.level],
-      ['for-ever', 'Require two people to unseal the server.', 'only-through'],
+      ['permanently', 'Require two people to unseal the server.', 'only-through'],
     );
     assert.ok(steps.includes(`lockholm seal remove ${kind}`), steps.join('\n'));
     assert.match(steps.join(), /After every reboot, the server serves nothing until/);
   }
   assert.equal((await thief(withSlots(seal, 'quorum'))).level, 'only-through');
   // The declaration names no slot, so a second one could be a TPM.
-  assert.equal((await thief(withSlots(seal, 'command', 'pkcs11'), remote)).level, 'for-ever');
+  assert.equal((await thief(withSlots(seal, 'command', 'pkcs11'), remote)).level, 'permanently');
   const fetched = await thief(withSlots(seal, 'command'), remote);
   assert.deepEqual(
     [fetched.level, fetched.caveats],
@@ -126,11 +130,11 @@ test('a thief opens a seal on another disk or in a TPM, but not one that needs p
     ],
   );
   const both = await thief(withSlots(seal, 'file', 'command'), remote);
-  assert.deepEqual([both.level, both.steps[0]], ['for-ever', 'lockholm seal remove file']);
+  assert.deepEqual([both.level, both.steps[0]], ['permanently', 'lockholm seal remove file']);
   await copyFile(path, join(data, 'seal.bak'));
   for (const kind of ['quorum', 'command'] as const) {
     const { level: now, steps } = await thief(withSlots(seal, kind), remote);
-    assert.deepEqual([now, steps], ['for-ever', ['mv DATA_FOLDER/seal.bak REMOVABLE_DISK/']]);
+    assert.deepEqual([now, steps], ['permanently', ['mv DATA_FOLDER/seal.bak REMOVABLE_DISK/']]);
   }
 });
 
@@ -158,15 +162,15 @@ test('a thief gets the secrets that are, or may still be, in the recovery folder
       '0.0.0.0',
       place,
     );
-    return reporterOf(kms, { machine }).ask('thief', key);
+    return reporterOf(kms, { machine }).ask('stolen-server', key);
   };
   const away = await thief(join(recovery, 'away'));
   assert.equal(away.level, 'only-through');
   assert.equal((await thief('/dev')).level, away.level);
-  assert.equal((await thief(recovery)).level, 'for-ever');
+  assert.equal((await thief(recovery)).level, 'permanently');
   // Not even root can look into this one.
   await symlink('closed', join(recovery, 'closed'));
-  assert.equal((await thief(join(recovery, 'closed'))).level, 'for-ever');
+  assert.equal((await thief(join(recovery, 'closed'))).level, 'permanently');
   await rename(path, join(recovery, 'credentials'));
   await overwriteRow(kms.rows, 'access-key', 'AKIAFIRST', {
     account: FIRST_ACCOUNT,
@@ -174,7 +178,7 @@ test('a thief gets the secrets that are, or may still be, in the recovery folder
     created: kms.clock.time,
   });
   const { level: now, steps } = await thief(recovery);
-  assert.equal(now, 'for-now');
+  assert.equal(now, 'until-revoked');
   assert.match(steps.join(), /^Take the recovery folder out of the machine/);
 });
 
@@ -182,10 +186,10 @@ test('a government that can read a copy without you leaves the original in doubt
   const backups = [backupAt(kms.clock.time + 1, { where: 'bucket' })];
   const declared = [
     ownMachine,
-    declare('law', { party: 'operator', law: 'DE' }),
-    declare('party', { party: 'Notary', kind: 'keeper', owner: 'operator' }),
-    declare('keeper', { party: 'Notary', secret: 'seal' }),
-    ...['Notary', 'backup-provider'].map((party) => declare('law', { party, law: 'US' })),
+    declare('jurisdiction', { party: 'operator', jurisdiction: 'DE' }),
+    declare('party', { party: 'Notary', kind: 'seal-holder', owner: 'operator' }),
+    declare('holder', { party: 'Notary', secret: 'seal' }),
+    ...['Notary', 'backup-provider'].map((party) => declare('jurisdiction', { party, jurisdiction: 'US' })),
   ];
   kms.clock.time += 1000;
   const original = await hsmKey(kms);
@@ -198,7 +202,7 @@ test('a government that can read a copy without you leaves the original in doubt
     passwordSince: 0,
   };
   const given = { backups, declared, hsm: cluster({ store }) };
-  assert.equal(await level('US government', given), 'for-ever', 'the copy');
+  assert.equal(await level('US government', given), 'permanently', 'the copy');
   assert.equal(await level('US government', given, original), 'only-through');
   const copy = { holder: key, of: '', first: 0, last: kms.clock.time, sessionKeyCreated: 0 };
   const deliveries = async (topic: string) => (topic === copiesTopic(original) ? [copy] : []);
@@ -208,12 +212,12 @@ test('a government that can read a copy without you leaves the original in doubt
 test('the description of the set-up covers the jurisdiction of every administrator, and every undeclared node', async () => {
   const declared = [
     ownMachine,
-    declare('law', { party: 'operator', law: 'DE' }),
+    declare('jurisdiction', { party: 'operator', jurisdiction: 'DE' }),
     declare('party', { party: 'alice', kind: 'root', owner: 'operator' }),
-    declare('law', { party: 'alice', law: 'US' }),
+    declare('jurisdiction', { party: 'alice', jurisdiction: 'US' }),
   ];
   const alone = await setUpOf(sourcesOf(kms, { declared }), ACCOUNT);
-  assert.deepEqual(alone.operatorLaws.toSorted(), ['DE', 'US']);
+  assert.deepEqual(alone.operatorJurisdictions.toSorted(), ['DE', 'US']);
   assert.notEqual(alone.machine, 'undeclared');
   const present = [{ host: 'kms-2', user: 'lockholm', seal: byQuorum }];
   const nodes = { present, ever: present, since: 0, hasPlainHttp: false };
@@ -231,11 +235,14 @@ test('the credentials of a backup’s bucket give the backup to whoever reads th
   kms.clock.time += 1000;
   await kms.call('DeleteImportedKeyMaterial', { KeyId: Arn });
   const given = { backups, declared: [declare('sole', { party: 'tenant', material })] };
-  for (const who of ['thief-of-disk', 'intruder'])
-    assert.equal(await level(who, given, Arn), 'for-ever', who);
+  for (const who of ['attacker-with-disk', 'root-attacker'])
+    assert.equal(await level(who, given, Arn), 'permanently', who);
 
   const withInit = { seal: byQuorum, settingSecrets: ['init-material'] } as const;
-  assert.equal(await level('thief', { declared: given.declared, machine: withInit }, Arn), 'for-ever');
+  assert.equal(
+    await level('stolen-server', { declared: given.declared, machine: withInit }, Arn),
+    'permanently',
+  );
 });
 
 test('the account that founded a cluster is one party, whether it is given by name or by id', async () => {
@@ -244,7 +251,7 @@ test('the account that founded a cluster is one party, whether it is given by na
   const hsm = cluster({ sharing: [{ account: OTHER_ACCOUNT, backupId: 'backup-1', role: 'founder' }] });
   for (const party of [undefined, 'partner', OTHER_ACCOUNT])
     for (const who of ['partner', OTHER_ACCOUNT]) {
-      const declared = party ? [declare('law', { party, law: 'US' })] : [];
+      const declared = party ? [declare('jurisdiction', { party, jurisdiction: 'US' })] : [];
       assert.equal(await level(who, { hsm, declared }, inStore), 'not-known', `${party} ${who}`);
     }
   assert.equal(await level('partner', { hsm: cluster() }, inStore), 'no');
@@ -252,19 +259,19 @@ test('the account that founded a cluster is one party, whether it is given by na
 
 test('an eavesdropper on plain HTTP sees the data of a key in a custom key store', async () => {
   const given = { hsm: cluster(), machine: { listensBeyondHost: true } };
-  assert.equal(await level('eavesdropper', given, await hsmKey(kms)), 'for-now');
+  assert.equal(await level('eavesdropper', given, await hsmKey(kms)), 'until-revoked');
 });
 
 const germanFirm = [
   declare('selfhosted', { account: ACCOUNT }),
-  declare('law', { party: 'owner', law: 'DE' }),
+  declare('jurisdiction', { party: 'owner', jurisdiction: 'DE' }),
 ];
 
 test('a declaration about the previous machine does not make this one your own', async () => {
   await overwriteRow(kms.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'shop', created: 0 });
   const on = (host: string) => ({ declared: [...germanFirm, declare('provider', { party: 'root', host })] });
   assert.equal(await level('US government', on(HOST)), 'no');
-  assert.equal(await level('US government', on('previous')), 'for-ever');
+  assert.equal(await level('US government', on('previous')), 'permanently');
 });
 
 test('confined staff may still have a session from before the custodians', async () => {
@@ -288,7 +295,7 @@ test('confined staff may still have a session from before the custodians', async
     last: established + 5,
     sessionKeyCreated: 0,
   };
-  assert.equal(await staff(0, session), 'for-now');
+  assert.equal(await staff(0, session), 'until-revoked');
   assert.equal(await staff(0, { ...session, last: established }), 'only-through', 'it has expired');
   assert.equal(await staff(established + 1, session), 'only-through', 'all sessions were ended');
   const renewed = {
@@ -298,7 +305,11 @@ test('confined staff may still have a session from before the custodians', async
     first: established + 2,
     sessionKeyCreated: established + 1,
   };
-  assert.equal(await staff(established + 1, { ...session, of: role }, renewed), 'for-now', 'it was renewed');
+  assert.equal(
+    await staff(established + 1, { ...session, of: role }, renewed),
+    'until-revoked',
+    'it was renewed',
+  );
 });
 
 test('a "No" warns that notice of an order can be delayed whenever the rules allow a delay', async () => {
@@ -314,13 +325,16 @@ test('a "No" warns that notice of an order can be delayed whenever the rules all
     for (const caveat of asked.caveats) assert.ok(explained.answer.includes(caveat));
     return asked.caveats.join();
   };
-  assert.match(await caveats('strangers', 30), /can be delayed by 30 days/);
-  assert.deepEqual([await caveats('provider', 30), await caveats('strangers', 0)], ['', '']);
+  assert.match(await caveats('external-principals', 30), /can be delayed by 30 days/);
+  assert.deepEqual([await caveats('provider', 30), await caveats('external-principals', 0)], ['', '']);
 });
 
 test('custodians under a foreign jurisdiction are not yours, even on your own server', async () => {
-  const abroad = ['ana', 'ben'].map((party) => declare('law', { party, law: 'US' }));
-  assert.equal(await level('US government', { declared: [...germanFirm, ownMachine, ...abroad] }), 'for-now');
+  const abroad = ['ana', 'ben'].map((party) => declare('jurisdiction', { party, jurisdiction: 'US' }));
+  assert.equal(
+    await level('US government', { declared: [...germanFirm, ownMachine, ...abroad] }),
+    'until-revoked',
+  );
 });
 
 test('another declared tenant is a stranger to your data', async () => {
@@ -328,7 +342,7 @@ test('another declared tenant is a stranger to your data', async () => {
   await kms.call('CreateGrant', { KeyId, GranteePrincipal: rootArn(OTHER_ACCOUNT), Operations: ['Decrypt'] });
   for (const names of [['shop', 'partner'], ['partner']]) {
     const declared = names.map((party) => declare('party', { party, kind: 'tenant', owner: 'tenant' }));
-    assert.equal(await level('strangers', { declared }, KeyId), 'for-now', names.join());
+    assert.equal(await level('external-principals', { declared }, KeyId), 'until-revoked', names.join());
   }
 });
 
@@ -341,8 +355,8 @@ test('an emptied bucket counts until its objects have left the disk and all back
   await s3('DELETE', '/saved/a');
   await s3('PUT', '/unused');
   await callOperator(server.data, 'EraseStorage', {});
-  const ask = (Subject: string) => callOperator(server.data, 'AskCustody', { Who: 'thief', Subject });
-  assert.equal((await ask('s3://saved')).Level, 'for-ever');
+  const ask = (Subject: string) => callOperator(server.data, 'AskCustody', { Who: 'stolen-server', Subject });
+  assert.equal((await ask('s3://saved')).Level, 'permanently');
   await assert.rejects(ask('s3://unused'), /holds no object, and none is left/);
   assert.ok((await server.report()).subjects.some(({ name }) => name === 's3://saved'));
 });

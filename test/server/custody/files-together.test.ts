@@ -61,18 +61,19 @@ function serverWith(flags: Record<string, string>, backup: KnownBackup, given: G
 }
 
 const thief = async (flags: Record<string, string>, backup: KnownBackup) =>
-  (await serverWith(flags, backup).ask('thief of a backup', arn)).level;
+  (await serverWith(flags, backup).ask('stolen backup', arn)).level;
 
 test('the thief of a backup has a seal that is on its disk, also through a link', { skip }, async () => {
   const backup = await repositoryAt(there('backup'));
   const apart = await file(here('seal-disk/seal'));
   assert.equal(await thief({ seal: apart }, backup), 'only-through');
-  assert.equal(await thief({ seal: await file(there('backup/keys/seal')) }, backup), 'for-ever');
+  assert.equal(await thief({ seal: await file(there('backup/keys/seal')) }, backup), 'permanently');
   const beside = await file(there('seal'));
   await symlink(beside, here('linked-seal'));
-  for (const seal of [beside, here('linked-seal')]) assert.equal(await thief({ seal }, backup), 'for-ever');
+  for (const seal of [beside, here('linked-seal')])
+    assert.equal(await thief({ seal }, backup), 'permanently');
   const server = serverWith({ seal: beside }, backup);
-  const { next, after: promised } = await server.ask('thief of a backup', arn);
+  const { next, after: promised } = await server.ask('stolen backup', arn);
   assert.deepEqual([next, promised?.level], ['Keep the seal apart from the backup.', 'only-through']);
   const titles = findingsOf((await server.about(arn)).subjects).map(({ title }) => title);
   assert.deepEqual(titles, ['Secrets stored with a backup', 'Server unseals automatically']);
@@ -83,7 +84,7 @@ test('a recovery folder on the disk of the backup gives away the seal', { skip }
   const seal = await file(here('seal-disk/seal'));
   const withCopyIn = async (safe: string) =>
     thief({ seal, recoveryFolder: dirname(await file(join(safe, 'seal'))) }, backup);
-  assert.equal(await withCopyIn(there('safe')), 'for-ever');
+  assert.equal(await withCopyIn(there('safe')), 'permanently');
   assert.equal(await withCopyIn(here('safe')), 'only-through');
 });
 
@@ -114,7 +115,10 @@ test('an on-demand backup on the disk of the data is taken without it, but one o
   const lone = async (path: string) =>
     backupAt(kms.clock.time, { path: dirname(await file(join(path, 'a'))) });
   assert.equal(await thief({ seal: await file(here('seal')) }, await lone(here('snapshot'))), 'only-through');
-  assert.equal(await thief({ seal: await file(there('seal')) }, await lone(there('snapshot'))), 'for-ever');
+  assert.equal(
+    await thief({ seal: await file(there('seal')) }, await lone(there('snapshot'))),
+    'permanently',
+  );
 });
 
 test('a reader of the data folder has a seal in any folder below it', async () => {
@@ -122,7 +126,7 @@ test('a reader of the data folder has a seal in any folder below it', async () =
   const backup = backupAt(kms.clock.time, { where: 'moved' });
   const agent = async (seal: string) =>
     (await serverWith({ seal: await file(seal) }, backup, { declared }).ask('Agent', arn)).level;
-  assert.equal(await agent(join(data, 'keys/seal')), 'for-ever');
+  assert.equal(await agent(join(data, 'keys/seal')), 'permanently');
   assert.equal(await agent(here('data-seal/seal')), 'only-through');
 });
 

@@ -1,7 +1,7 @@
 /** The answers credit a device only if it is declared to be hardware, and on the machine that is named. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import type { Level, WayId } from '../../../src/base/aws/shapes/lockholm.ts';
+import type { Level, OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
 import { compareEncryption } from '../../../src/server/custody/ask/compare.ts';
 import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
 import { HARDWARE_ASSUMPTION } from '../../../src/server/custody/collect/hsms/device.ts';
@@ -22,7 +22,7 @@ const cluster = {
   id: 'cluster-1',
   family: 'cluster-1',
   state: 'ACTIVE',
-  start: 'attended',
+  start: 'manual',
   created: 0,
   device: 'safe',
   tags: [],
@@ -38,14 +38,14 @@ const hsm = new Clusters({
   otherMachine: 'other',
   isOtherHere: () => false,
   stateOf: () => 'active',
-  isUnattended: () => false,
+  isAutoUnlock: () => false,
   recordExports: async () => true,
   machine: async () => machine,
   copied: async () => new Set(),
   serverBackups: async () => [],
 });
 
-const person = (party: string) => declare('party', { party, kind: 'keeper', owner: party });
+const person = (party: string) => declare('party', { party, kind: 'seal-holder', owner: party });
 const setUp = [
   declare('party', { party: 'cloud', kind: 'host-provider', owner: 'cloud' }),
   declare('provider', { party: 'cloud', host: 'this' }),
@@ -75,58 +75,62 @@ const levelOf = async (...question: Parameters<typeof ask>) => (await ask(...que
 
 test('root and the provider can use a key in declared hardware, and cannot take it', async () => {
   for (const who of ['root', 'cloud']) {
-    assert.equal(await levelOf(who, []), 'for-ever');
-    assert.equal(await levelOf(who, [hardware('Ann', 'other')]), 'for-ever');
+    assert.equal(await levelOf(who, []), 'permanently');
+    assert.equal(await levelOf(who, [hardware('Ann', 'other')]), 'permanently');
     const { level, caveats } = await ask(who, [hardware('Ann')]);
-    assert.equal(level, 'for-now');
+    assert.equal(level, 'until-revoked');
     assert.ok(caveats.join().includes(HARDWARE_ASSUMPTION));
   }
 });
 
 test('whoever holds or once held a backup of the device has the key', async () => {
-  assert.equal(await levelOf('Ann', [hardware('Ann')]), 'for-ever');
+  assert.equal(await levelOf('Ann', [hardware('Ann')]), 'permanently');
   assert.equal(await levelOf('Ann', [hardware('Ben')]), 'no');
-  assert.equal(await levelOf('Ann', [hardware('Ann')], [hardware('Ben')]), 'for-ever');
+  assert.equal(await levelOf('Ann', [hardware('Ann')], [hardware('Ben')]), 'permanently');
 });
 
 test('a thief of the machine has the device, and needs only a PIN that can be guessed', async () => {
   const strong = declare('strong', { secret: 'device-pin:safe' });
-  assert.equal(await levelOf('thief-of-disk', [hardware('Ann')]), 'for-ever');
-  assert.equal(await levelOf('thief-of-disk', [hardware('Ann'), strong]), 'only-through');
+  assert.equal(await levelOf('attacker-with-disk', [hardware('Ann')]), 'permanently');
+  assert.equal(await levelOf('attacker-with-disk', [hardware('Ann'), strong]), 'only-through');
 });
 
 test('a thief of another machine has its device too', async (t) => {
   await storeCluster({ ...cluster, elsewhere: 'machine-1' });
   t.after(() => storeCluster(cluster));
   const there = [declare('root', { party: 'Ben', host: 'other' }), hardware('Ann', 'other')];
-  assert.equal(await levelOf('Ben', there), 'for-now');
-  assert.equal(await levelOf('thief-of-disk', there), 'for-ever');
+  assert.equal(await levelOf('Ben', there), 'until-revoked');
+  assert.equal(await levelOf('attacker-with-disk', there), 'permanently');
 });
 
 test('the holder of a backup needs no declaration of their own', async () =>
-  assert.equal(await levelOf('Cleo', [hardware('Cleo')]), 'for-ever'));
+  assert.equal(await levelOf('Cleo', [hardware('Cleo')]), 'permanently'));
 
 test('the comparison evaluates a key store on the server in that hardware, and states the assumption', async () => {
   const compare = async (...more: Declared[]) => {
-    const { Parties, Ways, Supposed } = await compareEncryption({ ...sourcesAfter(more), viewer: ACCOUNT });
+    const { Parties, Options, Supposed } = await compareEncryption({
+      ...sourcesAfter(more),
+      viewer: ACCOUNT,
+    });
     const column = Parties.findIndex(({ Actor }) => Actor === 'provider');
-    const levels = Ways.slice(3, 5).map(({ Ratings }) => Ratings[column]?.Level);
+    const levels = Options.slice(3, 5).map(({ Ratings }) => Ratings[column]?.Level);
     return [
       ...levels,
-      Ways[4]?.Steps[0]?.includes('--device safe'),
+      Options[4]?.Steps[0]?.includes('--device safe'),
       Supposed.join().includes(HARDWARE_ASSUMPTION),
     ];
   };
-  assert.deepEqual(await compare(), ['for-ever', 'for-ever', false, false]);
-  assert.deepEqual(await compare(hardware('Ann')), ['for-ever', 'for-now', true, true]);
+  assert.deepEqual(await compare(), ['permanently', 'permanently', false, false]);
+  assert.deepEqual(await compare(hardware('Ann')), ['permanently', 'until-revoked', true, true]);
 });
 
 const selfHosted = declare('selfhosted', { account: ACCOUNT });
-const law = (party: string, country: string) => declare('law', { party, law: country });
+const jurisdiction = (party: string, country: string) =>
+  declare('jurisdiction', { party, jurisdiction: country });
 
 test('a holder of backups counts as the provider’s staff, and the answer says so', async () => {
   const { level, because, after, steps } = await ask('provider', [hardware('Cleo')]);
-  assert.equal(level, 'for-ever');
+  assert.equal(level, 'permanently');
   assert.match(because, /^Cleo can take the key from a backup of the device safe, .* provider’s staff\.$/);
   assert.equal(after?.level, 'no');
   assert.match(steps.join(), /backup of the device safe keeps the old key/);
@@ -135,27 +139,27 @@ test('a holder of backups counts as the provider’s staff, and the answer says 
 test('if you run the server, the holders work for you, unless anything else is known of them', async () => {
   const yours = [selfHosted, hardware('Cleo')];
   const { level, caveats } = await ask('provider', yours);
-  assert.equal(level, 'for-now');
+  assert.equal(level, 'until-revoked');
   assert.match(caveats.join(), /backups work for you: Cleo/);
-  assert.equal(await levelOf('Cleo', yours), 'for-ever');
+  assert.equal(await levelOf('Cleo', yours), 'permanently');
   const outsider = declare('party', { party: 'Cleo', kind: 'other-account', owner: 'Cleo' });
-  assert.equal(await levelOf('strangers', [...yours, outsider]), 'for-ever');
+  assert.equal(await levelOf('external-principals', [...yours, outsider]), 'permanently');
   assert.equal(
-    await levelOf('provider', [...yours, declare('keeper', { party: 'Cleo', secret: 'seal' })]),
-    'for-ever',
+    await levelOf('provider', [...yours, declare('holder', { party: 'Cleo', secret: 'seal' })]),
+    'permanently',
   );
-  assert.equal(await levelOf('provider', yours, [selfHosted, hardware('Dan')]), 'for-ever');
+  assert.equal(await levelOf('provider', yours, [selfHosted, hardware('Dan')]), 'permanently');
 });
 
 test('a government can order a holder of backups, unless the holder is under another jurisdiction', async () => {
   const german = [
     selfHosted,
     hardware('Cleo'),
-    ...['operator', 'cloud', 'Ann', 'Ben'].map((name) => law(name, 'DE')),
+    ...['operator', 'cloud', 'Ann', 'Ben'].map((name) => jurisdiction(name, 'DE')),
   ];
-  assert.equal(await levelOf('US government', german), 'for-ever');
-  assert.equal(await levelOf('US government', [...german, law('Cleo', 'US')]), 'for-ever');
-  assert.equal(await levelOf('US government', [...german, law('Cleo', 'DE')]), 'no');
+  assert.equal(await levelOf('US government', german), 'permanently');
+  assert.equal(await levelOf('US government', [...german, jurisdiction('Cleo', 'US')]), 'permanently');
+  assert.equal(await levelOf('US government', [...german, jurisdiction('Cleo', 'DE')]), 'no');
 });
 
 test('until the device is declared, the answer names it and the declaration', async () => {
@@ -165,27 +169,27 @@ test('until the device is declared, the answer names it and the declaration', as
 });
 
 test('the README’s tables have the answers and prices of the report', async () => {
-  const rented = [selfHosted, law('cloud', 'US'), law('owner', 'DE')];
+  const rented = [selfHosted, jurisdiction('cloud', 'US'), jurisdiction('owner', 'DE')];
   const compare = (facts: readonly Declared[]) =>
     compareEncryption({ ...sourcesAfter(facts), viewer: ACCOUNT });
   const software = await compare(rented);
-  const withHardware = await compare([...rented, hardware('Cleo'), law('Cleo', 'DE')]);
+  const withHardware = await compare([...rented, hardware('Cleo'), jurisdiction('Cleo', 'DE')]);
 
-  const options: readonly (readonly [RegExp, ...WayId[]])[] = [
+  const options: readonly (readonly [RegExp, ...OptionId[]])[] = [
     [/^Default encryption/, 'default-key'],
-    [/^Customer managed key/, 'customer-key', 'imported-key'],
+    [/^Customer managed key/, 'customer-managed-key', 'imported-key'],
     [/^Key exported/, 'exported-key'],
     [/HSMs on your own machine/, 'own-hsms'],
-    [/^Custom key store/, 'key-store'],
+    [/^Custom key store/, 'custom-key-store'],
     [/Lockholm on your own machine/, 'own-server'],
   ];
-  function waysOf(option: string, { Ways } = software) {
+  function waysOf(option: string, { Options } = software) {
     const [, ...ids] = options.find(([pattern]) => pattern.test(option)) ?? assert.fail(option);
-    return Ways.filter(({ Id }) => ids.includes(Id));
+    return Options.filter(({ Id }) => ids.includes(Id));
   }
   const canObtainAndUse: Partial<Record<Level, readonly string[]>> = {
-    'for-ever': ['Yes', 'Yes'],
-    'for-now': ['**No**', 'Yes'],
+    permanently: ['Yes', 'Yes'],
+    'until-revoked': ['**No**', 'Yes'],
     no: ['**No**', '**No**'],
   };
 

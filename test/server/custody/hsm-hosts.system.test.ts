@@ -40,7 +40,7 @@ const hsm = new Clusters({
   moreMachines: ['own-too', 'partners', 'undeclared'],
   isOtherHere: () => false,
   stateOf: () => 'active',
-  isUnattended: () => false,
+  isAutoUnlock: () => false,
   recordExports: async () => true,
   machine: async () => machine,
   serverBackups: async () => serverBackups,
@@ -62,20 +62,20 @@ const put = (table: 'hsm-cluster' | 'hsm-backup', id: string, value: object) =>
 const putCluster = (other: string, more: object) =>
   put('hsm-cluster', ID, {
     state: 'ACTIVE',
-    start: 'attended',
+    start: 'manual',
     machines: ['own', other].map((id) => ({ id, names: [id] })),
     hsms: [hsmOn('own')],
     ...more,
   });
 
-async function judged() {
+async function evaluation() {
   const [subject] = (await reporterOf(kms, { hsm, declared }).about(ID)).subjects;
   const isOther = (party: string) => party === 'partner' || party === 'root';
   return {
     readers: subject?.rows
       .flatMap(({ actor, cells }) => (cells.M.answer === 'alone' ? actor.id : []))
       .filter(isOther),
-    thief: subject?.rows.find(({ actor }) => actor.id === 'thief-of-disk')?.cells.M.answer,
+    thief: subject?.rows.find(({ actor }) => actor.id === 'attacker-with-disk')?.cells.M.answer,
     exposed: [...new Set(subject?.exposed.map(({ party }) => party))].filter(isOther),
   };
 }
@@ -97,11 +97,11 @@ for (const [other, party] of [
   test(`the root user of the second host ${other} counts, also after its HSM is lost or erased`, async () => {
     const parties = party === undefined ? [] : [party];
     await putCluster(other, { hsms: [hsmOn('own'), hsmOn(other)] });
-    assert.deepEqual((await judged()).readers, parties);
+    assert.deepEqual((await evaluation()).readers, parties);
     await putCluster(other, { lost: [hsmOn(other)] });
-    assert.deepEqual((await judged()).readers, parties);
+    assert.deepEqual((await evaluation()).readers, parties);
     await putCluster(other, {});
-    assert.deepEqual((await judged()).exposed, parties);
+    assert.deepEqual((await evaluation()).exposed, parties);
   });
 
 test('an abandoned HSM still counts as having the keys, and its exports count as unknown', async () => {
@@ -111,7 +111,7 @@ test('an abandoned HSM still counts as having the keys, and its exports count as
     timers: clusterTimers,
   });
   await put('hsm-cluster', ID, row?.value ?? assert.fail());
-  assert.deepEqual((await judged()).readers, ['partner']);
+  assert.deepEqual((await evaluation()).readers, ['partner']);
   const [afterErasure] = await holding(5);
   assert.deepEqual(
     afterErasure?.members.map(({ id }) => id),
@@ -166,7 +166,7 @@ test('an added machine counts as the tenant’s, unless it is the server’s, wa
   const address = '203.0.113.7';
   const judge = async (names: readonly string[], more: readonly object[] = []) => {
     await putCluster(id, { elsewhere: id, machines: [{ id, names, added: 0 }, ...more], hsms: [hsmOn(id)] });
-    const { readers, exposed } = await judged();
+    const { readers, exposed } = await evaluation();
     return [readers, exposed];
   };
   const add = (wasOnServer: boolean, added = 0) =>
@@ -229,10 +229,10 @@ test('a lost HSM keeps the mode and the password of the key store that it had', 
   const store = { ...place, id: 'cks-1', clusterId: ID, state: 'DISCONNECTED', credential };
   await overwriteRow(kms.rows, keyStoreTable.name, `${ACCOUNT}/${REGION}/cks-1`, store);
   const isDiscarded = async () => (await holding(undefined, 'cks-1'))[0]?.store?.passwordDiscarded;
-  const isStolen = async () => (await judged()).thief === 'alone';
+  const isStolen = async () => (await evaluation()).thief === 'alone';
   await putCluster('own-too', {});
   assert.deepEqual([await isDiscarded(), await isStolen()], [true, false]);
-  await putCluster('own-too', { lost: [{ ...hsmOn('own-too'), deleted: 5, deletedIn: 'unattended' }] });
+  await putCluster('own-too', { lost: [{ ...hsmOn('own-too'), deleted: 5, deletedIn: 'automatic' }] });
   assert.deepEqual([await isDiscarded(), await isStolen()], [false, true]);
 });
 

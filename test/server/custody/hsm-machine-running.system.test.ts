@@ -14,7 +14,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { keyInStore, storeReaches } from './key-in-store.ts';
 import { commandOnly, startRunning } from './running.ts';
 
-const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk'];
+const actors = ['staff', 'service-account', 'operator-as-one', 'attacker-with-disk'];
 const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
 const tenants = [
   { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant', ...by },

@@ -29,7 +29,7 @@ const hsm = new Clusters({
   otherMachine: undefined,
   isOtherHere: () => false,
   stateOf: (id) => parts.host.state(id),
-  isUnattended: () => false,
+  isAutoUnlock: () => false,
   recordExports: async () => true,
   machine: async () => machine,
   serverBackups: async () => [],
@@ -61,7 +61,7 @@ test('the steps lead to the promised answer on the promised day, and ending the 
     return connection;
   };
   const advised = await ask();
-  assert.deepEqual([advised.level, advised.after?.level], ['for-ever', 'for-now']);
+  assert.deepEqual([advised.level, advised.after?.level], ['permanently', 'until-revoked']);
   const promised = Date.parse(/^Wait until (\S+)/.exec(advised.steps.at(-1) ?? '')?.[1] ?? '');
 
   const admin = await login(ADMIN);
@@ -89,13 +89,13 @@ test('the steps lead to the promised answer on the promised day, and ending the 
   await call('TagResource', { ResourceId: id, TagList: [{ Key, Value }] });
   await waitUntil(clock.now() + 6 * DAY_MS);
   const waiting = await ask();
-  assert.equal(waiting.level, 'for-ever');
+  assert.equal(waiting.level, 'permanently');
   assert.match(waiting.next, /^Wait until \d{4}-\d\d-\d\d, when the backups without the quorum have expired/);
 
   await waitUntil(promised);
-  assert.equal((await ask()).level, 'for-now');
+  assert.equal((await ask()).level, 'until-revoked');
 
   await withApproval(() => admin.call('setQuorum', { size: 1 }));
   await waitFor('the end of the quorum', async () => (await shownQuorum()) === undefined);
-  assert.equal((await ask()).level, 'for-ever');
+  assert.equal((await ask()).level, 'permanently');
 });

@@ -20,14 +20,14 @@ const LATE = 1 / 24;
 const dateIn = (days: number): string => new Date(daysAgo(-days)).toISOString().slice(0, 10);
 const ID = 'cluster-first222222';
 const RESTORED = 'cluster-second22222';
-const quorum = { size: 2, since: 1, hasGivenPasswords: false, keeperSince: daysAgo(5) };
+const quorum = { size: 2, since: 1, hasGivenPasswords: false, holderSince: daysAgo(5) };
 const hsmOf = (id: string) => ({ id: `hsm-of-${id}`, state: 'ACTIVE', created: 0 });
 
 interface Case {
   readonly cluster?: object;
   /** Without it, the second cluster of the family is deleted. */
   readonly restored?: object;
-  /** Without it, the backup from before the keeper's code is deleted. */
+  /** Without it, the backup from before the holder's code is deleted. */
   readonly earlier?: object;
   readonly serverBackups?: readonly KnownBackup[];
   readonly declared?: readonly Declared[];
@@ -48,7 +48,7 @@ async function reporterWith({
       ...{ account: ACCOUNT, region: REGION, id, family: ID, created: daysAgo(30) },
       ...value,
     });
-  const active = { state: 'ACTIVE', start: 'attended', retentionDays: 20 };
+  const active = { state: 'ACTIVE', start: 'manual', retentionDays: 20 };
   await put('hsm-cluster', ID, { ...active, hsms: [hsmOf(ID)], quorum, ...cluster });
   await put('hsm-cluster', RESTORED, {
     ...active,
@@ -69,7 +69,7 @@ async function reporterWith({
     otherMachine: undefined,
     isOtherHere: () => false,
     stateOf: () => 'active',
-    isUnattended: () => false,
+    isAutoUnlock: () => false,
     weakenQuorum: () => (isWeakerNow ? { quorum: null } : undefined),
     recordExports: async () => true,
     machine: async () => machine,
@@ -88,10 +88,10 @@ const person = (party: string, kind = 'hsm-administrator') =>
 test('with a quorum that has no gap, users and administrators can only use the keys', async () => {
   for (const who of ['HSM user', 'HSM administrator']) {
     const { level, caveats } = await ask(who);
-    assert.equal(level, 'for-now');
+    assert.equal(level, 'until-revoked');
     assert.match(caveats.join(), /assumes that each HSM administrator is a different person/);
   }
-  for (const who of ['you', 'provider', 'intruder']) assert.equal((await ask(who)).level, 'for-ever');
+  for (const who of ['you', 'provider', 'root-attacker']) assert.equal((await ask(who)).level, 'permanently');
   const [subject] = (await (await reporterWith({})).about(ID)).subjects;
   assert.match(subject?.notes.join() ?? '', /only if 2 administrators approve/);
   assert.doesNotMatch(subject?.notes.join() ?? '', /does not count/);
@@ -103,7 +103,7 @@ const remoteImage = (since: number) =>
 /** Each gap, with the reason that the answer gives, and whether steps close it. */
 const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
   'an unlock code that was not replaced': [
-    { cluster: { quorum: { ...quorum, keeperSince: undefined } } },
+    { cluster: { quorum: { ...quorum, holderSince: undefined } } },
     /may have the unlock code/,
     true,
   ],
@@ -117,7 +117,7 @@ const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
     /another one chose/,
     true,
   ],
-  'unattended mode': [{ cluster: { start: 'unattended' } }, /unlocks automatically/, true],
+  'automatic unlock mode': [{ cluster: { start: 'automatic' } }, /unlocks automatically/, true],
   'a restored cluster without the quorum': [
     { restored: {} },
     /second22222 has the same keys and no quorum/,
@@ -176,9 +176,9 @@ const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
     /another account/,
     false,
   ],
-  'a keeper who is declared to be a user too': [
+  'a holder who is declared to be a user too': [
     {
-      declared: [person('Dana', 'crypto-user'), declare('keeper', { party: 'Dana', secret: `unlock:${ID}` })],
+      declared: [person('Dana', 'crypto-user'), declare('holder', { party: 'Dana', secret: `unlock:${ID}` })],
     },
     /declared holder/,
     false,
@@ -188,9 +188,9 @@ const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
 for (const [name, [given, reason, hasSteps]] of Object.entries(gaps))
   test(`a quorum does not count with ${name}`, async () => {
     const { level, caveats, after: then } = await ask('HSM administrator', given);
-    assert.equal(level, 'for-ever');
+    assert.equal(level, 'permanently');
     assert.match(caveats.join(), reason);
-    assert.equal(then?.level, hasSteps ? 'for-now' : undefined);
+    assert.equal(then?.level, hasSteps ? 'until-revoked' : undefined);
   });
 
 test('under a quorum, the answer blames the earlier backups, and has the command that deletes each', async () => {
@@ -209,11 +209,11 @@ test('later backups, clusters and losses leave the quorum counted', async () => 
     restored: { quorum },
     serverBackups: [repository(2, { hsmImages: { [ID]: false }, remoteImages: remoteImage(daysAgo(4)) })],
   });
-  assert.equal(level, 'for-now');
+  assert.equal(level, 'until-revoked');
 });
 
 test('a quorum stops counting as soon as an HSM reports less, before the row follows', async () => {
-  assert.equal((await ask('HSM user', { isWeakerNow: true })).level, 'for-ever');
+  assert.equal((await ask('HSM user', { isWeakerNow: true })).level, 'permanently');
 });
 
 test('without a quorum, the report offers one to your people, and not against the provider', async () => {
@@ -221,18 +221,18 @@ test('without a quorum, the report offers one to your people, and not against th
   const { level, next, steps, after: then } = await reporter.ask('HSM user', ID);
   assert.deepEqual(
     [level, next, then?.level],
-    ['for-ever', 'Set a quorum of HSM administrators.', 'for-now'],
+    ['permanently', 'Set a quorum of HSM administrators.', 'until-revoked'],
   );
   assert.deepEqual(
     steps.filter((step) => /^[a-z]/.test(step)),
     [
       `lockholm hsm quorum 2 --cluster-id ${ID}`,
       `lockholm hsm unlock-code replace --cluster-id ${ID}`,
-      `aws cloudhsmv2 tag-resource --region ${REGION} --resource-id ${ID} --tag-list Key=lockholm:secrets-on,Value=keeper`,
+      `aws cloudhsmv2 tag-resource --region ${REGION} --resource-id ${ID} --tag-list Key=lockholm:secrets-on,Value=holder`,
       `aws cloudhsmv2 delete-backup --region ${REGION} --backup-id backup-earlier`,
     ],
   );
-  assert.match(steps.join('\n'), /erase them from the machines.*\n.*Value=keeper/);
+  assert.match(steps.join('\n'), /erase them from the machines.*\n.*Value=holder/);
   assert.match(steps.at(-1) ?? '', new RegExp(`^Wait until ${dateIn(22 + LATE)}`));
   assert.doesNotMatch((await reporter.ask('provider', ID)).steps.join(), /quorum/);
   assert.deepEqual((await reporter.ask('you', ID)).steps, []);
@@ -240,26 +240,38 @@ test('without a quorum, the report offers one to your people, and not against th
 });
 
 test('a government that can order a quorum of administrators can take the keys', async () => {
-  const law = (party: string, name: string) => declare('law', { party, law: name });
+  const jurisdiction = (party: string, name: string) =>
+    declare('jurisdiction', { party, jurisdiction: name });
   const home = [
-    law('owner', 'DE'),
-    law('operator', 'DE'),
+    jurisdiction('owner', 'DE'),
+    jurisdiction('operator', 'DE'),
     declare('provider', { party: 'root', host: 'this' }),
   ];
   const three = ['Ann', 'Bob', 'Cem'].map((name) => person(name));
   const levelWith = async (...declared: readonly Declared[]) =>
     (await ask('US government', { declared: [...home, ...declared] })).level;
-  assert.equal(await levelWith(...three, law('Ann', 'US')), 'for-now');
-  assert.equal(await levelWith(...three, law('Ann', 'US'), law('Bob', 'US')), 'for-ever');
-  assert.equal(await levelWith(person('Acme'), law('Acme', 'US')), 'for-ever', 'one name for all of them');
-  assert.equal(await levelWith(law('hsm-administrator', 'US')), 'for-ever', 'one law for all of them');
+  assert.equal(await levelWith(...three, jurisdiction('Ann', 'US')), 'until-revoked');
+  assert.equal(
+    await levelWith(...three, jurisdiction('Ann', 'US'), jurisdiction('Bob', 'US')),
+    'permanently',
+  );
+  assert.equal(
+    await levelWith(person('Acme'), jurisdiction('Acme', 'US')),
+    'permanently',
+    'one name for all of them',
+  );
+  assert.equal(
+    await levelWith(jurisdiction('hsm-administrator', 'US')),
+    'permanently',
+    'one law for all of them',
+  );
 });
 
 test('a quorum gets no credit for data, or for a key that was read before it was stored', async () => {
   const key = { clusterId: ID, hsmId: hsmOf(ID).id, handle: '00000000000000a1', lineage: 'ab'.repeat(16) };
   const reporter = await reporterWith({});
   await kms.rows.commit(await recordUnwrapped(kms.rows, ACCOUNT, { ...key, time: NOW, origin: 'readable' }));
-  assert.equal((await reporter.ask('HSM user', `${ID}/0x${key.handle}`)).level, 'for-ever');
+  assert.equal((await reporter.ask('HSM user', `${ID}/0x${key.handle}`)).level, 'permanently');
   const [subject] = (await reporter.about(ID)).subjects;
   for (const text of [(await reporter.ask('HSM user', ID)).caveats, subject?.notes])
     assert.match(

@@ -23,7 +23,7 @@ const now = kms.clock.time;
 await trustIssuer(kms, NAME, arn);
 
 const company = (...more: readonly Answers[]) =>
-  [{ selfHosted: ACCOUNT, law: ['DE'], provider: 'nobody' }, ...more].reduce(
+  [{ selfHosted: ACCOUNT, jurisdiction: ['DE'], provider: 'nobody' }, ...more].reduce(
     (operator: Operator, answers) => operator.declare(answers),
     new Operator(0),
   );
@@ -31,7 +31,9 @@ const company = (...more: readonly Answers[]) =>
 /** Returns the levels of the US government and of strangers. */
 async function levels(operator: Operator): Promise<readonly string[]> {
   const reporter = reporterOf(kms, operator.given());
-  const answers = await Array.fromAsync(['US government', 'strangers'], (who) => reporter.ask(who, arn));
+  const answers = await Array.fromAsync(['US government', 'external-principals'], (who) =>
+    reporter.ask(who, arn),
+  );
   assert.deepEqual(
     answers.flatMap(({ warnings }) => warnings),
     [],
@@ -40,26 +42,27 @@ async function levels(operator: Operator): Promise<readonly string[]> {
 }
 
 test('your own identity provider is one of your people, and a rented one is a supplier under its own jurisdiction', async () => {
-  assert.deepEqual(await levels(company()), ['for-now', 'for-now']);
+  assert.deepEqual(await levels(company()), ['until-revoked', 'until-revoked']);
   assert.deepEqual(await levels(company({ issuer: [`${URL}=us`] })), ['no', 'no']);
-  const rented = (law: string) => company({ issuer: [`${URL}=Acme ID`], law: [`${URL}=${law}`] });
-  assert.deepEqual(await levels(rented('US')), ['for-now', 'no']);
+  const rented = (jurisdiction: string) =>
+    company({ issuer: [`${URL}=Acme ID`], jurisdiction: [`${URL}=${jurisdiction}`] });
+  assert.deepEqual(await levels(rented('US')), ['until-revoked', 'no']);
   assert.deepEqual(await levels(rented('DE')), ['no', 'no']);
-  assert.deepEqual(await levels(company({ issuer: [`${URL}=Acme ID`] })), ['for-now', 'no']);
+  assert.deepEqual(await levels(company({ issuer: [`${URL}=Acme ID`] })), ['until-revoked', 'no']);
   const { level, because } = await reporterOf(kms, rented('DE').given()).ask('provider', arn);
-  assert.deepEqual([level, because.split(' can ')[0]], ['for-now', 'Acme ID']);
+  assert.deepEqual([level, because.split(' can ')[0]], ['until-revoked', 'Acme ID']);
 });
 
 test('an issuer’s jurisdiction can be declared under its URL or its printed name, before anybody says who runs it', async () => {
   for (const name of [URL, `${URL}/`, `issuer ${NAME}`])
-    assert.deepEqual(await levels(company({ law: [`${name}=DE`] })), ['no', 'for-now'], name);
+    assert.deepEqual(await levels(company({ jurisdiction: [`${name}=DE`] })), ['no', 'until-revoked'], name);
 });
 
 test('a new answer about an issuer replaces the earlier one, with its jurisdiction', async () => {
-  const rented = { issuer: [`${URL}=Acme ID`], law: ['Acme ID=US'] };
+  const rented = { issuer: [`${URL}=Acme ID`], jurisdiction: ['Acme ID=US'] };
   const own = { issuer: [`${URL}=us`] };
   assert.deepEqual(await levels(company(rented, own)), ['no', 'no']);
-  assert.deepEqual(await levels(company(own, rented)), ['for-now', 'no']);
+  assert.deepEqual(await levels(company(own, rented)), ['until-revoked', 'no']);
 });
 
 test('a company that once ran the issuer may have kept what its sessions read', async () => {
@@ -72,7 +75,7 @@ test('a company that once ran the issuer may have kept what its sessions read', 
     const operator = new Operator(now)
       .declare({
         selfHosted: ACCOUNT,
-        law: ['DE', `${URL}=US`],
+        jurisdiction: ['DE', `${URL}=US`],
         provider: 'nobody',
         issuer: [`${URL}=Acme ID`],
       })
@@ -111,7 +114,7 @@ test('the thief of a copy has no key of an issuer, so it reads nothing new in a 
   const { Arn } = (await kms.call('CreateKey')).KeyMetadata;
   await trustIssuer(kms, 'new.example.com', Arn);
   const ask = async () => (await reporterOf(kms, company().given()).ask('past thief', Arn)).level;
-  assert.equal(await ask(), 'for-now');
+  assert.equal(await ask(), 'until-revoked');
   await overwriteRow(rows, 'account', ACCOUNT, { id: ACCOUNT, created: 0, secured: clock.time - 500 });
   assert.equal(await ask(), 'no');
 });

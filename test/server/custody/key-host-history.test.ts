@@ -99,7 +99,7 @@ test('after a theft, the thief can use new keys until the pre-shared key is repl
       ...(theft?.remaining ?? []).flatMap(({ kind, name }) => (kind === 'server' ? name : [])),
     ].join();
   }
-  assert.equal(await stateWith({ keyId: 'second' }), 'for-now,pre-shared key of a');
+  assert.equal(await stateWith({ keyId: 'second' }), 'until-revoked,pre-shared key of a');
   assert.equal(await stateWith({ keyId: 'third' }), 'no');
 
   const stolen = async (keyHost: KeyHost) =>

@@ -31,7 +31,7 @@ after(async () => {
   await server.stop();
 });
 
-const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+const actors = ['staff', 'service-account', 'operator-as-one', 'attacker-with-disk', 'attacker-with-backup'];
 const state = async () => (await server.report(arn)).subjects[0]?.state;
 
 test('case 4, connected: the operator uses the key alone', async () => {
@@ -41,7 +41,7 @@ test('case 4, connected: the operator uses the key alone', async () => {
   ({ arn, store } = await keyInStore(server, user, id, hsm));
   assert.deepEqual(
     await server.cells(arn, actors),
-    // A thief of the disk calls with the credentials file; there is no backup.
+    // A stolen disk calls with the credentials file; there is no backup.
     [
       { material: onlyThrough('operator'), use: alone },
       both(alone),
@@ -114,7 +114,7 @@ test('a disconnected store counts as usable once it has a password, because one 
 });
 
 test('case 7, unattended: evaluated like a KMS key, and either the seal or the tenant opens a backup', async () => {
-  const { id, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
+  const { id, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] });
   const second = await user.createHsm(id, ZONES[1]);
   await user.hsmReaches(id, second, 'ACTIVE');
   const { arn: key } = await keyInStore(server, user, id, hsm);
@@ -126,7 +126,7 @@ test('case 7, unattended: evaluated like a KMS key, and either the seal or the t
     both(alone),
     both(alone),
     both(alone),
-    both(needs('seal keeper', 'tenant')),
+    both(needs('seal holder', 'tenant')),
   ]);
   const [, , asOne] = await server.cells(key, actors, '--stopped');
   assert.deepEqual(asOne, both(alone), 'the seal opens its HSMs when they are off, too');

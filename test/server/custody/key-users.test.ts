@@ -17,7 +17,7 @@ before(async () => {
 after(() => kms.stop());
 
 const newKey = async (): Promise<string> => (await kms.call('CreateKey')).KeyMetadata.Arn;
-async function judged(subject: string) {
+async function evaluation(subject: string) {
   const [found] = (await reporterOf(kms).about(subject)).subjects;
   assert.ok(found);
   return found;
@@ -38,7 +38,7 @@ const keyWith = async (...Statement: object[]): Promise<string> => {
 };
 /** Returns the other parties who can, and whether a note names the command that lists them. */
 const others = async (arn: string) => {
-  const { rows, notes } = await judged(arn);
+  const { rows, notes } = await evaluation(arn);
   const able = rows.flatMap(({ actor, cells }) =>
     actor.kind === 'other-account' ? [[actor.id, cells.U.text]] : [],
   );
@@ -76,14 +76,14 @@ test('an account that may only encrypt reads nothing', async () => {
 
 test('an owner excluded by the policy cannot use the key, but staff can reset the policy', async () => {
   const locked = await keyWith(allow(rootArn(OTHER_ACCOUNT), { Action: 'kms:Decrypt' }));
-  const owner = (await judged(locked)).rows.find(({ actor }) => actor.kind === 'tenant');
+  const owner = (await evaluation(locked)).rows.find(({ actor }) => actor.kind === 'tenant');
   assert.notEqual(owner?.cells.U.text, 'alone');
-  assert.equal(reportedCells(await judged(locked), ['staff'])[0]?.use, 'alone');
+  assert.equal(reportedCells(await evaluation(locked), ['staff'])[0]?.use, 'alone');
 });
 
 test('anybody can use a key while the server checks no signatures', async () => {
   const reporter = reporterOf(kms, { sources: { checksNoSignatures: () => true } });
-  assert.equal((await reporter.ask('thief of a backup', await newKey())).level, 'for-now');
+  assert.equal((await reporter.ask('stolen backup', await newKey())).level, 'until-revoked');
 });
 
 test('a gap in the journal leaves other accounts unproven for the keys of that time', async () => {

@@ -33,10 +33,12 @@ function* ladders(
   random: Random,
 ): Generator<{ readonly levelRater: LevelRater; readonly inUse: LevelRater }> {
   for (let round = 0; round < rounds(60); round++) {
-    const laws = [...'abcde'].flatMap((party) =>
-      random.below(4) === 0 ? [] : { fact: 'law', party, law: random.pick(['US', 'DE', 'EU']) },
+    const jurisdictions = [...'abcde'].flatMap((party) =>
+      random.below(4) === 0
+        ? []
+        : { fact: 'jurisdiction', party, jurisdiction: random.pick(['US', 'DE', 'EU']) },
     );
-    const facts = adding(randomFacts(random), laws);
+    const facts = adding(randomFacts(random), jurisdictions);
     const factsInUse = adding(facts, [positiveFact(random), positiveFact(random)]);
     const subject = { key: 'k' };
     yield {
@@ -46,11 +48,11 @@ function* ladders(
   }
 }
 
-const everybodyIn = ({ judged }: LevelRater) => [...mainParties(judged), ...actorsOf(judged)];
+const everybodyIn = ({ evaluation }: LevelRater) => [...mainParties(evaluation), ...actorsOf(evaluation)];
 
 /** Returns the best level that the verdicts of these parties allow, without the code of the level rater. */
-function bestLevel({ judged }: LevelRater, parties: readonly string[]): Level {
-  const verdicts = verdictsOf(judged);
+function bestLevel({ evaluation }: LevelRater, parties: readonly string[]): Level {
+  const verdicts = verdictsOf(evaluation);
   const all = questions.flatMap((question) => {
     const { now, fromNextStart = now } = verdicts(
       { id: '', kind: '', parties, isOperators: false },
@@ -59,8 +61,8 @@ function bestLevel({ judged }: LevelRater, parties: readonly string[]): Level {
     return [now, fromNextStart].map((verdict) => ({ question, ...verdict }));
   });
   const ways = all.flatMap((verdict) => ('ways' in verdict ? verdict.ways : []));
-  if (all.some(({ question, answer }) => question === 'M' && answer === 'alone')) return 'for-ever';
-  if (all.some(({ answer }) => answer === 'alone')) return 'for-now';
+  if (all.some(({ question, answer }) => question === 'M' && answer === 'alone')) return 'permanently';
+  if (all.some(({ answer }) => answer === 'alone')) return 'until-revoked';
   if (all.some(({ answer }) => answer === 'not known')) return 'not-known';
   if (ways.some(({ needs }) => needs.some(({ letter }) => letter === '?'))) return 'not-known';
   return ways.some(({ brings }) => brings !== 'nothing') ? 'only-through' : 'no';
@@ -72,7 +74,7 @@ test('a level is never better than its verdicts, and a No stays No if you are or
     for (const actor of everybodyIn(levelRater)) {
       const { level, through } = levelRater.place(actor);
       const isYours = (party: string) =>
-        actor.kind === 'authority' && levelRater.judged.parties.owner(party) === 'tenant';
+        actor.kind === 'authority' && levelRater.evaluation.parties.owner(party) === 'tenant';
       const own = actor.parties.filter((party) => !isYours(party));
       assert.ok(compareLevels(level, bestLevel(levelRater, own)) <= 0, `${actor.id}: ${level}`);
       if (level === 'no') assert.equal(bestLevel(levelRater, actor.parties), 'no', actor.id);
@@ -85,10 +87,10 @@ test('a level is never better than its verdicts, and a No stays No if you are or
 
 test('the main parties hide nobody who can read, and every answer is well formed', () => {
   for (const { levelRater } of ladders(seeded('custody ladder'))) {
-    const { judged } = levelRater;
-    const main = mainParties(judged).filter(({ kind }) => kind !== 'authority');
-    for (const party of judged.everybody) {
-      if (party === UNKNOWN_PARTY || groupOfParty(judged, party) === 'yours') continue;
+    const { evaluation } = levelRater;
+    const main = mainParties(evaluation).filter(({ kind }) => kind !== 'authority');
+    for (const party of evaluation.everybody) {
+      if (party === UNKNOWN_PARTY || groupOfParty(evaluation, party) === 'yours') continue;
       const group = main.find(({ parties }) => parties.includes(party)) ?? assert.fail(party);
       if (!isSafe(bestLevel(levelRater, [party]))) assert.ok(!isSafe(levelRater.place(group).level), party);
     }
@@ -102,12 +104,14 @@ test('the main parties hide nobody who can read, and every answer is well formed
 
 test('a level is parsed from its name or its words, and Not known fails every check', () => {
   assert.deepEqual(
-    ['Yes, until revoked', 'for-now', 'Yes, permanently', 'Only through you', 'yes', ''].map(parseLevel),
-    ['for-now', 'for-now', 'for-ever', 'only-through', undefined, undefined],
+    ['Yes, until revoked', 'until-revoked', 'Yes, permanently', 'Only through you', 'yes', ''].map(
+      parseLevel,
+    ),
+    ['until-revoked', 'until-revoked', 'permanently', 'only-through', undefined, undefined],
   );
   assert.deepEqual(
-    levels.filter((level) => failsLimit(level, 'for-ever')),
-    ['for-ever', 'not-known'],
+    levels.filter((level) => failsLimit(level, 'permanently')),
+    ['permanently', 'not-known'],
   );
 });
 
@@ -115,16 +119,16 @@ test('a level is parsed from its name or its words, and Not known fails every ch
 const usableBy = (party: string, from: string) => ({
   name: party,
   group: party,
-  judged: { key: 'k' },
+  evaluated: { key: 'k' },
   ...adding({ at: NOW, facts: [] }, [
     { fact: 'party', party, kind: 'other-account', owner: party },
     { fact: 'material', key: 'k', material: 'm' },
     { fact: 'came', material: 'm', from },
-    { fact: 'extractable', process: 'front', material: 'm', answer: 'no' },
-    { fact: 'proc', process: 'front', role: 'front', state: 'run' },
-    { fact: 'reachable', process: 'front' },
-    { fact: 'accepts', process: 'front', credential: 'c', key: 'k', for: 'use' },
-    { fact: 'keeper', party, secret: 'c' },
+    { fact: 'extractable', process: 'api-process', material: 'm', answer: 'no' },
+    { fact: 'proc', process: 'api-process', role: 'api-process', state: 'run' },
+    { fact: 'reachable', process: 'api-process' },
+    { fact: 'accepts', process: 'api-process', credential: 'c', key: 'k', for: 'use' },
+    { fact: 'holder', party, secret: 'c' },
   ]),
 });
 const breaches = (condition: string, ...subjects: readonly object[]) =>
@@ -133,29 +137,32 @@ const breaches = (condition: string, ...subjects: readonly object[]) =>
   );
 
 test('a check fails for a party that can use a key and may have it too', () => {
-  assert.deepEqual(breaches('partner for-ever', usableBy('partner', 'inside')), []);
-  assert.deepEqual(breaches('partner for-ever', usableBy('partner', 'outside')), ['partner']);
+  assert.deepEqual(breaches('partner permanently', usableBy('partner', 'inside')), []);
+  assert.deepEqual(breaches('partner permanently', usableBy('partner', 'outside')), ['partner']);
 });
 
 test('a check counts what any account can do for an account that a subject does not name', () => {
   const subjects = ['partner', 'any account', 'rival'].map((party) => usableBy(party, 'inside'));
-  assert.deepEqual(breaches('partner for-now', ...subjects), ['partner', 'any account']);
+  assert.deepEqual(breaches('partner until-revoked', ...subjects), ['partner', 'any account']);
 });
 
 test('a government that can order you only because your jurisdiction is undeclared leads to declaring it', () => {
   const yours = [
     { fact: 'party', party: 'you', kind: 'tenant', owner: 'tenant' },
     { fact: 'root', party: 'you', host: "operator's host" },
-    { fact: 'tls', process: 'front' },
+    { fact: 'tls', process: 'api-process' },
   ];
   const { at, facts } = usableBy('you', 'inside');
   const next = (...more: readonly object[]) => {
     const rest = { at, facts: facts.filter(({ fact }) => fact !== 'party') };
     const levelRater = new LevelRater({ facts: adding(rest, [...yours, ...more]) }, { key: 'k' });
-    const standing = levelRater.place(governmentUnder(levelRater.judged, 'US'));
+    const standing = levelRater.place(governmentUnder(levelRater.evaluation, 'US'));
     assert.equal(standing.through, 'order');
     return answerOf(standing, []).next;
   };
   assert.match(next(), /^Your own jurisdiction is not declared/);
-  assert.match(next({ fact: 'law', party: 'you', law: 'US' }), /^No change would improve this/);
+  assert.match(
+    next({ fact: 'jurisdiction', party: 'you', jurisdiction: 'US' }),
+    /^No change would improve this/,
+  );
 });

@@ -1,14 +1,14 @@
 /** A cluster gets a backup each day and keeps 90, so an answer must not cost the square of their number. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { judge } from '../../../src/custody/evaluate-facts.ts';
+import { evaluateFacts } from '../../../src/custody/evaluate-facts.ts';
 import type { HsmCluster } from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
 import { startKms } from '../../support/kms.ts';
 import { HOST, hsmKey, inClusters, reporterOf } from './collected.ts';
 
 const clusterWith = (backups: number): HsmCluster => ({
   id: 'cluster-1',
-  mode: 'attended',
+  mode: 'manual',
   members: [{ id: 'hsm-1', host: HOST, user: 'lockholm-hsm', isUnlocked: true }],
   backups: Array.from({ length: backups }, (_, i) => ({
     id: `backup-${i}`,
@@ -28,7 +28,7 @@ test('the work of evaluating a key grows no faster than the number of its cluste
   const clausesWith = async (backups: number): Promise<number> => {
     const { subjects } = await reporterOf(kms, { hsm: inClusters(clusterWith(backups)) }).about(key);
     const { facts } = subjects[0] ?? assert.fail();
-    return judge({ at: new Date(kms.clock.time).toISOString(), facts }, { key }).now.clauses.length;
+    return evaluateFacts({ at: new Date(kms.clock.time).toISOString(), facts }, { key }).now.clauses.length;
   };
   const [few, many] = [await clausesWith(3), await clausesWith(30)];
   assert.ok(many <= 10 * few, `${few} clauses have become ${many}`);

@@ -22,7 +22,7 @@ const declareSetUp = (options: Partial<Parameters<typeof declare>[0]>) =>
     { LOCKHOLM_DATA: server.data },
   );
 
-await declareSetUp({ selfHosted: 'yes', provider: 'nobody', law: ['DE'] });
+await declareSetUp({ selfHosted: 'yes', provider: 'nobody', jurisdiction: ['DE'] });
 await call('lockholm:PutMigrationRecord', { Source: 'aws', Name: 'bucket', Value: 'done' });
 const Tags = [
   { TagKey: KEY_ID_TAG, TagValue: randomUUID() },
@@ -131,7 +131,7 @@ test('another source is under every jurisdiction, until its own is declared', as
   succeeded(await s3('PUT', '/elsewhere'));
   await migrate('/elsewhere/a', 'minio.example:9000');
   assert.equal((await ask('s3://elsewhere', 'Swiss government')).Level, 'not-known');
-  await declareSetUp({ role: ['minio.example:9000=other-account'], law: ['minio.example:9000=FR'] });
+  await declareSetUp({ role: ['minio.example:9000=other-account'], jurisdiction: ['minio.example:9000=FR'] });
   assert.equal((await ask('s3://elsewhere', 'Swiss government')).Level, 'no');
   assert.equal((await ask('s3://elsewhere', 'French government')).Level, 'not-known');
 });
@@ -146,12 +146,12 @@ test('a key from another Lockholm may have been at AWS before, whatever jurisdic
   const heir: string = (await call('kms:CreateKey')).KeyMetadata.Arn;
   const { CiphertextBlob } = await call('kms:Encrypt', { KeyId: moved, Plaintext: 'eA==' });
   await call('kms:ReEncrypt', { CiphertextBlob, DestinationKeyId: heir });
-  await declareSetUp({ role: [`${source}=other-account`], law: [`${source}=FR`] });
+  await declareSetUp({ role: [`${source}=other-account`], jurisdiction: [`${source}=FR`] });
   for (const subject of [moved, heir]) await assertExposed(subject);
   const asTenant = await call('lockholm:AskCustody', { Who: 'US government', Subject: moved });
   assert.equal(asTenant.Level, 'not-known');
 
   const earlier = `any provider before ${source}`;
-  await declareSetUp({ role: [`${earlier}=other-account`], law: [`${earlier}=FR`] });
+  await declareSetUp({ role: [`${earlier}=other-account`], jurisdiction: [`${earlier}=FR`] });
   assert.equal((await ask(moved)).Level, 'no');
 });

@@ -56,11 +56,11 @@ async function setUp(t: TestContext, own = machine) {
 test('the administrator of the database counts although none is declared, and needs the seal', async (t) => {
   const { report } = await setUp(t);
   const { subject, notes } = await report();
-  assert.deepEqual(reportedCells(subject, ['database-provider']), [both(needs('seal keeper'))]);
+  assert.deepEqual(reportedCells(subject, ['database-provider']), [both(needs('seal holder'))]);
   assert.match(notes, /undo a revocation by putting back the rows and the audit log together/);
   const declared = await report([
     declare('party', { party: 'dba', kind: 'database-provider', owner: 'dba' }),
-    declare('keeper', { party: 'dba', secret: 'seal' }),
+    declare('holder', { party: 'dba', secret: 'seal' }),
   ]);
   assert.equal(reportedCells(declared.subject, ['dba'])[0]?.material, 'alone');
 });

@@ -50,8 +50,8 @@ test('the off-site backup and its holders count until the operator declares thei
   }
 
   assert.equal(await declareOn(0, {}), undefined);
-  assert.deepEqual((await declareOn(1, { pulledCopy: 'Acme' }))?.holders, ['Acme']);
-  const copy = (await declareOn(10, { pulledCopy: 'Vault' })) ?? assert.fail();
+  assert.deepEqual((await declareOn(1, { offSiteBackup: 'Acme' }))?.holders, ['Acme']);
+  const copy = (await declareOn(10, { offSiteBackup: 'Vault' })) ?? assert.fail();
   assert.deepEqual(copy.holders, ['Acme', 'Vault']);
   assert.deepEqual([copy.days, copy.completed], [undefined, undefined]);
 
@@ -59,18 +59,18 @@ test('the off-site backup and its holders count until the operator declares thei
   const backups = [backupAt(0, { ...copy, created: 0, domainKeys: [1] })];
   const [found] = (await reporterOf(kms, { backups, declared: [...commandOnly, ...facts] }).about(Arn))
     .subjects;
-  // Each has the key under the seal, and needs that from the operator or its keeper.
+  // Each has the key under the seal, and needs that from the operator or its holder.
   for (const holder of copy.holders ?? [])
     assert.deepEqual(reportedCells(found ?? assert.fail(), [holder]), [both('O or K')], holder);
 
-  const pruned = await declareOn(50, { pulledSince: isoDay(20) });
+  const pruned = await declareOn(50, { offSiteSince: isoDay(20) });
   assert.deepEqual([pruned?.holders, pruned?.created], [['Vault'], START + 20 * DAY_MS]);
-  await assert.rejects(declareOn(51, { pulledSince: '2999-01-01' }), /takes a past time/);
+  await assert.rejects(declareOn(51, { offSiteSince: '2999-01-01' }), /takes a past time/);
   // A restore may bring back settings from before the declaration.
   file = new DeclarationsFile('lockholm.yaml', '');
   assert.deepEqual((await declareOn(60, {}))?.holders, ['Acme', 'Vault']);
-  assert.equal(await declareOn(70, { pulledCopy: 'nobody' }), undefined);
-  assert.ok(await declareOn(80, { pulledCopy: 'us' }));
+  assert.equal(await declareOn(70, { offSiteBackup: 'nobody' }), undefined);
+  assert.ok(await declareOn(80, { offSiteBackup: 'us' }));
 
   // HSMs on another machine sent no image from day 85 to day 100, and the server has since pruned that time.
   const at = (day: number) => START + day * DAY_MS;
@@ -94,7 +94,7 @@ test('the off-site backup and its holders count until the operator declares thei
     [95, 85],
     [102, 100],
   ] as const) {
-    await declareOn(120 + oldestRun, { pulledSince: isoDay(oldestRun) });
+    await declareOn(120 + oldestRun, { offSiteSince: isoDay(oldestRun) });
     const known = await knownBackups(kms.rows, { data: '/nowhere', backup: null });
     assert.equal(known.find(({ holders }) => holders)?.remoteImages?.[0]?.since, at(oldestImage));
   }
@@ -103,7 +103,7 @@ test('the off-site backup and its holders count until the operator declares thei
 test('an end that was declared in advance does not count once another declaration follows it', () => {
   const about = (fact: string, fields: Declared['about']): Declared => ({
     fact,
-    about: { place: 'backup:pulled', ...fields },
+    about: { place: 'backup:off-site', ...fields },
     declaredBy: 'A',
     declaredAt: isoDay(0),
   });

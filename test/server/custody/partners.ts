@@ -24,14 +24,14 @@ export const trust = (AWS: string, more: object = {}) => ({
   ...more,
 });
 
-const FIRM = ['staff', 'service-account', 'keeper', 'root', 'build', 'tenant', 'root-credential'];
+const FIRM = ['staff', 'service-account', 'seal-holder', 'root', 'build', 'tenant', 'root-credential'];
 const declarations = (outsiders: readonly string[]) =>
   [
-    ...FIRM.map((party) => ({ fact: 'law', party, law: 'EU' })),
+    ...FIRM.map((party) => ({ fact: 'jurisdiction', party, jurisdiction: 'EU' })),
     { fact: 'provider', party: 'root', host: 'this' },
     ...outsiders.flatMap((party) => [
       { fact: 'party', party, kind: 'other-account', owner: party },
-      { fact: 'law', party, law: party === 'misspelled' ? 'EU' : 'US' },
+      { fact: 'jurisdiction', party, jurisdiction: party === 'misspelled' ? 'EU' : 'US' },
     ]),
   ].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
 

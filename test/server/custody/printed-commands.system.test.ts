@@ -68,7 +68,7 @@ kms.clock.time += 60_000;
 
 const hsm = inClusters({
   id: 'cluster-1',
-  mode: 'attended',
+  mode: 'manual',
   members: [{ id: 'hsm-1', host: HOST, user: undefined, isUnlocked: true }],
   backups: [],
   open: { machines: [[HOST], ['203.0.113.5']], from: made, to: undefined },
@@ -95,7 +95,7 @@ function drawSetUp(key: SetUp['key']): SetUp {
   const backups = [backupAt(kms.clock.time, { where: pick(['machine', 'bucket'] as const) })];
   const answers = [
     pick([{}, { selfHosted: ACCOUNT }, { selfHosted: ACCOUNT }]),
-    pick([{}, { law: ['DE'] }, { law: ['DE'] }]),
+    pick([{}, { jurisdiction: ['DE'] }, { jurisdiction: ['DE'] }]),
     pick([{}, { provider: 'Former' }]),
     pick([{}, { provider: 'nobody' }, { provider: 'nobody' }, { provider: 'Acme' }]),
   ];
@@ -121,7 +121,9 @@ function run(operator: Operator, options: string, reported: readonly string[]): 
     options.matchAll(/--(\S+) (?:'([^']*)'|(\S+))/g),
     ([, flag = '', quoted, plain]) => [
       flag.replace(/-(.)/g, (_, letter) => letter.toUpperCase()),
-      (quoted ?? plain ?? '').replace(/\b(?:LAW|YOUR_COUNTRY|COUNTRY)$/, 'DE').replace(/\bNAME\b/, 'Eve'),
+      (quoted ?? plain ?? '')
+        .replace(/\b(?:JURISDICTION|YOUR_COUNTRY|COUNTRY)$/, 'DE')
+        .replace(/\bNAME\b/, 'Eve'),
     ],
   );
   const { machine: host = HOST, ...answers } = Object.fromEntries(given);
@@ -130,11 +132,11 @@ function run(operator: Operator, options: string, reported: readonly string[]): 
 
 /** The most favourable answers to each question. */
 const favourable: readonly Answers[] = [
-  { law: ['DE'] },
+  { jurisdiction: ['DE'] },
   { provider: 'nobody' },
   { selfHosted: `${ACCOUNT},${OTHER_ACCOUNT}` },
   { issuer: ['https://id.example.com=us'] },
-  { law: ['backup-provider=DE', 'slot-holders=DE', 'host-provider=DE', 'branch=DE'] },
+  { jurisdiction: ['backup-provider=DE', 'slot-holders=DE', 'host-provider=DE', 'branch=DE'] },
   { confined: 'staff', tlsProxy: 'yes', sealService: 'yes' },
 ];
 
@@ -147,10 +149,10 @@ for (let round = 0; round < rounds(6); round++) {
     const { unknown } = await reporterAfter(setUp).about(arn);
     const reported = unknown.flatMap(({ names }) => names);
     for (const { about: topic, declare, names } of unknown) {
-      const isJurisdiction = declare.includes('--law');
+      const isJurisdiction = declare.includes('--jurisdiction');
       const declareAll = (operator: Operator) =>
         isJurisdiction
-          ? operator.declare({ law: names.map((name) => `${name}=DE`) }, HOST, known(reported))
+          ? operator.declare({ jurisdiction: names.map((name) => `${name}=DE`) }, HOST, known(reported))
           : run(operator, commandsIn(declare)[0] ?? assert.fail(declare), reported);
       const later = await reporterAfter(setUp, declareAll).about(arn);
       const left = later.unknown.find((each) => each.about === topic)?.names ?? [];
@@ -165,7 +167,7 @@ for (let round = 0; round < rounds(6); round++) {
 
   test(`set-up ${round}: an answer’s commands end its caveats, and "no change" is true`, async () => {
     const reported = (await reporterAfter(setUp).about(arn)).unknown.flatMap(({ names }) => names);
-    for (const who of ['US government', round % 2 === 0 ? 'provider' : 'strangers']) {
+    for (const who of ['US government', round % 2 === 0 ? 'provider' : 'external-principals']) {
       const ask = (more?: (operator: Operator) => unknown) => reporterAfter(setUp, more).ask(who, arn);
       const printedBy = ({ next, assumed, caveats, warnings }: Awaited<ReturnType<typeof ask>>) =>
         commandsIn([next, assumed, ...caveats, ...warnings].join('\n'));
@@ -182,12 +184,12 @@ for (let round = 0; round < rounds(6); round++) {
   });
 }
 
-const company: readonly Answers[] = [{ selfHosted: ACCOUNT, law: ['DE'], provider: 'nobody' }];
+const company: readonly Answers[] = [{ selfHosted: ACCOUNT, jurisdiction: ['DE'], provider: 'nobody' }];
 const askCompany = (who: string, key: SetUp['key'], server: Given = {}, ...more: readonly Answers[]) =>
   reporterAfter({ key, server, answers: [...company, ...more] }).ask(who, keys[key]);
 
 test('the advice about an undeclared issuer is to declare it, and not to remove it', async () => {
-  for (const who of ['strangers', 'US government', 'issuer id.example.com']) {
+  for (const who of ['external-principals', 'US government', 'issuer id.example.com']) {
     const { next, steps } = await askCompany(who, 'ofIssuer');
     assert.deepEqual(commandsIn(next), [' --issuer https://id.example.com=NAME'], who);
     assert.doesNotMatch(steps.join(), /remove-statement/);
@@ -195,10 +197,10 @@ test('the advice about an undeclared issuer is to declare it, and not to remove 
 });
 
 test('an answer asks whether another account is yours, and then counts it as yours', async () => {
-  const { level, assumed = '' } = await askCompany('strangers', 'ofBranch');
+  const { level, assumed = '' } = await askCompany('external-principals', 'ofBranch');
   const both = `${ACCOUNT},${OTHER_ACCOUNT}`;
-  assert.deepEqual([level, commandsIn(assumed)], ['for-now', [` --self-hosted ${both}`]]);
-  for (const who of ['strangers', 'US government'])
+  assert.deepEqual([level, commandsIn(assumed)], ['until-revoked', [` --self-hosted ${both}`]]);
+  for (const who of ['external-principals', 'US government'])
     assert.equal((await askCompany(who, 'ofBranch', {}, { selfHosted: both })).level, 'no', who);
 });
 
@@ -207,13 +209,13 @@ test('custodians and the holders of a quorum have the operator’s jurisdiction,
     machine: { seal: { ...machine.seal, heldSlots } },
     backups: [backupAt(kms.clock.time, { where: 'bucket' })],
   });
-  const atHome = { law: ['backup-provider=DE'] };
+  const atHome = { jurisdiction: ['backup-provider=DE'] };
   const { level, caveats } = await askCompany('US government', 'plain', heldBy('quorum-1'), atHome);
   assert.deepEqual([level, caveats], ['no', []]);
   const { next, assumed } = await askCompany('US government', 'plain', heldBy('command'), atHome);
-  assert.deepEqual(commandsIn(`${next} ${assumed}`), [' --law slot-holders=LAW']);
-  const abroad = { law: ['ana=US', 'ben=US'] };
-  assert.equal((await askCompany('US government', 'plain', {}, abroad)).level, 'for-now');
+  assert.deepEqual(commandsIn(`${next} ${assumed}`), [' --jurisdiction slot-holders=JURISDICTION']);
+  const abroad = { jurisdiction: ['ana=US', 'ben=US'] };
+  assert.equal((await askCompany('US government', 'plain', {}, abroad)).level, 'until-revoked');
 });
 
 test('a jurisdiction can be declared under the words that an answer uses for a party', () => {

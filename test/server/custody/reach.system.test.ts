@@ -89,7 +89,7 @@ test('an issuer of web identities is a party, and a trust that limits no claim i
   assert.equal(await firm.verdict('anybody', arn), 'No');
   for (const open of [trusting('aud', 'lockholm'), trusting('sub', 'job:*')]) {
     await firm.must('iam:UpdateAssumeRolePolicy', { RoleName: 'job', PolicyDocument: policyOf(open) });
-    assert.equal(await firm.verdict('thief of a backup', arn), 'Possibly');
+    assert.equal(await firm.verdict('stolen backup', arn), 'Possibly');
   }
   const body = new URLSearchParams({
     Action: 'AssumeRoleWithWebIdentity',
@@ -110,11 +110,11 @@ test('every actor can read a public bucket, and may have done so after an anonym
     'a',
     allow('s3:GetObject', 'arn:aws:s3:::public/*', { Principal: '*' }),
   );
-  for (const who of ['thief of a backup', 'anybody', 'hosting company', 'JP authority'])
+  for (const who of ['stolen backup', 'anybody', 'hosting company', 'JP authority'])
     assert.equal(await firm.verdict(who, bucket), 'Yes', who);
   assert.equal(await (await fetch(`${firm.server.endpoint}/public/a`)).text(), 'secret');
   succeeded(await firm.s3('DELETE', '/public?policy'));
-  assert.equal(await firm.verdict('thief of a backup', bucket), 'Not known');
+  assert.equal(await firm.verdict('stolen backup', bucket), 'Not known');
 });
 
 test('a policy variable opens the objects that it could match', async () => {

@@ -31,11 +31,11 @@ test('malformed subject names are refused like unknown ones', async () => {
 
 test('facts with too many parties are refused with advice', async () => {
   const { Arn } = (await kms.call('CreateKey')).KeyMetadata;
-  const group = Array.from({ length: 16 }, (_, i) => `keeper ${i}`);
+  const group = Array.from({ length: 16 }, (_, i) => `holder ${i}`);
   const declared = [
     declare('quorum', { secret: 'seal', k: '8' }),
     ...group.map((party) => declare('share', { party, secret: 'seal' })),
-    ...group.map((party) => declare('law', { party, law: `of ${party}` })),
+    ...group.map((party) => declare('jurisdiction', { party, jurisdiction: `of ${party}` })),
   ];
   await assert.rejects(reporterOf(kms, { declared }).about(Arn).catch(refuseUnknown), {
     name: 'ServiceError',

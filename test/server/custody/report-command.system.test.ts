@@ -12,7 +12,7 @@ import {
 } from '@aws-sdk/client-kms';
 import { schemaProblems } from '../../../src/base/text/schema.ts';
 import { reportText } from '../../../src/cli/commands/custody/text.ts';
-import { judge } from '../../../src/custody/evaluate-facts.ts';
+import { evaluateFacts } from '../../../src/custody/evaluate-facts.ts';
 import { factsSchema, parseFacts } from '../../../src/custody/facts-file.ts';
 import { reportPage } from '../../../src/server/custody/html/page.ts';
 import { reportSchema } from '../../../src/server/custody/model/schema.ts';
@@ -25,7 +25,7 @@ before(async () => {
   const by = { 'declared-by': '<b>A</b>', 'declared-at': '2026-11-24' };
   server = await startRunning([
     { fact: 'party', party: '<script>"&\u202e', kind: 'root', owner: 'operator', ...by },
-    { fact: 'law', party: 'staff', law: 'EU', ...by },
+    { fact: 'jurisdiction', party: 'staff', jurisdiction: 'EU', ...by },
     { fact: 'confined', party: 'staff', ...by },
     { fact: 'party', party: 'release', kind: 'build', owner: 'release', ...by },
     { fact: 'chooses', party: 'release', process: 'engine', mode: 'auto', ...by },
@@ -45,7 +45,7 @@ test('JSON reports match their schema, and their facts reproduce the verdicts', 
     assert.deepEqual([subject?.name, subject?.aliases, subject?.state], [arn, ['alias/payroll'], 'Enabled']);
     const file = { at: report.validAt.time, facts: subject?.facts };
     assert.deepEqual(schemaProblems(factsSchema(), file), []);
-    assert.ok(judge(parseFacts(JSON.stringify(file)), { key: arn }));
+    assert.ok(evaluateFacts(parseFacts(JSON.stringify(file)), { key: arn }));
     assert.equal(report.validAt.logHead.length, 64);
     const principal = 'arn:aws:iam::000000000000:root';
     const received = [{ principal, dataKeys: 1, plaintexts: 0 }];
@@ -87,8 +87,8 @@ test('the text report of one subject fits one screen of 80 columns', async () =>
       /^ {2}The provider +Yes, permanently +can obtain the key undetected$/m,
       /^ {2}A government in the EU /m,
       /^ {2}External principals +No /m,
-      /^The report makes assumptions about: .*^To declare more: lockholm custody declare --law LAW --provider NAME$/ms,
-      /^LAW is the operator’s jurisdiction, such as DE\. NAME is the hosting provider\.$/m,
+      /^The report makes assumptions about: .*^To declare more: lockholm custody declare --jurisdiction JURISDICTION --provider NAME$/ms,
+      /^JURISDICTION is the operator’s jurisdiction, such as DE\. NAME is the hosting provider\.$/m,
     ])
       assert.match(shown, wanted);
   // The letters of the JSON are in no text for people.
@@ -105,7 +105,7 @@ test('on request the report shows the details behind its verdicts', async () => 
     /^ {2}authority:EU /m,
     /two HSMs for a year/,
     /arn:aws:iam::000000000000:root: 1 plaintext data keys, 0 plaintexts/,
-    /law\(staff, EU\), by <b>A<\/b>, 2026-11-24/,
+    /jurisdiction\(staff, EU\), by <b>A<\/b>, 2026-11-24/,
     /^To get a more exact answer, declare$/m,
     /who the hosting provider is: .*\. Assumed: .*\.\s+lockholm custody declare --machine \S+ --provider NAME/,
     /Valid at 20.* audit log: \d+ entries, head/,
@@ -162,7 +162,7 @@ test('the HTML page summarises the main verdicts of several subjects', async () 
   assertBalanced(page);
   assert.match(page, /At a glance/);
   assert.match(page, /href="#subject-1"/);
-  assert.match(page, /class="verdict for-ever" [^>]*data-label="The provider">Yes, permanently</);
+  assert.match(page, /class="verdict permanently" [^>]*data-label="The provider">Yes, permanently</);
 });
 
 /** Each element that is opened is closed, in order. */
@@ -179,20 +179,20 @@ function assertBalanced(page: string): void {
 
 test('a matching failure condition has its own exit code, and unknown terms are refused', async () => {
   const codes: (readonly [number, readonly string[], RegExp])[] = [
-    [3, ['provider for-ever'], /provider for-ever: arn:.*: Yes, permanently/],
-    [0, ['staff for-ever'], /^$/],
-    [3, ['staff for-ever', 'staff for-now'], /staff for-now: .*: Yes, until revoked/],
+    [3, ['provider permanently'], /provider permanently: arn:.*: Yes, permanently/],
+    [0, ['staff permanently'], /^$/],
+    [3, ['staff permanently', 'staff until-revoked'], /staff until-revoked: .*: Yes, until revoked/],
     [0, ['strangers only-through'], /^$/],
     // From the next start.
-    [3, ['release for-ever'], /release for-ever/],
+    [3, ['release permanently'], /release permanently/],
     // Nobody is declared to be under this jurisdiction, but some parties may be.
-    [3, ['Japanese government for-now'], /Yes, permanently/],
-    [2, ['somebody for-now'], /nobody here is called "somebody"/],
-    [2, ['Germny government for-now'], /Germany/],
-    [2, ['intrudr for-now'], /Did you mean "intruder"\? An example/],
-    [2, ['staff lonely'], /then one of for-ever, for-now, not-known, only-through\./],
+    [3, ['Japanese government until-revoked'], /Yes, permanently/],
+    [2, ['somebody until-revoked'], /nobody here is called "somebody"/],
+    [2, ['Germny government until-revoked'], /Germany/],
+    [2, ['root-atacker until-revoked'], /Did you mean "root-attacker"\? An example/],
+    [2, ['staff lonely'], /then one of permanently, until-revoked, not-known, only-through\./],
     [2, ['staff no'], /then one of/],
-    [2, ['for-now'], /must name who could read/],
+    [2, ['until-revoked'], /must name who could read/],
   ];
   for (const [expected, conditions, said] of codes) {
     const flags = conditions.flatMap((condition) => ['--fail-if', condition]);
@@ -237,7 +237,7 @@ test('every format states and applies the assumption that the machine is off', a
   const off = await server.report(arn, '--stopped');
   assert.deepEqual([now.stopped, off.stopped], [false, true]);
   assert.deepEqual(schemaProblems(reportSchema(), packReport(off)), []);
-  const staff = ['--fail-if', 'staff for-now'];
+  const staff = ['--fail-if', 'staff until-revoked'];
   assert.equal((await server.custody('report', arn, ...staff)).code, 3);
   assert.equal((await server.custody('report', arn, '--stopped', ...staff)).code, 0);
 
@@ -274,7 +274,7 @@ test('an answer has the level, the path, who would notice, and one next step', a
   );
   for (const [who, start] of [
     [
-      'a thief',
+      'stolen-server',
       'Yes, permanently. Someone who steals the machine can take the key from the data folder, and decrypt it with the seal, which is stored in the same place.',
     ],
     ['staff', 'Yes, until revoked. The operator’s staff can use the key through this server.'],
@@ -283,7 +283,7 @@ test('an answer has the level, the path, who would notice, and one next step', a
       'Yes, permanently. Release can change the software of this server, and take the key at the next start.',
     ],
     ['EU government', 'Yes, permanently. A government in the EU can order '],
-    ['strangers', 'No. External principals can neither obtain the key nor use it.'],
+    ['external-principals', 'No. External principals can neither obtain the key nor use it.'],
   ] as const) {
     const [first = ''] = (await ask(who)).lines;
     assert.ok(first.startsWith(start), first);
@@ -306,7 +306,7 @@ test('a question that cannot be answered is never answered with No', async () =>
 test('the answer is available as JSON, including for a machine assumed to be off', async () => {
   const { lines } = await ask('thief of the disk', 'payroll', '--json', '--stopped');
   const { Subject, Actor, Stopped, Level, Answer } = JSON.parse(lines.join('\n'));
-  assert.deepEqual([Subject, Actor, Stopped, Level], [arn, 'thief-of-disk', true, 'for-ever']);
+  assert.deepEqual([Subject, Actor, Stopped, Level], [arn, 'attacker-with-disk', true, 'permanently']);
   assert.match(Answer, /^Yes, /);
 });
 

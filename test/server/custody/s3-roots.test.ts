@@ -19,7 +19,7 @@ test('a declaration can name an S3 root that a rotation of the seal has added', 
   await roots.generate(ACCOUNT, {});
   await roots.renew(ACCOUNT, 2);
   const reportWith = async (root: string | undefined) => {
-    const declared = [declare('keeper', { party: 'staff', secret: `s3-root:${ACCOUNT}/${root}` })];
+    const declared = [declare('holder', { party: 'staff', secret: `s3-root:${ACCOUNT}/${root}` })];
     return JSON.stringify(await reporterOf(kms, { declared }).about(Arn));
   };
   assert.doesNotMatch(await reportWith(await roots.current(ACCOUNT)), /there is no secret/);

@@ -32,7 +32,7 @@ const hsm = new Clusters({
   otherMachine: 'own',
   isOtherHere: () => false,
   stateOf: () => 'active',
-  isUnattended: () => false,
+  isAutoUnlock: () => false,
   recordExports: async () => true,
   machine: async () => machine,
   serverBackups: async () => [],
@@ -48,7 +48,7 @@ const put = (id: string, secretsOn: SecretsHistory, more = {}) =>
     id,
     family: FIRST,
     state: 'ACTIVE',
-    start: 'attended',
+    start: 'manual',
     retentionDays: 90,
     created: 0,
     elsewhere: 'own',
@@ -58,7 +58,7 @@ const put = (id: string, secretsOn: SecretsHistory, more = {}) =>
     ...more,
   });
 
-const THIEF = 'thief-of-disk';
+const THIEF = 'attacker-with-disk';
 const OPERATORS = ['operator-as-one', 'root', 'hoster'];
 
 for (const [title, history, readers] of [

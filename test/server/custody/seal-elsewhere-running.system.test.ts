@@ -13,24 +13,24 @@ import { commandOnly, startRunning } from './running.ts';
 
 allowOnDemandBackups();
 
-const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+const actors = ['staff', 'service-account', 'operator-as-one', 'attacker-with-disk', 'attacker-with-backup'];
 const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
 /** The file with the seal was on a stick that is in the machine no more. */
 const takenAway = { fact: 'place', place: 'seal-file', kind: 'seal', until: '2026-11-24', ...by };
 
-for (const [name, keeper, helper] of [
-  ['2p: the operator keeps the seal', [], 'seal keeper'],
+for (const [name, holder, helper] of [
+  ['2p: the operator keeps the seal', [], 'seal holder'],
   [
     '2t: the tenant keeps the seal',
     [
       { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant', ...by },
-      { fact: 'keeper', party: 'Example', secret: 'seal', ...by },
+      { fact: 'holder', party: 'Example', secret: 'seal', ...by },
     ],
     'tenant',
   ],
 ] as const)
   test(name, async () => {
-    const server = await startRunning([...commandOnly, takenAway, ...keeper], (folder) => [
+    const server = await startRunning([...commandOnly, takenAway, ...holder], (folder) => [
       ...['--seal', join(folder, 'seal')],
       // Thieves have a way to it.
       ...['--listen', '0.0.0.0:0'],
@@ -47,7 +47,7 @@ for (const [name, keeper, helper] of [
         { material: needs(helper), use: alone },
         both(needs(helper)),
       ]);
-      // A passphrase's keeper is one of the operator's people.
+      // A passphrase's holder is one of the operator's people.
       const asOne = helper === 'tenant' ? both('not known') : both(alone);
       const part = both(needs(helper));
       assert.deepEqual(await server.cells(KeyMetadata?.Arn ?? '', actors, '--stopped'), [

@@ -39,11 +39,16 @@ async function level(Who: string, { key: Subject, call }: typeof shop) {
 }
 
 test('a tenant declares its jurisdiction by code or name, and a misspelled one is refused', async () => {
-  assert.deepEqual(await shop.call('lockholm:PutAccountLaw', { Laws: ['Germany', 'de'] }), { Laws: ['DE'] });
-  await assert.rejects(shop.call('lockholm:PutAccountLaw', { Laws: ['Germny'] }), /did you mean \W+Germany/);
-  assert.deepEqual(await shop.call('lockholm:GetAccountLaw'), { Laws: ['DE'] });
-  assert.deepEqual(await guest.call('lockholm:GetAccountLaw'), { Laws: [] });
-  const shown = await server.custody('declare', '--law', 'USA', '--endpoint-url', server.endpoint);
+  assert.deepEqual(await shop.call('lockholm:PutAccountJurisdiction', { Jurisdictions: ['Germany', 'de'] }), {
+    Jurisdictions: ['DE'],
+  });
+  await assert.rejects(
+    shop.call('lockholm:PutAccountJurisdiction', { Jurisdictions: ['Germny'] }),
+    /did you mean \W+Germany/,
+  );
+  assert.deepEqual(await shop.call('lockholm:GetAccountJurisdiction'), { Jurisdictions: ['DE'] });
+  assert.deepEqual(await guest.call('lockholm:GetAccountJurisdiction'), { Jurisdictions: [] });
+  const shown = await server.custody('declare', '--jurisdiction', 'USA', '--endpoint-url', server.endpoint);
   assert.match(shown.stdout, /under the law of US\./, shown.stderr);
   const refused = await server.custody('declare', '--self-hosted', 'yes', '--endpoint-url', server.endpoint);
   assert.match(refused.stderr, /Ask the operator to declare the rest/);
@@ -52,7 +57,7 @@ test('a tenant declares its jurisdiction by code or name, and a misspelled one i
 test('a machine counts as rented until it is declared, also for those who run the server themselves', async () => {
   await assert.rejects(declareSetUp({ selfHosted: 'shoq' }), /did you mean "shop"/);
   await declareSetUp({ selfHosted: 'shop' });
-  assert.equal(await level('US government', shop), 'for-ever');
+  assert.equal(await level('US government', shop), 'permanently');
   await declareSetUp({ provider: 'nobody' });
   assert.equal(await level('US government', shop), 'no');
   assert.equal(await level('German government', shop), 'only-through');
@@ -68,9 +73,9 @@ test('a declaration in a file that the server does not read is reported as not i
 });
 
 test('for other accounts, those who run the server remain a provider', async () => {
-  assert.equal(await level('US government', guest), 'for-ever');
-  await declareSetUp({ law: ['operator=DE'] });
-  assert.equal(await level('German government', guest), 'for-ever');
+  assert.equal(await level('US government', guest), 'permanently');
+  await declareSetUp({ jurisdiction: ['operator=DE'] });
+  assert.equal(await level('German government', guest), 'permanently');
   assert.equal(await level('US government', guest), 'only-through');
   const { Report } = await guest.call('lockholm:ReportCustody');
   assert.doesNotMatch(Report, new RegExp(`selfhosted|${shop.id}`));
@@ -84,10 +89,10 @@ test('a partner cannot improve another account’s answer by declaring its own j
     Resource: '*',
   });
   const { Arn: Subject } = (await shop.call('kms:CreateKey', { Policy })).KeyMetadata;
-  await guest.call('lockholm:PutAccountLaw', { Laws: ['CH'] });
+  await guest.call('lockholm:PutAccountJurisdiction', { Jurisdictions: ['CH'] });
   const ask = async () =>
     (await callOperator(server.data, 'AskCustody', { Who: 'US government', Subject })).Level;
-  assert.equal(await ask(), 'for-now');
-  await declareSetUp({ law: ['guest=CH'] });
+  assert.equal(await ask(), 'until-revoked');
+  await declareSetUp({ jurisdiction: ['guest=CH'] });
   assert.equal(await ask(), 'no');
 });

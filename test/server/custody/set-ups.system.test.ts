@@ -67,7 +67,7 @@ const draw = () => ({
   machine: pick(['own', 'rented', 'rented, undeclared'] as const),
   tenantsMachine: pick(['own', 'rented', 'rented, undeclared'] as const),
   isSelfHosted: pick([true, false]),
-  laws: {
+  jurisdictions: {
     operator: drawJurisdiction(),
     Acme: drawJurisdiction(),
     Vault: drawJurisdiction(),
@@ -109,11 +109,11 @@ const fixed: readonly Partial<SetUp>[] = [
     tenantsMachine: 'rented, undeclared',
     machine: 'own',
     isSelfHosted: true,
-    laws: allGerman,
+    jurisdictions: allGerman,
   },
 ];
 
-function declarationsOf({ laws, machine, tenantsMachine, isSelfHosted, key, backup }: SetUp) {
+function declarationsOf({ jurisdictions, machine, tenantsMachine, isSelfHosted, key, backup }: SetUp) {
   const company = (party: string, kind: string) => ({ fact: 'party', party, kind, owner: party });
   const hsms = key.startsWith('own') ? tenantsMachine : undefined;
   const named = [
@@ -134,8 +134,8 @@ function declarationsOf({ laws, machine, tenantsMachine, isSelfHosted, key, back
     ...(hsms === 'rented'
       ? [company('Rack', 'host-provider'), { fact: 'provider', party: 'Rack', host: 'localhost' }]
       : []),
-    ...Object.entries(laws).flatMap(([party, { declared }]) =>
-      declared && named.includes(party) ? { fact: 'law', party, law: declared } : [],
+    ...Object.entries(jurisdictions).flatMap(([party, { declared }]) =>
+      declared && named.includes(party) ? { fact: 'jurisdiction', party, jurisdiction: declared } : [],
     ),
   ].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
 }
@@ -229,15 +229,15 @@ async function encrypt({ key, backup }: SetUp, { server }: World, closing: Async
 
 /** Returns what each party really has, without a look at the report. */
 function partiesOf(setUp: SetUp, world: World): ReadonlyMap<string, Loot> {
-  const { laws, machine, tenantsMachine, isSelfHosted, backup, key } = setUp;
+  const { jurisdictions, machine, tenantsMachine, isSelfHosted, backup, key } = setUp;
   const inside = { folders: world.machine, hasSocket: true };
   const suppliers = [
-    ...(isSelfHosted ? [] : [{ loot: inside, ...laws.operator }]),
-    ...(machine === 'own' ? [] : [{ loot: inside, ...laws.Acme }]),
+    ...(isSelfHosted ? [] : [{ loot: inside, ...jurisdictions.operator }]),
+    ...(machine === 'own' ? [] : [{ loot: inside, ...jurisdictions.Acme }]),
     ...(key.startsWith('own') && tenantsMachine !== 'own'
-      ? [{ loot: { folders: [], hasHsmMachine: true }, ...laws.Rack }]
+      ? [{ loot: { folders: [], hasHsmMachine: true }, ...jurisdictions.Rack }]
       : []),
-    ...(backup === 'bucket' ? [{ loot: { folders: [], hasBucket: true }, ...laws.Vault }] : []),
+    ...(backup === 'bucket' ? [{ loot: { folders: [], hasBucket: true }, ...jurisdictions.Vault }] : []),
   ];
   const together = (all: readonly { readonly loot: Loot }[]): Loot => ({
     folders: [...new Set(all.flatMap(({ loot }) => loot.folders))],
@@ -248,16 +248,16 @@ function partiesOf(setUp: SetUp, world: World): ReadonlyMap<string, Loot> {
   return new Map<string, Loot>([
     ...(suppliers.length > 0 ? [['the provider', together(suppliers)] as const] : []),
     ...['US', 'DE', 'EU', 'CH'].map(
-      (law) =>
+      (jurisdiction) =>
         [
-          `${law} government`,
-          together(suppliers.filter(({ reachedBy }) => reachedBy.includes(law))),
+          `${jurisdiction} government`,
+          together(suppliers.filter(({ reachedBy }) => reachedBy.includes(jurisdiction))),
         ] as const,
     ),
-    ['intruder', inside],
-    ['thief', { folders: world.machine, hasBucket: true }],
-    ['thief-of-disk', { folders: world.machine }],
-    ['thief-of-backup', { folders: world.backups, hasBucket: true }],
+    ['root-attacker', inside],
+    ['stolen-server', { folders: world.machine, hasBucket: true }],
+    ['attacker-with-disk', { folders: world.machine }],
+    ['attacker-with-backup', { folders: world.backups, hasBucket: true }],
     ...(backup === 'bucket' ? [['Vault', { folders: [], hasBucket: true }] as const] : []),
   ]);
 }
@@ -266,16 +266,23 @@ function partiesOf(setUp: SetUp, world: World): ReadonlyMap<string, Loot> {
  * Whether the jurisdiction of a supplier is not declared. Every government must then get a "Yes", whatever it
  * really has.
  */
-function hasOpenJurisdiction({ laws, machine, tenantsMachine, isSelfHosted, backup, key }: SetUp): boolean {
+function hasOpenJurisdiction({
+  jurisdictions,
+  machine,
+  tenantsMachine,
+  isSelfHosted,
+  backup,
+  key,
+}: SetUp): boolean {
   const isOpen = ({ declared }: ReturnType<typeof drawJurisdiction>) =>
     parseJurisdiction(declared ?? '') === undefined;
   const isOpenMachine = (whose: SetUp['machine'], company: ReturnType<typeof drawJurisdiction>) =>
     whose === 'rented, undeclared' || (whose === 'rented' && isOpen(company));
   return (
-    (!isSelfHosted && isOpen(laws.operator)) ||
-    isOpenMachine(machine, laws.Acme) ||
-    (key.startsWith('own') && isOpenMachine(tenantsMachine, laws.Rack)) ||
-    (backup === 'bucket' && isOpen(laws.Vault))
+    (!isSelfHosted && isOpen(jurisdictions.operator)) ||
+    isOpenMachine(machine, jurisdictions.Acme) ||
+    (key.startsWith('own') && isOpenMachine(tenantsMachine, jurisdictions.Rack)) ||
+    (backup === 'bucket' && isOpen(jurisdictions.Vault))
   );
 }
 
@@ -301,7 +308,7 @@ for (let round = 0; round < rounds(fixed.length); round++) {
       assert.ok(found.length === 0 || !isSafe(Level), failure);
       // The key is in the memory of that machine.
       assert.ok(
-        !loot.hasHsmMachine || Level === 'for-ever',
+        !loot.hasHsmMachine || Level === 'permanently',
         `${Who} got "${Level}": ${JSON.stringify(setUp)}`,
       );
       if (found.length > 0 || loot.hasHsmMachine) counts.reads++;

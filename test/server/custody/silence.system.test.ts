@@ -54,7 +54,7 @@ function hsmsOn(
 ) {
   return inClusters({
     id: 'cluster-1',
-    mode: 'attended',
+    mode: 'manual',
     members: [{ id: 'hsm-1', host, user: `user on ${host}`, isUnlocked: true }],
     backups: [],
     claimed:
@@ -73,9 +73,9 @@ function hsmsOn(
   });
 }
 
-const rentedFrom = (name: string, laws = '') => ({
+const rentedFrom = (name: string, jurisdictions = '') => ({
   name,
-  laws: jurisdictionsIn(laws),
+  jurisdictions: jurisdictionsIn(jurisdictions),
   host: TENANTS_HOST,
   by: 'Eve',
   time: made,
@@ -89,25 +89,28 @@ async function levelsOf(subject: string, given: Given): Promise<Readonly<Record<
     found.subject,
   );
   const actors = [
-    ...jointGroups.map((group) => jointActor(levelRater.judged, group)),
-    ...JURISDICTIONS.map((law) => governmentUnder(levelRater.judged, law)),
+    ...jointGroups.map((group) => jointActor(levelRater.evaluation, group)),
+    ...JURISDICTIONS.map((jurisdiction) => governmentUnder(levelRater.evaluation, jurisdiction)),
   ];
   return Object.fromEntries(actors.map((actor) => [actor.id, levelRater.place(actor).level]));
 }
 
 /** One answer of the operator, or one of the tenant. */
-type Step = Answers | { readonly hsmsFrom: ReturnType<typeof rentedFrom> } | { readonly accountLaw: string };
+type Step =
+  | Answers
+  | { readonly hsmsFrom: ReturnType<typeof rentedFrom> }
+  | { readonly accountJurisdiction: string };
 
 /** Returns the answers in a random order, in which a company's jurisdiction follows its name. */
 function drawSteps(): readonly Step[] {
-  const law = pick(JURISDICTIONS);
+  const jurisdiction = pick(JURISDICTIONS);
   const isSelfHosted = pick([true, false]);
   const questions: (readonly Step[])[] = [
     [{ selfHosted: isSelfHosted ? ACCOUNT : 'no' }],
-    [{ law: [law] }],
-    [{ accountLaw: isSelfHosted ? law : pick(JURISDICTIONS) }],
+    [{ jurisdiction: [jurisdiction] }],
+    [{ accountJurisdiction: isSelfHosted ? jurisdiction : pick(JURISDICTIONS) }],
     [{ root: 'Ann' }],
-    pick([[{ provider: 'nobody' }], [{ provider: 'Acme' }, { providerLaw: pick(JURISDICTIONS) }]]),
+    pick([[{ provider: 'nobody' }], [{ provider: 'Acme' }, { providerJurisdiction: pick(JURISDICTIONS) }]]),
     pick([[rentedFrom('nobody')], [rentedFrom('Rack'), rentedFrom('Rack', pick(JURISDICTIONS))]]).map(
       (hsmsFrom) => ({
         hsmsFrom,
@@ -129,7 +132,7 @@ for (let round = 0; round < rounds(12); round++) {
   ]);
   test(`set-up ${round}: no answer makes a level worse`, async () => {
     const operator = new Operator(made);
-    const tenant: { provider?: ReturnType<typeof rentedFrom>; law?: string } = {};
+    const tenant: { provider?: ReturnType<typeof rentedFrom>; jurisdiction?: string } = {};
     const levels = () =>
       levelsOf(
         subject,
@@ -137,13 +140,13 @@ for (let round = 0; round < rounds(12); round++) {
           hsm: hsmsOn(host, isConnected, { provider: tenant.provider }),
           backups: [backupAt(kms.clock.time, { where })],
           machine: { seal },
-          sources: { supposedLaws: jurisdictionsIn(tenant.law) },
+          sources: { supposedJurisdictions: jurisdictionsIn(tenant.jurisdiction) },
         }),
       );
     let before = await levels();
     for (const [index, step] of steps.entries()) {
       if ('hsmsFrom' in step) tenant.provider = step.hsmsFrom;
-      else if ('accountLaw' in step) tenant.law = step.accountLaw;
+      else if ('accountJurisdiction' in step) tenant.jurisdiction = step.accountJurisdiction;
       else operator.declare(step);
       const now = await levels();
       const setUp = JSON.stringify({
@@ -165,16 +168,16 @@ for (let round = 0; round < rounds(12); round++) {
 }
 
 const germanLaptop = () =>
-  new Operator(made).declare({ selfHosted: ACCOUNT, law: ['DE'], provider: 'nobody' });
+  new Operator(made).declare({ selfHosted: ACCOUNT, jurisdiction: ['DE'], provider: 'nobody' });
 
 test('a tenant’s machine counts as rented under any jurisdiction until it is declared, and a former company still counts', async () => {
   const us = async (declared: Partial<ClaimedMachine>) =>
     (await levelsOf(inHsms, germanLaptop().given({ hsm: hsmsOn(TENANTS_HOST, true, declared) })))[
       'authority:US'
     ];
-  assert.equal(await us({}), 'for-ever');
-  assert.equal(await us({ provider: rentedFrom('Rack') }), 'for-ever');
-  assert.equal(await us({ provider: rentedFrom('Rack', 'US') }), 'for-ever');
+  assert.equal(await us({}), 'permanently');
+  assert.equal(await us({ provider: rentedFrom('Rack') }), 'permanently');
+  assert.equal(await us({ provider: rentedFrom('Rack', 'US') }), 'permanently');
   assert.equal(await us({ provider: rentedFrom('Rack', 'DE') }), 'no');
   const provider = rentedFrom('nobody');
   assert.equal(await us({ provider }), 'no');
@@ -231,7 +234,7 @@ test('parties that have access only to a copy are under the declared jurisdictio
   assert.equal((await reporter.ask('US government', inEngine)).level, 'no');
   const { unknown } = await reporter.about(inEngine);
   assert.deepEqual(
-    unknown.filter(({ declare }) => declare.includes('--law')),
+    unknown.filter(({ declare }) => declare.includes('--jurisdiction')),
     [],
   );
 });

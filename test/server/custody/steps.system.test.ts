@@ -59,7 +59,9 @@ class Reader {
 
   async becomeTenant(): Promise<void> {
     await this.#server.run(`lockholm account create --name shop --out ${this.#own.home}/shop.join`);
-    await this.#own.run('lockholm login shop.join; lockholm custody declare --profile shop --law DE');
+    await this.#own.run(
+      'lockholm login shop.join; lockholm custody declare --profile shop --jurisdiction DE',
+    );
     [this.#desk, this.#profile] = [this.#own, '--profile shop'];
   }
 
@@ -95,21 +97,21 @@ class Reader {
 
   /** Moves the data to HSMs on the second machine, by the steps of `custody compare`. */
   async moveToOwnHsms(): Promise<void> {
-    const { Ways }: CompareEncryptionResponse = JSON.parse(
+    const { Options }: CompareEncryptionResponse = JSON.parse(
       await this.#desk.run('lockholm custody compare --json'),
     );
-    for (const step of Ways.find(({ Id }) => Id === 'own-hsms')?.Steps ?? assert.fail())
+    for (const step of Options.find(({ Id }) => Id === 'own-hsms')?.Steps ?? assert.fail())
       await this.#carryOut(this.#fillIn(step));
     await this.#desk.run(`lockholm key rekey ${SUBJECT} --key NEW_KEY; lockholm admin storage erase`);
   }
 
-  /** Reports a theft, and returns the server's list of what remains before and after a cut-off. */
+  /** Reports a theft, and returns the server's list of what remains before and after a revocation. */
   async recoverKeyHost(): Promise<readonly string[]> {
     const remaining = () => this.#server.run('lockholm custody report');
     await this.#own.run('lockholm seal rotate --permit');
     await this.#server.run('lockholm seal rotate --stolen --yes || test $? = 3');
     const before = await remaining();
-    const printed = await this.#own.run('lockholm machine cut-off; lockholm machine code');
+    const printed = await this.#own.run('lockholm machine revoke-access; lockholm machine code');
     await this.#server.run(`echo ${CODE.exec(printed)?.[0]} | lockholm machine add -`);
     await this.#server.run('until lockholm key list; do sleep 1; done');
     return [before, await remaining()];
@@ -234,22 +236,22 @@ test(
   options,
   async () => {
     await using closing = new AsyncDisposableStack();
-    const reader = await startReader(closing, '', '--self-hosted yes --law DE --provider nobody');
+    const reader = await startReader(closing, '', '--self-hosted yes --jurisdiction DE --provider nobody');
     await reader.storeData();
     assert.equal(await reader.follow('US government'), 'no');
     await reader.moveToOwnHsms();
-    assert.equal(await reader.follow('intruder'), 'for-now');
-    assert.match(await reader.follow('thief'), /only-through$/);
+    assert.equal(await reader.follow('root-attacker'), 'until-revoked');
+    assert.match(await reader.follow('stolen-server'), /only-through$/);
   },
 );
 
 test('the advice against an attacker moves existing data under a key host', options, async () => {
   await using closing = new AsyncDisposableStack();
-  const reader = await startReader(closing, '', '--self-hosted yes --law DE --provider nobody');
+  const reader = await startReader(closing, '', '--self-hosted yes --jurisdiction DE --provider nobody');
   await reader.storeData();
-  assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
+  assert.equal(await reader.follow('root-attacker'), 'permanently, until-revoked');
   assert.equal(await reader.follow('US government'), 'no');
-  assert.equal(await reader.follow('thief'), 'for-now');
+  assert.equal(await reader.follow('stolen-server'), 'until-revoked');
   const [before, after] = await reader.recoverKeyHost();
   assert.match(before ?? '', /pre-shared key of 10\.0\.0\.2/);
   assert.doesNotMatch(after ?? '', /pre-shared key of/);
@@ -257,10 +259,10 @@ test('the advice against an attacker moves existing data under a key host', opti
 
 test('on a rented server, following the advice against a government comes to an end', options, async () => {
   await using closing = new AsyncDisposableStack();
-  const setUp = '--self-hosted yes --law DE --provider Acme --provider-law US';
+  const setUp = '--self-hosted yes --jurisdiction DE --provider Acme --provider-jurisdiction US';
   const reader = await startReader(closing, PUBLIC, setUp);
   await reader.storeData();
-  assert.equal(await reader.follow('US government'), 'for-ever, no');
+  assert.equal(await reader.follow('US government'), 'permanently, no');
   assert.equal(await reader.follow('provider'), 'no');
 });
 
@@ -269,11 +271,11 @@ test(
   options,
   async () => {
     await using closing = new AsyncDisposableStack();
-    const reader = await startReader(closing, PUBLIC, '--self-hosted no --law US --provider nobody');
+    const reader = await startReader(closing, PUBLIC, '--self-hosted no --jurisdiction US --provider nobody');
     await reader.becomeTenant();
     await reader.storeData();
-    assert.equal(await reader.follow('intruder'), 'for-ever, for-now');
-    assert.equal(await reader.follow('provider'), 'for-now, no');
+    assert.equal(await reader.follow('root-attacker'), 'permanently, until-revoked');
+    assert.equal(await reader.follow('provider'), 'until-revoked, no');
     assert.equal(await reader.follow('US government'), 'no');
   },
 );

@@ -41,7 +41,7 @@ test('the HSM original of a stolen key is listed, and so is a later import of th
   const account = { id: ACCOUNT, name: 'shop', created: clock.time };
   await overwriteRow(rows, 'hsm-cluster', `${ACCOUNT}/${REGION}/${CLUSTER}`, {
     ...{ id: CLUSTER, family: CLUSTER, account: ACCOUNT, region: REGION, created: clock.time },
-    ...{ state: 'ACTIVE', start: 'attended', hsms: [] },
+    ...{ state: 'ACTIVE', start: 'manual', hsms: [] },
   });
   const bytes = randomBytes(32);
   const stolen = await importKey(bytes, '00000000000000a1');

@@ -47,10 +47,10 @@ test('after a theft, the thief reads a new volume until its host has a new pre-s
     return `${(await ask()).level}${(await isListed()) ? ', listed' : ''}`;
   }
 
-  assert.equal(await stateWith('first'), 'for-now, listed');
+  assert.equal(await stateWith('first'), 'until-revoked, listed');
   assert.match((await ask()).steps?.join() ?? '', /volume-host-key.*lockholm machine code/);
   assert.equal(await stateWith('second'), 'no');
-  assert.equal(await stateWith('first'), 'for-now, listed', 'the stolen key has come back');
+  assert.equal(await stateWith('first'), 'until-revoked, listed', 'the stolen key has come back');
   assert.equal(await stateWith('second'), 'no');
 
   clock.time += 10_000;

@@ -14,7 +14,7 @@ const off = (facts: Facts) => cellsOf(factsWhileStopped(facts, 'host'));
 const hsm = (change: Partial<Hsm>, more: Partial<Arrangement> = {}) =>
   arrange({ inKms: 'never', hsm: { ...cluster, ...change }, ...more });
 
-const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+const actors = ['staff', 'service-account', 'operator-as-one', 'attacker-with-disk', 'attacker-with-backup'];
 const reached = (facts: Facts) => {
   const cells = off(facts);
   return actors.map((actor) => ({ material: cells.get(`${actor} M`), use: cells.get(`${actor} U`) }));
@@ -32,9 +32,9 @@ test('with the machine off, cases 4 and 5 equal case 5s: connections end and HSM
 
 test('an actor who has both the seal and the sealed data can read it', () => {
   const open = [both(onlyThrough('operator')), both(alone), both(alone), both(alone)];
-  assert.deepEqual(reached(arrange({})), [...open, both(needs('seal keeper'))]);
-  assert.deepEqual(reached(hsm({ mode: 'unattended' })), [...open, both(needs('seal keeper', 'tenant'))]);
-  const apart = hsm({ mode: 'unattended' }, { seal: 'tenant' });
+  assert.deepEqual(reached(arrange({})), [...open, both(needs('seal holder'))]);
+  assert.deepEqual(reached(hsm({ mode: 'automatic' })), [...open, both(needs('seal holder', 'tenant'))]);
+  const apart = hsm({ mode: 'automatic' }, { seal: 'tenant' });
   assert.deepEqual(reached(apart), [
     both(onlyThrough('tenant')),
     both(needs('tenant')),

@@ -28,7 +28,7 @@ test('a tenant’s report names its own HSM machine, and neither that of another
       addedBy: `arn:aws:iam::${account}:root`,
     });
     await overwriteRow(rows, 'hsm-cluster', `${account}/${REGION}/${cluster}`, {
-      ...{ account, region: REGION, id: cluster, family: cluster, state: 'ACTIVE', start: 'attended' },
+      ...{ account, region: REGION, id: cluster, family: cluster, state: 'ACTIVE', start: 'manual' },
       ...{ created: 0, subnets: {}, tags: [], initialization: { clusterCertificate: '', trustAnchor: '' } },
       machines: [{ id, names: [host], added }],
       hsms: [{ id: `hsm-${name}`, machine: id, state: 'ACTIVE', beginning: 'first', created: 0 }],
@@ -47,7 +47,7 @@ test('a tenant’s report names its own HSM machine, and neither that of another
     otherMachine: undefined,
     isOtherHere: () => false,
     stateOf: () => 'locked',
-    isUnattended: () => false,
+    isAutoUnlock: () => false,
     recordExports: async () => true,
     copied: async () => new Set(),
   };

@@ -75,15 +75,15 @@ async function remoteReport() {
 before(async () => {
   const facts = [
     { fact: 'party', party: 'acme', kind: 'tenant', owner: 'tenant' },
-    { fact: 'law', party: 'acme', law: 'EU' },
+    { fact: 'jurisdiction', party: 'acme', jurisdiction: 'EU' },
     { fact: 'party', party: 'rival', kind: 'tenant', owner: 'tenant' },
-    { fact: 'law', party: 'rival', law: 'BR' },
+    { fact: 'jurisdiction', party: 'rival', jurisdiction: 'BR' },
     { fact: 'party', party: 'rival’s officer', kind: 'hsm-administrator', owner: 'tenant' },
     { fact: 'sole', party: 'rival’s notary', material: 'ab'.repeat(32) },
     { fact: 'party', party: 'Hosting Inc', kind: 'host-provider', owner: 'Hosting Inc' },
     { fact: 'provider', party: 'Hosting Inc', host: 'this' },
-    { fact: 'law', party: 'Hosting Inc', law: 'US' },
-    { fact: 'law', party: 'partner', law: 'Swiss' },
+    { fact: 'jurisdiction', party: 'Hosting Inc', jurisdiction: 'US' },
+    { fact: 'jurisdiction', party: 'partner', jurisdiction: 'Swiss' },
   ];
   server = await startRunning(
     facts.map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' })),
@@ -109,7 +109,7 @@ before(async () => {
 after(() => server.stop());
 
 test('a tenant gets the operator’s answers about its own data', async () => {
-  for (const who of ['Hosting Inc', 'US authority', 'thief of a backup', 'anybody']) {
+  for (const who of ['Hosting Inc', 'US authority', 'stolen backup', 'anybody']) {
     const [own, operators] = [
       await remote('ask', who, 'invoices'),
       await server.custody('ask', who, 'invoices'),
@@ -211,7 +211,7 @@ test('each operation needs its own permission', async () => {
   await call('acme', 'iam:PutUserPolicy', { UserName: 'auditor', PolicyName: 'ask', PolicyDocument });
   assert.match(
     await call('auditor', 'lockholm:AskCustody', { Who: 'operator', Subject: 'payroll' }),
-    /"Level":"for-ever"/,
+    /"Level":"permanently"/,
   );
   await assert.rejects(call('auditor', 'lockholm:ReportCustody'), /AccessDenied/);
 });
@@ -252,7 +252,7 @@ test('the overview opens with ranked findings, and has the parties, their jurisd
     assert.ok(columns.includes(column), column);
   assert.match(
     reportPage(report),
-    /<ol class="path"><li class="end for-now"><strong>External principals.*s3:GetObject/,
+    /<ol class="path"><li class="end until-revoked"><strong>External principals.*s3:GetObject/,
   );
 });
 

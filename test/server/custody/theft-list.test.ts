@@ -149,7 +149,7 @@ test('a statement for everybody admits the other accounts that its conditions na
   assert.deepEqual(right?.admits, ['*', OTHER_ACCOUNT]);
 });
 
-test('only grants that are in force for other accounts are rights to confirm', async () => {
+test('only grants that are in force for other accounts are permissions to confirm', async () => {
   const { Arn: KeyId } = (await kms.call('CreateKey')).KeyMetadata;
   const grantTo = (GranteePrincipal: string, Name: string) =>
     kms.call('CreateGrant', { KeyId, GranteePrincipal, Name, Operations: ['Decrypt'] });
@@ -158,9 +158,9 @@ test('only grants that are in force for other accounts are rights to confirm', a
   await grantTo(`arn:aws:iam::${OTHER_ACCOUNT}:root`, 'foreign');
   const { GrantId } = await grantTo(`arn:aws:iam::${OTHER_ACCOUNT}:root`, 'revoked');
   await kms.call('RevokeGrant', { KeyId, GrantId });
-  const rights = (await findExternalPermissions(rows, ACCOUNT)).filter(({ Name }) => Name === KeyId);
+  const permissions = (await findExternalPermissions(rows, ACCOUNT)).filter(({ Name }) => Name === KeyId);
   assert.deepEqual(
-    rights.map(({ admits }) => admits),
+    permissions.map(({ admits }) => admits),
     [[OTHER_ACCOUNT]],
   );
 });
@@ -207,21 +207,21 @@ test('the step for a stolen key is a rotation if it can have one, and otherwise 
 test('a cluster that was once unattended is listed, although no backup shows that', async () => {
   await secure();
   for (const [id, more] of Object.entries({
-    'once-unattended': { wasUnattended: true },
-    'never-unattended': {},
+    'once-automatic': { wasAutoUnlock: true },
+    'never-automatic': {},
   }))
     await addInRegion('hsm-cluster', id, {
       family: id,
       state: 'ACTIVE',
-      start: 'attended',
+      start: 'manual',
       hsms: [],
       ...more,
     });
   for (const step of [report, rotate]) {
     await step();
     assert.deepEqual(
-      (await listed()).filter((name) => name.endsWith('-unattended')),
-      ['once-unattended'],
+      (await listed()).filter((name) => name.endsWith('-automatic')),
+      ['once-automatic'],
     );
   }
 });

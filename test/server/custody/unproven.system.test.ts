@@ -44,7 +44,7 @@ test('a key counts as usable by the users of another key with the same material'
   const signed = { Message: plain, MacAlgorithm: 'HMAC_SHA_256' };
   const { Mac } = await kms.call('GenerateMac', { KeyId: twin, ...signed });
   assert.ok((await kms.call('VerifyMac', { KeyId: key, Mac, ...signed })).MacValid);
-  assert.equal(await level(OTHER_ACCOUNT, key, { declared }), 'for-now');
+  assert.equal(await level(OTHER_ACCOUNT, key, { declared }), 'until-revoked');
 });
 
 test('a sole holder may have imported the same material into another account', async () => {
@@ -140,14 +140,14 @@ test('anybody may have taken credentials while a folder was served with --dev', 
 });
 
 test('a former reader of the data folder may have kept its keys', async () => {
-  const firm = ['staff', 'service-account', 'keeper', 'root', 'build', 'tenant', 'root-credential'];
+  const firm = ['staff', 'service-account', 'seal-holder', 'root', 'build', 'tenant', 'root-credential'];
   const declared = [
-    ...firm.map((party) => declare('law', { party, law: 'EU' })),
+    ...firm.map((party) => declare('jurisdiction', { party, jurisdiction: 'EU' })),
     declare('provider', { party: 'root', host: HOST }),
   ];
   const storage = [
     declare('party', { party: 'Disks Inc', kind: 'backup-provider', owner: 'Disks Inc' }),
-    declare('law', { party: 'Disks Inc', law: 'US' }),
+    declare('jurisdiction', { party: 'Disks Inc', jurisdiction: 'US' }),
     declare('reader', { party: 'Disks Inc', place: 'data-folder' }),
   ];
   const key = await newKey();
@@ -172,7 +172,7 @@ test('lost declarations make an answer not known, with a warning', async () => {
 });
 
 test('a tenant sees the jurisdiction of every party that is named after its account', () => {
-  const law = [declare('law', { party: `account ${ACCOUNT}`, law: 'US' })];
+  const jurisdiction = [declare('jurisdiction', { party: `account ${ACCOUNT}`, jurisdiction: 'US' })];
   const viewer = { id: ACCOUNT, name: 'acme', others: new Set<string>(), isForeign: () => false };
-  assert.deepEqual(declarationsFor(viewer, law), law);
+  assert.deepEqual(declarationsFor(viewer, jurisdiction), jurisdiction);
 });

@@ -23,7 +23,7 @@ const RIVAL = '222222222222';
 const SSE = 'x-amz-server-side-encryption';
 const declared = [
   { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant' },
-  { fact: 'law', party: 'Example', law: 'DE' },
+  { fact: 'jurisdiction', party: 'Example', jurisdiction: 'DE' },
   { fact: 'root', party: 'Example', host: 'localhost' },
   { fact: 'provider', party: 'Example', host: 'localhost' },
 ].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
@@ -72,7 +72,7 @@ test('simulated HSMs and a simulated disconnect get the answers of real ones', a
   const connected = await answers(inStore.arn);
   assert.equal(connected.provider, 'Yes, until revoked');
   // The simulated cluster has a backup, which the real one does not have yet.
-  const backedUp = { 'thief-of-backup': 'Only through you' };
+  const backedUp = { 'attacker-with-backup': 'Only through you' };
   assert.deepEqual(await answers(plain, 'own-hsms'), { ...connected, ...backedUp });
   const predicted = [
     await answers(inStore.arn, 'disconnected'),
@@ -86,20 +86,20 @@ test('simulated HSMs and a simulated disconnect get the answers of real ones', a
   assert.equal(real.provider, 'Only through you');
   assert.deepEqual(predicted, [real, { ...real, ...backedUp }]);
 
-  const { Parties, Ways } = await custody('CompareEncryption', {});
+  const { Parties, Options } = await custody('CompareEncryption', {});
   const expected = {
-    'customer-key': await answers(plain),
+    'customer-managed-key': await answers(plain),
     'own-hsms': connected,
     'own-hsms-disconnected': real,
   };
   for (const [id, ofRealKey] of Object.entries(expected))
     assert.deepEqual(
-      Ways.find(({ Id }) => Id === id)?.Ratings.map(({ Answer }) => Answer),
+      Options.find(({ Id }) => Id === id)?.Ratings.map(({ Answer }) => Answer),
       Parties.map(({ Actor }) => ofRealKey[Actor]),
       id,
     );
   assert.deepEqual(
-    Ways.map(({ MonthlyCents }) => MonthlyCents),
+    Options.map(({ MonthlyCents }) => MonthlyCents),
     [0, 100, 100, 100, 233_700, 100, 100, 0],
   );
 });
@@ -120,7 +120,7 @@ test('a hypothetical answer says so, also when the change does not apply', async
 
 test('a hypothetical answer begins with its level', async () => {
   const changes = [['own-hsms'], ['own-hsms', 'disconnected', 'exported', '--stopped']];
-  for (const who of ['provider', 'US government', 'thief'])
+  for (const who of ['provider', 'US government', 'stolen-server'])
     for (const change of changes) {
       const { stdout } = await server.custody('ask', who, plain, '--what-if', ...change);
       assert.match(stdout, /^(?:Yes|No|Only through)/);
@@ -132,7 +132,7 @@ test('a simulated key keeps the policy of the real one', async () => {
   const allow = (AWS?: string) => ({ Effect: 'Allow', Principal: { AWS }, Action: 'kms:*', Resource: '*' });
   const Subject = await createKey({ Policy: policyOf(allow(owner), allow(RIVAL)) });
   const { Level } = await custody('AskCustody', { Who: RIVAL, Subject, WhatIf: ['own-hsms'] });
-  assert.equal(Level, 'for-now');
+  assert.equal(Level, 'until-revoked');
   const { Findings } = await custody('ListCustodyFindings', {});
   assert.deepEqual(
     [Findings[0]?.Title, Findings[0]?.Actor, Findings[0]?.Subjects],
@@ -161,7 +161,7 @@ test('every listed actor can be asked about, and reaches the data in its diagram
 
 test('a diagram shows the step that the advice removes', async () => {
   const { Diagrams } = await custody('AskCustody', {
-    Who: 'thief-of-disk',
+    Who: 'attacker-with-disk',
     Subject: plain,
     WithDiagrams: true,
   });
@@ -234,7 +234,7 @@ for (const owner of ['Contractor', 'tenant'])
   test(`own HSMs do not keep out a government that can order their administrator (${owner})`, async (t) => {
     const abroad = [
       { fact: 'party', party: 'Contractor', kind: 'hsm-administrator', owner },
-      { fact: 'law', party: 'Contractor', law: 'US' },
+      { fact: 'jurisdiction', party: 'Contractor', jurisdiction: 'US' },
     ].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
     const other = await startRunning([...commandOnly, ...declared, ...abroad]);
     t.after(() => other.stop());
@@ -243,5 +243,8 @@ for (const owner of ['Contractor', 'tenant'])
       JSON.parse(
         (await other.custody('ask', who, key, '--json', '--what-if', 'own-hsms', 'disconnected')).stdout,
       ).Level;
-    assert.deepEqual([await level('provider'), await level('US government')], ['only-through', 'for-now']);
+    assert.deepEqual(
+      [await level('provider'), await level('US government')],
+      ['only-through', 'until-revoked'],
+    );
   });

@@ -40,13 +40,13 @@ before(async () => {
 });
 after(() => server.stop());
 
-const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+const actors = ['staff', 'service-account', 'operator-as-one', 'attacker-with-disk', 'attacker-with-backup'];
 const case2 = [
   { material: onlyThrough('operator'), use: alone },
   both(alone),
   both(alone),
   both(alone),
-  both(needs('seal keeper')),
+  both(needs('seal holder')),
 ];
 /** The report assumes that only the importer has the original. */
 const case3 = [{ material: onlyThrough('operator', 'tenant'), use: alone }, ...case2.slice(1)];
@@ -129,7 +129,7 @@ test('a bucket key cached by the API process counts as use of the S3 root', asyn
   const s3 = s3Client();
   const isLive = async () => {
     const [root] = (await server.report('sse-s3:000000000000')).subjects;
-    return root?.facts.some((fact) => fact.fact === 'live' && fact.process === 'front');
+    return root?.facts.some((fact) => fact.fact === 'live' && fact.process === 'api-process');
   };
   assert.equal(await isLive(), true);
   for (const Key of ['a/b', 'c']) await s3.send(new DeleteObjectCommand({ Bucket: 'cases', Key }));
@@ -214,9 +214,9 @@ test('real attempts by each actor obtain no more than the report states', async 
   assert.deepEqual(Buffer.from(got), Plaintext);
   assert.equal((await server.command('account', 'access-key', 'activate', used)).code, 0);
 
-  assertAlone(found, 'M', 'service-account', 'operator-as-one', 'thief-of-disk');
+  assertAlone(found, 'M', 'service-account', 'operator-as-one', 'attacker-with-disk');
   assertAlone(found, 'U', 'staff');
-  assert.equal(reportedCells(found, ['thief-of-backup'])[0]?.material, 'K');
+  assert.equal(reportedCells(found, ['attacker-with-backup'])[0]?.material, 'K');
   await drop(id);
 });
 

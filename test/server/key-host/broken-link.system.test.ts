@@ -1,4 +1,4 @@
-/** The link to the key host breaks at every step of a rotation, and the server has an unattended HSM. */
+/** The link to the key host breaks at every step of a rotation, and the server has an auto-unlock HSM. */
 
 import assert from 'node:assert/strict';
 import type { Socket } from 'node:net';
@@ -75,7 +75,7 @@ test('a link that breaks at every step of a rotation loses no key', async () => 
   succeeded(await s3Caller(server)('PUT', '/files'));
   succeeded(await s3Caller(server)('PUT', '/files/one', { body: 'kept' }));
   const user = new HsmUser(server);
-  const cluster = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
+  const cluster = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] });
   user.close();
 
   const due = breakAtEveryStep(host);

@@ -101,7 +101,7 @@ test('a key host admits no server while its key cannot be read or replaced', asy
   rmSync(host.keyFile);
   mkdirSync(host.keyFile);
   await assert.rejects(
-    callUnchecked(host.data, 'CutOff', {}),
+    callUnchecked(host.data, 'RevokeAccess', {}),
     /access is revoked, but a restart may restore it/,
   );
 });

@@ -118,7 +118,7 @@ test('only listed addresses connect, and a change of the list or the key ends al
   listener.admit({ key: host.key, networks: ['192.0.2.0/24'] });
   assert.equal(listener.sessions.length, 0);
   await until(() => /its setting machines allows this machine/.test(keys.obstacle?.message ?? ''));
-  assert.ok(host.events.includes('stranger-refused 127.0.0.1 its address is not allowed'));
+  assert.ok(host.events.includes('unknown-client-refused 127.0.0.1 its address is not allowed'));
   const { KeyHost, Generation } = await keys.call({ call: 'describe' });
   assert.deepEqual([KeyHost?.Problem !== undefined, Generation], [true, 1]);
   await assert.rejects(keys.hostSecret('cluster-a'), { code: 'unavailable' });
@@ -203,7 +203,7 @@ test('engines and checks of the slots are limited', async () => {
   await assert.rejects(Promise.all(checks), /too often/);
 });
 
-test('a flood of requests does not delay the cut-off, and none is carried out after it', async () => {
+test('a flood of requests does not delay the revocation, and none is carried out after it', async () => {
   await using host = await startHost();
   const { hosted, listener } = host.running();
   let served = 0;
@@ -218,7 +218,7 @@ test('a flood of requests does not delay the cut-off, and none is carried out af
   assert.equal(served, 1);
 });
 
-test('an attacker that has posed as a node does not divert the rotation after its cut-off', async () => {
+test('an attacker that has posed as a node does not divert the rotation after its revocation', async () => {
   await using host = await startHost();
   const intruder = await host.connect({ role: () => 'node' });
   await rotate(host, intruder);

@@ -13,7 +13,7 @@ import { startKeyHost } from '../../support/key-host.ts';
 import { machinesFlag } from '../../support/machines-setting.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { startServer } from '../../support/server.ts';
-import { keepers, sealWhen, sendShares } from '../rotation/commands.ts';
+import { sealWhen, sendShares, shareHolders } from '../rotation/commands.ts';
 import { until } from './site.ts';
 
 await fileNeedsOneServer('it changes the seal in place');
@@ -122,7 +122,7 @@ test('a change of the seal needs a permit from the key host, which the server ca
 });
 
 test('share holders unseal the key host there, and a restart of the server needs none of them', async () => {
-  const custodians = keepers.map(({ Name, Recipient }) => `${Name}=${Recipient}`);
+  const custodians = shareHolders.map(({ Name, Recipient }) => `${Name}=${Recipient}`);
   await changeSeal('add', 'quorum', ...custodians, '--threshold', '2');
   await sendShares(hostData, 'ana', 'ben');
   await changeSeal('remove', 'file');
@@ -130,7 +130,7 @@ test('share holders unseal the key host there, and a restart of the server needs
   await rebootHost(async () => undefined);
   await unreadyBecause(/the key host is sealed/);
   const identity = join(folder, 'ana');
-  writeFileSync(identity, keepers[0]?.identity ?? '');
+  writeFileSync(identity, shareHolders[0]?.identity ?? '');
   const misplaced = await lockholm(['seal', 'unseal', '--identity', identity, '--data', data]);
   assert.match(misplaced.stderr, /this machine must not see a share/);
   await run(hostData, 'unseal', '--identity', identity);
@@ -140,7 +140,7 @@ test('share holders unseal the key host there, and a restart of the server needs
   await server.kill();
   server = await bootServer();
   await nothingIsLost();
-  assert.deepEqual((await sealWhen(data, () => true)).OpenedBy?.Custodians, ['ana', 'cho']);
+  assert.deepEqual((await sealWhen(data, () => true)).OpenedBy?.Holders, ['ana', 'cho']);
 });
 
 test('a key host whose seal is lost does not create another', async () => {

@@ -1,4 +1,4 @@
-/** After an intrusion, `machine cut-off` says which keys were used, whatever the server has logged. */
+/** After an intrusion, `machine revoke-access` says which keys were used, whatever the server has logged. */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { lockholm } from '../../support/command-line.ts';
 import { startKeyHost, type TestKeyHost } from '../../support/key-host.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { startServer } from '../../support/server.ts';
-import { readDatabase } from './intruder.ts';
+import { readDatabase } from './root-attacker.ts';
 
 await fileNeedsOneServer('it reads the database of one server');
 
@@ -57,21 +57,24 @@ test('the key host knows what an attacker has signed', async (t) => {
   const late = await create('ECC_NIST_P521');
   await server.kill();
 
-  const cutOff = (...flags: readonly string[]) =>
-    lockholm(['machine', 'cut-off', '--data', host.data, '--since', since, ...flags]);
+  const revokeAccess = (...flags: readonly string[]) =>
+    lockholm(['machine', 'revoke-access', '--data', host.data, '--since', since, ...flags]);
   const report = async (...flags: readonly string[]): Promise<UseReport> =>
-    JSON.parse((await cutOff('--json', ...flags)).stdout);
+    JSON.parse((await revokeAccess('--json', ...flags)).stdout);
   const message = Buffer.from('valid until 2100');
   const engine = await intrude(host, blob, closing);
 
-  await t.test('a dry run cuts nothing off, and the cut-off has the exact total of other uses', async () => {
-    assert.equal((await report('--dry-run', '--key', mac)).Keys[0]?.Answer, 'unused');
-    assert.match((await report('--dry-run', '--key', 'alias/mac')).Keys[0]?.Note ?? '', /no aliases/);
-    for (let count = 0; count < 25; count += 1)
-      await engine.call('generateMac', { ...tokenOf('HMAC_256'), message });
-    const [{ Answer, Lines = [] } = assert.fail()] = (await report('--key', mac)).Keys;
-    assert.deepEqual([Answer, Lines.reduce((sum, { Count }) => sum + Count, 0)], ['used', 25]);
-  });
+  await t.test(
+    'a dry run cuts nothing off, and the revocation has the exact total of other uses',
+    async () => {
+      assert.equal((await report('--dry-run', '--key', mac)).Keys[0]?.Answer, 'unused');
+      assert.match((await report('--dry-run', '--key', 'alias/mac')).Keys[0]?.Note ?? '', /no aliases/);
+      for (let count = 0; count < 25; count += 1)
+        await engine.call('generateMac', { ...tokenOf('HMAC_256'), message });
+      const [{ Answer, Lines = [] } = assert.fail()] = (await report('--key', mac)).Keys;
+      assert.deepEqual([Answer, Lines.reduce((sum, { Count }) => sum + Count, 0)], ['used', 25]);
+    },
+  );
 
   await t.test(
     'a signature with a disabled key is on record, even if the key host is killed at once',
@@ -89,7 +92,7 @@ test('the key host knows what an attacker has signed', async (t) => {
         Keys[0]?.Lines?.map(({ Digest }) => Digest),
         [hash('sha256', message)],
       );
-      const { stdout } = await cutOff();
+      const { stdout } = await revokeAccess();
       const answerOf = (arn: string) =>
         stdout
           .split('\n')
@@ -99,9 +102,9 @@ test('the key host knows what an attacker has signed', async (t) => {
     },
   );
 
-  await t.test('a damaged record does not prevent the cut-off, and no key is then unused', async () => {
+  await t.test('a damaged record does not prevent the revocation, and no key is then unused', async () => {
     writeFileSync(useRecordPath(host.data), 'x'.repeat(8192));
-    const { code, stdout } = await cutOff('--json');
+    const { code, stdout } = await revokeAccess('--json');
     assert.deepEqual([code, JSON.parse(stdout).Keys], [0, []]);
     assert.match(JSON.parse(stdout).RecordProblem, /^Every key is unknown/);
   });

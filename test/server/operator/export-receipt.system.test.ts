@@ -90,7 +90,7 @@ const record = (id: string): ClusterRecord => ({
   created: 0,
   hsmType: 'hsm2m.medium',
   mode: 'NON_FIPS',
-  start: 'attended',
+  start: 'manual',
   subnets: {},
   retentionDays: 90,
   family: id,

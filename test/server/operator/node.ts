@@ -159,7 +159,7 @@ export async function startNode(
   };
 }
 
-export interface LoneNode {
+export interface SingleNode {
   readonly path: (name: string) => string;
   readonly engines: TestEngines;
   /** On the folder `data`; a test may put another in its place. */
@@ -168,11 +168,11 @@ export interface LoneNode {
 }
 
 /** A node with engines and a folder of its own. */
-export async function startLoneNode(): Promise<LoneNode> {
+export async function startSingleNode(): Promise<SingleNode> {
   const folder = await temporaryFolder();
   const engines = await startEngines({ domain: false });
   const path = (name: string): string => join(folder.path, name);
-  const lone: LoneNode = {
+  const lone: SingleNode = {
     path,
     engines,
     node: await startNode(path('data'), engines),

@@ -8,9 +8,9 @@ import { encodeSession } from '../../../src/server/platform/auth/session.ts';
 import { SigV4Verifier } from '../../../src/server/platform/auth/sigv4/verifier.ts';
 import { encodeState } from '../../../src/server/rotation/domain-keys/state-row.ts';
 import { headOf, signedHeaders } from '../platform/auth/signing.ts';
-import { ACCOUNT, startLoneNode, startNode } from './node.ts';
+import { ACCOUNT, startNode, startSingleNode } from './node.ts';
 
-const lone = await startLoneNode();
+const lone = await startSingleNode();
 after(() => lone.stop());
 const { engine, sealPath } = lone.engines;
 const rootKey = openByFile(loadSeal(sealPath).seal).root;

@@ -12,7 +12,12 @@ let operator: TestOperator;
 let attempts = 0;
 const destroyed: string[] = [];
 const facts = [
-  { fact: 'law', about: { party: 'operator', law: 'EU' }, declaredBy: 'Counsel', declaredAt: '2026-01-01' },
+  {
+    fact: 'jurisdiction',
+    about: { party: 'operator', jurisdiction: 'EU' },
+    declaredBy: 'Counsel',
+    declaredAt: '2026-01-01',
+  },
 ];
 before(async () => {
   operator = await startOperator({
@@ -54,8 +59,8 @@ test('status reports the processes, locations, uptime and versions', async () =>
     Backup: { Drill: false, IncompletePoints: 0, NotBackedUp: [], SuspendedAccounts: [] },
     Facts: [
       {
-        Fact: 'law',
-        About: { party: 'operator', law: 'EU' },
+        Fact: 'jurisdiction',
+        About: { party: 'operator', jurisdiction: 'EU' },
         DeclaredBy: 'Counsel',
         DeclaredAt: '2026-01-01',
       },

@@ -84,7 +84,13 @@ export async function openDesk() {
   }
 
   async function open(input: object = {}) {
-    const terms = { AccountId: ACCOUNT, Authority: 'Court', Law: 'Law', Basis: 'Basis', DocumentHash: 'ff' };
+    const terms = {
+      AccountId: ACCOUNT,
+      Authority: 'Court',
+      Jurisdiction: 'Jurisdiction',
+      Basis: 'Basis',
+      DocumentHash: 'ff',
+    };
     const given = { ...terms, Recipient, Scope: [arnOf('note/a')], ...input };
     const { OrderId: id } = (await call('OpenOrder', given)) as { OrderId: string };
     const read = async () => (await requireOrder(rows, id)).value;

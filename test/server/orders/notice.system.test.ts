@@ -123,8 +123,8 @@ test('the custody report then knows what the authority has, also after a change 
   const headers = { 'x-amz-copy-source': '/mail/wanted', ...underKey(await stage.newKey()) };
   for (const name of ['wanted', 'copy']) await s3('PUT', `/mail/${name}`, { headers });
   for (const [who, subject, level, next] of [
-    [COURT, 's3://mail/wanted', 'for-now', /cannot be undone/],
-    ['US government', 's3://mail', 'for-ever', /HSMs on a second machine/],
+    [COURT, 's3://mail/wanted', 'until-revoked', /cannot be undone/],
+    ['US government', 's3://mail', 'permanently', /HSMs on a second machine/],
   ] as const) {
     const answer = await ask(who, subject);
     assert.equal(answer.Level, level);

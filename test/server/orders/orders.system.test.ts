@@ -212,7 +212,10 @@ test('given ciphertexts are decrypted, except data keys of services and those of
     await encrypt({ EncryptionContext: { 'aws:s3:arn': 'arn:aws:s3:::mail' } }),
     await encrypt({ KeyId: await newKey({}, asOther) }, asOther),
   ];
-  const order = await open(['s3://mail/gone/'], { Ciphertexts, Law: 'US law. Nothing is disclosed' });
+  const order = await open(['s3://mail/gone/'], {
+    Ciphertexts,
+    Jurisdiction: 'US law. Nothing is disclosed',
+  });
   const words = (await approvedRequest(data, 'ProduceOrder', order)).statement.effects.join('\n');
   assert.match(words, /under the law of "US law. Nothing is disclosed"/);
   for (const { KeyId, CiphertextBlob } of Ciphertexts)

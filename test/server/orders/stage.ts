@@ -82,7 +82,7 @@ export async function openStage() {
       callUnchecked<{ OrderId: string }>(data, 'OpenOrder', {
         AccountId: FIRST_ACCOUNT,
         Authority: 'Example Court',
-        Law: 'US',
+        Jurisdiction: 'US',
         Basis: 'a warrant',
         DocumentHash: '0'.repeat(64),
         Recipient,

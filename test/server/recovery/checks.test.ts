@@ -16,7 +16,7 @@ import { readPendingRestore } from '../../../src/server/backup/restore/pending-r
 import { syncTree } from '../../../src/server/backup/restore/target-files.ts';
 import {
   acceptRolledBackData,
-  isHeld,
+  isInRecoveryMode,
   refuseInRecoveryMode,
   storeRecoveryMode,
 } from '../../../src/server/backup/stored-recovery-mode.ts';
@@ -159,8 +159,8 @@ test('an emptied database holds a node that has used it, but not one whose folde
       const own = { wasServing, history: { log: 'log', commit: { id } } } as NodeReport;
       return (await new Reconciler(emptyDatabase(isOpen), own).attempt()).is;
     };
-    assert.equal(await outcome('this', false), 'held');
-    assert.equal(await outcome('another', true), 'held');
+    assert.equal(await outcome('this', false), 'recovery-mode');
+    assert.equal(await outcome('another', true), 'recovery-mode');
     assert.equal(await outcome('another', false), 'open');
   }
 });
@@ -179,7 +179,7 @@ test('a recovery resumes after an outage, and an impossible one is dropped witho
 test('recovery mode survives a power cut, and keeps the time of the state that was found first', async (t) => {
   const { folder, cutPower } = await createVolatileFolder(t);
   for (const time of [1000, 2000]) storeRecoveryMode(folder, time, null);
-  assert.ok(isHeld(cutPower()));
+  assert.ok(isInRecoveryMode(cutPower()));
   await acceptRolledBackData(folder);
   assert.equal((await readPendingRestore(folder))?.time, 1000);
 });

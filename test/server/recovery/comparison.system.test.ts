@@ -51,7 +51,7 @@ test('nothing is destroyed until the repository has been compared, and a later o
     clock,
     handlers,
     log: ignore,
-    owner: 'front',
+    owner: 'api-process',
     guard: new ClockGuard({ rows, lastTime: clock.now }),
     isCompared: () => backup.isCompared(),
   });
@@ -168,7 +168,7 @@ test('a restored server counts as replaced by a recovery point of its successor,
     repository: pruner.repository,
     id: 'other',
     head: own.writer.head,
-    isLone: false,
+    isOnDemand: false,
     announce: async () => undefined,
     failed: ignore,
   });
@@ -207,7 +207,7 @@ test('a drill that was promoted on a former repository does not cause recovery m
     repository,
     id,
     head: writer.head,
-    isLone: false,
+    isOnDemand: false,
     announce: async () => undefined,
     failed: ignore,
   });
@@ -244,7 +244,7 @@ test('if a recovery point cannot be authenticated during a rotation of the seal,
 
 test('replaced data is assumed to contain the HSMs of clusters that no longer have a row', async (t) => {
   const { source, rows } = await setUp(t);
-  const hsmImages = { 'cluster-attended': false, 'cluster-unattended': true };
+  const hsmImages = { 'cluster-manual': false, 'cluster-automatic': true };
   await updateBackup(rows, earlier.id, () => ({ ...earlier, holds: { domainKeys: [1], hsmImages } }));
   await mkdir(replacedPath(source.data));
   const backups = await knownBackups(rows, { data: source.data, backup: null });

@@ -123,9 +123,9 @@ async function atGate(t: TestContext) {
   };
 }
 
-async function assertHeld(attempt: ReturnType<Reconciler['attempt']>, reason: RegExp): Promise<void> {
+async function assertRecoveryMode(attempt: ReturnType<Reconciler['attempt']>, reason: RegExp): Promise<void> {
   const outcome = await attempt;
-  assert.match(outcome.is === 'held' ? outcome.hold.reason : outcome.is, reason);
+  assert.match(outcome.is === 'recovery-mode' ? outcome.recoveryMode.reason : outcome.is, reason);
   assert.equal((await readGateHead(database)).isOpen, false);
 }
 
@@ -137,7 +137,10 @@ test('a node passes an open gate, unless another has yet to complete a restore',
 });
 
 test('a late node closes the gate again if the database has lost a change to a key or a right', async (t) => {
-  await assertHeld((await atGate(t)).attempt({ lost: LOST_DECISION }), /lost changes to keys or permissions/);
+  await assertRecoveryMode(
+    (await atGate(t)).attempt({ lost: LOST_DECISION }),
+    /lost changes to keys or permissions/,
+  );
 });
 
 for (const wasServing of [true, false])
@@ -188,17 +191,17 @@ for (const [what, interfere] of Object.entries({
 test('a recovery point that another node has found puts a node into recovery mode if its repository lacks the point', async (t) => {
   const { attempt } = await atGate(t);
   await recoveryModeForRepository(database, 2);
-  await assertHeld(attempt(), /that this node cannot read/);
+  await assertRecoveryMode(attempt(), /that this node cannot read/);
   await recoveryModeForRepository(database, FOREIGN_POINT);
-  await assertHeld(attempt(), /a recovery point of another server/);
+  await assertRecoveryMode(attempt(), /a recovery point of another server/);
 });
 
 test('a database is rolled forward only by a node that was serving, and that can claim the repository', async (t) => {
   const { attempt, fallBehind, files } = await atGate(t);
   await fallBehind();
   for (const own of [{ wasServing: false }, { nodes: [] }])
-    await assertHeld(attempt({ own }), /or is a copy/);
-  await assertHeld(
+    await assertRecoveryMode(attempt({ own }), /or is a copy/);
+  await assertRecoveryMode(
     attempt({ repository: withFaults(files, { publish: async () => false }) }),
     /cannot be claimed/,
   );
@@ -208,7 +211,7 @@ test('a database is rolled forward only by a node that was serving, and that can
 test('a recovery point that cannot be applied is not skipped', async (t) => {
   const { attempt, fallBehind } = await atGate(t);
   await fallBehind({ journal: { size: 100 } });
-  await assertHeld(attempt(), /cannot be rolled forward: .* lacks entries/);
+  await assertRecoveryMode(attempt(), /cannot be rolled forward: .* lacks entries/);
 });
 
 test('a wrong seal, a failed engine or a forged row stops a node, but a later domain state in its engines does not', async (t) => {

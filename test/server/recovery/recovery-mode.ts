@@ -6,7 +6,7 @@ import { until } from '../../../tools/cluster/checker.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { endpointOf } from '../../support/server.ts';
 
-export async function startHeld(data: string, args: readonly string[]) {
+export async function startInRecoveryMode(data: string, args: readonly string[]) {
   const child = spawn(
     process.execPath,
     [lockholmMain, 'serve', '--data', data, '--listen', '127.0.0.1:0', ...args],
@@ -17,7 +17,7 @@ export async function startHeld(data: string, args: readonly string[]) {
   );
   const exited = once(child, 'exit');
   let log = '';
-  let isHeld = true;
+  let isInRecoveryMode = true;
   child.stderr.on('data', (chunk) => {
     log += chunk;
   });
@@ -26,13 +26,13 @@ export async function startHeld(data: string, args: readonly string[]) {
   endpoint
     .catch(() => undefined)
     .finally(() => {
-      isHeld = false;
+      isInRecoveryMode = false;
     });
   const stop = async () => void (child.kill('SIGTERM') && (await exited));
   const isSaying = () =>
     callOperator(data, 'GetStatus', {}).catch((error: Error) => /is in recovery mode/.test(error.message));
-  await until('the server is in recovery mode', async () => !isHeld || isSaying());
-  if (isHeld) return { data, endpoint, stop, logged: () => log };
+  await until('the server is in recovery mode', async () => !isInRecoveryMode || isSaying());
+  if (isInRecoveryMode) return { data, endpoint, stop, logged: () => log };
   await stop();
   throw new Error(`the server was not held:\n${log}`);
 }

@@ -11,14 +11,14 @@ import { after, test } from 'node:test';
 import { callOperator, callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { readyPath, recoveringPath, replaceData } from '../../../src/server/backup/replace-data.ts';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
-import { isHeld } from '../../../src/server/backup/stored-recovery-mode.ts';
+import { isInRecoveryMode } from '../../../src/server/backup/stored-recovery-mode.ts';
 import { Client } from '../../../tools/cluster/client.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians } from '../../support/custodians.ts';
 import { createRootKey } from '../../support/nodes.ts';
 import { startProcess } from '../../support/server.ts';
 import { filesIn } from '../backup/site.ts';
-import { startHeld } from './recovery-mode.ts';
+import { startInRecoveryMode } from './recovery-mode.ts';
 import { Ledger } from './site.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-rolled-back-'));
@@ -61,10 +61,10 @@ test('the server enters recovery mode, and one command rolls it forward', async 
 
   await cp(repository, join(folder, 'earlier-repository'), { recursive: true });
   const files = await filesIn(repository);
-  await (await startHeld(data, args)).stop();
+  await (await startInRecoveryMode(data, args)).stop();
   await cp(data, join(folder, 'kept'), { recursive: true, filter: (path) => !path.endsWith('.sock') });
   // This start finds the stored recovery mode.
-  const held = started.adopt(await startHeld(data, args), (open) => open.stop());
+  const held = started.adopt(await startInRecoveryMode(data, args), (open) => open.stop());
   assert.deepEqual(await filesIn(repository), files);
   const waited = await lockholm(['admin', 'wait'], { cwd: folder });
   assert.match(waited.stderr, /is in recovery mode/);
@@ -104,7 +104,7 @@ test('a new repository does not end recovery mode, and keeping the state suspend
     startProcess({ data, args: ['--backup', join(folder, 'repository')] }).then((wrong) => wrong.stop()),
     /check that --backup/,
   );
-  assert.ok(!isHeld(data), 'a start with the former repository stores no hold');
+  assert.ok(!isInRecoveryMode(data), 'a start with the former repository stores no hold');
 });
 
 test('if the server has made changes of its own meanwhile, the accounts stay suspended', async () => {
@@ -112,7 +112,7 @@ test('if the server has made changes of its own meanwhile, the accounts stay sus
   const data = join(folder, 'diverged');
   const alone = await startProcess({ data });
   await createRootKey(data).finally(alone.stop);
-  started.adopt(await startHeld(data, ['--backup', join(folder, 'earlier-repository')]), (open) =>
+  started.adopt(await startInRecoveryMode(data, ['--backup', join(folder, 'earlier-repository')]), (open) =>
     open.stop(),
   );
   const { stdout, stderr } = await lockholm(['recover', '--yes', '--data', data]);
@@ -150,7 +150,7 @@ test('after a copy has run on another machine, one command brings the original b
   await second.stop();
   renameSync(off, original);
 
-  const held = started.adopt(await startHeld(original, args), (open) => open.stop());
+  const held = started.adopt(await startInRecoveryMode(original, args), (open) => open.stop());
   const { code, stderr } = await lockholm(['recover', '--yes', '--data', original]);
   assert.equal(code, 0, stderr);
   const { kms, s3 } = new Client(await held.endpoint, credentials, 1);
@@ -172,7 +172,7 @@ test('with custodians, a disk that is older than its repository stays in recover
   await (await startProcess({ data, args })).stop();
   rmSync(data, { recursive: true });
   renameSync(snapshot, data);
-  await (await startHeld(data, args)).stop();
+  await (await startInRecoveryMode(data, args)).stop();
   await assert.rejects(
     startProcess({ data }).then((alone) => alone.stop()),
     /was found behind its backup repository/,

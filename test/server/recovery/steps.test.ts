@@ -15,9 +15,9 @@ import { placeOperatorSocket } from '../../../src/server/operator/socket.ts';
 import { RECOVERY_MODE_ERROR } from '../../../src/server/recovery/recovery-mode.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 
-const hold = { reason: 'It is behind.', isNode: true, forward: { repository: 'repo', point: 'ff' } };
+const recoveryMode = { reason: 'It is behind.', isNode: true, forward: { repository: 'repo', point: 'ff' } };
 
-async function recover(state: 'held' | 'serving', problems: readonly string[], ...flags: string[]) {
+async function recover(state: 'recovery-mode' | 'serving', problems: readonly string[], ...flags: string[]) {
   await using closing = new AsyncDisposableStack();
   const data = await mkdtemp(join(tmpdir(), 'lockholm-steps-'));
   closing.defer(() => rm(data, { recursive: true }));
@@ -27,14 +27,16 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
     CreateCheckpoint: {},
     DescribeCustodians: { Custodians: 'null' },
     GetStatus: { Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })) },
-    DescribeRecovery: state === 'held' ? { Pending: { RestoredTo: 'noon', UpToDate: true } } : {},
+    DescribeRecovery: state === 'recovery-mode' ? { Pending: { RestoredTo: 'noon', UpToDate: true } } : {},
   };
   const changes: string[] = [];
   const server = createServer(({ url = '' }, response) => {
     const name = url.split('/').at(-1) ?? '';
     if (!(name in answers)) changes.push(name);
-    if (state === 'held' && !existsSync(recoveryChoicePath(data)))
-      response.writeHead(503).end(JSON.stringify({ code: RECOVERY_MODE_ERROR, message: 'held', hold }));
+    if (state === 'recovery-mode' && !existsSync(recoveryChoicePath(data)))
+      response
+        .writeHead(503)
+        .end(JSON.stringify({ code: RECOVERY_MODE_ERROR, message: 'recovery-mode', recoveryMode }));
     else response.end(JSON.stringify(answers[name] ?? { SuspendedAccounts: [], UnsecuredAccounts: [] }));
   });
   closing.defer(() => server.close().closeAllConnections());
@@ -56,8 +58,8 @@ async function recover(state: 'held' | 'serving', problems: readonly string[], .
 }
 
 test('in recovery mode, --yes runs the promotion that was announced, and no other step', async () => {
-  assert.deepEqual((await recover('held', [])).changes, ['PromoteServer']);
-  const { stderr, changes } = await recover('held', ['CheckpointFailing']);
+  assert.deepEqual((await recover('recovery-mode', [])).changes, ['PromoteServer']);
+  const { stderr, changes } = await recover('recovery-mode', ['CheckpointFailing']);
   assert.match(stderr, /another step needs your decision/);
   assert.deepEqual(changes, []);
 });

@@ -19,7 +19,7 @@ import type { TestPostgres } from '../../support/postgres.ts';
 import { processesOf } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
-import { startHeld } from './recovery-mode.ts';
+import { startInRecoveryMode } from './recovery-mode.ts';
 import { Ledger, startSite, untilRecovered } from './site.ts';
 
 await requirePrograms('postgres');
@@ -183,7 +183,7 @@ test('a copy that is started by mistake enters recovery mode, and the original c
   const database = await site.laggingStandby();
   await site.promote(database);
   await ledger.round(kms);
-  const copy = await startHeld(join(site.folder, 'copy'), site.argsFor(database.url));
+  const copy = await startInRecoveryMode(join(site.folder, 'copy'), site.argsFor(database.url));
   const asked = await lockholm(['recover', '--data', copy.data]).finally(copy.stop);
   assert.match(asked.stdout, /behind its backup repository.*is a copy/s);
   assert.equal(asked.code, 1);
@@ -216,7 +216,7 @@ test('with custodians, a node that is given the repository of a drill does not h
   await runApproved(data, 'PromoteServer', { UpToDate: false }).finally(drill.stop);
   const args = site.argsFor(site.url).map((arg) => (arg === site.repository ? repository : arg));
   await assert.rejects(
-    startHeld(join(site.folder, 'mistaken'), args).then((node) => node.stop()),
+    startInRecoveryMode(join(site.folder, 'mistaken'), args).then((node) => node.stop()),
     /the server was not held.*check that --backup/s,
   );
   await kms.createKey({});
@@ -231,10 +231,10 @@ test('with custodians, nodes that were replaced stay in recovery mode when --bac
   await runApproved(data, 'PromoteServer', { UpToDate: true }).finally(successor.stop);
   const late = join(site.folder, 'late');
   const args = site.argsFor(site.url);
-  const replaced = await startHeld(late, args);
+  const replaced = await startInRecoveryMode(late, args);
   await replaced.stop();
   assert.match(replaced.logged(), /Another server has replaced it/);
-  const held = await startHeld(
+  const held = await startInRecoveryMode(
     late,
     args.filter((arg) => !backup.includes(arg)),
   );

@@ -15,7 +15,7 @@ import { sql } from '../../support/postgres.ts';
 import { processesOf } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
-import { startHeld } from './recovery-mode.ts';
+import { startInRecoveryMode } from './recovery-mode.ts';
 import { startSite, untilRecovered } from './site.ts';
 
 await requirePrograms('postgres');
@@ -26,7 +26,7 @@ const [node] = site.nodes as [TestServer];
 const kms = site.kmsAt(node.endpoint);
 const KeyId = (await kms.createKey({})).KeyMetadata?.KeyId;
 const encrypt = () => kms.encrypt({ KeyId, Plaintext: Buffer.from('secret') });
-let newcomer: Awaited<ReturnType<typeof startHeld>> | undefined;
+let newcomer: Awaited<ReturnType<typeof startInRecoveryMode>> | undefined;
 const apiProcesses = () => processesOf(node.pid, 'server/api-process/main');
 const run = (...args: string[]) => lockholm([...args, '--data', node.data]);
 
@@ -71,7 +71,7 @@ test('a lost revocation holds the server, also for a new node, until the custodi
     /is in recovery mode.*lost changes to keys or permissions/.test((await run('status')).stderr),
   );
   await node.stop();
-  newcomer = await startHeld(join(site.folder, 'newcomer'), site.argsFor(site.url));
+  newcomer = await startInRecoveryMode(join(site.folder, 'newcomer'), site.argsFor(site.url));
   const { data, endpoint, stop } = newcomer;
   started.defer(stop);
   const recover = async (...args: string[]) => (await lockholm(['recover', '--data', data, ...args])).stderr;

@@ -124,12 +124,12 @@ test('the owner can keep the role of its administrators, and is told no step tha
   };
   const secure = async (input: object) =>
     (await secureAccount.bind(parts, '').run(input, call, () => undefined)) as SecureAccountResponse;
-  const { Rights, RightsDigest } = await secure({});
+  const { Permissions, PermissionsDigest } = await secure({});
   assert.deepEqual(
-    Rights.flatMap(({ Steps }) => Steps),
+    Permissions.flatMap(({ Steps }) => Steps),
     ['aws iam get-role --role-name administrators'],
   );
-  assert.equal((await secure({ KeepRights: RightsDigest })).IsSecured, true);
+  assert.equal((await secure({ KeepPermissions: PermissionsDigest })).IsSecured, true);
 });
 
 /** The account is not secured, and has `count` stolen access keys. */
@@ -161,11 +161,11 @@ test('an account is secured only by a call that follows the deletion of its stol
     return (await findUnsecuredAccounts(rows, [value])).ids.has(account);
   };
   assert.ok(await isUnsecured());
-  const { Deleted, RightsDigest } = await secure({});
+  const { Deleted, PermissionsDigest } = await secure({});
   assert.equal(Deleted.length, 2);
   assert.equal(await rows.get(accessKeyTable, 'stolen-1'), undefined);
   assert.ok(await isUnsecured());
-  await secure({ KeepRights: RightsDigest });
+  await secure({ KeepPermissions: PermissionsDigest });
   assert.ok(!(await isUnsecured()));
 });
 

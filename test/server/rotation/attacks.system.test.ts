@@ -9,7 +9,7 @@ import { ArchiveWriter, openArchive } from '../../../src/server/backup/repositor
 import { folderRepository } from '../../../src/server/backup/repository/folder.ts';
 import type { RecoveryPoint } from '../../../src/server/backup/repository/recovery-point.ts';
 import { listNumbered, pointName } from '../../../src/server/backup/repository/repository.ts';
-import { isHeld } from '../../../src/server/backup/stored-recovery-mode.ts';
+import { isInRecoveryMode } from '../../../src/server/backup/stored-recovery-mode.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
 import { element, succeeded } from '../../support/any-service.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
@@ -72,7 +72,7 @@ test('a replaced server stops, although its successor has rotated the seal, but 
   await callUnchecked(successor.data, 'PruneBackup', {});
   await successor.stop();
   await refusesToStart(site);
-  assert.ok(isHeld(site.path('data')));
+  assert.ok(isInRecoveryMode(site.path('data')));
 });
 
 test('a server that was replaced in the middle of its rotation stops', async (t) => {
@@ -84,17 +84,17 @@ test('a server that was replaced in the middle of its rotation stops', async (t)
   await successor.stop();
   await beginRotation(site.path('seal'));
   await refusesToStart(site);
-  assert.ok(!isHeld(site.path('data')), 'a point that could be forged stores no hold');
+  assert.ok(!isInRecoveryMode(site.path('data')), 'a point that could be forged stores no hold');
 });
 
-test('a copy of the seal from the middle of a rotation opens later backups, with their unattended HSMs', async () => {
+test('a copy of the seal from the middle of a rotation opens later backups, with their auto-unlock HSMs', async () => {
   await using site = await startSite();
   await site.server().stop();
   await beginRotation(site.path('seal'));
   const copy = readFileSync(site.path('seal'));
   await site.use('data');
   const user = new HsmUser(site.server());
-  await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
+  await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] });
   user.close();
   await site.operator('PruneBackup');
   const opens = async (name: string) => {

@@ -5,7 +5,7 @@ import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import type { SealState } from '../../../src/keys/seal/state.ts';
 import { createBackoff } from '../../support/polling.ts';
 
-export const keepers = await Promise.all(
+export const shareHolders = await Promise.all(
   ['ana', 'ben', 'cho'].map(async (Name) => {
     const identity = await generateX25519Identity();
     return { Name, identity, Recipient: await identityToRecipient(identity) };
@@ -15,13 +15,13 @@ export const keepers = await Promise.all(
 export const twoOfThree = {
   Kind: 'quorum',
   Threshold: 2,
-  Custodians: keepers.map(({ Name, Recipient }) => ({ Name, Recipient })),
+  Holders: shareHolders.map(({ Name, Recipient }) => ({ Name, Recipient })),
 } as const;
 
 /** Returns a share holder's decrypted share of the newest quorum. */
 export async function shareOf(name: string, { Slots }: SealState): Promise<string> {
-  const share = Slots.flatMap(({ Custodians = [] }) => Custodians).findLast(({ Name }) => Name === name);
-  const identity = keepers.find(({ Name }) => Name === name)?.identity ?? '';
+  const share = Slots.flatMap(({ Holders = [] }) => Holders).findLast(({ Name }) => Name === name);
+  const identity = shareHolders.find(({ Name }) => Name === name)?.identity ?? '';
   return (await decryptWithIdentities(identity, share?.Share ?? '')) ?? assert.fail(`${name} has no share`);
 }
 

@@ -235,7 +235,7 @@ test('the opening of the seal is journalled, unless its own file opened it', asy
     ['file', 0],
     ['command', 1],
   ] as const) {
-    await recordOpening({ ...rotatingSeal, OpenedBy: { Slot, Custodians: [] } }, site);
+    await recordOpening({ ...rotatingSeal, OpenedBy: { Slot, Holders: [] } }, site);
     assert.equal(await countEntries(), before + entries);
   }
 });

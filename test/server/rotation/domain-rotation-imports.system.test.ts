@@ -5,10 +5,10 @@ import { domainKeyOf } from '../../../src/keys/engine/protocol/token-header.ts';
 import { rotationStatus, scheduleRotation } from '../../../src/server/rotation/domain-keys/rotation.ts';
 import { importKeyTable } from '../../../src/server/services/kms/import-keys.ts';
 import { oaep } from '../../support/wrapping.ts';
-import { call, eventually, startLoneNode } from '../operator/node.ts';
+import { call, eventually, startSingleNode } from '../operator/node.ts';
 
 test('an import key outlives the rotation of the domain key', async () => {
-  const { node, stop } = await startLoneNode();
+  const { node, stop } = await startSingleNode();
   try {
     const made = (await call(node, 'CreateKey', { Origin: 'EXTERNAL' })) as {
       KeyMetadata: { KeyId: string };

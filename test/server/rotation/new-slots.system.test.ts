@@ -18,19 +18,19 @@ const operator = await startOperator({
 });
 after(() => operator.stop());
 
-const [ana, ben, cho] = twoOfThree.Custodians;
+const [ana, ben, cho] = twoOfThree.Holders;
 const refusals = {
   'gives one recipient two shares': [
-    { Custodians: [ana, ben, { ...cho, Recipient: ana?.Recipient }] },
+    { Holders: [ana, ben, { ...cho, Recipient: ana?.Recipient }] },
     /of cho is listed twice/,
   ],
   'repeats a recipient in capitals': [
-    { Custodians: [ana, ben, { ...cho, Recipient: ana?.Recipient.toUpperCase() }] },
+    { Holders: [ana, ben, { ...cho, Recipient: ana?.Recipient.toUpperCase() }] },
     /recipient/i,
   ],
-  'lists a name twice': [{ Custodians: [ana, ben, { ...cho, Name: 'ana' }] }, /of ana is listed twice/],
+  'lists a name twice': [{ Holders: [ana, ben, { ...cho, Name: 'ana' }] }, /of ana is listed twice/],
   'has an invalid recipient': [
-    { Custodians: [ana, ben, { ...cho, Recipient: 'age1abc' }] },
+    { Holders: [ana, ben, { ...cho, Recipient: 'age1abc' }] },
     /of cho is not a public key/,
   ],
   'is declared off the disk': [{ OffDisk: true }, /Only a command or pkcs11 slot/],

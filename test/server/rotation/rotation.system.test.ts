@@ -1,4 +1,4 @@
-/** `seal rotate` on a server with backups, an unattended HSM and custodians. The tests run in order. */
+/** `seal rotate` on a server with backups, an auto-unlock HSM and custodians. The tests run in order. */
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -76,7 +76,7 @@ async function nothingIsLost(): Promise<void> {
 }
 
 const user = new HsmUser(site.server());
-const { id: cluster, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
+const { id: cluster, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] });
 await user.hsmReaches(cluster, await user.createHsm(cluster, ZONES[1]), 'ACTIVE');
 await (await user.login(cluster, hsm)).call('createUser', {
   user: 'kmsuser',

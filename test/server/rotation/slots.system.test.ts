@@ -33,7 +33,7 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { createToken, tokenPrograms } from '../../support/tokens.ts';
 import { root } from '../../system/clients/environment.ts';
 import { until } from '../backup/site.ts';
-import { keepers, sealWhen, sendShares, shareOf, twoOfThree } from './commands.ts';
+import { sealWhen, sendShares, shareHolders, shareOf, twoOfThree } from './commands.ts';
 
 await requirePrograms('age', 'bash', 'python-clients', 'swtpm', 'tpm2_hmac', ...tokenPrograms);
 
@@ -110,10 +110,10 @@ const problemOf = async (data: string): Promise<string> =>
 test('two of three share holders unseal a server, which is alive and not ready until then', async (t) => {
   const site = await startSealed(
     t,
-    Object.fromEntries(keepers.map(({ Name, Recipient }) => [Name.toUpperCase(), Recipient])),
+    Object.fromEntries(shareHolders.map(({ Name, Recipient }) => [Name.toUpperCase(), Recipient])),
   );
   const { data, folder } = site;
-  for (const { Name, identity } of keepers)
+  for (const { Name, identity } of shareHolders)
     writeFileSync(join(folder, `${Name}.key`), `# a comment\n${identity}\n`);
   assert.match(
     await site.shell(blocks('Manual unseal with Shamir shares', 'sh')),
@@ -221,7 +221,7 @@ for (const kind of ['softhsm-cbc', 'nss'] as const)
       );
       const marked = statSync(join(data, 'seal-pin-refused')).mtimeMs;
       await sendShares(data, 'ana', 'ben');
-      await sealWhen(data, () => existsSync(join(data, 'front-lock.pid')));
+      await sealWhen(data, () => existsSync(join(data, 'api-lock.pid')));
       await until(() =>
         site.operator('GetStatus').then(
           () => true,

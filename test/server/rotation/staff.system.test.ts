@@ -17,7 +17,7 @@ import { lockholm } from '../../support/command-line.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { slotState } from '../../support/seal.ts';
 import { startServer } from '../../support/server.ts';
-import { keepers, sealWhen, sendShares, twoOfThree } from './commands.ts';
+import { sealWhen, sendShares, shareHolders, twoOfThree } from './commands.ts';
 
 await requirePrograms('systemd-socket-activate');
 
@@ -25,7 +25,7 @@ const NOBODY = 65534;
 const SHARE = 'lockholm-share-v1 quorum-1 ana AAAA\n';
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-seal-'));
 after(() => rmSync(folder, { recursive: true }));
-const ana = keepers[0] ?? assert.fail();
+const ana = shareHolders[0] ?? assert.fail();
 const identity = join(folder, 'ana.key');
 writeFileSync(identity, ana.identity);
 
@@ -33,7 +33,7 @@ writeFileSync(identity, ana.identity);
 async function falseServer(t: TestContext, secret: string) {
   const data = mkdtempSync(join(folder, 'false-'));
   const custodian = { ...ana, Share: await encryptToRecipient(ana.Recipient, secret), Received: false };
-  const state = { Sealed: true, Slots: [slotState('quorum', { Threshold: 2, Custodians: [custodian] })] };
+  const state = { Sealed: true, Slots: [slotState('quorum', { Threshold: 2, Holders: [custodian] })] };
   const received: string[] = [];
   const server = createServer(async (request, response) => {
     if (request.url === '/Unseal') received.push(await text(request));

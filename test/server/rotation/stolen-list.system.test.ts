@@ -22,11 +22,11 @@ async function remainingIn(data: string) {
   return remaining.filter(({ name }) => name !== 'renewal');
 }
 
-test('an unattended cluster with its key and password is listed, and the authority until it is replaced', async () => {
+test('an auto-unlock cluster with its key and password is listed, and the authority until it is replaced', async () => {
   await using site = await startSite();
   const data = site.path('data');
   const user = new HsmUser(site.server());
-  const { id, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
+  const { id, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] });
   await user.hsmReaches(id, await user.createHsm(id, ZONES[1]), 'ACTIVE');
   const kms = kmsClient(site.server());
   const { arn, store } = await keyInStore({ kms }, user, id, hsm);

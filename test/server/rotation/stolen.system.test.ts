@@ -301,7 +301,7 @@ test('once the list is empty the thief reads nothing new, and what it stole stay
     const { Level, Next } = await ask(subject);
     assert.deepEqual(
       [Level, Next],
-      ['for-ever', 'Nothing is left to do. What was stolen stays exposed permanently.'],
+      ['permanently', 'Nothing is left to do. What was stolen stays exposed permanently.'],
     );
   }
   mounted[Symbol.dispose]();

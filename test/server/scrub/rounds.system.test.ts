@@ -30,6 +30,6 @@ test(
       (_, outcomes) => results.push(...outcomes.map(({ result }) => result)),
     );
     assert.deepEqual([results.length, ...results.slice(-2)], [KINDS.length, 'named', 'named']);
-    assert.ok(results.includes('mended'));
+    assert.ok(results.includes('repaired'));
   },
 );

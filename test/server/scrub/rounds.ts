@@ -37,7 +37,7 @@ const TENANT_TABLE = /^(?:key|material|alias|iam|access-key|bucket|object|s3-roo
 const TAMPERED = { refusesRows: true };
 
 /** `harmless`: nothing needed the bytes, or the server rewrote them. `named`: the printed step recovered. */
-export type Result = 'mended' | 'harmless' | 'named';
+export type Result = 'repaired' | 'harmless' | 'named';
 
 export const allHits: readonly (Hit | DoubleHit)[] = [...singleHits, ...doubleHits];
 
@@ -196,7 +196,7 @@ class Game {
     return done.map(({ kind, description, repair }) => ({
       kind,
       description,
-      result: repairs.some((each) => each.startsWith(repair)) ? 'mended' : 'harmless',
+      result: repairs.some((each) => each.startsWith(repair)) ? 'repaired' : 'harmless',
     }));
   }
 
@@ -238,7 +238,7 @@ class Game {
     await this.#restoreBeside((losses) => requireNamed(losses.filter((loss) => !known.has(loss))), !isLog);
     for (const file of files) this.#hitFiles.add(file);
     await resolve();
-    if ((await callOperator(this.#data, 'CheckRows', {})).Held) await this.#start();
+    if ((await callOperator(this.#data, 'CheckRows', {})).RecoveryMode) await this.#start();
     const { code, stderr, Damage, Checks } = await scrub(this.#data);
     assert.equal(code, 0, JSON.stringify({ stderr, Damage, Checks }));
     await this.#site.saved();
@@ -265,7 +265,7 @@ class Game {
     const { code, stderr } = await scrub(this.#data);
     assert.deepEqual([code, /lockholm recover/.test(stderr)], [1, true], stderr);
     await followRecover(this.#data);
-    if ((await callOperator(this.#data, 'CheckRows', {})).Held) await this.#start();
+    if ((await callOperator(this.#data, 'CheckRows', {})).RecoveryMode) await this.#start();
   }
 
   async #restoreBeside(checkLosses = requireNone, hasWholeLog = true): Promise<void> {

@@ -22,7 +22,7 @@ const count = Number(values.hits);
 const drawn = drawHits(values.seed, count * 1000).filter(({ kind }) => kind.startsWith(values.kind));
 const { below } = seeded(`stops ${values.seed}`);
 const rounds = packRounds(drawn.slice(0, count), () => values.stopped || below(STOPPED_ONE_IN) === 0);
-const RESULTS: readonly Result[] = ['mended', 'harmless', 'named'];
+const RESULTS: readonly Result[] = ['repaired', 'harmless', 'named'];
 const played: Outcome[] = [];
 try {
   await playRounds(values.seed, rounds, (round, outcomes) => {

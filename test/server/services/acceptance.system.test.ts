@@ -144,7 +144,7 @@ for (const { name: service, resources } of services) {
       for (const { type } of resources.filter(({ tags }) => tags !== 'none'))
         assert.ok(
           (await taggedArns(call, type)).some((arn) => denied.has(arn)),
-          `no operation is authorised against a ${type}`,
+          `no operation is authorized against a ${type}`,
         );
     });
 
@@ -156,9 +156,9 @@ for (const { name: service, resources } of services) {
   });
 }
 
-// Written samples also name resources that AWS does not authorise against, such as the key of ListAliases.
+// Written samples also name resources that AWS does not authorize against, such as the key of ListAliases.
 for (const { name: service } of services.filter(hasDerivedSamples))
-  test(`${service}: an operation that names a resource is authorised against it`, async () => {
+  test(`${service}: an operation that names a resource is authorized against it`, async () => {
     await denyIf('aws:ResourceTag/env');
     const names: unknown[] = (await taggedArns(call, service)).flatMap((arn) => [
       arn,

@@ -68,7 +68,7 @@ const create = (Tags: readonly object[], present?: object) => {
   );
 };
 
-test('creating a resource whose name is taken is authorised with the stored tags and policy', async () => {
+test('creating a resource whose name is taken is authorized with the stored tags and policy', async () => {
   const present = { policy: 'text', tags: [{ Key: 'env', Value: 'prod' }] };
   const [target] = (await create([{ Key: 'env', Value: 'test' }], present)).targets;
   assert.deepEqual(target?.conditions?.('aws:resourcetag/env'), ['prod']);

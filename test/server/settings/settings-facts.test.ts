@@ -4,9 +4,9 @@ import { file, load, problems } from './settings-fixture.ts';
 
 test('declared facts name who declared them and when', () => {
   const config = file(`facts:
-  - fact: law
+  - fact: jurisdiction
     party: operator
-    law: EU
+    jurisdiction: EU
     declared-by: Head of compliance
     declared-at: 2026-11-24T09:30:00+01:00
   - { fact: chooses, party: deployer, process: engine, mode: auto, declared-by: A, declared-at: 2026-11-24 }
@@ -14,8 +14,8 @@ test('declared facts name who declared them and when', () => {
 `);
   assert.deepEqual(load({ config }).facts, [
     {
-      fact: 'law',
-      about: { party: 'operator', law: 'EU' },
+      fact: 'jurisdiction',
+      about: { party: 'operator', jurisdiction: 'EU' },
       declaredBy: 'Head of compliance',
       declaredAt: '2026-11-24T09:30:00+01:00',
     },
@@ -40,27 +40,36 @@ test('a fact with missing or extra fields is refused with its line number', () =
   const by = 'declared-by: A, declared-at: 2026-11-24';
   const cases: readonly (readonly [fact: string, wanted: RegExp])[] = [
     [
-      `{ fact: lwa, ${by} }`,
-      /^lockholm\.yaml:3: facts: .* fact must be one of party, law, .*\(did you mean "law"\?\)$/,
+      `{ fact: jurisdicton, ${by} }`,
+      /^lockholm\.yaml:3: facts: .* fact must be one of party, jurisdiction, .*\(did you mean "jurisdiction"\?\)$/,
     ],
-    [`{ fact: law, party: p, ${by} }`, /law needs law$/],
-    [`{ fact: law, party: p, law: EU, declared-at: 2026-11-24 }`, /law needs declared-by$/],
-    [`{ fact: law, party: p, law: EU, lwa: x, ${by} }`, /not "lwa" \(did you mean "law"\?\)$/],
-    [`{ fact: law, party: 7, law: EU, ${by} }`, /party must be a string of 1 to 500 characters/],
+    [`{ fact: jurisdiction, party: p, ${by} }`, /jurisdiction needs jurisdiction$/],
+    [
+      `{ fact: jurisdiction, party: p, jurisdiction: EU, declared-at: 2026-11-24 }`,
+      /jurisdiction needs declared-by$/,
+    ],
+    [
+      `{ fact: jurisdiction, party: p, jurisdiction: EU, jurisdicton: x, ${by} }`,
+      /not "jurisdicton" \(did you mean "jurisdiction"\?\)$/,
+    ],
+    [
+      `{ fact: jurisdiction, party: 7, jurisdiction: EU, ${by} }`,
+      /party must be a string of 1 to 500 characters/,
+    ],
     [`{ fact: chooses, party: p, process: x, mode: never, ${by} }`, /mode must be one of auto, tenant$/],
     [`{ fact: sealedmem, host: this, ${by} }`, /fact must be one of (?!.*sealedmem)/],
     [`{ fact: approve, act: use, group: [a], k: 1, ${by} }`, /fact must be one of (?!.*approve)/],
     [`{ fact: quorum, secret: seal, k: none, ${by} }`, /k must be an integer from 1 to 9999$/],
     [`{ fact: place, place: p, kind: backup, until: soon, ${by} }`, /until must be a date such as/],
     [
-      `{ fact: law, party: p, law: EU, declared-by: A, declared-at: last week }`,
+      `{ fact: jurisdiction, party: p, jurisdiction: EU, declared-by: A, declared-at: last week }`,
       /declared-at must be a date such as/,
     ],
     [
-      `{ fact: law, party: p, law: EU, declared-by: A, declared-at: 2026-13-45 }`,
+      `{ fact: jurisdiction, party: p, jurisdiction: EU, declared-by: A, declared-at: 2026-13-45 }`,
       /declared-at must be a date such as/,
     ],
-    ['law', /a fact, such as/],
+    ['jurisdiction', /a fact, such as/],
   ];
   for (const [fact, wanted] of cases) assert.match(said(fact), wanted, fact);
 });

@@ -94,9 +94,9 @@ describe('a confined API process', { skip: landlockAbi() === 0 && 'needs Landloc
     assert.match(cured.gained.link, /^EACCES.*symlink/);
   });
 
-  test('cannot copy the keys of an unattended cluster', () => {
+  test('cannot copy the keys of an auto-unlock cluster', () => {
     assert.equal(uncured.gained.hsmKeys, 'what the tenant encrypted');
-    assert.equal(cured.gained.hsmKeys, 'the host connects no HSM to the front');
+    assert.equal(cured.gained.hsmKeys, 'the host connects no HSM to the API process');
   });
 
   test("cannot read an HSM's files, or remove its rollback mark", () => {

@@ -39,7 +39,7 @@ after(async () => {
   await server.stop();
   rmSync(folder, { recursive: true });
 });
-const { id: cluster, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
+const { id: cluster, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] });
 
 /** Starts the server again, and returns the id of the cluster's HSM once that is active. */
 async function resume(prepare?: () => Promise<unknown>): Promise<string> {

@@ -9,8 +9,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 
-type Name = 'front' | 'fast' | 'slow';
-const names: readonly Name[] = ['front', 'fast', 'slow'];
+type Name = 'api-process' | 'fast' | 'slow';
+const names: readonly Name[] = ['api-process', 'fast', 'slow'];
 const fixture = join(import.meta.dirname, '../../support/supervisor-fixture.ts');
 let folder = '';
 let supervisor: ChildProcess | undefined;
@@ -100,7 +100,7 @@ for (const stopped of [['fast'], ['slow'], ['fast', 'slow']] as const) {
       assert.equal(read(`silent-${lane}`), 'true');
     }
     assert.match(await served(), /^[0-9a-f]{32}$/);
-    assert.equal((await pids()).front, before.front);
+    assert.equal((await pids())['api-process'], before['api-process']);
   });
 }
 
@@ -110,8 +110,8 @@ test('an API process that does not answer is restarted, and the engines continue
   start();
   await served();
   const before = await pids();
-  process.kill(before.front, 'SIGSTOP');
-  await until('the end of the front', () => (alive(before.front) ? undefined : true));
+  process.kill(before['api-process'], 'SIGSTOP');
+  await until('the end of the API process', () => (alive(before['api-process']) ? undefined : true));
   assert.match(await served(), /^[0-9a-f]{32}$/);
   const after = await pids();
   assert.deepEqual([after.fast, after.slow], [before.fast, before.slow]);

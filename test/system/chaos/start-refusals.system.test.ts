@@ -54,7 +54,7 @@ const serve = (path: string) =>
  * Locks and the endpoint's address say who runs now. What SQLite lays beside a store that it looks into is
  * empty.
  */
-const PASSING = /^(?:(?:front-)?lock\.(?:db|db-journal|pid)|operator\.sock|lockholm\.db-(?:shm|wal))$/;
+const PASSING = /^(?:(?:api-)?lock\.(?:db|db-journal|pid)|operator\.sock|lockholm\.db-(?:shm|wal))$/;
 
 const contents = (path: string): ReadonlyMap<string, string> =>
   new Map(
@@ -194,7 +194,7 @@ it('a server that refused to start does start once the cause is fixed', async ()
 });
 
 it('an abandoned journal is replaced by a new one, and this is reported', async () => {
-  const path = join(folder, 'given-up');
+  const path = join(folder, 'marked-lost');
   cpSync(data, path, { recursive: true });
   const before = await readJournal(data);
   rmSync(join(path, 'journal'), { recursive: true });

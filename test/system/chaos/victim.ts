@@ -8,7 +8,7 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { kill, type Part, partsOf, survivors } from './processes.ts';
 
 /** `engines`: both at once. `start`: the server, and the one that is started next before it serves. */
-export const targets = ['server', 'front', 'fast', 'slow', 'engines', 'start'] as const;
+export const targets = ['server', 'api-process', 'fast', 'slow', 'engines', 'start'] as const;
 export type Target = (typeof targets)[number];
 
 const TIMEOUT_MS = 20_000;

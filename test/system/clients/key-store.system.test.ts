@@ -131,7 +131,7 @@ test('the SDK for JavaScript reconnects a store with a new password and uses its
 
 test('a store is reconnected after the API process is killed', async () => {
   killProcesses(server.pid, API_PROCESS);
-  await waitFor('the next front', decryptsNow);
+  await waitFor('the next API process', decryptsNow);
 });
 
 test('killing the API process at any point of a connect or disconnect loses nothing', async () => {
@@ -156,7 +156,7 @@ test('killing the API process at any point of a connect or disconnect loses noth
 async function killApiProcess(): Promise<void> {
   const before = processesOf(server.pid, API_PROCESS);
   killProcesses(server.pid, API_PROCESS);
-  await waitFor('another front', async () => {
+  await waitFor('another API process', async () => {
     const now = processesOf(server.pid, API_PROCESS);
     if (now.length === 0 || now.some((pid) => before.includes(pid))) return undefined;
     return (await fetch(`${server.endpoint}/healthz`).catch(() => undefined))?.ok || undefined;

@@ -63,6 +63,6 @@ test('every command on the page works', async () => {
     await readFile(join(folder, 'report.html'), 'utf8'),
     /<h1>Who can read your data without your cooperation\?<\/h1>.*Default encryption/s,
   );
-  assert.match(stdout, /^"for-ever"$/m);
-  assert.match(stdout, /thief-of-disk, material: Yes, permanently/);
+  assert.match(stdout, /^"permanently"$/m);
+  assert.match(stdout, /attacker-with-disk, material: Yes, permanently/);
 });

@@ -1,5 +1,5 @@
 /**
- * Three administrators, an engineer and a keeper follow docs/kms/hsm-quorum-authentication.md. Each has a
+ * Three administrators, an engineer and a holder follow docs/kms/hsm-quorum-authentication.md. Each has a
  * home folder and a password of their own. The tests run in their order.
  */
 import assert from 'node:assert/strict';
@@ -128,7 +128,7 @@ test('the command says what a quorum still lacks, and then how to keep the unloc
   clusterId = ClusterId;
   await writeFile(path('customerCA.crt'), savedSecrets().trustAnchor ?? '');
   // Each saved profile has only the second HSM, whereas admin's commands reach the first.
-  for (const home of ['bob', 'carol', 'alice', 'keeper'])
+  for (const home of ['bob', 'carol', 'alice', 'holder'])
     await run(`lockholm hsm info --trust-anchor customerCA.crt --hsm ${Hsms[1]?.EniIp}`, { home });
   await run('lockholm hsm user create --username alice --role crypto-user', {
     env: { LOCKHOLM_HSM_NEW_PASSWORD: 'alice-password' },
@@ -289,17 +289,17 @@ test('one administrator cannot add another, and the repeated command finds the H
   assert.match(await run(`${create} --hsm ${other} --hsm ${one}`, { env }), /dave can approve only after/);
 });
 
-test('the keeper gets a new unlock code, which is in no file of an administrator', async () => {
-  await approveAs('carol', await run(replaceCode, { home: 'keeper', exitCode: 1 }));
-  const output = await run(replaceCode, { home: 'keeper' });
+test('the holder gets a new unlock code, which is in no file of an administrator', async () => {
+  await approveAs('carol', await run(replaceCode, { home: 'holder', exitCode: 1 }));
+  const output = await run(replaceCode, { home: 'holder' });
   unlockCode = /New unlock code: (\S+)/.exec(output)?.[1] ?? '';
-  assert.match(output, /change-password --user bob.*Key=lockholm:secrets-on,Value=keeper/s);
+  assert.match(output, /change-password --user bob.*Key=lockholm:secrets-on,Value=holder/s);
   assert.notEqual(savedSecrets().unlockCode, unlockCode);
   await writeFile(secretsFile(), formatSecrets({ ...savedSecrets(), unlockCode: undefined }));
 
   const image = async () => (await api.call(own, 'GetHsmImage', { ClusterId: clusterId })).Image;
   const tagged = Date.now();
-  const TagList = [{ Key: 'lockholm:secrets-on', Value: 'keeper' }];
+  const TagList = [{ Key: 'lockholm:secrets-on', Value: 'holder' }];
   await api.call(cloudhsm, 'TagResource', { ResourceId: clusterId, TagList });
   await waitFor(
     'a backup under the new code',

@@ -166,7 +166,7 @@ after(async () => {
 
 const blocks = shellBlocks('docs/deployment/key-host.md');
 const [setUpHost, setUpServer, moveToHost, moveServer, permit, rotate, renewCopy] = blocks;
-const [cutOff, newCode, addCode, showUses, secondHost, drillWithSecond, ...unused] = blocks.slice(7);
+const [revokeAccess, newCode, addCode, showUses, secondHost, drillWithSecond, ...unused] = blocks.slice(7);
 const lostBlock = (page: string, machine: string) =>
   shellBlocks(`docs/${page}.md`).find((block) => block.startsWith(`# On the new ${machine}\n`));
 
@@ -227,7 +227,7 @@ describe('a new server with a key host', () => {
     ]);
     const [init = ''] = /^lockholm init.*/m.exec(setUpHost ?? '') ?? [];
     assert.match(await keyHost.expect(0, init), /nothing was changed/);
-    assert.match(await keyHost.expect(2, `${init} --law DE`), /--law is for a server/);
+    assert.match(await keyHost.expect(2, `${init} --jurisdiction DE`), /--jurisdiction is for a server/);
   });
 
   test('init refuses a key host that is not there, and a seal beside one, before it writes anything', async () => {
@@ -267,9 +267,9 @@ describe('a new server with a key host', () => {
   });
 
   test('one command cuts the server off, and a new code resumes it', async () => {
-    assert.match(await server.expect(2, 'lockholm machine cut-off'), /Run this on its key host/);
+    assert.match(await server.expect(2, 'lockholm machine revoke-access'), /Run this on its key host/);
     assert.match(await follow(showUses), /^arn:aws:kms:\S+ +ENCRYPT_DECRYPT +\S+ +used$/m);
-    assert.match(await follow(cutOff), /^Disconnected 127\.0\.0\.1.*protects keys, not data/s);
+    assert.match(await follow(revokeAccess), /^Disconnected 127\.0\.0\.1.*protects keys, not data/s);
     assert.match(await server.expect(1, 'lockholm backup drill'), /has another pre-shared key/);
     assert.match(
       await server.expect(1, 'lockholm status'),
@@ -290,7 +290,7 @@ describe('a new server with a key host', () => {
 
   test('a server that was cut off while the key host was stopped stays so', async () => {
     await keyHost.stop();
-    await follow(cutOff);
+    await follow(revokeAccess);
     await keyHost.start();
     assert.match(await server.expect(1, 'lockholm backup drill'), /has another pre-shared key/);
     await follow(newCode, addCode);
@@ -310,9 +310,9 @@ describe('a new server with a key host', () => {
   test('the data is read after the server is lost, and the new one has no seal', async () => {
     await server.replace('media/safe', 'mnt/backups');
     const restore = 'lockholm init --restore /media/safe/lockholm';
-    assert.match(await server.expect(2, restore), /lockholm machine cut-off/);
+    assert.match(await server.expect(2, restore), /lockholm machine revoke-access/);
     await follow(
-      cutOff,
+      revokeAccess,
       newCode,
       lostBlock('operations/disaster-recovery', 'server')?.replace(restore, 'echo CODE | $& --machine -'),
     );

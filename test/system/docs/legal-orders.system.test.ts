@@ -84,7 +84,7 @@ test('orders are produced, delayed, rejected and counted, as the page says', asy
 
   const run = (line: string) => lockholm(line.split(' '), { cwd, env });
   const recipient = execFileSync('age-keygen', ['-y', 'court.key'], { cwd }).toString().trim();
-  const open = `orders open s3://mail --account 000000000000 --authority Court --law US --basis warrant --document warrant.pdf --recipient ${recipient}`;
+  const open = `orders open s3://mail --account 000000000000 --authority Court --jurisdiction US --basis warrant --document warrant.pdf --recipient ${recipient}`;
 
   await t.test('a mistake in the options of the request records no order', async () => {
     assert.match((await run(`${open} --key ana --by ben --yes`)).stderr, /in the rules: ana, ben, cho/);

@@ -14,7 +14,7 @@ import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
 import { initRepository } from '../../../src/server/backup/repository/folder.ts';
 import { until } from '../../server/backup/site.ts';
-import { startHeld } from '../../server/recovery/recovery-mode.ts';
+import { startInRecoveryMode } from '../../server/recovery/recovery-mode.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
@@ -83,7 +83,14 @@ test('a database is restored, and one that was put back is held until it is kept
   for (let i = 0; i < 30; i++) await kmsOf(unaware.endpoint, credentials).listKeys({});
   await unaware.stop();
   await sql(past, 'UPDATE lockholm.head SET position = position + 1000');
-  const held = await startHeld(join(cwd, 'held'), ['--seal', seal, '--backup', repository, '--store', past]);
+  const held = await startInRecoveryMode(join(cwd, 'held'), [
+    '--seal',
+    seal,
+    '--backup',
+    repository,
+    '--store',
+    past,
+  ]);
   const asked = await lockholm(['recover', '--yes', '--data', held.data]).finally(held.stop);
   assert.match(
     held.logged() + asked.stderr,

@@ -115,7 +115,7 @@ test('every command on the page works', { timeout: 300_000 }, async () => {
     );
   }
   for (const expected of [
-    /law\(hosting company, EU\), by Head of compliance/,
+    /jurisdiction\(hosting company, EU\), by Head of compliance/,
     /alias\/payroll/,
     /is Inactive/,
   ]) {

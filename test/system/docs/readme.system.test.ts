@@ -121,7 +121,7 @@ for (const [feature = '', example = ''] of tableRows('README.md', 'Feature')) {
 }
 
 test('the provider cannot read the file once the server is declared as self-hosted', async () => {
-  await run('lockholm custody declare --self-hosted yes --provider nobody --law DE');
+  await run('lockholm custody declare --self-hosted yes --provider nobody --jurisdiction DE');
   assert.match(await run('lockholm custody ask provider s3://papers/plan.txt'), /^No\./);
 });
 

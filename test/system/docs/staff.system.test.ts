@@ -121,7 +121,7 @@ test("a tenant's custody answer counts the quorum once its older access keys are
   const Subject = (await acme.call(kms, 'CreateKey', {})).KeyMetadata?.Arn ?? '';
   const ask = () => acme.call(model, 'AskCustody', { Who: 'staff', Subject });
   const { Level, Notes } = await ask();
-  assert.equal(Level, 'for-now');
+  assert.equal(Level, 'until-revoked');
   assert.doesNotMatch(Notes.join(), /unjustified/);
   for (const [id] of Notes.join().matchAll(/AKIA\w+/g))
     await callUnchecked(folder, 'UpdateAccessKey', { AccessKeyId: id, Status: 'Inactive' });
@@ -131,5 +131,5 @@ test("a tenant's custody answer counts the quorum once its older access keys are
     GranteePrincipal: 'arn:aws:iam::000000000000:root',
     Operations: ['Decrypt'],
   });
-  assert.equal((await ask()).Level, 'for-now');
+  assert.equal((await ask()).Level, 'until-revoked');
 });

@@ -29,7 +29,7 @@ const SSH = `ssh -p ${sshPort} -o StrictHostKeyChecking=no -o UserKnownHostsFile
 
 await server.run(`
   lockholm init --listen 127.0.0.1:${sshPort + 1} --admin-listen 127.0.0.1:${sshPort + 2} \\
-    --public-url https://localhost:${sshPort + 1} --backup /mnt/backups/lockholm --law DE --provider nobody
+    --public-url https://localhost:${sshPort + 1} --backup /mnt/backups/lockholm --jurisdiction DE --provider nobody
   setsid runuser -u lockholm -- lockholm serve --config /etc/lockholm.yaml > server.log 2>&1 < /dev/null &
   getent passwd sshd || useradd --system sshd
   mkdir /run/sshd /var/empty
@@ -57,7 +57,7 @@ const hashOf = (folder: string) => vault.run(`tar -c -C /mnt/copies ${folder} | 
 async function declaredHolders(): Promise<string[]> {
   const { Facts } = JSON.parse(await server.run('lockholm status --json 2> /dev/null || true'));
   return Facts.flatMap(({ Fact, About }: { Fact: string; About: Record<string, string> }) =>
-    Fact === 'reader' && About.place === 'backup:pulled' ? About.party : [],
+    Fact === 'reader' && About.place === 'backup:off-site' ? About.party : [],
   );
 }
 
@@ -116,17 +116,17 @@ test('no access is granted without the holder, the provider and their jurisdicti
   for (const [flags, message] of [
     ['--holder us', /--provider </],
     ['--holder nobody --provider nobody', /--holder is not valid/],
-    ['--holder us --provider Acme', /--provider-law </],
-    ['--holder us --holder-law CH --provider nobody', /--holder-law needs/],
+    ['--holder us --provider Acme', /--provider-jurisdiction </],
+    ['--holder us --holder-jurisdiction CH --provider nobody', /--holder-jurisdiction needs/],
   ] as const)
     assert.match(await server.run(`${ADD_BACKUP} ${flags}`, { code: 2, input: vaultCode }), message);
   assert.equal(await serverState(), before);
 });
 
 test('own hardware counts the operator as a holder, even if a company administers it', async () => {
-  const flags = '--holder Bank --holder-law CH --provider nobody --config other.yaml';
+  const flags = '--holder Bank --holder-jurisdiction CH --provider nobody --config other.yaml';
   await server.run(`cp /etc/lockholm.yaml other.yaml\n${ADD_BACKUP} ${flags}`, { code: 1, input: vaultCode });
-  assert.match(await server.run('cat other.yaml'), /fact: reader, .*party: holder of the pulled copy/);
+  assert.match(await server.run('cat other.yaml'), /fact: reader, .*party: holder of the off-site backup/);
 });
 
 test('root does not use a configuration file or a backup path that another user controls', async () => {
@@ -169,9 +169,9 @@ test('the server prompts for the code and the holders, and declares them in the 
     }),
   );
   serverCode = codeIn(output);
-  assert.deepEqual(await declaredHolders(), ['holder of the pulled copy', 'Acme']);
+  assert.deepEqual(await declaredHolders(), ['holder of the off-site backup', 'Acme']);
   await server.run(`
-    grep 'fact: law, party: Acme, law: US' /etc/lockholm.yaml
+    grep 'fact: jurisdiction, party: Acme, jurisdiction: US' /etc/lockholm.yaml
     cmp /etc/lockholm.yaml /var/lib/lockholm-recovery/lockholm.yaml
     ${SSH} -i administrator root@127.0.0.1 true`);
   const [type, key] = (await vault.run('cat ~lockholm-pull/.ssh/id_ed25519.pub')).split(' ');
@@ -254,13 +254,13 @@ test('a configuration without HOST_KEY uses known_hosts, and doctor reports its 
   await vault.run('systemctl start lockholm-pull || cat /run/systemd/system/log; lockholm doctor');
 });
 
-test('known holders are not enough: the server must also load a new jurisdiction, and drop --pulled-since', async () => {
+test('known holders are not enough: the server must also load a new jurisdiction, and drop --off-site-since', async () => {
   const enrollWithCopy = async (flags: string) => {
     const script = `cp /etc/lockholm.yaml other.yaml\n${ADD_BACKUP} ${flags} --config other.yaml`;
     assert.match(await server.run(script, { code: 1, input: vaultCode }), /no access was granted/);
   };
-  await enrollWithCopy('--holder us --provider Acme --provider-law CN');
-  await server.run('lockholm custody declare --pulled-since "$(date -u +%FT%TZ)"');
+  await enrollWithCopy('--holder us --provider Acme --provider-jurisdiction CN');
+  await server.run('lockholm custody declare --off-site-since "$(date -u +%FT%TZ)"');
   await enrollWithCopy(OURS);
 });
 
@@ -270,7 +270,7 @@ test('enrolling again uses a new folder, and keeps the earlier runs, settings an
   await vault.run('systemctl disable --now lockholm-pull.timer');
   const input = codeIn(await vault.run(INIT));
   await vault.run('grep -x FOLDER=/mnt/copies/lockholm /etc/lockholm-pull.conf');
-  const flags = '--holder Bank --holder-law CH --provider Bank --provider-law CH';
+  const flags = '--holder Bank --holder-jurisdiction CH --provider Bank --provider-jurisdiction CH';
   const output = await server.run(`${ADD_BACKUP} ${flags}`, { input });
   assert.match(await vault.run(ADD_SERVER, { input: codeIn(output) }), /stay in \/mnt\/copies\/lockholm /);
 
@@ -281,7 +281,7 @@ test('enrolling again uses a new folder, and keeps the earlier runs, settings an
     grep hourly /etc/systemd/system/lockholm-pull.timer
     lockholm doctor`);
   assert.equal(await server.run('cat .ssh/authorized_keys'), keys);
-  assert.deepEqual(await declaredHolders(), ['holder of the pulled copy', 'Acme', 'Bank']);
+  assert.deepEqual(await declaredHolders(), ['holder of the off-site backup', 'Acme', 'Bank']);
   assert.doesNotMatch(await serverState(), /fact: pruned/);
   assert.match(await server.run('lockholm custody report --json || true'), /"Bank"/);
 });

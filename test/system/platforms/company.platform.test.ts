@@ -27,7 +27,7 @@ let root = new Shell(server);
 let loginLine = '';
 let lastGoodRun = '';
 let ofLeaver: Secrets = {};
-let ofIntruder: Secrets = {};
+let ofAttacker: Secrets = {};
 
 const printed = (output: string, step: RegExp): string => step.exec(output)?.[0] ?? assert.fail(output);
 const keyIn = (output: string): Credentials => JSON.parse(output.slice(output.indexOf('{'))).AccessKey;
@@ -76,7 +76,7 @@ part('it sets up the off-site backup, and the recovery folder goes into the safe
   assert.equal(await enrollBackupMachine(puller, root), '/mnt/copies/lockholm');
   assert.match(
     await root.check('lockholm doctor'),
-    /^Passed: .*recovery, [\s\S]*pulled-copy: .* is declared/,
+    /^Passed: .*recovery, [\s\S]*off-site-backup: .* is declared/,
   );
   await server.unmount('/media/safe');
 });
@@ -185,8 +185,8 @@ part('an intruder takes every secret, and wipes server and backup', async () => 
   await server.mount(safe, '/media/safe');
   const rootKey = await root.check('aws configure export-credentials --profile company');
   await server.unmount('/media/safe');
-  ofIntruder = { ...(await secretsOf(ana)), root: JSON.parse(rootKey), application: application.key };
-  assert.deepEqual(await findWorking(ofIntruder), ['session', 'token', 'root', 'application']);
+  ofAttacker = { ...(await secretsOf(ana)), root: JSON.parse(rootKey), application: application.key };
+  assert.deepEqual(await findWorking(ofAttacker), ['session', 'token', 'root', 'application']);
   await root.check('mkdir stolen; cp /mnt/seal/seal /var/lib/lockholm/data/tls/ca.pem stolen');
   await server.copyTo(office, 'stolen');
 
@@ -210,7 +210,7 @@ part('the day after, a new machine gets the pulled copy, and new secrets', async
   await puller.type(dayAfter('rsync').replace('RUN', lastGoodRun));
   const restored = await root.type(`${dayAfter('--stolen')} --yes`);
   assert.match(restored, /passed a restore drill/);
-  assert.deepEqual(await findWorking(ofIntruder), []);
+  assert.deepEqual(await findWorking(ofAttacker), []);
   loginLine = printed(restored, /lockholm login https:.*/);
 });
 
@@ -221,8 +221,8 @@ part('it secures and resumes its accounts, and the application gets a new key', 
   await resumeAfter(await root.type(`${secure.replace('PROFILE', 'default')} --yes`));
 
   const review = await root.type(`${secure.replace('PROFILE', 'company')} --yes`, 3);
-  assert.deepEqual(await findWorking(ofIntruder), []);
-  await resumeAfter(await root.type(printed(review, /lockholm account secure --keep-rights .*/)));
+  assert.deepEqual(await findWorking(ofAttacker), []);
+  await resumeAfter(await root.type(printed(review, /lockholm account secure --keep-permissions .*/)));
 
   const key = keyIn(await root.type((review.match(/aws iam \w+-access-key .*/g) ?? []).join('\n')));
   application.configure(SERVER, key, await root.check('cat /media/safe/lockholm/ca.pem'));
@@ -257,7 +257,7 @@ part('at the end, all that was promised can be read, and the answers are still h
 
 part('the leaver and the intruder cannot read', async () => {
   assert.deepEqual(await findWorking(ofLeaver), []);
-  assert.deepEqual(await findWorking(ofIntruder), []);
+  assert.deepEqual(await findWorking(ofAttacker), []);
   // The removal has survived the restore, so even a mistake at the provider does not let him back in.
   await provider.enable('ben');
   assert.match(await ben.checkInTerminal(loginLine, 1), /ben@example.com was removed/);

@@ -51,7 +51,7 @@ let hashOfLastGood = '';
 const enroll = () => enrollBackupMachine(new Shell(vault), new Shell(server));
 
 /** Calls the server with the stolen root access key, as a client that accepts any certificate. */
-const asIntruder = () =>
+const asAttacker = () =>
   vault.attempt(
     'AWS_SHARED_CREDENTIALS_FILE=stolen aws s3 ls s3://papers --no-verify-ssl --endpoint-url https://keys.example.com:4566',
   );
@@ -59,7 +59,7 @@ const asIntruder = () =>
 part('the guide sets up the off-site backup, with a key that can only read the repository', async () => {
   await server.run(
     `lockholm init --public-url https://keys.example.com:4566 --seal /mnt/seal/seal --backup /mnt/backups/lockholm \\
-      --recovery-folder /media/safe/lockholm --law DE --provider nobody
+      --recovery-folder /media/safe/lockholm --jurisdiction DE --provider nobody
     systemctl enable --now lockholm
     mkdir originals
     head -c 200000 /dev/urandom > originals/large
@@ -71,10 +71,10 @@ part('the guide sets up the off-site backup, with a key that can only read the r
   );
   await server.copyTo(vault, 'originals');
   await awaitBackup();
-  assert.match((await server.attempt('lockholm doctor')).stdout, /^NOTE pulled-copy/m);
+  assert.match((await server.attempt('lockholm doctor')).stdout, /^NOTE off-site-backup/m);
 
   assert.equal(await enroll(), RUNS);
-  assert.match((await server.attempt('lockholm doctor')).stdout, /^ +pulled-copy: .* is declared/m);
+  assert.match((await server.attempt('lockholm doctor')).stdout, /^ +off-site-backup: .* is declared/m);
   await vault.run('systemctl is-active lockholm-pull.timer');
   const asPuller = { user: 'lockholm-pull' };
   const ssh = 'ssh -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null';
@@ -97,7 +97,7 @@ test('root deletes a bucket and prunes, which verifies, and then writes rubbish,
     input: await server.run('grep -v ca_bundle /media/safe/lockholm/credentials'),
   });
   await vault.run('cat > stolen-ca.pem', { input: await server.run('cat /media/safe/lockholm/ca.pem') });
-  assert.equal((await asIntruder()).code, 0);
+  assert.equal((await asAttacker()).code, 0);
   await server.run('aws s3 rb --force s3://papers; lockholm backup prune --now --yes', AS_OWNER);
   await awaitBackup();
   assert.equal(await pull(), 0);
@@ -142,7 +142,7 @@ part('the new machine gets everything back, and the stolen key works at no step'
   const root = new Shell(server);
   const [useProfiles = '', secure = ''] = dayAfter('account secure').split('\n').slice(1);
   const assertRefused = async () =>
-    assert.match((await asIntruder()).stderr, /AccessDenied|InvalidAccessKeyId/);
+    assert.match((await asAttacker()).stderr, /AccessDenied|InvalidAccessKeyId/);
   assert.match(await root.type(`${dayAfter('--stolen')} --yes`), /passed a restore drill/);
   await assertRefused();
   root.export(useProfiles);

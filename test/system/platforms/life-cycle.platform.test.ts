@@ -24,7 +24,7 @@ interface Row {
   setUp?(): Promise<void>;
   /** Brings a tenant's files to the replacement. */
   equip?(): Promise<void>;
-  /** Unlocks attended HSMs, or restores those of the operator's host. */
+  /** Unlocks manual-unlock HSMs, or restores those of the operator's host. */
   unlock?(): Promise<unknown>;
 }
 
@@ -62,7 +62,7 @@ assert states == ${JSON.stringify(expected.toSorted())}, states'`);
 
 function testLifeCycle(row: Row): void {
   const { site, host, setUp, equip, unlock } = row;
-  const { seal, giveUp } = machineKinds[host.kind];
+  const { seal, markLost } = machineKinds[host.kind];
   // The machines share the clock of the test's host, which may not be synchronised.
   const doctor = () => host.waitFor(`${guideBlock('On either machine').trim()} --accept clock`);
 
@@ -73,7 +73,7 @@ function testLifeCycle(row: Row): void {
     await site.readAll();
   });
 
-  test('it returns after a reboot, with its attended HSMs locked', async () => {
+  test('it returns after a reboot, with its manual-unlock HSMs locked', async () => {
     await host.machine.reboot();
     await awaitStates(row, 'connected');
     if (unlock !== undefined) {
@@ -96,7 +96,7 @@ function testLifeCycle(row: Row): void {
     await site.write();
     await host.machine.destroy();
     const command = `${host.block('On the server, to mark it as lost').trim()}${flag}`;
-    if (giveUp === 'yes') {
+    if (markLost === 'yes') {
       await awaitStates(row, 'not-connected');
       await machine.run(command);
     } else assert.equal((await machine.attempt(command)).code, 2);
@@ -107,7 +107,7 @@ function testLifeCycle(row: Row): void {
     assert.equal(codes.length, host.isOfTenant ? 0 : site.servers.length);
     for (const [index, code] of codes.entries())
       await site.servers[index]?.run(guideBlock('On each server').replace('CODE', code));
-    await awaitStates(row, 'connected', ...(giveUp === 'yes' ? ['given-up'] : []));
+    await awaitStates(row, 'connected', ...(markLost === 'yes' ? ['marked-lost'] : []));
     if (!host.isOfTenant) await unlock?.();
     await site.readAll();
     await doctor();

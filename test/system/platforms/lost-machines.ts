@@ -8,7 +8,7 @@ import { Host } from './hosts.ts';
 
 const RECOVERY = '/media/safe/lockholm';
 const TENANT_FILES = ['.aws', '/srv/ca.pem'];
-const FACTS = `--law DE --provider nobody --recovery-folder ${RECOVERY}`;
+const FACTS = `--jurisdiction DE --provider nobody --recovery-folder ${RECOVERY}`;
 
 export abstract class Site {
   protected readonly network: Network;

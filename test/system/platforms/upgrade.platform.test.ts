@@ -155,7 +155,7 @@ test('this version serves with a key host, a device and a tenant’s machine', a
   await server.run(`
     echo ${code} | lockholm init --public-url https://keys.example.com:4566 --backup /mnt/backups/lockholm \\
       --machine - --key-file /mnt/seal/key-host-key --recovery-folder /media/safe/lockholm \\
-      --law DE --provider nobody --self-hosted yes --hsm-allow-list 10.0.0.0/8 \\
+      --jurisdiction DE --provider nobody --self-hosted yes --hsm-allow-list 10.0.0.0/8 \\
       --devices /etc/lockholm/devices.yaml
     chown -R lockholm: /var/lib/softhsm
     systemctl enable --now lockholm lockholm-check.timer`);
@@ -177,7 +177,7 @@ test('this version serves with a key host, a device and a tenant’s machine', a
     lockholm audit verify --profile shop`);
   await server.run(`
     lockholm admin set audit-retention-days=500
-    lockholm custody declare --pulled-copy Ann
+    lockholm custody declare --off-site-backup Ann
     lockholm backup drill`);
   await followDoctor('recovery');
 });
@@ -225,7 +225,7 @@ test('the key host’s upgrade loses nothing, and its record of key usage has al
   await keyHost.run(UNPACK);
   await underWriters(t, () => keyHost.run(SWAP));
   await assertVersion(keyHost, NEXT_VERSION);
-  const record = await keyHost.run('lockholm machine cut-off --dry-run --since 1d --json');
+  const record = await keyHost.run('lockholm machine revoke-access --dry-run --since 1d --json');
   const keys = Number(await tenant.run('grep -c ^new- written'));
   assert.ok(new Set(record.match(/:key\/[\w-]+/g)).size > keys, record);
 });

@@ -14,7 +14,7 @@ import type { Site } from './site.ts';
 type Disaster = (site: Site, customer: Customer) => Promise<unknown>;
 
 /** These changes must survive although nothing waits for the backup after them. */
-async function changeKeysAndRights({ keys, access, adopted, people }: Customer): Promise<void> {
+async function changeKeysAndPermissions({ keys, access, adopted, people }: Customer): Promise<void> {
   await keys.addKey(false);
   await keys.addKey(true);
   await access.replace();
@@ -47,7 +47,7 @@ async function followOrder(site: Site, { tenant, objects }: Customer): Promise<v
   const delay = tenant.random.pick([0, periods.notice]) * DAY_MS;
   const notice = Date.now() + delay;
   const { stdout } = await operator.run(
-    `orders open s3://${objects.papers} --account ${tenant.account} --authority Court --law DE ` +
+    `orders open s3://${objects.papers} --account ${tenant.account} --authority Court --jurisdiction DE ` +
       `--basis warrant --document ${name}/warrant.pdf --recipient ${recipient} --by ana --json ` +
       `--request ${name}/request.json${delay ? ` --notice-on ${new Date(notice).toISOString()}` : ''}`,
   );
@@ -67,7 +67,7 @@ export const disasters: Readonly<Record<string, Disaster>> = {
   },
 
   async 'a crash'(site, customer) {
-    await changeKeysAndRights(customer);
+    await changeKeysAndPermissions(customer);
     await Promise.all(site.servers.map((server) => server.crash()));
     await site.startAll();
   },
@@ -92,12 +92,12 @@ export const disasters: Readonly<Record<string, Disaster>> = {
     // The guide promises objects and volumes only once the backup has them.
     await skip(HOUR_MS);
     await site.awaitBackup();
-    await changeKeysAndRights(customer);
+    await changeKeysAndPermissions(customer);
     await site.replaceServer();
   },
 
   async 'a lost machine of a tenant'(_site, customer) {
-    await changeKeysAndRights(customer);
+    await changeKeysAndPermissions(customer);
     await customer.tenant.replaceMachine();
   },
 };

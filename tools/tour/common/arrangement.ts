@@ -1,15 +1,15 @@
 /**
- * An arrangement is the file under one way to encrypt: the stored object, and its subject in the custody
+ * An arrangement is the file under one encryption option: the stored object, and its subject in the custody
  * report.
  */
-import type { WayId } from '../../../src/base/aws/shapes/lockholm.ts';
+import type { OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
 
 export const BUCKET = 'tour';
 /** The bucket at the provider in which the customer's own server keeps its objects. */
 export const PROVIDERS_BUCKET = 'rented';
 
 export interface Arrangement {
-  readonly way: WayId;
+  readonly option: OptionId;
   /** The key of the object in BUCKET. */
   readonly object: string;
   /** For `lockholm custody report`: the KMS key, or the S3 root. */

@@ -53,7 +53,12 @@ export async function followWarrant(parts: Parts): Promise<void> {
 async function openOrder({ server, folder }: Parts, recipient: string): Promise<string> {
   const document = join(folder, 'warrant.txt');
   await writeFile(document, `Hand over the content of the bucket ${BUCKET}.\n`);
-  const terms = { account: FIRST_ACCOUNT, authority: 'Example Court', law: 'US', basis: 'a search warrant' };
+  const terms = {
+    account: FIRST_ACCOUNT,
+    authority: 'Example Court',
+    jurisdiction: 'US',
+    basis: 'a search warrant',
+  };
   const request = join(folder, REQUEST);
   const options = Object.entries({ ...terms, document, recipient, by: 'ana', request, data: server.data });
   const flags = options.flatMap(([name, value]) => [`--${name}`, value]);
@@ -83,7 +88,7 @@ async function showArchive({ tenant, file }: Parts, tar: Uint8Array): Promise<vo
     .map((text) => JSON.parse(text));
   for (const arrangement of tenant.arrangements) {
     const { content } = manifest.find(({ name }) => name.endsWith(`/${arrangement.object}`));
-    assert.equal(content === undefined, arrangement === tenant.inStore, arrangement.way);
+    assert.equal(content === undefined, arrangement === tenant.inStore, arrangement.option);
     if (content) assertSameFile(read(content.path), file);
   }
   step('the court gets the file from every key in KMS, but no key, and nothing from the HSMs');

@@ -7,7 +7,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateKeyCommand } from '@aws-sdk/client-kms';
 import { CreateBucketCommand, PutObjectCommand, type ServerSideEncryption } from '@aws-sdk/client-s3';
-import type { WayId } from '../../../src/base/aws/shapes/lockholm.ts';
+import type { OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { requestIdOf } from '../../../src/keys/hsm/client/quorum.ts';
 import { keyUsages, wrapMechanisms } from '../../../src/keys/hsm/protocol/values.ts';
@@ -35,21 +35,21 @@ async function store({ clients, file }: Parts, object: string, encryption: Encry
 export const createBucket = ({ clients }: Parts) =>
   clients.s3.send(new CreateBucketCommand({ Bucket: BUCKET }));
 
-export async function underDefaultKey(parts: Parts, way: WayId): Promise<Arrangement> {
-  await store(parts, way, { ServerSideEncryption: 'AES256' });
-  return { way, object: way, subject: `sse-s3:${FIRST_ACCOUNT}` };
+export async function underDefaultKey(parts: Parts, option: OptionId): Promise<Arrangement> {
+  await store(parts, option, { ServerSideEncryption: 'AES256' });
+  return { option, object: option, subject: `sse-s3:${FIRST_ACCOUNT}` };
 }
 
 export async function customerManaged(parts: Parts): Promise<Arrangement> {
   const { KeyMetadata } = await parts.clients.kms.send(
     new CreateKeyCommand({ Description: 'customer managed' }),
   );
-  return stored(parts, KeyMetadata?.Arn ?? '', 'customer-key');
+  return stored(parts, KeyMetadata?.Arn ?? '', 'customer-managed-key');
 }
 
-async function stored(parts: Parts, arn: string, way: WayId): Promise<Arrangement> {
-  await store(parts, way, { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: arn });
-  return { way, object: way, subject: arn };
+async function stored(parts: Parts, arn: string, option: OptionId): Promise<Arrangement> {
+  await store(parts, option, { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: arn });
+  return { option, object: option, subject: arn };
 }
 
 const emptyKey = async ({ clients }: Parts, Description: string): Promise<string> => {
@@ -69,10 +69,10 @@ export async function imported(
 }
 
 /** Stores the file under a key in the tenant's custom key store, which has two HSMs. */
-export async function inKeyStore(parts: Parts, storeId: string, way: WayId): Promise<Arrangement> {
+export async function inKeyStore(parts: Parts, storeId: string, option: OptionId): Promise<Arrangement> {
   const input = { Origin: 'AWS_CLOUDHSM', CustomKeyStoreId: storeId } as const;
   const { KeyMetadata } = await parts.clients.kms.send(new CreateKeyCommand(input));
-  return stored(parts, KeyMetadata?.Arn ?? '', way);
+  return stored(parts, KeyMetadata?.Arn ?? '', option);
 }
 
 /**

@@ -45,7 +45,7 @@ export class TenantCluster {
     this.#ca = ca;
   }
 
-  /** Creates and activates an attended cluster with one HSM. */
+  /** Creates and activates a manual-unlock cluster with one HSM. */
   static async make(client: CloudHSMV2Client, ca: CustomerCa): Promise<TenantCluster> {
     const input = { HsmType: 'hsm2m.medium', Mode: 'NON_FIPS', SubnetIds: SUBNETS } as const;
     const { Cluster: made } = await client.send(new CreateClusterCommand(input));

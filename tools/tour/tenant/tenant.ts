@@ -1,6 +1,6 @@
 /** The customer, who stores the file in each way and holds the secrets that the provider lacks. */
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
-import type { WayId } from '../../../src/base/aws/shapes/lockholm.ts';
+import type { OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
 import type { Arrangement } from '../common/arrangement.ts';
 import { step } from '../common/screen.ts';
 import type { Server } from '../common/server.ts';
@@ -21,7 +21,7 @@ import type { Secret } from './secret.ts';
 
 /** The customer's account on one server of the provider. */
 export interface Tenant {
-  /** In the order of the ways. */
+  /** In the order of the encryption options. */
   readonly arrangements: readonly Arrangement[];
   readonly inStore: Arrangement;
   /** Secrets that must not be in any file of the server in clear. */
@@ -45,7 +45,7 @@ export async function storeAtProvider({ server, file, folder }: Parts): Promise<
   step('creating one CloudHSM cluster to export a key from, and another for a custom key store');
   const temporary = await TenantCluster.make(parts.clients.hsm, new CustomerCa());
   const fromHsm = await exported(parts, temporary, { data: server.data, folder });
-  const tenant = await storeInHsms(parts.clients, file, 'key-store');
+  const tenant = await storeInHsms(parts.clients, file, 'custom-key-store');
   return {
     ...tenant,
     arrangements: [...inKms, brought.arrangement, fromHsm, tenant.inStore],
@@ -67,12 +67,12 @@ export async function storeOnOwnServer({ server, file }: Parts): Promise<Arrange
   return underDefaultKey(parts, 'own-server');
 }
 
-async function storeInHsms(clients: Clients, file: TourFile, way: WayId): Promise<Tenant> {
+async function storeInHsms(clients: Clients, file: TourFile, option: OptionId): Promise<Tenant> {
   const ca = new CustomerCa();
   const cluster = await TenantCluster.make(clients.hsm, ca);
   await cluster.addHsm();
   const store = await connectedStore(clients.kms, cluster, ca);
-  const inStore = await inKeyStore({ clients, file }, store.id, way);
+  const inStore = await inKeyStore({ clients, file }, store.id, option);
   return {
     arrangements: [inStore],
     inStore,

@@ -18,7 +18,7 @@ export interface Result {
  * machine.
  */
 const able = {
-  material: ['staff', 'service-account', 'operator-as-one', 'thief-of-disk'],
+  material: ['staff', 'service-account', 'operator-as-one', 'attacker-with-disk'],
   use: ['staff', 'service-account', 'operator-as-one'],
 } as const;
 
@@ -52,16 +52,16 @@ export function resultOf(arrangement: Arrangement, attempts: readonly Attempt[],
  * simulates one.
  */
 export function levelContradictions(
-  { way, subject }: Arrangement,
+  { option, subject }: Arrangement,
   report: Report,
-  { Parties, Ways }: CompareEncryptionResponse,
+  { Parties, Options }: CompareEncryptionResponse,
 ): readonly string[] {
   const { answers } = subjectIn(report, subject);
   return Parties.flatMap(({ Actor }, index) => {
-    const supposed = Ways.find(({ Id }) => Id === way)?.Ratings[index]?.Level;
+    const supposed = Options.find(({ Id }) => Id === option)?.Ratings[index]?.Level;
     const real = answers.find(({ actor }) => actor === Actor)?.level;
     return real === supposed
       ? []
-      : `${way}: ${Actor} gets ${real} for the real key, and ${supposed} in the comparison`;
+      : `${option}: ${Actor} gets ${real} for the real key, and ${supposed} in the comparison`;
   });
 }

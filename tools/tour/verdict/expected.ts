@@ -5,14 +5,14 @@
  */
 import { actorsOf } from '../../../src/custody/actors.ts';
 import { cellText } from '../../../src/custody/answers.ts';
-import { judge } from '../../../src/custody/evaluate-facts.ts';
+import { evaluateFacts } from '../../../src/custody/evaluate-facts.ts';
 import type { Fact, Facts, FactWithoutBasis } from '../../../src/custody/facts.ts';
 import { verdictsOf } from '../../../src/custody/table.ts';
 import type { SubjectReport } from '../../../src/server/custody/model/report.ts';
 
 const TOUR = 'the tour';
 /** The actor that can read the data folder's disk and nothing else. */
-const DISK = 'thief-of-disk';
+const DISK = 'attacker-with-disk';
 
 interface Expected {
   readonly material: boolean;
@@ -23,10 +23,10 @@ interface Expected {
 
 export function expectedOf(report: SubjectReport, at: string): Expected {
   const facts: Facts = { at, facts: [...report.facts, ...powers(report.facts)] };
-  const judged = judge(facts, report.evaluated);
-  const actor = actorsOf(judged).find(({ id }) => id === TOUR);
+  const evaluation = evaluateFacts(facts, report.evaluated);
+  const actor = actorsOf(evaluation).find(({ id }) => id === TOUR);
   if (actor === undefined) throw new Error('the tour is not an actor in its own report');
-  const verdicts = verdictsOf(judged);
+  const verdicts = verdictsOf(evaluation);
   const material = verdicts(actor, 'M').now;
   const use = verdicts(actor, 'U').now;
   return {

@@ -1,8 +1,8 @@
-/** Prints what the orders obtained, the comparison of the ways, and the conclusion. */
+/** Prints what the orders obtained, the comparison of the options, and the conclusion. */
 
-import { type CompareEncryptionResponse, wayIdValues } from '../../../src/base/aws/shapes/lockholm.ts';
+import { type CompareEncryptionResponse, optionIdValues } from '../../../src/base/aws/shapes/lockholm.ts';
 import { optionNames } from '../../../src/server/custody/simulate/encryption-option-text.ts';
-import { ways } from '../../../src/server/custody/simulate/encryption-options.ts';
+import { options } from '../../../src/server/custody/simulate/encryption-options.ts';
 import { line, paragraph, table } from '../common/screen.ts';
 import type { Result } from './check.ts';
 
@@ -13,10 +13,10 @@ export function showObtained(results: readonly Result[]): void {
       ['', 'Encryption option', 'The key', 'The file', 'How'],
       ...results.map((result) => {
         const { arrangement, obtained } = result;
-        const number = String(wayIdValues.indexOf(arrangement.way) + 1);
+        const number = String(optionIdValues.indexOf(arrangement.option) + 1);
         return [
           number,
-          optionNames[arrangement.way],
+          optionNames[arrangement.option],
           word(obtained.material),
           word(obtained.use),
           howOf(result),
@@ -33,17 +33,17 @@ export function showObtained(results: readonly Result[]): void {
 function howOf({ arrangement, obtained }: Result): string {
   if (obtained.material) return 'the seal on the disk decrypts the stored key';
   if (obtained.use) return 'the server asks the HSMs to decrypt';
-  return arrangement.way === 'own-server'
+  return arrangement.option === 'own-server'
     ? 'the bucket has only encrypted data'
     : 'the HSMs refuse even the earlier password';
 }
 
 /** Parties whose answers are all equal share a column. */
-export function showComparison({ Parties, Ways }: CompareEncryptionResponse): void {
+export function showComparison({ Parties, Options }: CompareEncryptionResponse): void {
   const columns = Map.groupBy(
     Parties.map(({ Name }, index) => ({
       Name,
-      answers: Ways.map(({ Ratings }) => Ratings[index]?.Answer ?? ''),
+      answers: Options.map(({ Ratings }) => Ratings[index]?.Answer ?? ''),
     })),
     ({ answers }) => answers.join(),
   );
@@ -52,7 +52,7 @@ export function showComparison({ Parties, Ways }: CompareEncryptionResponse): vo
   table(
     [
       ['', 'Encryption option', ...heads.map((head) => head.charAt(0).toUpperCase() + head.slice(1))],
-      ...Ways.map(({ Name }, row) => [
+      ...Options.map(({ Name }, row) => [
         String(row + 1),
         Name,
         ...merged.map(([first]) => first?.answers[row] ?? ''),
@@ -60,7 +60,7 @@ export function showComparison({ Parties, Ways }: CompareEncryptionResponse): vo
     ],
     2,
   );
-  const price = ways['key-store'].usd.toLocaleString('en');
+  const price = options['custom-key-store'].usd.toLocaleString('en');
   paragraph(
     `Options 1 to 5 all leave the key with the provider, although option 5 costs $${price} a month on AWS.`,
   );

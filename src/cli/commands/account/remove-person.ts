@@ -65,7 +65,7 @@ export function registerRemovePerson(account: Command): void {
     const preview = await api.call(model, 'RemovePerson', { Id, Keep, DryRun: true });
     await confirm(effectsOf(preview).map(printable), `Remove ${printable(name)}?`, options.yes);
     const result = await removeAll(api, { Id, Keep });
-    if (result.Rights.some(({ Kind }) => Kind === 'server')) process.exitCode = EXIT_UNFINISHED;
+    if (result.Permissions.some(({ Kind }) => Kind === 'server')) process.exitCode = EXIT_UNFINISHED;
     return options.json ? printJson(result) : printLines(resultLines(result, options));
   });
 }
@@ -159,7 +159,7 @@ const effectsOf = (preview: Removal): readonly string[] => [
 ];
 
 function itemLines(
-  items: Removal['Rights'] | undefined,
+  items: Removal['Permissions'] | undefined,
   heading: string,
   options: Options,
 ): readonly string[] {
@@ -172,9 +172,9 @@ function itemLines(
 }
 
 function resultLines(result: Removal, options: Options): readonly string[] {
-  const { Person, Keys, Rights, OtherAccounts } = result;
+  const { Person, Keys, Permissions, OtherAccounts } = result;
   const count = Keys.filter(({ Outcome }) => Outcome === 'deactivated').length;
-  const { keys, others, sessions } = Object.groupBy(Rights, ({ Kind }) =>
+  const { keys, others, sessions } = Object.groupBy(Permissions, ({ Kind }) =>
     Kind === 'access-key' ? 'keys' : Kind === 'account' ? 'sessions' : 'others',
   );
   return [

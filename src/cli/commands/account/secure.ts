@@ -50,7 +50,10 @@ const defineCommand = (account: Command) =>
         'your age private key (default: the key created by login --new-key)',
         parsePath,
       )
-      .option('--keep-rights <code>', 'confirm that you granted the permissions that the previous run listed')
+      .option(
+        '--keep-permissions <code>',
+        'confirm that you granted the permissions that the previous run listed',
+      )
       .option('--yes', 'do not ask for confirmation'),
   );
 
@@ -74,8 +77,9 @@ export function registerSecure(account: Command): void {
     await replaceCredentials(api, profile, first.Deleted, options);
     const failures = await rotateKeys(profile, first.KeysToRotate);
     // The digest confirms that the owner has reviewed the listed permissions. An empty list needs no review.
-    const KeepRights = first.Rights.length === 0 ? first.RightsDigest : options.keepRights;
-    const last = await api.call(model, 'SecureAccount', { KeepRights });
+    const KeepPermissions =
+      first.Permissions.length === 0 ? first.PermissionsDigest : options.keepPermissions;
+    const last = await api.call(model, 'SecureAccount', { KeepPermissions });
     await replaceCredentials(api, profile, last.Deleted, options);
     const Deleted = [...first.Deleted, ...last.Deleted];
     if (!last.IsSecured || failures.length > 0) process.exitCode = EXIT_UNFINISHED;
@@ -133,13 +137,13 @@ function replacementLines(deleted: readonly model.DeletedCredential[], options: 
   ];
 }
 
-const reviewLines = ({ Rights, RightsDigest }: model.SecureAccountResponse, options: Options) => [
+const reviewLines = ({ Permissions, PermissionsDigest }: model.SecureAccountResponse, options: Options) => [
   'The account is not secured yet. The attacker may have added these. Remove each one that you did not add:',
-  ...Rights.flatMap(({ Name, Why, Steps }) => [
+  ...Permissions.flatMap(({ Name, Why, Steps }) => [
     `  - ${unpadded(`${Name}: ${Why}`)}`,
     ...Steps.map((step) => `      ${withTarget(step, options)}`),
   ]),
-  `Then repeat this command. If all of them are yours: ${commandLine(options, 'account', 'secure', '--keep-rights', RightsDigest, ...(options.yes ? ['--yes'] : []))}`,
+  `Then repeat this command. If all of them are yours: ${commandLine(options, 'account', 'secure', '--keep-permissions', PermissionsDigest, ...(options.yes ? ['--yes'] : []))}`,
 ];
 
 /**

@@ -131,7 +131,7 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
   const stepFor = ({ State, Kind }: Damage): string =>
     State === 'lost' ? steps[Kind] : 'Fix the causes that are shown. The server retries automatically.';
   const failed = found.Checks.filter((check) => check.Failure !== undefined);
-  const { Rows, Incomplete, Held, Corruption } = await callOperator(data, 'CheckRows', {});
+  const { Rows, Incomplete, RecoveryMode, Corruption } = await callOperator(data, 'CheckRows', {});
   if (Corruption !== undefined) return [`The database is corrupt: ${Corruption}`];
   // The server refuses to use database rows that contradict the audit log, or that it could not check.
   const isRefused = Incomplete || Rows.some(({ Kind }) => Kind !== 'damaged');
@@ -149,7 +149,7 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
     ...(isRefused
       ? [`Rows of the database contradict the audit log, or may do so. To list them: ${recover}`]
       : []),
-    ...(Held && !isRefused
+    ...(RecoveryMode && !isRefused
       ? ['No row is refused now, but some were. Restart the server, or every node.']
       : []),
   ];

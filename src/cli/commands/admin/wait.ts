@@ -131,12 +131,12 @@ async function untilReady(options: Options, configured: string, namesServer: boo
       // A single server leaves recovery mode only through the operator, so stop waiting. Nodes of a
       // high-availability cluster may leave it once their backup repository is reachable.
       isTransient: (error) =>
-        !(error instanceof OperatorFailure && error.hold?.isNode === false) &&
+        !(error instanceof OperatorFailure && error.recoveryMode?.isNode === false) &&
         performance.now() + POLL_MS <= deadline,
       pauseMs: POLL_MS,
     });
   } catch (error) {
-    if (error instanceof OperatorFailure && error.hold) throw error;
+    if (error instanceof OperatorFailure && error.recoveryMode) throw error;
     const hint = usesSocket ? '' : await sealedHint(options.data);
     // Ask the health check for the reason, because a call that waits for the database only times out.
     const reason =

@@ -65,7 +65,7 @@ const actionLines = ({ Review, ...action }: model.OperatorAction): readonly stri
 const orderLines = (order: model.Order): readonly string[] => [
   '',
   `${isoTime(order.Approved)}  Legal order  ${order.Id}`,
-  `  From ${order.Authority} (${order.Law}), under ${order.Basis}`,
+  `  From ${order.Authority} (${order.Jurisdiction}), under ${order.Basis}`,
   `  Scope: ${[...order.Scope, ...(order.Ciphertexts > 0 ? [`${order.Ciphertexts} ciphertexts`] : [])].join(', ')}`,
   `  Notice given ${isoTime(order.Noticed)}`,
 ];

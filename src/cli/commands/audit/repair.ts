@@ -62,7 +62,7 @@ export function registerRepair(audit: Command): void {
     using _owner = actAsOwner(data);
     refuseDevelopmentServer(data);
     using locks = new DisposableStack();
-    for (const name of ['lock', 'front-lock'] as const) locks.defer(await lockDataFolder(data, name));
+    for (const name of ['lock', 'api-lock'] as const) locks.defer(await lockDataFolder(data, name));
     const { head } = await JournalFiles.open(journalPath(data));
     const Originals = join(data, `damaged-journal-${Date.now()}`);
     const damaged = await findDamaged(journalPath(data), head, files);

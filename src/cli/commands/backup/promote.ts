@@ -129,7 +129,7 @@ export function describeLockedKeyStores({
 }: OperatorOutput<'GetStatus'>): readonly string[] {
   const waiting = HsmClusters.filter(
     ({ ClusterId, Elsewhere, Start }) =>
-      !Elsewhere && Start === 'attended' && KeyStores.some((store) => store.ClusterId === ClusterId),
+      !Elsewhere && Start === 'manual' && KeyStores.some((store) => store.ClusterId === ClusterId),
   );
   if (waiting.length === 0) return [];
   return [

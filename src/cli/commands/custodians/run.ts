@@ -56,8 +56,8 @@ const followUps: FollowUps = {
   ApproveSettings: () =>
     print('Settings that can be reloaded are in force. Restart the server for the others.'),
   ProduceOrder: ({ OrderId }, data, path) => collectArchive(data, OrderId, path),
-  GiveUpHsmHost: () => print(HSM_HOST_MARKED_LOST),
-  GiveUpVolumeHost: () => print(VOLUME_HOST_MARKED_LOST),
+  MarkHsmHostLost: () => print(HSM_HOST_MARKED_LOST),
+  MarkVolumeHostLost: () => print(VOLUME_HOST_MARKED_LOST),
   PromoteServer: (promoted, data) => showPromoted(promoted, data),
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),

@@ -32,7 +32,7 @@ const defineCommand = (custody: Command) =>
       .command('ask')
       .argument(
         '<who>',
-        'who to ask about: provider (the hosting provider), intruder (an attacker with root), thief (of the server), strangers (external principals), a government such as "US government", a declared name, an account, user/NAME or role/NAME',
+        'who to ask about: provider (the hosting provider), root-attacker, stolen-server, external-principals, a government such as "US government", a declared name, an account, user/NAME or role/NAME',
       )
       .argument(
         '<what>',

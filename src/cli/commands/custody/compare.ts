@@ -2,7 +2,7 @@
  * `lockholm custody compare`: prints a table of the encryption options, and of who could read the data with
  * each option.
  *
- * In the server's response, `Ways` are the encryption options (the table's rows), and `Parties` are the
+ * In the server's response, `Options` are the encryption options (the table's rows), and `Parties` are the
  * people and organizations (its columns).
  */
 
@@ -32,7 +32,7 @@ export function registerCompare(custody: Command): void {
     const found = await callCustody(options, 'CompareEncryption', {});
     if (options.json) return printJson(found);
     const width = process.stdout.columns ?? PIPE_WIDTH;
-    const names = found.Ways.map(({ Subject }) => Subject).join(', ');
+    const names = found.Options.map(({ Subject }) => Subject).join(', ');
     const lines = [
       ...found.Warnings.flatMap((warning) => [...paragraph(`WARNING: ${warning}`, width), '']),
       `Who can read the data of account ${found.Account} without your cooperation?`,
@@ -63,7 +63,7 @@ export function registerCompare(custody: Command): void {
  */
 async function nextStepLines(found: CompareEncryptionResponse, options: CustodyOptions, width: number) {
   const { Actor: Who = '', Name = '' } = found.Parties[firstConcern(found)] ?? {};
-  const Subject = found.Ways[0]?.Subject ?? '';
+  const Subject = found.Options[0]?.Subject ?? '';
   const answer = await callCustody(options, 'AskCustody', { Who, Subject });
   if (answer.After === undefined) return [];
   const who = quoteForShell(Who.startsWith('authority:') ? Name : Who);
@@ -76,9 +76,9 @@ async function nextStepLines(found: CompareEncryptionResponse, options: CustodyO
 }
 
 /** Returns the cells of the comparison, with the header first. */
-const comparisonRows = ({ Parties, Ways }: CompareEncryptionResponse): readonly (readonly string[])[] => [
+const comparisonRows = ({ Parties, Options }: CompareEncryptionResponse): readonly (readonly string[])[] => [
   ['', 'Encryption option', ...Parties.map(({ Name }) => Name)],
-  ...Ways.map(({ Name, Ratings }, index) => [
+  ...Options.map(({ Name, Ratings }, index) => [
     String(index + 1),
     Name,
     ...Ratings.map(({ Answer }) => Answer),

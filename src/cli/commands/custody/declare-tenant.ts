@@ -1,7 +1,7 @@
 /**
  * `lockholm custody declare` for a tenant. A declaration gives the custody report a fact that the server
- * cannot detect. A tenant can declare only the account's jurisdiction (`--law`), and the hosting provider of
- * its own HSM machines.
+ * cannot detect. A tenant can declare only the account's jurisdiction (`--jurisdiction`), and the hosting
+ * provider of its own HSM machines.
  */
 
 import * as model from '../../../base/aws/shapes/lockholm.ts';
@@ -16,47 +16,53 @@ import { ask, type Terminal } from '../../terminal/prompt.ts';
 
 type Options = Answers & TaskOptions & { readonly machine: string | undefined };
 
-const FOR_TENANTS: readonly (keyof Answers)[] = ['law', 'provider', 'providerLaw'];
+const FOR_TENANTS: readonly (keyof Answers)[] = ['jurisdiction', 'provider', 'providerJurisdiction'];
 
 /**
- * Parses `--provider` and `--provider-law`, or returns undefined without a provider. Throws Failure if they
- * are invalid.
+ * Parses `--provider` and `--provider-jurisdiction`, or returns undefined without a provider. Throws Failure
+ * if they are invalid.
  */
-export function providerIn({ provider, providerLaw }: Pick<Answers, 'provider' | 'providerLaw'>) {
+export function providerIn({
+  provider,
+  providerJurisdiction,
+}: Pick<Answers, 'provider' | 'providerJurisdiction'>) {
   const Provider = String(provider ?? '').trim();
-  const Laws = jurisdictionsIn(String(providerLaw ?? ''));
-  if (Laws.length > 0 && ['', OWN_HARDWARE].includes(Provider))
-    throw new Failure('--provider-law needs --provider with a name.', EXIT_USAGE);
-  return Provider === '' ? undefined : { Provider, Laws };
+  const Jurisdictions = jurisdictionsIn(String(providerJurisdiction ?? ''));
+  if (Jurisdictions.length > 0 && ['', OWN_HARDWARE].includes(Provider))
+    throw new Failure('--provider-jurisdiction needs --provider with a name.', EXIT_USAGE);
+  return Provider === '' ? undefined : { Provider, Jurisdictions };
 }
 
 export async function declareAsTenant(options: Options, on: Terminal): Promise<void> {
-  const laws = [options.law ?? []].flat().join();
-  if (answered(options).some((name) => !FOR_TENANTS.includes(name)) || laws.includes('='))
+  const jurisdictions = [options.jurisdiction ?? []].flat().join();
+  if (answered(options).some((name) => !FOR_TENANTS.includes(name)) || jurisdictions.includes('='))
     throw new Failure(
-      'A tenant can declare its own jurisdiction with --law, and the hosting provider of its HSM machine with --provider. Ask the operator to declare the rest.',
+      'A tenant can declare its own jurisdiction with --jurisdiction, and the hosting provider of its HSM machine with --provider. Ask the operator to declare the rest.',
       EXIT_USAGE,
     );
   const api = await ApiClient.open(options);
   const provider = providerIn(options);
   const machine = provider && (await findMachine(api, options.machine));
   const isAsking = answered(options).length === 0 && on.input.isTTY && !options.json;
-  const Laws = jurisdictionsIn(
-    isAsking ? await ask('Which jurisdiction are you subject to? For example DE, or US,DE: ', '', on) : laws,
+  const Jurisdictions = jurisdictionsIn(
+    isAsking
+      ? await ask('Which jurisdiction are you subject to? For example DE, or US,DE: ', '', on)
+      : jurisdictions,
   );
   const account =
-    Laws.length > 0
-      ? await api.call(model, 'PutAccountLaw', { Laws })
-      : provider === undefined && (await api.call(model, 'GetAccountLaw', {}));
-  if (Laws.length > 0) recordChange('The account’s jurisdiction', `is declared as ${Laws.join(', ')}.`);
+    Jurisdictions.length > 0
+      ? await api.call(model, 'PutAccountJurisdiction', { Jurisdictions })
+      : provider === undefined && (await api.call(model, 'GetAccountJurisdiction', {}));
+  if (Jurisdictions.length > 0)
+    recordChange('The account’s jurisdiction', `is declared as ${Jurisdictions.join(', ')}.`);
   if (provider && machine)
     await api.call(model, 'DeclareHsmMachine', { MachineId: machine.MachineId, ...provider });
   if (options.json) return printJson({ ...account, ...(machine && { MachineId: machine.MachineId }) });
   if (account)
     print(
-      account.Laws.length === 0
+      account.Jurisdictions.length === 0
         ? 'The account has declared no jurisdiction.'
-        : `The account is under the law of ${account.Laws.join(', ')}.`,
+        : `The account is under the law of ${account.Jurisdictions.join(', ')}.`,
     );
   if (provider && machine)
     print(

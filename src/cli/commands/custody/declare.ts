@@ -58,12 +58,12 @@ const defineCommand = (custody: Command) =>
           'Declare who operates and hosts the server, and in which jurisdictions. The custody report relies on these facts, because the server cannot detect them.',
         )
         .option(
-          '--law <laws>',
+          '--jurisdiction <jurisdictions>',
           'your jurisdiction, such as DE; or NAME=JURISDICTION for another person or company',
           repeated,
         )
         .option('--provider <name>', `the hosting provider of the machine, or ${OWN_HARDWARE} if you own it`)
-        .option('--provider-law <laws>', 'the hosting provider’s jurisdiction, such as US')
+        .option('--provider-jurisdiction <jurisdictions>', 'the hosting provider’s jurisdiction, such as US')
         .option(
           '--machine <name>',
           'the machine that these facts describe (default: the server, or a tenant’s only machine)',
@@ -89,7 +89,7 @@ const defineCommand = (custody: Command) =>
         )
         .option('--role <name=role>', 'assign a role to a person or company, such as Ann=staff', repeated)
         .option('--confined <names>', `the staff who can run only the lockholm command, or ${OWN_HARDWARE}`)
-        .option('--keeper <secret=names>', 'who holds a secret, such as seal=Ann', repeated)
+        .option('--holder <secret=names>', 'who holds a secret, such as seal=Ann', repeated)
         .option('--releases <names>', 'who chooses the releases that you install')
         .option(
           '--tls-proxy <yes|no>',
@@ -104,11 +104,11 @@ const defineCommand = (custody: Command) =>
         )
         .option('--database-days <days>', 'how many days PostgreSQL and its backups keep a deleted row')
         .option(
-          '--pulled-copy <names>',
+          '--off-site-backup <names>',
           `who holds the pull-based off-site backup, such as ${OURSELVES}; or ${OWN_HARDWARE} after all its runs are erased`,
         )
         .option(
-          '--pulled-since <time>',
+          '--off-site-since <time>',
           'the time of the oldest data in any run of the off-site backup, as printed by backup verify',
         )
         .addOption(
@@ -185,7 +185,7 @@ async function declareAsOperator(
   else print(`Your answers are saved in ${file.path}.${obstacle ? '' : ' They are in force.'}`);
   for (const name of listOf(String(answers.root ?? '')).filter((each) => known.isTenant(each, file.facts)))
     printNotice(`${name} administers ${host} as a tenant, and not for the operator.`);
-  if ((answers.law || answers.provider) && !answers.selfHosted && ownAccounts(file).length === 0)
+  if ((answers.jurisdiction || answers.provider) && !answers.selfHosted && ownAccounts(file).length === 0)
     printNotice(
       'All accounts count as your customers’, so the answers call you "the provider". ' +
         `If account ${FIRST_ACCOUNT}, which was created with the server, is your own, repeat this with --self-hosted yes.`,
@@ -259,7 +259,7 @@ async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: T
     `Account ${FIRST_ACCOUNT} was created with the server. Is it for your own data, and not a customer’s? yes or no`,
     own.join() === FIRST_ACCOUNT ? ['yes'] : own,
   );
-  const law = await question(
+  const jurisdiction = await question(
     'Which jurisdiction are you subject to? For example DE, or US,DE',
     jurisdictionsOf(OPERATOR, facts),
   );
@@ -270,7 +270,7 @@ async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: T
     isOwn ? [OWN_HARDWARE] : companies,
   );
   const company = provider || companies[0] || OWN_HARDWARE;
-  const providerLaw =
+  const providerJurisdiction =
     company === OWN_HARDWARE
       ? ''
       : await question(`Which jurisdiction is ${company} subject to?`, jurisdictionsOf(company, facts));
@@ -278,5 +278,5 @@ async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: T
     'Who administers the machine? Names, separated by commas',
     partiesOn('root', { facts, host }),
   );
-  return { selfHosted, law, provider, providerLaw, root };
+  return { selfHosted, jurisdiction, provider, providerJurisdiction, root };
 }

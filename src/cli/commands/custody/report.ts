@@ -51,7 +51,7 @@ const defineCommand = (custody: Command) =>
       .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
       .option(
         '--fail-if <condition>',
-        "exit with 3 if WHO has this level of access or more: 'WHO LEVEL', such as 'US government for-now'; may be repeated",
+        "exit with 3 if WHO has this level of access or more: 'WHO LEVEL', such as 'US government until-revoked'; may be repeated",
         (value: string, before: readonly string[]) => [...before, value],
         [],
       ),
@@ -119,7 +119,7 @@ async function fetchExtras(
   report: Report,
 ): Promise<PageExtras> {
   if (subject === undefined)
-    return options.stopped ? {} : { ways: await callCustody(options, 'CompareEncryption', {}) };
+    return options.stopped ? {} : { encryptionOptions: await callCustody(options, 'CompareEncryption', {}) };
   const Who = report.subjects[0] && worstParty(report.subjects[0]);
   return Who === undefined
     ? {}
@@ -131,10 +131,10 @@ async function fetchExtras(
  * resource might meet a condition.
  */
 function check(report: Report, conditions: readonly Condition[]): void {
-  const unjudged = report.omitted.find(({ empty }) => !empty);
-  if (conditions.length > 0 && unjudged !== undefined)
+  const unevaluated = report.omitted.find(({ empty }) => !empty);
+  if (conditions.length > 0 && unevaluated !== undefined)
     throw new Failure(
-      `Some subjects could not be evaluated; the first is ${unjudged.name}: ${unjudged.reason}`,
+      `Some subjects could not be evaluated; the first is ${unevaluated.name}: ${unevaluated.reason}`,
     );
   const breaches = findBreaches(report, conditions);
   if (breaches.length === 0) return;

@@ -14,13 +14,13 @@ import { paragraph, wrapText } from '../../terminal/text-layout.ts';
 
 type Item = TheftReport['remaining'][number];
 
-export function theftText({ reported, forEver, remaining }: TheftReport, width: number, target: Target) {
+export function theftText({ reported, permanently, remaining }: TheftReport, width: number, target: Target) {
   const state =
     describeFinishedList(remaining) ??
     'It reads new data until these steps are done, in this order. NEW_KEY is a key that you create once the account is secured.';
   return [
     `THEFT OF SEAL AND DATA, reported on ${reported}`,
-    ...paragraph(`${forEver} ${state}`, width, '  '),
+    ...paragraph(`${permanently} ${state}`, width, '  '),
     ...[...Map.groupBy(remaining, ({ account }) => account)].flatMap(([account, items]) => [
       '',
       ...groupLines(account, items, width, target),

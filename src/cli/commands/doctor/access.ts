@@ -275,7 +275,7 @@ function missingFacts(
     );
   const roots = parties('root');
   const providers = parties('provider');
-  const underJurisdiction = parties('law');
+  const underJurisdiction = parties('jurisdiction');
   const needJurisdiction = [
     OPERATOR,
     ...providers.filter((party) => party !== 'root' && !roots.includes(party)),

@@ -190,7 +190,7 @@ const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
  * Checks that an off-site backup is declared. The server cannot see the backup machine, so this check never
  * passes. It gives a note if there is no declaration, and is skipped otherwise.
  */
-const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) => {
+const offSiteBackup: Check = ({ settings: { backup: path, facts }, command }) => {
   if (path === null) return skipped('There is no backup to copy off-site.');
   if (holdersIn(facts).length > 0)
     return skipped(
@@ -200,7 +200,7 @@ const pulledCopy: Check = ({ settings: { backup: path, facts }, command }) => {
   return note(
     'Root on this machine can erase the data and its backup. Set up an off-site backup: docs/operations/off-site-backups.md',
     isBucketUrl(path)
-      ? `${command('custody', 'declare', '--pulled-copy', 'NAMES')}  # before the first pull`
+      ? `${command('custody', 'declare', '--off-site-backup', 'NAMES')}  # before the first pull`
       : 'lockholm init --as off-site-backup  # on another machine',
   );
 };
@@ -286,7 +286,7 @@ export const dataChecks = {
   'seal-copy': sealCopy,
   recovery: recoveryCopies,
   backup,
-  'pulled-copy': pulledCopy,
+  'off-site-backup': offSiteBackup,
   'hsm-backup': hsmBackup,
   drill,
 };

@@ -151,7 +151,7 @@ const account: Check = async (doctorContext) => {
     const { Machines } = await api.call(model, 'ListHsmMachines', {});
     const own = Machines.find((machine) => isSameMachine(machine, hostId));
     if (own === undefined) return fault('The account lacks this machine. Each start adds it again.', list);
-    if (own.GivenUp !== undefined)
+    if (own.MarkedLost !== undefined)
       return fault('This machine was marked as lost, and the server refuses it.', list);
     return passUnless(
       !own.Connected && fault(own.Problem ?? 'The server is not connected.', list),

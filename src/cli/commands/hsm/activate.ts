@@ -45,8 +45,8 @@ const defineCommand = (cluster: Command) =>
       // Scripts for AWS's cloudhsm-cli pass `--password` and parse JSON, so this flag implies `--json`.
       .addOption(passwordOption('passwordFile').implies({ json: true }))
       .option(
-        '--unattended',
-        'accept an HSM in automatic unlock (unattended) mode, whose files the server can decrypt',
+        '--automatic-unlock',
+        'accept an HSM in automatic unlock mode, whose files the server can decrypt',
       ),
   );
 
@@ -57,7 +57,7 @@ export function registerActivate(cluster: Command): void {
 }
 
 async function activate(options: Options): Promise<Answer> {
-  const { user, unattended = false, passwordFile: file, unlockCodeFile } = options;
+  const { user, automaticUnlock = false, passwordFile: file, unlockCodeFile } = options;
   const password = await readSecret({
     name: 'password',
     option: '--password-file',
@@ -70,7 +70,7 @@ async function activate(options: Options): Promise<Answer> {
   const run = () =>
     withAnyHsm(options, async ({ connection, where }): Promise<Activation> => {
       const mode = await modeOf(connection);
-      if (mode !== 'attended' && !unattended) throw notManualUnlock(where);
+      if (mode !== 'manual' && !automaticUnlock) throw notManualUnlock(where);
       const { unlockCode, clusterKey } = await connection.call('activate', { user, password });
       recordChange(
         `The cluster ${connection.peer.clusterId}`,
@@ -109,17 +109,17 @@ interface Activation {
 }
 
 /**
- * Returns the HSM's unlock mode. An unknown mode counts as automatic unlock (`unattended`), which protects
+ * Returns the HSM's unlock mode. An unknown mode counts as automatic unlock, which protects
  * less.
  */
 async function modeOf(connection: HsmConnection): Promise<Mode> {
-  return modes[(await connection.call('info', {})).mode] ?? 'unattended';
+  return modes[(await connection.call('info', {})).mode] ?? 'automatic';
 }
 
 const notManualUnlock = (where: string): Failure =>
   new Failure(
-    `${where}: This HSM is in automatic unlock (unattended) mode. ${modeDescription.unattended} Nothing was activated. If you did not ask for that, make the ` +
-      'cluster again without the tag lockholm:mode; if you did, pass --unattended.',
+    `${where}: This HSM is in automatic unlock mode. ${modeDescription.automatic} Nothing was activated. If you did not ask for that, make the ` +
+      'cluster again without the tag lockholm:mode; if you did, pass --automatic-unlock.',
   );
 
 function answer(user: string, mode: Mode, made: Readonly<Record<string, string>>): Answer {
@@ -128,6 +128,6 @@ function answer(user: string, mode: Mode, made: Readonly<Record<string, string>>
   const done = `The cluster is active. Its administrator is ${user}, who makes crypto users: lockholm hsm user create --help`;
   return {
     data: { message: 'Cluster activation successful', mode, ...made },
-    text: `${done}\nIt is ${mode}. ${modeDescription[mode]}\nIts key is pinned here. Give other clients: --cluster-key ${made['cluster-key']}\n\n${kept}\n\n${KEEP_CODE}`,
+    text: `${done}\nIt uses ${mode} unlock. ${modeDescription[mode]}\nIts key is pinned here. Give other clients: --cluster-key ${made['cluster-key']}\n\n${kept}\n\n${KEEP_CODE}`,
   };
 }

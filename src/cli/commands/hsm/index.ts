@@ -67,7 +67,7 @@ export function registerHsm(program: Command): void {
       .command('unlock-code')
       .summary('Manage the unlock code')
       .description(
-        'Manage the unlock code. In manual unlock (attended) mode, an HSM needs this code after each restart.',
+        'Manage the unlock code. In manual unlock mode, an HSM needs this code after each restart.',
       ),
   );
   registerClusterKeyReplace(

@@ -33,10 +33,10 @@ const defineMarkLost = (hsm: Command) =>
 type Options = OptionsOf<typeof defineMarkLost>;
 
 export function registerMarkLost(hsm: Command): void {
-  defineMarkLost(hsm).action(giveUpHsm);
+  defineMarkLost(hsm).action(markHsmLost);
 }
 
-async function giveUpHsm(HsmId: string, options: Options): Promise<void> {
+async function markHsmLost(HsmId: string, options: Options): Promise<void> {
   const api = await ApiClient.open(options);
   const clusters = await listClusters(api);
   const ClusterId = clusters.find(({ Hsms }) => Hsms?.some((hsm) => hsm.HsmId === HsmId))?.ClusterId;
@@ -47,7 +47,7 @@ async function giveUpHsm(HsmId: string, options: Options): Promise<void> {
     await lossText(api, ClusterId, [HsmId]),
   ];
   await confirm(effects, 'Mark it as lost?', options.yes);
-  await api.call(model, 'GiveUpHsm', { ClusterId, HsmId, ...(options.erase && { Erase: true }) });
+  await api.call(model, 'MarkHsmLost', { ClusterId, HsmId, ...(options.erase && { Erase: true }) });
   if (options.json) printJson({ ClusterId, HsmId });
   else
     print(
@@ -89,10 +89,10 @@ export async function markLostConfirmed(
   for (const cluster of machine.Clusters ?? []) {
     const regional = await clientFor(options, cluster);
     for (const HsmId of cluster.HsmIds) {
-      await regional.call(model, 'GiveUpHsm', { ClusterId: cluster.ClusterId, HsmId });
+      await regional.call(model, 'MarkHsmLost', { ClusterId: cluster.ClusterId, HsmId });
       recordChange(`The HSM ${HsmId}`, 'is marked as lost.');
     }
   }
-  await api.call(model, 'GiveUpHsmMachine', { MachineId: machine.MachineId });
+  await api.call(model, 'MarkHsmMachineLost', { MachineId: machine.MachineId });
   recordChange(`The machine ${machine.MachineId}`, 'is marked as lost.');
 }

@@ -1,6 +1,6 @@
 /**
- * `lockholm hsm mode`: chooses whether a cluster's HSMs need manual unlock (`attended`) or unlock
- * automatically (`unattended`) after a restart.
+ * `lockholm hsm mode`: chooses whether a cluster's HSMs need manual unlock or unlock
+ * automatically after a restart.
  */
 
 import { type Command, InvalidArgumentError } from 'commander';
@@ -10,8 +10,8 @@ import { addLoginOptions, withUserSession } from '../../hsm-client/login.ts';
 import { offlineMembers } from '../../hsm-client/unreached.ts';
 
 export const modeDescription: Readonly<Record<Mode, string>> = {
-  attended: 'A stopped HSM stays encrypted until it receives the unlock code.',
-  unattended: 'HSMs start and join automatically: the server’s operator can decrypt their files.',
+  manual: 'A stopped HSM stays encrypted until it receives the unlock code.',
+  automatic: 'HSMs start and join automatically: the server’s operator can decrypt their files.',
 };
 
 export function registerMode(hsm: Command): void {
@@ -20,7 +20,7 @@ export function registerMode(hsm: Command): void {
     .argument('<mode>', modes.join(' or '), parseMode)
     .summary('Choose manual or automatic unlock for the HSMs')
     .description(
-      'Choose manual or automatic unlock for the HSMs. In attended mode (manual unlock), a restarted HSM needs the tenant’s unlock code. In unattended mode (automatic unlock), the server unlocks it.',
+      'Choose manual or automatic unlock for the HSMs. With manual unlock, a restarted HSM needs the tenant’s unlock code. With automatic unlock, the server unlocks it.',
     );
   setChangeAction(addLoginOptions(command), async (options, mode) => {
     const members = await withUserSession(options, async ({ connection }) => {
@@ -29,7 +29,7 @@ export function registerMode(hsm: Command): void {
     });
     return {
       data: { mode },
-      text: `The cluster is ${mode} now. ${modeDescription[mode as Mode]}`,
+      text: `The cluster now uses ${mode} unlock. ${modeDescription[mode as Mode]}`,
       unreached: { members, effect: 'The former mode may still apply there.' },
     };
   });

@@ -21,7 +21,7 @@ const defineCommand = (hsm: Command) =>
       .command('unlock')
       .summary('Unlock HSMs with the unlock code after a restart')
       .description(
-        'Unlock HSMs with the unlock code after a restart. This applies to clusters in manual unlock (attended) mode. Each HSM is unlocked separately.',
+        'Unlock HSMs with the unlock code after a restart. This applies to clusters in manual unlock mode. Each HSM is unlocked separately.',
       )
       .option(
         '--unlock-code-file <file>',

@@ -45,30 +45,30 @@ export async function givenCodes(text: string | undefined, keyFile: string | und
  */
 export function planEnrollments({ codes, keyFile }: Codes, layout: Layout, known: readonly HostEntry[] = []) {
   let entries = known;
-  const admissions = codes.map((code): HostEnrollment => {
+  const enrollments = codes.map((code): HostEnrollment => {
     const next = withMachine(entries, entryFor(code, layout), keyFile === undefined ? {} : { key: keyFile });
     entries = next.entries;
     return { code, keyFile: next.entry.key, replaced: next.earlier };
   });
-  return { entries, admissions };
+  return { entries, enrollments };
 }
 
 /** Whether one of the codes enrolls a key host. */
-export const enrollsKeyHost = (admissions: readonly HostEnrollment[]): boolean =>
-  admissions.some(({ code }) => code.kind === 'key-host');
+export const enrollsKeyHost = (enrollments: readonly HostEnrollment[]): boolean =>
+  enrollments.some(({ code }) => code.kind === 'key-host');
 
 /** Returns the steps that fetch the pre-shared keys, which uses up the codes. */
-export const enrollmentSteps = (admissions: readonly HostEnrollment[]): readonly Step[] =>
-  admissions.map(({ code, keyFile, replaced }) => ['key', keyFile, () => fetchKey(code, keyFile, replaced)]);
+export const enrollmentSteps = (enrollments: readonly HostEnrollment[]): readonly Step[] =>
+  enrollments.map(({ code, keyFile, replaced }) => ['key', keyFile, () => fetchKey(code, keyFile, replaced)]);
 
 /**
  * Makes the service's user the owner of the pre-shared keys, whether they were fetched here or copied from
  * another node.
  */
-export async function adoptKeys(site: Site, admissions: readonly HostEnrollment[]): Promise<void> {
+export async function adoptKeys(site: Site, enrollments: readonly HostEnrollment[]): Promise<void> {
   const copied = hostsIn(site.settings).filter(({ key }) =>
     isWithin(key, join(site.layout.folder, 'machines')),
   );
-  const files = [...admissions.map(({ keyFile }) => keyFile), ...copied.map(({ key }) => key)];
+  const files = [...enrollments.map(({ keyFile }) => keyFile), ...copied.map(({ key }) => key)];
   for (const file of files.filter(existsSync)) await makePrivate(file, PRIVATE, findServiceUser(site));
 }

@@ -76,7 +76,7 @@ export function registerInit(program: Command): void {
     .command('init')
     .summary('Set up or restore a production server or host')
     .description(
-      'Set up a production server, or a key, HSM or volume host. With --restore, replace a lost one. The command prompts for its answers unless you give --law and --provider. It never overwrites existing files.',
+      'Set up a production server, or a key, HSM or volume host. With --restore, replace a lost one. The command prompts for its answers unless you give --jurisdiction and --provider. It never overwrites existing files.',
     )
     .option(
       '--answers <file>',
@@ -186,19 +186,19 @@ function refuseArguments([first]: readonly string[]): void {
  * Returns the steps that enroll the hosts. The last step checks a newly enrolled key host, which cannot be
  * reached until its one-time code has been exchanged for the pre-shared key.
  */
-function keySteps(site: Site, admissions: readonly HostEnrollment[]): readonly Step[] {
+function keySteps(site: Site, enrollments: readonly HostEnrollment[]): readonly Step[] {
   const finish = async (): Promise<void> => {
-    await adoptKeys(site, admissions);
-    if (enrollsKeyHost(admissions)) await checkKeyHost(site);
+    await adoptKeys(site, enrollments);
+    if (enrollsKeyHost(enrollments)) await checkKeyHost(site);
   };
   const hosts = hostsIn(site.settings).map(({ address }) => address);
-  return hosts.length === 0 ? [] : [...enrollmentSteps(admissions), ['machines', hosts.join(', '), finish]];
+  return hosts.length === 0 ? [] : [...enrollmentSteps(enrollments), ['machines', hosts.join(', '), finish]];
 }
 
 async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Promise<void> {
   const layout = layoutFor(flags.folder);
   const { settings, unit } = layout;
-  const { entries, admissions } = planEnrollments(codes, layout);
+  const { entries, enrollments } = planEnrollments(codes, layout);
   if (entries.length > 0 && 'machines' in flags) throw refusal('Give --machine or --machines, but not both.');
   const given = entries.length === 0 ? flags : { ...flags, machines: JSON.stringify(entries) };
   const kind = kindOfFile(settings);
@@ -216,10 +216,10 @@ async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Pr
   const answers = await completeAnswers(given, terminal);
   if (terminal.input.isTTY) {
     const words = Object.entries(hideProxyCredentials(answers)).map(([key, answer = '']) =>
-      key === 'machines' && admissions.length > 0 ? '--machine -' : `--${key} ${quoteForShell(answer)}`,
+      key === 'machines' && enrollments.length > 0 ? '--machine -' : `--${key} ${quoteForShell(answer)}`,
     );
     if (codes.keyFile !== undefined) words.push(`--key-file ${quoteForShell(codes.keyFile)}`);
-    const pipe = admissions.length > 0 ? 'echo CODES | ' : '';
+    const pipe = enrollments.length > 0 ? 'echo CODES | ' : '';
     print(`\nTo repeat this without questions:\n  ${pipe}lockholm init ${words.join(' ')}\n`);
   }
   const detected = withDetected(answers, layout);
@@ -229,9 +229,9 @@ async function createServer(flags: Answers, codes: Codes, isDryRun: boolean): Pr
   const ca = await checkIssuer(draft.settings, terminal);
   const final = ca === undefined ? detected : { ...detected, 'sign-in-ca': ca };
   const plan = planServer(final);
-  if (!enrollsKeyHost(admissions)) await checkKeyHost(plan);
+  if (!enrollsKeyHost(enrollments)) await checkKeyHost(plan);
   if (plan.signIn !== undefined) showAdministrators(plan.signIn);
-  await runSteps(serverSteps(plan, keySteps(plan, admissions)), isDryRun);
+  await runSteps(serverSteps(plan, keySteps(plan, enrollments)), isDryRun);
   if (isDryRun) print(`\n${planServer(hideProxyCredentials(final)).settingsText.trimEnd()}`);
   else showNextSteps(plan);
   showWhatToKeep(plan);
@@ -262,16 +262,16 @@ async function addNode({ folder, ...others }: Answers, codes: Codes, isDryRun: b
   const site = { layout, settings: writtenSettings(layout) };
   if (site.settings.store === null) throw misuse(`needs a database, but ${layout.settings} has no store`);
   const known = hostsIn(site.settings);
-  const { entries, admissions } = planEnrollments(codes, layout, known);
+  const { entries, enrollments } = planEnrollments(codes, layout, known);
   if (!isDeepStrictEqual(entries, known))
     throw misuse(`enrolls only the machines that ${layout.settings} names`);
   const secret = site.settings.keyHost === null ? 'first node’s seal' : 'key host’s pre-shared key';
-  if (!existsSync(sealOrKey(site.settings)) && !enrollsKeyHost(admissions))
+  if (!existsSync(sealOrKey(site.settings)) && !enrollsKeyHost(enrollments))
     throw misuse(`needs a copy of the ${secret} in ${sealOrKey(site.settings)}`);
   await refuseDevelopmentData(site.settings);
   checkSite(site);
-  if (!enrollsKeyHost(admissions)) await checkKeyHost(site);
+  if (!enrollsKeyHost(enrollments)) await checkKeyHost(site);
   if (!existsSync(layout.unit)) await requireFreePorts(site);
-  await runSteps(nodeSteps(site, keySteps(site, admissions)), isDryRun);
+  await runSteps(nodeSteps(site, keySteps(site, enrollments)), isDryRun);
   if (!isDryRun) print(`\nNext:\n  ${startCommand(layout)}`);
 }

@@ -177,5 +177,5 @@ async function applyChanges(plan: HostPlan, { changes }: SetUp, isStarted: boole
   print(
     `The ${kind.title} of ${layout.settings} is set up, and nothing was changed. To check it: lockholm doctor`,
   );
-  if (kind.admission === 'code') print('To enroll it on a server: lockholm machine code');
+  if (kind.enrollment === 'code') print('To enroll it on a server: lockholm machine code');
 }

@@ -57,7 +57,7 @@ export interface RestoreDraft extends Site {
    * The hosts to enroll before the restore. Their new pre-shared keys are used instead of the copies in the
    * recovery folder.
    */
-  readonly admissions: readonly HostEnrollment[];
+  readonly enrollments: readonly HostEnrollment[];
   /** The files that the settings name, and that this machine lacks. */
   readonly missingFiles: readonly NamedFile[];
   /**
@@ -105,8 +105,8 @@ export function draftRestore(
   for (const [key, answer = ''] of Object.entries(answers)) changes[key] = answer;
   const load = () => loadWithChanges(config, dirname(layout.settings), changes);
   let settings = load();
-  const { entries, admissions } = planEnrollments(codes, layout, hostsIn(settings));
-  if (admissions.length > 0) {
+  const { entries, enrollments } = planEnrollments(codes, layout, hostsIn(settings));
+  if (enrollments.length > 0) {
     changes.machines = JSON.stringify(entries);
     settings = load();
   }
@@ -125,15 +125,15 @@ export function draftRestore(
     settings = load();
   }
   const isMissing = (path: string) =>
-    !existsSync(path) && admissions.every(({ keyFile }) => keyFile !== path);
+    !existsSync(path) && enrollments.every(({ keyFile }) => keyFile !== path);
   if (settings.keyHost !== null && isMissing(settings.keyHostKey))
     throw refusal(
-      'Run lockholm machine cut-off on the key host, and then lockholm machine code. Then put echo CODE | before this command, and add --machine -.',
+      'Run lockholm machine revoke-access on the key host, and then lockholm machine code. Then put echo CODE | before this command, and add --machine -.',
     );
   const missingFiles = recoveryFiles(settings).filter((file) => isMissing(file.path));
   const readable = withCopies(settings, recovery, missingFiles);
   requireTrusted(config);
-  return { layout, settings, recovery, config, copy, changes, admissions, missingFiles, readable };
+  return { layout, settings, recovery, config, copy, changes, enrollments, missingFiles, readable };
 }
 
 /**

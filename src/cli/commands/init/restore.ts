@@ -124,7 +124,7 @@ export async function restoreServer(
   // The service's user must be able to enter new folders. This exposes no secret, because each is written
   // with an explicit mode.
   process.umask(0o022);
-  if (!options.isDryRun) for (const { code, keyFile } of plan.admissions) await fetchKey(code, keyFile);
+  if (!options.isDryRun) for (const { code, keyFile } of plan.enrollments) await fetchKey(code, keyFile);
   if (source === 'backup' && options.isDryRun)
     print(`The data would be restored from ${plan.copy ?? plan.backup}.`);
   else if (source === 'backup')
@@ -262,7 +262,7 @@ export function machineSteps(plan: RestorePlan, sealCopy = SEAL_COPY): readonly 
     ...files.map(
       ({ copy, path }): Step => [copy === sealCopy ? 'seal' : 'file', path, () => putBack(plan, copy, path)],
     ),
-    ['data', settings.data, () => adoptKeys(plan, plan.admissions).then(() => giveToService(plan))],
+    ['data', settings.data, () => adoptKeys(plan, plan.enrollments).then(() => giveToService(plan))],
     ...(plan.copy === undefined ? [] : [['backup', plan.backup, () => createRepository(plan)] as const]),
     // Keep existing systemd units, as on a machine that has lost only a disk.
     ...serviceSteps(plan).filter(([, where]) => !existsSync(where)),

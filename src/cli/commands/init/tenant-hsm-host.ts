@@ -109,13 +109,13 @@ export async function prepareTenantHost(plan: HostPlan, given: MachineOptions): 
 }
 
 function addOptionsOf({ settings: { data }, answers }: HostPlan): AddOptions {
-  const { profile, zones, address, provider, 'provider-law': providerLaw } = answers;
+  const { profile, zones, address, provider, 'provider-jurisdiction': providerJurisdiction } = answers;
   return {
     data,
     ...(profile && { profile }),
     ...(zones && { zones }),
     ...(address && { address }),
     ...(provider && { provider }),
-    ...(providerLaw && { providerLaw }),
+    ...(providerJurisdiction && { providerJurisdiction }),
   };
 }

@@ -239,9 +239,9 @@ async function activate({ api, clusterId, options: { data } }: Setup): Promise<v
   await withAnyHsm(selection, async (hsm) => {
     const { connection, where } = hsm;
     const { state, mode } = await connection.call('info', {});
-    if (modes[mode] !== 'attended')
+    if (modes[mode] !== 'manual')
       throw new Failure(
-        `${where} is in automatic unlock (unattended) mode, so the server can decrypt its files. Delete ${clusterId}, and try again.`,
+        `${where} is in automatic unlock mode, so the server can decrypt its files. Delete ${clusterId}, and try again.`,
       );
     if (hsmStates[state] === 'initialized') {
       const { unlockCode, clusterKey } = await connection.call('activate', admin);

@@ -1,7 +1,7 @@
 /**
  * `lockholm key-store unlock` and `restore`: bring an HSM cluster and its custom key store back into service,
- * using only the store's secrets. Locked HSMs are unlocked, and lost HSMs are replaced, from a backup if
- * necessary.
+ * using only the store's secrets. Both unlock locked HSMs, and add missing ones. Only `restore` goes back to
+ * a backup, if no HSM is left.
  *
  * Planning checks the secrets and changes nothing. Each later step reads the current state first, so an
  * interrupted run can be resumed.
@@ -42,7 +42,7 @@ import { parseAddress } from '../../hsm-client/selection.ts';
 import { readState, writePrivateFile, writeState } from '../../installation/user-state.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { Failure } from '../../terminal/failure.ts';
-import { namesOf, type OptionsOf, optionGroup } from '../../terminal/options.ts';
+import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
@@ -83,49 +83,62 @@ export const addBackupOptions = optionGroup((command) =>
     .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath),
 );
 
-/** The help texts of the two command names, which run the same steps. */
-const NAMES = {
-  unlock: [
-    'Unlock a key store’s HSMs after a restart, and reconnect it',
-    'This is another name for key-store restore, so it also replaces HSMs that are lost.',
-  ],
-  restore: [
-    'Replace a key store’s lost HSMs from the backup, and reconnect it',
-    'HSMs that are only locked are unlocked, as with key-store unlock.',
-  ],
-} as const;
-
-function defineCommand(keyStore: Command, name: keyof typeof NAMES) {
-  const [summary, details] = NAMES[name];
-  const command = keyStore
-    .command(name)
-    .argument('<name>', 'the name of the key store, or a cluster ID')
-    .summary(summary)
-    .description(`${summary}. ${details}`)
-    .option('--secrets <path>', SECRETS_HELP, parsePath)
-    .option('--user <name>', USER_HELP);
-  return addTaskOptions(
-    addMachineOptions(command).option(
-      '--yes',
-      'do not ask for confirmation if keys are missing from the backup',
+const addOptions = optionGroup((command) =>
+  addTaskOptions(
+    addMachineOptions(
+      command.option('--secrets <path>', SECRETS_HELP, parsePath).option('--user <name>', USER_HELP),
     ),
+  ),
+);
+
+const STORE_HELP = 'the name of the key store, or a cluster ID';
+
+const defineUnlock = (keyStore: Command) =>
+  addOptions(
+    keyStore
+      .command('unlock')
+      .argument('<name>', STORE_HELP)
+      .description('Unlock a key store’s HSMs after a restart, and reconnect it'),
   );
-}
+
+const defineRestore = (keyStore: Command) =>
+  addOptions(
+    keyStore
+      .command('restore')
+      .argument('<name>', STORE_HELP)
+      .summary('Replace a key store’s lost HSMs from the backup, and reconnect it')
+      .description(
+        'Replace a key store’s lost HSMs from the backup, and reconnect it. HSMs that are only locked are unlocked.',
+      ),
+  ).option('--yes', 'do not ask for confirmation if keys are missing from the backup');
 
 export type RestoreOptions = TaskOptions &
   MachineOptions &
-  Pick<OptionsOf<typeof defineCommand>, 'secrets' | 'yes'> &
+  Pick<OptionsOf<typeof defineRestore>, 'secrets' | 'yes'> &
   OptionsOf<typeof addBackupOptions> & {
     /** The Availability Zones whose HSMs run on this machine. By default, that is all zones. */
     readonly zones?: readonly string[] | undefined;
   };
 
 export function registerRestore(keyStore: Command): void {
-  for (const name of namesOf(NAMES))
-    defineCommand(keyStore, name).action((store, options) => unlockOrRestore(store, options));
+  defineUnlock(keyStore).action(unlock);
+  defineRestore(keyStore).action(restore);
 }
 
-async function unlockOrRestore(name: string, options: OptionsOf<typeof defineCommand>): Promise<void> {
+async function unlock(name: string, options: OptionsOf<typeof defineUnlock>): Promise<void> {
+  const api = await ApiClient.open(options);
+  const plan = await planRestore(api, await clusterNamed(api, name), [], options);
+  if (plan.backup !== undefined) {
+    const secrets = options.secrets === undefined ? [] : ['--secrets', options.secrets];
+    throw new Failure(
+      `${plan.clusterId} has no HSM to unlock. To restore its HSMs from the backup:\n` +
+        `  ${commandLine(api.target, 'key-store', 'restore', name, ...secrets)}`,
+    );
+  }
+  await carryOut(plan, options);
+}
+
+async function restore(name: string, options: OptionsOf<typeof defineRestore>): Promise<void> {
   const api = await ApiClient.open(options);
   const clusterId = await clusterNamed(api, name);
   const plan = await planRestore(api, clusterId, [], options);
@@ -136,6 +149,11 @@ async function unlockOrRestore(name: string, options: OptionsOf<typeof defineCom
       `${clusterId} was on a machine of yours. Run this on the new one: ${commandLine({ profile: options.profile ?? 'default' }, 'init', '--as', 'tenant-hsm-host', '--restore', folderOf(options.secrets ?? defaultSecretsFolder()))}`,
     );
   if (backup?.missingKeys.length) await confirm([planText(plan)], 'Restore it?', options.yes);
+  await carryOut(plan, options);
+}
+
+async function carryOut(plan: RestorePlan, options: RestoreOptions): Promise<void> {
+  const { api, clusterId } = plan;
   const hsmsOn = options.hsmsOn ?? (await readClusterProfile(clusterId))?.host;
   const text = await restoreCluster(plan, { ...options, hsmsOn });
   if (options.json) printJson(await describeCluster(api, clusterId));

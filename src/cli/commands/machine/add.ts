@@ -60,7 +60,7 @@ const refusal = (text: string): Failure => new Failure(`${text} Nothing was chan
  */
 export function parseCode(text: string): MachineCode {
   const [, name, address, secret = ''] = /^([a-z-]+)@([^/]+)\/([^/]+)$/.exec(text) ?? [];
-  const kind = kindNames.find((each) => each === name && machineKinds[each].admission === 'code');
+  const kind = kindNames.find((each) => each === name && machineKinds[each].enrollment === 'code');
   try {
     if (kind && isCodeSecret(secret)) return { kind, address: listenAddress(address), secret };
   } catch {
@@ -192,15 +192,34 @@ export function registerAdd(machine: Command): void {
     )
     .option('--account <id>', 'for an HSM host: the only account that may use it')
     .option('--holder <names>', 'for an off-site backup: who administers the machine; us for your own staff')
-    .option('--holder-law <laws>', 'the jurisdiction of that holder, unless it is your own staff')
+    .option(
+      '--holder-jurisdiction <jurisdictions>',
+      'the jurisdiction of that holder, unless it is your own staff',
+    )
     .option('--provider <name>', `for an off-site backup: its hosting provider, or ${OWN_HARDWARE}`)
-    .option('--provider-law <laws>', 'the jurisdiction of that provider')
+    .option('--provider-jurisdiction <jurisdictions>', 'the jurisdiction of that provider')
     .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
     .action(async (text, options) => {
-      const { keyFile, zones, account, holder, holderLaw, provider, providerLaw, config: flag } = options;
-      const holders = { holder, 'holder-law': holderLaw, provider, 'provider-law': providerLaw };
+      const {
+        keyFile,
+        zones,
+        account,
+        holder,
+        holderJurisdiction,
+        provider,
+        providerJurisdiction,
+        config: flag,
+      } = options;
+      const holders = {
+        holder,
+        'holder-jurisdiction': holderJurisdiction,
+        provider,
+        'provider-jurisdiction': providerJurisdiction,
+      };
       if (text !== OFF_SITE_BACKUP && Object.values(holders).some((value) => value !== undefined))
-        throw refusal(`--holder, --provider and their laws are only for machine add ${OFF_SITE_BACKUP}.`);
+        throw refusal(
+          `--holder, --provider and their jurisdictions are only for machine add ${OFF_SITE_BACKUP}.`,
+        );
       // The operator selects the off-site roles with these words, and never with a code. Otherwise a hostile
       // machine could choose its own role.
       if (text === OFF_SITE_BACKUP || text === 'server') {

@@ -87,7 +87,7 @@ function requireKindWithCodes({ as, data }: Settings): KindName {
       `No machine of a server has run on ${data}. Run this on the machine that is to be enrolled, after its first start.`,
       EXIT_USAGE,
     );
-  const { admission, title } = machineKinds[kind];
-  if (admission === 'code') return kind;
+  const { enrollment, title } = machineKinds[kind];
+  if (enrollment === 'code') return kind;
   throw new Failure(`A ${title} needs no code: it adds itself with its profile at each start.`, EXIT_USAGE);
 }

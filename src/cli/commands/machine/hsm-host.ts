@@ -52,7 +52,7 @@ export async function runHsmHost(
     `Lockholm ${host.version} keeps HSMs at ${host.address} (data: ${data}).\n\n${use}` +
       `\n\n${backupTargetText(target)}` +
       (host.sealBesideData
-        ? '\n\nThe seal is stored beside the HSMs, and unlocks those in automatic unlock (unattended) mode. Keep it elsewhere with --seal.'
+        ? '\n\nThe seal is stored beside the HSMs, and unlocks those in automatic unlock mode. Keep it elsewhere with --seal.'
         : ''),
   );
   const { exitCode, refusal } = await host.stopped;

@@ -36,8 +36,8 @@ function linesOf({ Kind, Owner, Names, State, Problem, Admitted, Ended }: Listed
   ];
 }
 
-const stateOf = ({ Connected, GivenUp }: model.HsmMachine): ListedMachine['State'] =>
-  Connected ? 'connected' : GivenUp === undefined ? 'not-connected' : 'given-up';
+const stateOf = ({ Connected, MarkedLost }: model.HsmMachine): ListedMachine['State'] =>
+  Connected ? 'connected' : MarkedLost === undefined ? 'not-connected' : 'marked-lost';
 
 async function listOwn(options: TaskOptions): Promise<void> {
   const listed = await (await ApiClient.open(options)).call(model, 'ListHsmMachines', {});

@@ -2,8 +2,6 @@
  * `lockholm machine mark-lost`: marks an HSM host or volume host as permanently lost, so that it can be
  * replaced. Each kind of host has its own operation, with its own checks and approvals:
  * docs/internals/decisions/machines.md.
- *
- * The API uses the older term "give up" for this.
  */
 
 import type { Command } from 'commander';
@@ -66,29 +64,29 @@ export function registerMarkLost(machine: Command): void {
 }
 
 async function markLostAsOperator(name: string, options: Options): Promise<void> {
-  const machine = await selectMachine(options.data, name, 'giveUp');
+  const machine = await selectMachine(options.data, name, 'markLost');
   const { Kind, MachineId, State } = machine;
   const { title, loss } = machineKinds[Kind];
-  const giveUp = byOperator[Kind];
-  if (giveUp === null) throw new Failure(`The operator cannot mark this ${title} as lost.`, EXIT_USAGE);
+  const markLost = byOperator[Kind];
+  if (markLost === null) throw new Failure(`The operator cannot mark this ${title} as lost.`, EXIT_USAGE);
   // Do nothing if the host is already marked. The operations find a host by its name or kind, so repeating
   // the call would mark its replacement as lost.
-  if (State === 'given-up' || State === 'replaced')
+  if (State === 'marked-lost' || State === 'replaced')
     return options.json ? printJson(machine) : print(`${MachineId} is ${State.replace('-', ' ')} already.`);
   printNotice(`${MachineId} is the server’s ${title}. ${loss}`);
-  await giveUp(machine, options);
+  await markLost(machine, options);
 }
 
 async function markHsmHostLost({ MachineId, Names, Connected }: ListedMachine, options: Options) {
   const { data, json, yes } = options;
   if (Connected) throw new Failure(`The machine ${MachineId} answers, so it is not lost.`);
   const Host = Names.at(-1) ?? MachineId;
-  const { Effects } = await callOperator(data, 'GiveUpHsmHost', { Host, DryRun: true });
+  const { Effects } = await callOperator(data, 'MarkHsmHostLost', { Host, DryRun: true });
   if (options.request) printNotice(Effects.join('\n'));
   // With `--request`, only write a request for multi-party approval.
-  if (await writeRequest(data, 'GiveUpHsmHost', { Host }, options)) return;
+  if (await writeRequest(data, 'MarkHsmHostLost', { Host }, options)) return;
   await confirm(Effects, 'Mark it as lost?', yes);
-  const result = await callOperator(data, 'GiveUpHsmHost', { Host });
+  const result = await callOperator(data, 'MarkHsmHostLost', { Host });
   if (json) printJson(result);
   else print(HSM_HOST_MARKED_LOST);
 }
@@ -97,8 +95,8 @@ async function markHsmHostLost({ MachineId, Names, Connected }: ListedMachine, o
 async function markVolumeHostLost(machine: ListedMachine, options: Options): Promise<void> {
   const { data, json, yes } = options;
   const described = await callOperator(data, 'DescribeVolumeHost', {});
-  const { GivenUp, Effects, Disks } = described;
-  if (!GivenUp) {
+  const { MarkedLost, Effects, Disks } = described;
+  if (!MarkedLost) {
     // Refuse a host that has never had volumes. The operation would apply to another host, the one that has
     // them.
     if (isOnlyInSettings(machine))
@@ -110,11 +108,11 @@ async function markVolumeHostLost(machine: ListedMachine, options: Options): Pro
         ['VOLUME OR SNAPSHOT', 'ACCOUNT', 'RESTORED TO'],
         Disks.map(({ Id, AccountId, SavedTime }) => [Id, AccountId, SavedTime ?? 'LOST: in no backup']),
       );
-    if (await writeRequest(data, 'GiveUpVolumeHost', {}, options)) return;
+    if (await writeRequest(data, 'MarkVolumeHostLost', {}, options)) return;
     await confirm(Effects, 'Mark it as lost?', yes);
-    await callOperator(data, 'GiveUpVolumeHost', {});
+    await callOperator(data, 'MarkVolumeHostLost', {});
   }
-  if (json) printJson({ ...described, GivenUp: true });
+  if (json) printJson({ ...described, MarkedLost: true });
   else print(VOLUME_HOST_MARKED_LOST);
 }
 
@@ -128,7 +126,7 @@ async function markOwnHostLost(name: string, options: Options): Promise<void> {
   const effects = [machineText(machine)];
   for (const cluster of machine.Clusters ?? [])
     effects.push(await lossText(await clientFor(options, cluster), cluster.ClusterId, cluster.HsmIds));
-  if (machine.GivenUp === undefined) await confirm(effects, 'Mark it as lost?', options.yes);
+  if (machine.MarkedLost === undefined) await confirm(effects, 'Mark it as lost?', options.yes);
   await markLostConfirmed(api, machine, options);
   if (options.json) printJson({ MachineId });
   else

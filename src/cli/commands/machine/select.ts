@@ -44,8 +44,8 @@ export async function readRegister(data: string): Promise<readonly ListedMachine
   return Machines;
 }
 
-/** An operation that only some kinds of host support. `giveUp` marks a host as lost. */
-type Ability = 'giveUp' | 'remove';
+/** An operation that only some kinds of host support. */
+type Ability = 'markLost' | 'remove';
 
 /**
  * Returns the operator's host that `name` identifies. Rejects with Failure, and the reason from
@@ -117,7 +117,7 @@ export async function selectTenantMachine(api: ApiClient, name: string): Promise
   const named = Machines.filter(({ MachineId, Address }) =>
     [MachineId, Address, 'tenant-hsm-host'].includes(name),
   );
-  const inUse = named.filter(({ GivenUp }) => GivenUp === undefined);
+  const inUse = named.filter(({ MarkedLost }) => MarkedLost === undefined);
   const best = [inUse.filter(({ Connected }) => !Connected), inUse, named].find(({ length }) => length);
   const [machine, ...others] = best ?? [];
   if (machine === undefined) throw new Failure(`The account has no machine ${name}.`);

@@ -1,4 +1,4 @@
-/** Prints a key host's record of which keys were used, for `lockholm machine cut-off`. */
+/** Prints a key host's record of which keys were used, for `lockholm machine revoke-access`. */
 import {
   type KeyUses,
   MAX_LINES,

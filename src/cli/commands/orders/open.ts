@@ -28,7 +28,7 @@ export function registerOpen(orders: Command): void {
     .argument('[scope...]', 'the content that the order covers: s3://BUCKET/PREFIX, or the ARN of a resource')
     .requiredOption('--account <account>', 'the account whose content is demanded')
     .requiredOption('--authority <name>', 'the court or agency that issued the order')
-    .requiredOption('--law <jurisdiction>', 'the authority’s jurisdiction, such as US or DE')
+    .requiredOption('--jurisdiction <jurisdiction>', 'the authority’s jurisdiction, such as US or DE')
     .requiredOption('--basis <text>', 'the legal basis')
     .requiredOption(
       '--document <file>',
@@ -49,7 +49,7 @@ export function registerOpen(orders: Command): void {
     const { OrderId } = await callOperator(options.data, 'OpenOrder', {
       AccountId: options.account,
       Authority: options.authority,
-      Law: options.law,
+      Jurisdiction: options.jurisdiction,
       Basis: options.basis,
       DocumentHash: await hashDocument(options.document),
       Recipient: options.recipient,

@@ -30,18 +30,23 @@ export function registerReport(orders: Command): void {
     const all = (await listOrders(data)).Orders.filter(
       ({ Opened }) => Opened >= from && Opened.slice(0, 10) <= to,
     );
-    const ByLaw = [...Map.groupBy(all, ({ Law }) => Law)].map(([Law, some]) => ({
-      Law,
-      ...countOrders(some),
-    }));
+    const ByJurisdiction = [...Map.groupBy(all, ({ Jurisdiction }) => Jurisdiction)].map(
+      ([Jurisdiction, some]) => ({
+        Jurisdiction,
+        ...countOrders(some),
+      }),
+    );
     const Total = countOrders(all);
     const row = (figure: Figure) => [
       labels[figure],
-      ...[Total, ...ByLaw].map((each) => String(each[figure])),
+      ...[Total, ...ByJurisdiction].map((each) => String(each[figure])),
     ];
-    if (json) printJson({ Total, ByLaw });
+    if (json) printJson({ Total, ByJurisdiction });
     else
-      printTable(['', 'TOTAL', ...ByLaw.map(({ Law }) => Law)], (Object.keys(labels) as Figure[]).map(row));
+      printTable(
+        ['', 'TOTAL', ...ByJurisdiction.map(({ Jurisdiction }) => Jurisdiction)],
+        (Object.keys(labels) as Figure[]).map(row),
+      );
     if (all.some(({ NoticeDate, Noticed }) => NoticeDate && !Noticed))
       printNotice(
         'The counts include orders that are kept from their tenants. Ask counsel before you publish them.',

@@ -30,7 +30,7 @@ export async function showOrder(id: string, { data, json }: ServerOptions): Prom
     ['Order', order.OrderId],
     ['State', stateText(order)],
     ['Account', order.AccountId],
-    ['Authority', `${order.Authority}, under ${order.Law} law`],
+    ['Authority', `${order.Authority}, under ${order.Jurisdiction} law`],
     ['Basis', order.Basis],
     ['Document', order.DocumentHash],
     ['Recipient', order.Recipient],

@@ -36,16 +36,20 @@ export function registerRecover(program: Command, settings: BackupSettings): voi
       };
       const stop = () => new Failure('Nothing has changed. To continue, repeat this command with --yes.');
       // The step that ends recovery mode, in which the server serves only the operator.
-      const hold = await findRecoveryModeStep(data, keep, self, settings);
-      if (hold !== undefined) {
-        show(hold);
+      const recoveryMode = await findRecoveryModeStep(data, keep, self, settings);
+      if (recoveryMode !== undefined) {
+        show(recoveryMode);
         if (!yes) throw stop();
-        if (!(await hold.run(options))) return;
+        if (!(await recoveryMode.run(options))) return;
       }
       const steps = await findSteps(data, options);
       for (const step of steps) show(step);
       if (steps.length > 0 && !yes && options.request === undefined) throw stop();
-      if (hold !== undefined && options.request === undefined && steps.some((step) => !step.isAnnounced))
+      if (
+        recoveryMode !== undefined &&
+        options.request === undefined &&
+        steps.some((step) => !step.isAnnounced)
+      )
         throw new Failure(
           'Recovery mode has ended, but another step needs your decision. To continue, run lockholm recover again.',
         );

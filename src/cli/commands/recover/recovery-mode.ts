@@ -4,7 +4,7 @@
  * backup, or keeps it as it is. The server then runs, but changes nothing outside its own data until the
  * later steps are approved.
  *
- * A *node* is one server of a high-availability cluster. `hold` and `held` are older names for recovery mode.
+ * A *node* is one server of a high-availability cluster.
  */
 
 import { existsSync } from 'node:fs';
@@ -26,7 +26,7 @@ import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { printable } from '../../../base/text/printable.ts';
 import { isReplacing, readyPath, recoveringPath } from '../../../server/backup/replace-data.ts';
 import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
-import { acceptRolledBackData, isHeld } from '../../../server/backup/stored-recovery-mode.ts';
+import { acceptRolledBackData, isInRecoveryMode } from '../../../server/backup/stored-recovery-mode.ts';
 import { isRowsChanged } from '../../../server/platform/audit/fresh-rows/entries.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import type { RecoveryChoice, RecoveryMode } from '../../../server/recovery/recovery-mode.ts';
@@ -56,7 +56,7 @@ const FORWARD =
 const fetchRecoveryMode = (data: string): Promise<RecoveryMode | 'serving' | 'silent'> =>
   callOperatorIfRunning(data, 'DescribeRecovery', {}).then(
     (answer) => (answer === undefined ? 'silent' : 'serving'),
-    (error: unknown) => (error instanceof OperatorFailure && error.hold) || Promise.reject(error),
+    (error: unknown) => (error instanceof OperatorFailure && error.recoveryMode) || Promise.reject(error),
   );
 
 /**
@@ -70,16 +70,16 @@ export async function findRecoveryModeStep(
 ): Promise<Step | undefined> {
   if (keeps && isReplacing(data))
     throw new Failure('This server is being rolled forward. Start it, and run lockholm recover.');
-  if (keeps && isHeld(data)) return keepSingleServer(data);
+  if (keeps && isInRecoveryMode(data)) return keepSingleServer(data);
   if (keeps && existsSync(databasePath(data)))
     throw new Failure(
       'This server is not in recovery mode. Run lockholm recover without --keep, or start it with another repository.',
       EXIT_USAGE,
     );
-  const hold = await fetchRecoveryMode(data);
-  if (hold === 'silent' && keeps) return keepAtNextStart(data);
-  if (typeof hold === 'string') return undefined;
-  const { reason: finding, forward, isNode } = hold;
+  const recoveryMode = await fetchRecoveryMode(data);
+  if (recoveryMode === 'silent' && keeps) return keepAtNextStart(data);
+  if (typeof recoveryMode === 'string') return undefined;
+  const { reason: finding, forward, isNode } = recoveryMode;
   if (keeps)
     return { finding, remedy: KEEP, run: () => choose(data, 'keep').then(() => waitForServer(data)) };
   if (forward === undefined)
@@ -87,7 +87,7 @@ export async function findRecoveryModeStep(
       `${finding}\nTo keep the database as it is instead: lockholm recover --keep\nSee docs/operations/rollback-recovery.md.`,
     );
   const prepare = () =>
-    isNode ? choose(data, 'forward') : restoreBeside(data, hold, forward, command, settings);
+    isNode ? choose(data, 'forward') : restoreBeside(data, recoveryMode, forward, command, settings);
   return { finding, remedy: FORWARD, run: () => prepare().then(() => waitForServer(data)) };
 }
 
@@ -202,11 +202,11 @@ async function countUndone(data: string, restored: string): Promise<number> {
 async function waitForServer(data: string): Promise<true> {
   for (let heard = performance.now(); performance.now() - heard < SILENT_MS; await delay(POLL_MS)) {
     const isPending = existsSync(recoveryChoicePath(data)) || isReplacing(data);
-    const hold = await fetchRecoveryMode(data).catch(() => 'silent' as const);
-    if (hold === 'serving') return true;
-    if (hold === 'silent') continue;
-    if (!isPending && hold.failure !== undefined)
-      throw new Failure(`The server is still in recovery mode: ${hold.failure}.`);
+    const recoveryMode = await fetchRecoveryMode(data).catch(() => 'silent' as const);
+    if (recoveryMode === 'serving') return true;
+    if (recoveryMode === 'silent') continue;
+    if (!isPending && recoveryMode.failure !== undefined)
+      throw new Failure(`The server is still in recovery mode: ${recoveryMode.failure}.`);
     heard = performance.now();
   }
   throw new Failure(

@@ -66,7 +66,7 @@ type RowStep = (
 ) => Pick<Step, 'remedy' | 'run'>;
 
 /** Returns the step that restores rows from the backup. */
-const putBack: RowStep = (data, { Digest, Held, Count, Corruption }, requireInspected) => ({
+const putBack: RowStep = (data, { Digest, RecoveryMode, Count, Corruption }, requireInspected) => ({
   remedy: 'This puts back the rows that the backup has in their current state.',
   async run({ request }) {
     if (request !== undefined) throw new Failure('Putting rows back needs no approval. Leave out --request.');
@@ -75,7 +75,7 @@ const putBack: RowStep = (data, { Digest, Held, Count, Corruption }, requireInsp
     if (Corruption !== undefined)
       throw new Failure(`Rows put back: ${done.Count}. The database is still corrupt: ${Corruption}`);
     const next =
-      done.Count < Count ? ' For the others, run lockholm recover again.' : Held ? ` ${RESTART}` : '';
+      done.Count < Count ? ' For the others, run lockholm recover again.' : RecoveryMode ? ` ${RESTART}` : '';
     printNotice(`Rows put back: ${done.Count}.${next}`);
     return true;
   },

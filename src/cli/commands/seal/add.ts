@@ -36,7 +36,7 @@ export function registerAdd(seal: Command): void {
       Kind,
       ...(offDisk && { OffDisk: true }),
       ...(threshold !== undefined && { Threshold: Number(threshold) }),
-      ...(holders.length > 0 && { Custodians: holders.map(parseHolder) }),
+      ...(holders.length > 0 && { Holders: holders.map(parseHolder) }),
     };
     if (options.permit) return permitForServer(data, { change: 'add', slot });
     // With `--request`, only write a request for multi-party approval.

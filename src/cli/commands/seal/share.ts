@@ -22,7 +22,7 @@ export function registerShare(seal: Command): void {
     );
   addServerOptions(command).action(async (name, { data, json, slot }) => {
     const found = (await describeSeal(data)).Slots.filter(({ Id }) => Id === (slot ?? Id))
-      .flatMap(({ Custodians = [] }) => Custodians)
+      .flatMap(({ Holders = [] }) => Holders)
       .findLast(({ Name }) => Name === name);
     if (found === undefined)
       throw new Failure(`${name} has no share. To see the share holders: lockholm seal show`);

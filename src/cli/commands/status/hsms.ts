@@ -18,7 +18,7 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
       ? []
       : [`  certificate until ${cluster.CertificateExpires}`]),
     ...cluster.UnerasedHsms.map((id) =>
-      cluster.GivenUpHsms.includes(id)
+      cluster.LostHsms.includes(id)
         ? `  ${id}: marked as lost. Its machine may still have the keys.`
         : `  ${id}: deleted, but NOT ERASED. Its machine has the keys until it connects again.`,
     ),

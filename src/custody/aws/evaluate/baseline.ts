@@ -3,8 +3,8 @@
  * regressions. Uncertainty never hides a regression: anything that the baseline could not read counts as new,
  * and anything that the current report cannot read never counts as improved.
  *
- * A resource's "level" is the report's answer to whether AWS can read it. The level `for-ever` is shown as
- * "Yes, permanently". A "finding" is a reported problem, such as public access.
+ * A resource's "level" is the report's answer to whether AWS can read it. A "finding" is a reported problem,
+ * such as public access.
  */
 import { type Level, levelText } from '../../levels.ts';
 import { protections } from '../collect/keys.ts';
@@ -81,7 +81,7 @@ function compareResources(before: ComparedReport, now: ComparedReport): readonly
  * that shares its data key, is attached.
  */
 const isNewlyHeld = (was: EvaluatedResource, now: EvaluatedResource): boolean =>
-  now.possible === 'for-ever' && was.possible !== 'for-ever';
+  now.possible === 'permanently' && was.possible !== 'permanently';
 
 const describeHolding = (was: EvaluatedResource, now: EvaluatedResource): Change => ({
   change: 'worse',
@@ -91,11 +91,12 @@ const describeHolding = (was: EvaluatedResource, now: EvaluatedResource): Change
 });
 
 /**
- * Returns a finding's identity across reports. The kind `cheap-way` (a key exported from CloudHSM) is treated
- * as `imported`, because CloudTrail drops the evidence after 90 days, although the key has not changed.
+ * Returns a finding's identity across reports. The kind `exported-from-cloudhsm` (a key exported from
+ * CloudHSM) is treated as `imported`, because CloudTrail drops the evidence after 90 days, although the key
+ * has not changed.
  */
 const identifyFinding = ({ kind, arn }: AwsFinding): string =>
-  `${kind === 'cheap-way' ? 'imported' : kind} ${arn}`;
+  `${kind === 'exported-from-cloudhsm' ? 'imported' : kind} ${arn}`;
 
 function compareFindings(before: ComparedReport, now: ComparedReport): readonly Change[] {
   // An unreadable Block Public Access setting counts as off, so a failed call can also add a finding.
@@ -127,7 +128,7 @@ function compareFindings(before: ComparedReport, now: ComparedReport): readonly 
 
 /** Returns a sentence that explains how the finding got worse, or undefined if it did not. */
 function explainWorsening(was: AwsFinding, now: AwsFinding): string | undefined {
-  if (was.kind === 'imported' && now.kind === 'cheap-way') return 'This evidence is new.';
+  if (was.kind === 'imported' && now.kind === 'exported-from-cloudhsm') return 'This evidence is new.';
   const cause = now.causes.find((each) => !was.causes.includes(each));
   if (cause) return `It is new that it ${cause}.`;
   if (now.due && was.due && now.due < was.due) return `The previous date was ${was.due}.`;

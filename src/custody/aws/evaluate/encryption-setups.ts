@@ -19,7 +19,7 @@ import type { Actor } from '../../actors.ts';
 import { assumed, withBasis } from '../../basis.ts';
 import { cell } from '../../cell.ts';
 import { heldKeyFact } from '../../data-keys.ts';
-import { judge, type Question } from '../../evaluate-facts.ts';
+import { evaluateFacts, type Question } from '../../evaluate-facts.ts';
 import { CLEAR, type FactWithoutBasis, TENANT } from '../../facts.ts';
 import { type Level, levelOf, worstLevel } from '../../levels.ts';
 import { verdictsOf } from '../../table.ts';
@@ -78,7 +78,7 @@ const arrangements: Readonly<Record<Exclude<EncryptionSetup, 'unknown'>, readonl
   'aws-owned': [
     holds(KMS),
     ...serverSide,
-    { fact: 'keeper', party: AWS, secret: 'credential' },
+    { fact: 'holder', party: AWS, secret: 'credential' },
     { fact: 'accepts', process: KMS, credential: 'credential', key, for: 'use' },
     { fact: 'extractable', process: KMS, material, answer: 'no' },
     { fact: 'reachable', process: KMS },
@@ -119,22 +119,22 @@ const machines: readonly FactWithoutBasis[] = [
 ];
 
 const actor: Actor = { id: AWS, kind: 'host-provider', parties: [AWS], isOperators: false };
-const judged = new Map<string, Level>();
+const evaluation = new Map<string, Level>();
 
 /**
- * Returns the answer, such as `for-ever` ("Yes, permanently"), if AWS cannot read the memory of the machines
- * in `sealed`.
+ * Returns the answer, such as `permanently` ("Yes, permanently"), if AWS cannot read the memory of the
+ * machines in `sealed`.
  */
 function levelWith(arrangement: EncryptionSetup, dataKey: DataKeyState, sealed: readonly string[]): Level {
   // An external key is the best case in KMS. If AWS has permanent access even then, the actual key does not
   // matter.
   if (arrangement === 'unknown')
-    return levelWith('external', dataKey, sealed) === 'for-ever' ? 'for-ever' : 'not-known';
+    return levelWith('external', dataKey, sealed) === 'permanently' ? 'permanently' : 'not-known';
   if (dataKey === 'not known') {
     const level = levelWith(arrangement, 'held', sealed);
     return level === levelWith(arrangement, 'not held', sealed) ? level : 'not-known';
   }
-  return judged.getOrInsertComputed([arrangement, dataKey, ...sealed].join(), () => {
+  return evaluation.getOrInsertComputed([arrangement, dataKey, ...sealed].join(), () => {
     const facts = withBasis(
       assumed('AWS documents its services so'),
       ...machines,
@@ -144,7 +144,7 @@ function levelWith(arrangement: EncryptionSetup, dataKey: DataKeyState, sealed: 
       { fact: 'material', key, material },
       { fact: 'came', material, from: arrangement === 'imported' ? 'outside' : 'inside' },
     );
-    const verdicts = verdictsOf(judge({ at: new Date(0).toISOString(), facts }, { key }));
+    const verdicts = verdictsOf(evaluateFacts({ at: new Date(0).toISOString(), facts }, { key }));
     const ask = (question: Question) => cell(verdicts(actor, question), actor);
     return levelOf({ M: ask('M'), U: ask('U'), P: ask('P') });
   });
@@ -175,13 +175,13 @@ export interface ProtectionText {
   /** Would you see that? */
   readonly seen: string;
   /** Can you revoke AWS's access? */
-  readonly cutOff: string;
+  readonly revocation: string;
 }
 
 const inKms = {
   use: 'Yes',
   seen: 'Only if AWS records the use in CloudTrail',
-  cutOff: 'Only by asking AWS to disable or delete the key',
+  revocation: 'Only by asking AWS to disable or delete the key',
 } as const;
 
 /**
@@ -196,16 +196,16 @@ export const protectionText: Readonly<Record<Protection, ProtectionText>> = {
     material: 'There is no key',
     use: 'No key is needed',
     seen: 'No',
-    cutOff: 'No',
+    revocation: 'No',
   },
   'aws-owned': {
     name: 'AWS owned key',
     material: 'AWS, in its own account',
     use: 'Yes',
     seen: 'No',
-    cutOff: BY_DELETING,
+    revocation: BY_DELETING,
   },
-  'aws-managed': { ...inKms, name: 'AWS managed key', material: 'AWS, in KMS', cutOff: BY_DELETING },
+  'aws-managed': { ...inKms, name: 'AWS managed key', material: 'AWS, in KMS', revocation: BY_DELETING },
   imported: {
     ...inKms,
     name: 'Imported key material (BYOK)',
@@ -217,14 +217,14 @@ export const protectionText: Readonly<Record<Protection, ProtectionText>> = {
     material: 'Not known',
     use: 'Not known',
     seen: 'Not known',
-    cutOff: 'Not known',
+    revocation: 'Not known',
   },
   cloudhsm: {
     name: 'CloudHSM key store',
     material: 'Your HSMs, which AWS hosts, and their encrypted backups, which AWS stores',
     use: 'Yes, even if the store is disconnected: KMS keeps the password',
     seen: 'Only in logs that pass through AWS',
-    cutOff:
+    revocation:
       'Only if AWS cooperates. A new password locks KMS out, but AWS can restore a backup that has the old password',
   },
   external: {
@@ -232,6 +232,6 @@ export const protectionText: Readonly<Record<Protection, ProtectionText>> = {
     material: 'Your external key manager. If it runs on AWS, the answer is worse than shown',
     use: 'Yes, even if the store is disconnected: KMS keeps the credential',
     seen: "Your XKS proxy sees each call, but cannot distinguish AWS's calls from yours",
-    cutOff: 'Yes, at your XKS proxy, except for data keys that AWS already holds. You lose access too',
+    revocation: 'Yes, at your XKS proxy, except for data keys that AWS already holds. You lose access too',
   },
 };

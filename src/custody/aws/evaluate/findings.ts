@@ -10,9 +10,9 @@ import { hsmExportFinder } from './hsm-export.ts';
 import type { AwsInventory, EvaluatedKey, EvaluatedResource } from './inventory.ts';
 import { weightOf } from './moves.ts';
 
-/** The kinds of finding. `cheap-way` is a key that may have been exported from CloudHSM. */
+/** The kinds of finding. `exported-from-cloudhsm` is a key that may have been exported from CloudHSM. */
 export const findingKinds = [
-  'cheap-way',
+  'exported-from-cloudhsm',
   'imported',
   'unencrypted',
   'public',
@@ -34,7 +34,7 @@ interface FindingRow {
 }
 
 export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
-  'cheap-way': {
+  'exported-from-cloudhsm': {
     title: 'Keys possibly exported from CloudHSM',
     why: 'A key can be generated in CloudHSM, exported, and imported into KMS. That avoids the cost of the HSMs, but also removes their protection, because KMS then holds the key material. AWS does not report where imported key material came from, so this is evidence, not proof.',
     next: 'Ask the person who imported the key where it came from. If the key must stay in HSMs, re-encrypt the data under a key in a custom key store.',
@@ -119,7 +119,7 @@ export function collectFindings(
       return { ...about, kind: 'imported', text: `Key ${key.name} has imported key material.`, evidence: [] };
     return {
       ...about,
-      kind: 'cheap-way',
+      kind: 'exported-from-cloudhsm',
       text: `Key ${key.name} ${signs.summary}.`,
       evidence: signs.evidence,
     };

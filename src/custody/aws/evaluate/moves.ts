@@ -118,8 +118,7 @@ function planMove(resource: EvaluatedResource): Move | Unmoved {
 export function planMoves(resources: readonly EvaluatedResource[]): MovePlan {
   const isShared = ({ access }: EvaluatedResource) => Number(Boolean(access?.openings.length));
   const planned = resources
-    // `for-ever` is the answer "Yes, permanently".
-    .filter(({ possible }) => possible === 'for-ever')
+    .filter(({ possible }) => possible === 'permanently')
     .sort(
       (a, b) =>
         weightOf(b) - weightOf(a) ||

@@ -4,8 +4,8 @@
  * are rendered from it. A "gap" is anything that could not be examined, and its "topics" are the parts of the
  * report that it makes incomplete.
  *
- * A "level" is one of the report's answers. From the worst, they are `for-ever` ("Yes, permanently"),
- * `for-now` ("Yes, until revoked"), `not-known`, `only-through` and `no`.
+ * A "level" is one of the report's answers. From the worst, they are `permanently` ("Yes, permanently"),
+ * `until-revoked` ("Yes, until revoked"), `not-known`, `only-through` and `no`.
  */
 import { failsLimit, isYes, type Level, levelStyles, levels, parseLevel } from '../../levels.ts';
 import type { Topic } from '../collect/calls.ts';
@@ -137,7 +137,7 @@ function overallLevel({ resources, keys, gaps }: AwsInventory): Level | undefine
   const hasOnlyKeys =
     found.size === 0 && (keys.length > 0 || gaps.some(({ topics }) => topics.includes('keys')));
   if (hasOnlyKeys || gaps.some(canHideData)) found.add('not-known');
-  return (['for-ever', 'not-known', ...levels] as const).find((level) => found.has(level));
+  return (['permanently', 'not-known', ...levels] as const).find((level) => found.has(level));
 }
 
 /** A condition of `--fail-if`. */
@@ -151,11 +151,11 @@ export function parseAwsCheck(text: string): AwsCheck | undefined {
 }
 
 /**
- * For a kind of finding, the more serious kind on which its check also fails (`cheap-way` is a key exported
- * from CloudHSM). Without this, making things worse could make a check pass.
+ * For a kind of finding, the more serious kind on which its check also fails (`exported-from-cloudhsm` is a
+ * key exported from CloudHSM). Without this, making things worse could make a check pass.
  */
 const worseKinds: { readonly [Kind in FindingKind]?: FindingKind } = {
-  imported: 'cheap-way',
+  imported: 'exported-from-cloudhsm',
   'other-accounts': 'public',
 };
 
@@ -164,7 +164,7 @@ const worseKinds: { readonly [Kind in FindingKind]?: FindingKind } = {
  * 0.
  */
 export function runAwsCheck(report: AwsReport, check: AwsCheck): 0 | 3 | 4 {
-  const holds = levelStyles['for-ever'].exitCode;
+  const holds = levelStyles.permanently.exitCode;
   const notKnown = levelStyles['not-known'].exitCode;
   if (report.baseline) return checkChanges(report, report.baseline, check);
   if ('level' in check) {

@@ -61,7 +61,7 @@ export function awsCsv(report: AwsReport): string {
       .join('; '),
   });
   // Returns the cells that keys and resources share.
-  const judged = (each: EvaluatedKey | EvaluatedResource): CsvRow => {
+  const evaluation = (each: EvaluatedKey | EvaluatedResource): CsvRow => {
     const words = report.protections[each.protection];
     return {
       ...remarks(each.arn),
@@ -74,7 +74,7 @@ export function awsCsv(report: AwsReport): string {
       'who has the key material': words.material,
       'can AWS use it': words.use,
       'would you see that': words.seen,
-      'can you cut it off': words.cutOff,
+      'can you cut it off': words.revocation,
       outsiders: externalPrincipalsText(each.access),
     };
   };
@@ -89,7 +89,7 @@ export function awsCsv(report: AwsReport): string {
   const rows: CsvRow[] = [
     ...[...notAwsNotes(report), ...selectionNotes(report)].map((kind) => ({ kind })),
     ...report.resources.map((each) => ({
-      ...judged(each),
+      ...evaluation(each),
       ...(each.dataKey === 'held' && each.protection !== 'none' && heldDataKey),
       kind: each.kind,
       covers: each.covers,
@@ -97,7 +97,7 @@ export function awsCsv(report: AwsReport): string {
       step: steps.get(each.arn),
     })),
     ...report.keys.map((each) => ({
-      ...judged(each),
+      ...evaluation(each),
       kind: 'KMS key',
       covers: 'the key alone, not the data under it',
     })),

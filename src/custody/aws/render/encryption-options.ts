@@ -1,5 +1,5 @@
 /**
- * Builds the table that compares AWS's six encryption options ("ways") in the custody report. The table
+ * Builds the table that compares AWS's six encryption options in the custody report. The table
  * always has all six, whether or not the accounts use them.
  */
 import { prices } from '../../prices.ts';
@@ -28,8 +28,9 @@ const PER_KEY = `$${prices.key.usd} a month for each key`;
 
 /** Returns the options, ordered from the most access for AWS to the least. */
 export function compareOptions({ resources, findings, remedies }: AwsReport): readonly ComparedOption[] {
-  // A finding of the kind `cheap-way` marks a key that may have been exported from CloudHSM.
-  const exportedKeys = new Set(findings.filter(({ kind }) => kind === 'cheap-way').map(({ arn }) => arn));
+  const exportedKeys = new Set(
+    findings.filter(({ kind }) => kind === 'exported-from-cloudhsm').map(({ arn }) => arn),
+  );
   const wayOf = ({ protection, keys }: EvaluatedResource) => {
     if (protection === 'imported' && keys.some((key) => exportedKeys.has(key))) return 'exported';
     return protection === 'aws-managed' ? 'aws-owned' : protection;

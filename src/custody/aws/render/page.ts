@@ -2,7 +2,7 @@
  * Renders the custody report on AWS as one self-contained HTML page for non-technical readers. The page has
  * no scripts, and loads no other resources.
  *
- * A "level" is an answer to "can AWS read this?", from "Yes, permanently" (`for-ever`) to "No". A "gap" is
+ * A "level" is an answer to "can AWS read this?", from "Yes, permanently" to "No". A "gap" is
  * something that could not be examined.
  */
 
@@ -51,7 +51,7 @@ const STATED = "If AWS's statements are true";
 
 /** The answers whose meaning on this page differs from their meaning in the report on a Lockholm server. */
 const awsMeanings: Readonly<Partial<Record<Level, string>>> = {
-  'for-ever':
+  permanently:
     'AWS can obtain the key, or can keep using it by restoring a backup of your CloudHSM cluster, or the data is not encrypted. You cannot revoke that access.',
   no: 'AWS states that its staff have no access. You cannot verify that.',
 };
@@ -168,7 +168,7 @@ function comparison(report: AwsReport): Html {
     statedChip(way.ifStatementsHold),
     way.material,
     way.seen,
-    way.cutOff,
+    way.revocation,
     way.price,
   ]);
   const others = (['none', 'unknown'] as const).flatMap((protection) => {
@@ -180,7 +180,7 @@ function comparison(report: AwsReport): Html {
 ${table(head, rows)}${others.length > 0 ? html`<p>The table does not include these resources. ${others.join(' ')}</p>` : ''}
 <p class="soft">For imported and exported keys, it is not known whether AWS staff can use the key. KMS protects them like any other key, but their key material has also been outside KMS, and this report cannot tell who has a copy.</p>
 <p class="soft">The data is often less protected than its key. AWS's statement about its operators names KMS, Lambda, EKS and Nitro instances,
-so even if the statement is true, the answer for data in S3 is "${levelText('for-now')}" at best, and for RDS "${levelText('for-ever')}".
+so even if the statement is true, the answer for data in S3 is "${levelText('until-revoked')}" at best, and for RDS "${levelText('permanently')}".
 For EBS volumes it is not known, because instance types are not examined. A bucket is evaluated by its default encryption for new objects, and older objects may be less protected. ${priceNote}</p>`;
 }
 
@@ -250,7 +250,7 @@ function unencryptedByKind({ resources }: AwsReport): Html {
 
 const remediationCard = ({ title, what, becomes, price, doesNotStop, page, policy }: AwsRemediation): Html =>
   html`<div class="card"><h3>${title}</h3><p>${what}</p>
-${becomes ? html`<p>${becomes === 'for-ever' ? 'This does not improve the answer. Even for new data, it is' : 'For new data, the answer becomes'} ${chip(becomes)}</p>` : ''}
+${becomes ? html`<p>${becomes === 'permanently' ? 'This does not improve the answer. Even for new data, it is' : 'For new data, the answer becomes'} ${chip(becomes)}</p>` : ''}
 <p><b>Price:</b> ${price}.</p><p><b>Limitations:</b> ${doesNotStop}</p>
 ${page ? html`<p class="soft">For instructions, see ${page} in Lockholm's documentation.</p>` : ''}${policy ? html`<code>${JSON.stringify(policy)}</code>` : ''}</div>`;
 

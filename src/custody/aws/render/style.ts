@@ -13,7 +13,7 @@ header div { display: flex; flex-wrap: wrap; gap: .2rem 2rem; justify-content: s
 h1 { font-size: 1.75rem; line-height: 1.2; margin: 1rem 0; } h2 { font-size: 1.3rem; margin: 2.4rem 0 .5rem; } h3 { font-size: 1rem; margin: 0; }
 p, ul { margin: .4rem 0; } ul { padding-left: 1.2rem; } .soft, small { color: var(--soft); font-size: .875rem; font-weight: 400; } small { display: block; }
 code, pre { font: .8rem/1.4 ui-monospace, monospace; overflow-wrap: anywhere; white-space: pre-wrap; } code { color: var(--soft); }
-.for-ever { --tone: #b3100a; --back: #ffe2df; --bar: #d63a2f; } .for-now { --tone: #744a00; --back: #ffedb8; --bar: #f2b632; }
+.permanently { --tone: #b3100a; --back: #ffe2df; --bar: #d63a2f; } .until-revoked { --tone: #744a00; --back: #ffedb8; --bar: #f2b632; }
 .not-known { --tone: #424650; --back: #ebebf0; --bar: #a4a9b3; } .only-through { --tone: #0b4f9e; --back: #dbebfd; --bar: #3d8ae0; }
 .on-trust { --tone: #4a3590; --back: #ece7fb; --bar: #8f7ad6; } .no { --tone: #00631f; --back: #cff3d4; --bar: #2f9e4f; }
 .level { display: inline-block; padding: .1rem .55rem; margin: .1rem 0; border-radius: .4rem; background: var(--back); color: var(--tone); font-weight: 650; font-size: .875rem; white-space: nowrap; }

@@ -1,8 +1,7 @@
 /**
  * Sentences of the custody report on AWS that the terminal summary and the HTML page share.
  *
- * In the report's data, the answer `for-ever` means "Yes, permanently", a finding of the kind `cheap-way` is
- * a key that may have been exported from CloudHSM, and a "gap" is something that could not be examined.
+ * A "gap" is something that could not be examined.
  */
 import { type Level, levelText } from '../../levels.ts';
 import type { Access } from '../collect/keys.ts';
@@ -60,7 +59,7 @@ export function answerReason({ level, resources }: AwsReport): string {
       : `${at(wanted).toLocaleString('en-US')} of ${count(resources.length, 'resource')}`;
   if (level === undefined)
     return 'The examined Regions contain no resources of the types that this report covers.';
-  if (level === 'for-ever')
+  if (level === 'permanently')
     return `For ${share(level)}, the key is in systems that AWS operates, or the data is not encrypted. AWS could read this data without your noticing.`;
   if (level === 'not-known')
     return resources.length > 0
@@ -79,7 +78,11 @@ export const dataText = ({ data }: AwsFinding, most: number): string =>
 
 /** Describes a finding that is shown without the explanation of its kind. */
 export const findingText = (finding: AwsFinding, most: number): string =>
-  [finding.text, dataText(finding, most), finding.kind === 'cheap-way' && 'This is evidence, not proof.']
+  [
+    finding.text,
+    dataText(finding, most),
+    finding.kind === 'exported-from-cloudhsm' && 'This is evidence, not proof.',
+  ]
     .filter(Boolean)
     .join(' ');
 

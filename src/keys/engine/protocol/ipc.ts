@@ -39,12 +39,12 @@ export type UseEntry = { readonly key: RecordedKey; readonly time: number } & (
 export type StoreUses = (entries: readonly UseEntry[]) => Promise<void>;
 
 /**
- * A message from the supervisor. `front` and `peer` carry the engine's end of a new socket pair to the API
- * process and to the other engine, respectively. `ping` is answered with `pong`, and `flush` with `flushed`.
- * `stored` answers `uses`.
+ * A message from the supervisor. `api-process` and `peer` carry the engine's end of a new socket pair to the
+ * API process and to the other engine, respectively. `ping` is answered with `pong`, and `flush` with
+ * `flushed`. `stored` answers `uses`.
  */
 export type ToEngine =
-  | { readonly type: 'front' | 'peer' | 'ping' | 'flush' }
+  | { readonly type: 'api-process' | 'peer' | 'ping' | 'flush' }
   | { readonly type: 'stored'; readonly id: number; readonly isStored: boolean };
 
 /**

@@ -195,11 +195,11 @@ async function approve(hsm: UnlockedHsm, joining: string, identity: Uint8Array, 
 
 /**
  * Approves a joining HSM at the host's request. Throws `not-allowed` if the cluster uses manual unlock (mode
- * `attended`), where only an administrator may approve.
+ * `manual`), where only an administrator may approve.
  */
 export async function approveByHost(hsm: UnlockedHsm, joining: string, identity: Uint8Array): Promise<void> {
-  if (modes[hsm.cluster.mode] !== 'unattended')
-    throw new HsmError('not-allowed', 'in attended mode an administrator approves members');
+  if (modes[hsm.cluster.mode] !== 'automatic')
+    throw new HsmError('not-allowed', 'in manual unlock mode an administrator approves members');
   await approve(hsm, joining, identity, '');
 }
 

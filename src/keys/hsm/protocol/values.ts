@@ -43,10 +43,10 @@ export const hsmStates = [
 export type HsmState = (typeof hsmStates)[number];
 
 /**
- * The unlock modes. In `attended` (manual unlock), only the unlock code opens the store. In `unattended`
+ * The unlock modes. In `manual` (manual unlock), only the unlock code opens the store. In `automatic`
  * (automatic unlock), the server's seal opens it too.
  */
-export const modes = ['attended', 'unattended'] as const;
+export const modes = ['manual', 'automatic'] as const;
 export type Mode = (typeof modes)[number];
 
 /**

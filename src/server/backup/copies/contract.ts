@@ -60,14 +60,14 @@ export interface CheckedFile {
 
 /**
  * The outcome of repairing one file of the repository:
- * - `mended`: the file was replaced.
+ * - `repaired`: the file was replaced.
  * - `superseded`: a new snapshot makes the file unnecessary. Only earlier recovery points need the file, and
  *   pruning will remove it.
  * - `lost`: the server's own copy is damaged or missing too.
  */
 export interface RepairedFile {
   readonly name: string;
-  readonly outcome: 'mended' | 'superseded' | 'lost';
+  readonly outcome: 'repaired' | 'superseded' | 'lost';
 }
 
 /**

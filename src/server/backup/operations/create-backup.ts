@@ -8,10 +8,10 @@ import type { BackupParts } from '../status.ts';
 const path = { type: 'string', min: 1, max: 4096 } as const;
 
 /**
- * Begins an on-demand backup, which is written in the background. DescribeBackup returns its progress. `lone`
- * is the writer of on-demand backups.
+ * Begins an on-demand backup, which is written in the background. DescribeBackup returns its progress.
+ * `onDemand` is the writer of on-demand backups.
  */
-export const createBackup = ({ lone, onDemandBounds }: BackupParts) =>
+export const createBackup = ({ onDemand, onDemandBounds }: BackupParts) =>
   operatorOperation({
     name: 'CreateBackup',
     input: structure({
@@ -24,7 +24,7 @@ export const createBackup = ({ lone, onDemandBounds }: BackupParts) =>
     readOnly: false,
     audit: ['Path'],
     async run({ Path }, call) {
-      const record = await lone
+      const record = await onDemand
         .begin(Path, onDemandBounds(), (pending) => {
           call.record.responseElements = { backupId: pending.id, path: pending.path };
           return call.commit(backupTable.insert(pending.id, pending));

@@ -71,13 +71,13 @@ export async function requireBackup(rows: Rows, id: string): Promise<Stored<Back
 
 /**
  * Like `toBackupDescription`, with an on-demand backup's progress, or a repository's incomplete recovery
- * points. `lone` writes on-demand backups, and `continuous` writes the repository.
+ * points. `onDemand` writes on-demand backups, and `continuous` writes the repository.
  */
 export function describeWithProgress(
   record: BackupRecord,
-  { lone, continuous }: BackupParts,
+  { onDemand, continuous }: BackupParts,
 ): BackupDescription {
-  const shown = toBackupDescription(record, lone.progress(record.id));
+  const shown = toBackupDescription(record, onDemand.progress(record.id));
   const { id, shortfall } = continuous?.state ?? {};
   const losses = [...shown.Losses];
   if (record.incomplete && record.status !== 'Deleted') {

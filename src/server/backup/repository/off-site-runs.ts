@@ -21,7 +21,7 @@ import type { RecoveryPoint } from './recovery-point.ts';
 import { listNumbered, type Repository } from './repository.ts';
 
 /** Whether a folder is a run. No server may write there, because runs share files through hard links. */
-export const isOffSiteRun = (folder: string): boolean => existsSync(join(folder, 'pulled'));
+export const isOffSiteRun = (folder: string): boolean => existsSync(join(folder, 'off-site'));
 
 /**
  * Returns the time of the oldest state in a run, in milliseconds since the epoch, or undefined if its first

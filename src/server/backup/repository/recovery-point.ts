@@ -54,7 +54,7 @@ export interface RecoveryPoint {
   /** If false, the recovery point has no records and needs its snapshot. */
   readonly hasChanges: boolean;
   /** Whether this is an on-demand backup, which `lockholm backup create` wrote. */
-  readonly isLone: boolean;
+  readonly isOnDemand: boolean;
   /** The id of the repository. */
   readonly repository: string;
   /** The version of Lockholm that wrote the recovery point. */
@@ -177,7 +177,7 @@ export const pointOfOutline = (outline: Outline, seal: number): RecoveryPoint =>
   writer: '',
   schema: 0,
   hasChanges: false,
-  isLone: false,
+  isOnDemand: false,
   domainKeys: [],
   segments: [],
   clusters: [],

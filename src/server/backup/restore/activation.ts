@@ -20,7 +20,7 @@ import { restoreTable, type Suspension } from './suspension.ts';
 interface ActivationParts extends Pick<StartContext, 'log' | 'closing'> {
   readonly rows: ApiProcessRows;
   readonly leader: Leader;
-  /** The check of the database against the audit log. Its mode is `held` in recovery mode. */
+  /** The check of the database against the audit log. Its mode is `recovery` in recovery mode. */
   readonly freshRows: Pick<FreshRows, 'mode'>;
   readonly suspension: Suspension;
 }
@@ -84,7 +84,7 @@ export class Activation {
         `this server was restored from a backup: all accounts are suspended until lockholm ${suspension.restore?.value.isRecovery ? 'recover has finished' : 'backup promote'}`,
       );
     else await this.activate(external);
-    if (freshRows.mode !== 'held') this.#backup.resolve(external.backup);
+    if (freshRows.mode !== 'recovery') this.#backup.resolve(external.backup);
   }
 
   /**
@@ -92,7 +92,7 @@ export class Activation {
    * with BackupError if the server is behind its repository.
    */
   async activate({ backup, openHosts }: ExternalParts): Promise<void> {
-    if (this.#parts.freshRows.mode === 'held') return;
+    if (this.#parts.freshRows.mode === 'recovery') return;
     await backup.start();
     if (this.#isActive) return;
     this.#isActive = true;

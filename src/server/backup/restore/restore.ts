@@ -312,13 +312,13 @@ async function restoreRecoveryPoint(
     else losses.push(staleClusterText({ ...image, problem: `${image.copy} is missing or damaged.` }));
   }
   const later =
-    at === undefined || point.isLone || selection
+    at === undefined || point.isOnDemand || selection
       ? []
       : await saveLaterCalls(repository, point.hasChanges ? plan.target : plan.snapshot, files.folder);
   const isBeforeTheft =
     !selection && !options.isStolen && (await predatesTheft(repository, files.folder, options));
   const isNewest =
-    at === undefined && !options.isCopy && !isBeforeTheft && !point.isLone && plan.damage.length === 0;
+    at === undefined && !options.isCopy && !isBeforeTheft && !point.isOnDemand && plan.damage.length === 0;
   const proofs = [plan.snapshot, plan.target, ...earlier, ...later].map((archive) =>
     restoreProof(proofRow(archive)),
   );

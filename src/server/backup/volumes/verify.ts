@@ -20,7 +20,7 @@ import { blockCopy, type Capture, captureTable, isDifferential, Manifest, manife
  */
 export async function verifyChanges(repository: Repository, head: RecoveryPoint): Promise<readonly string[]> {
   // An on-demand backup has a new full capture of each volume.
-  const captures = head.isLone ? [] : await readCaptures(repository).catch(ignoreDamage);
+  const captures = head.isOnDemand ? [] : await readCaptures(repository).catch(ignoreDamage);
   const damage: string[] = [];
   for (const capture of captures?.filter(isDifferential) ?? []) {
     const found: string[] = [];

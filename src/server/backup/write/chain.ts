@@ -106,12 +106,12 @@ export async function repairMarkers(
 ): Promise<void> {
   if ((await findIdentityDamage(repository, id)) !== undefined) {
     await putFile(repository, IDENTITY_FILE, identityText(id), true);
-    report({ kind: 'file', name: IDENTITY_FILE, outcome: 'mended' });
+    report({ kind: 'file', name: IDENTITY_FILE, outcome: 'repaired' });
   }
   const { firstPoint = 1 } = (await getBackup(rows, id))?.value ?? {};
   if (firstPoint <= (await firstRetained(repository))) return;
   // An older copy of the repository has earlier recovery points, which a marker would hide.
   const [oldest = ''] = await listNumbered(repository, 'points');
   if (pointNumberOf(oldest) === firstPoint && (await putMarker(repository, startName(firstPoint))))
-    report({ kind: 'file', name: startName(firstPoint), outcome: 'mended' });
+    report({ kind: 'file', name: startName(firstPoint), outcome: 'repaired' });
 }

@@ -102,18 +102,18 @@ export class ContentWriter {
   #span: { readonly path: string; readonly first: number; last: number; readonly start: number } | undefined;
 
   /**
-   * `name` is the name of the content index, and `isLone` is true for an on-demand backup. Without `reserve`,
-   * no content is skipped.
+   * `name` is the name of the content index, and `isOnDemand` is true for an on-demand backup. Without
+   * `reserve`, no content is skipped.
    */
   constructor(
     repository: RepositoryAccess,
     source: BackupSource,
     name: string,
-    isLone: boolean,
+    isOnDemand: boolean,
     reserve?: Reserve,
   ) {
     this.#reserve = reserve;
-    this.#withRetries = createRetrier(repository, isLone);
+    this.#withRetries = createRetrier(repository, isOnDemand);
     this.#bucket = source.bucket && new BucketContent(source.bucket, repository, this.#withRetries);
     this.#name = name;
     this.#repository = repository;

@@ -69,7 +69,7 @@ export class KnownDamage {
   }
 
   outcomeOf(name: string): RepairedFile {
-    return { name, outcome: this.#damaged.get(name) ?? 'mended' };
+    return { name, outcome: this.#damaged.get(name) ?? 'repaired' };
   }
 
   /** Whether the recovery points after this snapshot cannot be restored. */

@@ -163,7 +163,7 @@ export class OnDemandBackups {
       source,
       id,
       head: undefined,
-      isLone: true,
+      isOnDemand: true,
       repository: { ...access, copy: (...args) => access.copy(...args).finally(() => this.#files++) },
       announce: (described) => updateBackup(source.rows, id, () => withPoint(record, described)),
       // Nothing is left in the background, so `write` itself rejects.

@@ -58,7 +58,7 @@ export interface RecoveryPointWriterParts {
   readonly damaged?: readonly string[];
   readonly damage?: KnownDamage;
   /** Whether this is an on-demand backup. */
-  readonly isLone: boolean;
+  readonly isOnDemand: boolean;
   readonly reserve?: Reserve;
   /** Records what the repository is about to hold. */
   readonly announce: (point: RecoveryPoint) => Promise<void>;
@@ -189,7 +189,7 @@ export class RecoveryPointWriter {
   }
 
   async #write(withSnapshot: boolean, isFinal: boolean, inBackground: <T>(work: Promise<T>) => Promise<T>) {
-    const { source, repository, isLone } = this.#parts;
+    const { source, repository, isOnDemand } = this.#parts;
     const before = this.#headOfThisSeal();
     const { point: described, ...instant } = await this.#readSnapshot(withSnapshot);
     const point: RecoveryPoint = isFinal ? { ...described, isFinal } : described;
@@ -206,7 +206,7 @@ export class RecoveryPointWriter {
     const archive = new ArchiveWriter(repository, pointName(point.number));
     if (before === undefined || !point.hasChanges) {
       const copying = inBackground(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
-      await (isLone ? copying : waitBriefly(copying));
+      await (isOnDemand ? copying : waitBriefly(copying));
       return (await this.#publish(archive, point)).summary;
     }
     const rows: CopiedRow[] = [];
@@ -243,7 +243,7 @@ export class RecoveryPointWriter {
    * rows could lack the password that the images expect, so both steps are repeated.
    */
   async #readSnapshot(renew: boolean): Promise<Instant & { readonly point: RecoveryPoint }> {
-    const { source, repository, id, isLone, damage } = this.#parts;
+    const { source, repository, id, isOnDemand, damage } = this.#parts;
     const number = this.lastNumber + 1;
     const intact = (point: RecoveryPoint | undefined) =>
       point?.clusters.filter(({ copy }) => !damage?.has(copy)) ?? [];
@@ -267,7 +267,7 @@ export class RecoveryPointWriter {
         images.every((image) => known.includes(image)) ||
         cuts === MAX_READ_SNAPSHOTS
       ) {
-        const remote = isLone
+        const remote = isOnDemand
           ? []
           : await takeRemoteImages(source, repository, intact(this.head?.summary), number);
         const domainKeys = [...new Set([...keys, ...source.domain.inForce.keys].map(({ id }) => id))];
@@ -277,7 +277,7 @@ export class RecoveryPointWriter {
             ...describeInstant(source, instant, this.#isChainBroken ? undefined : this.#headOfThisSeal()),
             previous: this.head?.hash ?? '',
             repository: id,
-            isLone,
+            isOnDemand,
             ...(record && { rotations: record.proofs }),
             number,
             time,
@@ -387,10 +387,10 @@ export class RecoveryPointWriter {
     point: RecoveryPoint,
     rows: () => Iterable<CopiedRow> | AsyncIterable<CopiedRow>,
   ): Promise<void> {
-    const { repository, source, isLone, reserve } = this.#parts;
+    const { repository, source, isOnDemand, reserve } = this.#parts;
     const { content } = point;
     if (content === null) return;
-    const create = () => new ContentWriter(repository, source, content, isLone, reserve);
+    const create = () => new ContentWriter(repository, source, content, isOnDemand, reserve);
     const index =
       (await repository.size(content)) === undefined
         ? await writeContent(create, rows, reserve)

@@ -11,14 +11,14 @@ export type WithRetries = <T>(work: () => Promise<T>) => Promise<T>;
 
 /**
  * Returns a function that retries work until the bucket or the volume host is back. Failing instead would
- * count as an outage of the repository, and new KMS keys would be refused. An on-demand backup (`isLone`)
+ * count as an outage of the repository, and new KMS keys would be refused. An on-demand backup (`isOnDemand`)
  * does not retry.
  */
 export const createRetrier =
-  (repository: Repository, isLone: boolean): WithRetries =>
+  (repository: Repository, isOnDemand: boolean): WithRetries =>
   (work) =>
     retry(work, {
-      isTransient: (error) => !isLone && (error instanceof BucketError || error instanceof VolumeError),
+      isTransient: (error) => !isOnDemand && (error instanceof BucketError || error instanceof VolumeError),
       pauseMs: RETRY_MS,
       isBackground: true,
       // Stop retrying once the repository has been closed or has failed. Any call to it then rejects.

@@ -200,7 +200,7 @@ export const behindText = (path: string, { time }: RecoveryPoint): string =>
 export async function requireCurrentHead(repository: Repository, parts: SessionParts) {
   const { source, path } = parts;
   const { id, head, damaged } = await readHead(repository, source);
-  if (head?.summary.isLone)
+  if (head?.summary.isOnDemand)
     throw new BackupError(
       'target',
       'it is an on-demand backup, which pruning would erase: create a repository with lockholm backup init',

@@ -82,7 +82,7 @@ export async function openSession(
     head,
     damaged,
     damage,
-    isLone: false,
+    isOnDemand: false,
     reserve,
     announce: pointRecorder(parts, repository, id, state, () => writer.head?.summary.seal ?? 1),
     failed,
@@ -176,7 +176,7 @@ export async function freeFullRepository(
     id,
     head,
     damaged,
-    isLone: false,
+    isOnDemand: false,
     announce: unused,
     failed: unused,
   });

@@ -11,7 +11,7 @@
  * A smaller move is not recommended, because the data would have to move again.
  */
 
-import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
+import type { OptionId } from '../../../base/aws/shapes/lockholm.ts';
 import type { Evaluation } from '../../../custody/evaluate-facts.ts';
 import { compareLevels, isYes, type Level } from '../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT, XKS_CAUSE, XKS_PROVIDER } from '../../../custody/names.ts';
@@ -44,7 +44,7 @@ export interface Advice {
   /** The steps, in order. A command starts in lower case, and a manual step is a sentence. */
   readonly steps: readonly string[];
   /** The encryption option that the change leads to, if it needs a new key. */
-  readonly way: WayId | undefined;
+  readonly option: OptionId | undefined;
   /** Evaluates each advised remediation on its own. */
   changes(): Promise<readonly Change[]>;
 }
@@ -89,43 +89,45 @@ const MOVE_PROVIDERS_DATA =
  */
 export async function advise(asked: AdviceRequest): Promise<Advice | undefined> {
   const { found, collected, level, actors, levelRater } = asked;
-  const isYours = actors.some((actor) => groupOfActor(levelRater.judged, actor) === 'yours');
-  if (level === 'no' || (isYours && level !== 'for-ever')) return undefined;
+  const isYours = actors.some((actor) => groupOfActor(levelRater.evaluation, actor) === 'yours');
+  if (level === 'no' || (isYours && level !== 'permanently')) return undefined;
   const request = { ...asked, collectedAfter: new Map([['', collected]]) };
   // In a tenant's view, any path from another account leaves the answer unknown.
   const cuts = isYours ? [] : await cutPaths(request, level === 'not-known' ? [HIDDEN_ACCOUNT] : []);
-  // A quorum of HSM administrators only limits who can extract the key, so it helps only against `for-ever`
-  // ("Yes, permanently").
-  const quorum = level === 'for-ever' ? requireQuorum(request) : [];
-  const keyHost = level === 'for-ever' && suitsKeyHost(asked) ? useKeyHost(request) : [];
+  // A quorum of HSM administrators only limits who can extract the key, so it helps only against
+  // `permanently` ("Yes, permanently").
+  const quorum = level === 'permanently' ? requireQuorum(request) : [];
+  const keyHost = level === 'permanently' && suitsKeyHost(asked) ? useKeyHost(request) : [];
   const inPlace = [...quorum, ...keyHost, ...(isYours ? [] : remediationsInPlace(request)), ...cuts];
   // Offer a new key on this server only if the present key is here too. Otherwise it would be a step back.
   const isHere = found.keys.every(({ materials }) => materials.every(isPresent));
-  const ways = [...(isHere ? (['customer-key'] as const) : []), 'own-hsms', 'own-server'] as const;
+  const options = [...(isHere ? (['customer-managed-key'] as const) : []), 'own-hsms', 'own-server'] as const;
   const trials = [
-    { above: level, way: undefined },
-    ...(isYours ? [] : levelsToExceed(asked)).flatMap((above) => ways.map((way) => ({ above, way }))),
+    { above: level, option: undefined },
+    ...(isYours ? [] : levelsToExceed(asked)).flatMap((above) =>
+      options.map((option) => ({ above, option })),
+    ),
   ];
-  for (const { above, way } of trials) {
+  for (const { above, option } of trials) {
     const smallest = await smallestOf(
       { ...request, level: above },
       inPlace,
-      way ? [moveTo(way, request)] : [],
+      option ? [moveTo(option, request)] : [],
     );
     if (smallest === undefined) continue;
     const { needed, after } = smallest;
     const isProvidersDataLeft =
-      way && collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.cause === XKS_CAUSE);
+      option && collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.cause === XKS_CAUSE);
     return {
       change: joinWords([...new Set(needed.map(({ what }) => what))]),
       after,
       steps: [...stepsOf(needed), ...(isProvidersDataLeft ? [MOVE_PROVIDERS_DATA] : [])],
-      way,
+      option,
       changes: () =>
         Array.fromAsync(needed, async (remedy) => ({
           what: remedy.what,
           cuts: remedy.cuts ?? [],
-          after: (await levelRaterAfter(request, [remedy])).judged,
+          after: (await levelRaterAfter(request, [remedy])).evaluation,
         })),
     };
   }
@@ -137,8 +139,8 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
  * server, manual unsealing is better, unless the server already uses a key host.
  */
 function suitsKeyHost({ actors, levelRater, machine }: AdviceRequest): boolean {
-  const groups = machine.seal.isOnKeyHost ? ['intruder', 'thief'] : ['intruder'];
-  return actors.every((actor) => groups.includes(groupOfActor(levelRater.judged, actor)));
+  const groups = machine.seal.isOnKeyHost ? ['root-attacker', 'stolen-server'] : ['root-attacker'];
+  return actors.every((actor) => groups.includes(groupOfActor(levelRater.evaluation, actor)));
 }
 
 /**
@@ -152,7 +154,7 @@ const stepsOf = (remedies: readonly Remediation[]): readonly string[] =>
 
 /** Returns the levels that moving the data should improve on, in the order in which they are tried. */
 function levelsToExceed({ level, actors, levelRater }: AdviceRequest): readonly Level[] {
-  return actors.every((actor) => isProviderOrGovernment(levelRater.judged, actor)) && isYes(level)
+  return actors.every((actor) => isProviderOrGovernment(levelRater.evaluation, actor)) && isYes(level)
     ? ['not-known', level]
     : [level];
 }
@@ -166,7 +168,7 @@ async function smallestOf(request: Trial, optional: readonly Remediation[], move
     if (needed.length === 0) return undefined;
     const levelRater = await levelRaterAfter(request, needed);
     const { standing } = levelRater.placeWorst(
-      request.actors.map((actor) => sameActorIn(levelRater.judged, actor)),
+      request.actors.map((actor) => sameActorIn(levelRater.evaluation, actor)),
     );
     return compareLevels(standing.level, request.level) > 0
       ? { needed, after: ratingOf(standing) }

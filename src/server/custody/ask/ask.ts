@@ -58,23 +58,26 @@ export function answerOf(standing: Standing, calls: readonly AccessPath[], advic
  * applies.
  */
 export function withoutAdvice(standing: Standing): string | undefined {
-  const { level, through, judged, actor } = standing;
-  if (groupOfActor(judged, actor) === 'yours') return 'They act for you, so your own policies decide.';
+  const { level, through, evaluation, actor } = standing;
+  if (groupOfActor(evaluation, actor) === 'yours') return 'They act for you, so your own policies decide.';
   if (level === 'no')
     return actor.kind === 'authority'
       ? 'It could still order an undeclared administrator or a client in its jurisdiction, or ask another government to order you.'
       : '';
-  if (judged.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
+  if (evaluation.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
     return 'A disclosure cannot be undone.';
-  const isYou = (party: string) => judged.parties.kind(party) === TENANT;
-  if (through === 'order' && governmentUnder(judged, UNDECLARED_JURISDICTION).parties.some(isYou))
-    return 'Your own jurisdiction is not declared, so every jurisdiction is assumed to apply. Declare it with lockholm custody declare --law COUNTRY.';
-  const isServed = judged.world.each('mem').some(({ process }) => process === VOLUME_HOST);
+  const isYou = (party: string) => evaluation.parties.kind(party) === TENANT;
+  if (through === 'order' && governmentUnder(evaluation, UNDECLARED_JURISDICTION).parties.some(isYou))
+    return 'Your own jurisdiction is not declared, so every jurisdiction is assumed to apply. Declare it with lockholm custody declare --jurisdiction COUNTRY.';
+  const isServed = evaluation.world.each('mem').some(({ process }) => process === VOLUME_HOST);
   if (isServed && isYes(level))
     return 'Only encryption inside the guest operating system would improve this. The report cannot detect such encryption.';
-  if (isThroughKeyHost(standing) && ['intruder', 'thief'].includes(groupOfActor(judged, actor)))
-    return 'If that happens, revoke the server’s access on the key host with lockholm machine cut-off.';
-  const doubt = level === 'not-known' ? doubtOf(judged, actor.parties) : undefined;
+  if (
+    isThroughKeyHost(standing) &&
+    ['root-attacker', 'stolen-server'].includes(groupOfActor(evaluation, actor))
+  )
+    return 'If that happens, revoke the server’s access on the key host with lockholm machine revoke-access.';
+  const doubt = level === 'not-known' ? doubtOf(evaluation, actor.parties) : undefined;
   return doubt?.settle;
 }
 
@@ -84,7 +87,7 @@ export function withoutAdvice(standing: Standing): string | undefined {
  */
 export function inUseNotes(
   actor: Actor,
-  { level, judged }: Standing,
+  { level, evaluation }: Standing,
   periods: readonly AccessPeriod[],
 ): readonly string[] {
   const last = periods.findLast(({ partiesWithAccess }) =>
@@ -92,5 +95,7 @@ export function inUseNotes(
   );
   if (last === undefined || !isSafe(level)) return [];
   const until = last.to === undefined ? 'now' : toIsoTime(last.to);
-  return [`Until ${until}, ${nameOfActor(judged, actor)} could see any data that was in use on the server.`];
+  return [
+    `Until ${until}, ${nameOfActor(evaluation, actor)} could see any data that was in use on the server.`,
+  ];
 }

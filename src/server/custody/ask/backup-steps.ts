@@ -38,7 +38,7 @@ const OUTLAST_HISTORY = [
 
 const OUTLAST_OFF_SITE_BACKUP = [
   'Wait until the off-site backup has no run with the old data. TIME is then the "oldest data" that lockholm backup verify prints for its oldest run.',
-  'lockholm custody declare --pulled-since TIME',
+  'lockholm custody declare --off-site-since TIME',
 ];
 
 /**

@@ -1,5 +1,5 @@
 /**
- * Builds the table that compares the encryption options ("ways") on this server. It simulates a new key of
+ * Builds the table that compares the encryption options on this server. It simulates a new key of
  * each kind, and evaluates whether the main parties, such as the provider or a government, could read data
  * under that key.
  */
@@ -7,10 +7,10 @@
 import {
   type Rating as ApiRating,
   type CompareEncryptionResponse,
+  type OptionId,
+  optionIdValues,
   partyGroupValues,
   type Reader,
-  type WayId,
-  wayIdValues,
 } from '../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { isSafe, isYes, type Level } from '../../../custody/levels.ts';
@@ -25,7 +25,7 @@ import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties, sameActorIn } from '../rate/main-parties.ts';
 import { rateParty, ratingOf } from '../rate/rating.ts';
 import { type Audience, audienceOf, describeOption } from '../simulate/encryption-option-text.ts';
-import { optionName, optionSubject, ways } from '../simulate/encryption-options.ts';
+import { optionName, optionSubject, options } from '../simulate/encryption-options.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../text/key-host.ts';
 import { collectEvidence } from './evidence.ts';
 
@@ -55,7 +55,7 @@ export const toReader = (party: RatedParty): Reader => ({
   ...toApiRating(party),
 });
 
-/** One party's answers for all encryption options, in the order of the table's rows (`wayIdValues`). */
+/** One party's answers for all encryption options, in the order of the table's rows (`optionIdValues`). */
 interface Column extends RatedParty {
   readonly ratings: readonly Rating[];
 }
@@ -65,7 +65,7 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
   const account = sources.viewer ?? FIRST_ACCOUNT;
   const collector = await Collector.open(sources);
   // One evaluation for each encryption option.
-  const ladders = await Array.fromAsync(wayIdValues, async (id) => {
+  const ladders = await Array.fromAsync(optionIdValues, async (id) => {
     const found = optionSubject(id, account, sources.now());
     return new LevelRater(await collectEvidence(sources, collector, found), found.subject);
   });
@@ -75,7 +75,7 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
     Account: account,
     SetUp: audience.setUp,
     Parties: columns.map(({ actor, name, role }) => ({ Actor: actor, Name: name, Role: role })),
-    Ways: wayIdValues.map((id, row) => {
+    Options: optionIdValues.map((id, row) => {
       const { name, about, steps } = describeOption(id, audience);
       return {
         Id: id,
@@ -83,7 +83,7 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
         Name: name,
         About: about,
         Steps: steps,
-        MonthlyCents: Math.round(ways[id].usd * 100),
+        MonthlyCents: Math.round(options[id].usd * 100),
         Ratings: columns.flatMap(({ ratings }) => ratings[row] ?? []).map(toApiRating),
       };
     }),
@@ -98,25 +98,29 @@ export async function compareEncryption(sources: ReporterParts): Promise<Compare
 }
 
 /**
- * Returns a column for each main party that occurs under any option. External principals (`strangers`) get a
+ * Returns a column for each main party that occurs under any option. External principals get a
  * column only if an answer about them is not "No".
  */
 function columnsOf(ladders: readonly LevelRater[]): readonly Column[] {
   const columns = new Map<string, Column>();
   for (const levelRater of ladders)
-    for (const actor of mainParties(levelRater.judged)) {
+    for (const actor of mainParties(levelRater.evaluation)) {
       if (columns.has(actor.id)) continue;
       const ratings = ladders.map((each, row) => {
-        const rating = ratingOf(each.place(sameActorIn(each.judged, actor)));
+        const rating = ratingOf(each.place(sameActorIn(each.evaluation, actor)));
         // Running your own server does not remove the risk of an attack, but moves it to your machine.
-        const isMoved = wayIdValues[row] === 'own-server' && ['intruder', 'thief'].includes(actor.kind);
-        const how = rating.level === 'for-now' ? `on your own machine, ${rating.how}` : 'on your own machine';
+        const isMoved =
+          optionIdValues[row] === 'own-server' && ['root-attacker', 'stolen-server'].includes(actor.kind);
+        const how =
+          rating.level === 'until-revoked' ? `on your own machine, ${rating.how}` : 'on your own machine';
         return isMoved && isYes(rating.level) ? { ...rating, how } : rating;
       });
       columns.set(actor.id, { ...rateParty(levelRater, actor, true), ratings });
     }
   return [...columns.values()]
-    .filter(({ group, ratings }) => group !== 'strangers' || ratings.some(({ level }) => level !== 'no'))
+    .filter(
+      ({ group, ratings }) => group !== 'external-principals' || ratings.some(({ level }) => level !== 'no'),
+    )
     .sort((a, b) => partyGroupValues.indexOf(a.group) - partyGroupValues.indexOf(b.group));
 }
 
@@ -127,20 +131,20 @@ function columnsOf(ladders: readonly LevelRater[]): readonly Column[] {
 function conclusionOf(columns: readonly Column[], audience: Audience): string {
   if (isUndeclared(audience.setUp))
     return 'You have not yet declared who runs this server, so the answers assume the worst case: a provider runs it, and every government can order that provider.';
-  const nameOf = (id: WayId) => describeOption(id, audience).name;
+  const nameOf = (id: OptionId) => describeOption(id, audience).name;
   const asked = columns.filter(({ group }) => group === 'provider' || group === 'government');
   const firstWay = (holds: (level: Level) => boolean) =>
-    wayIdValues.find(
+    optionIdValues.find(
       (id, row) =>
         id !== 'own-hsms-disconnected' &&
         asked.every(({ ratings }) => holds(ratings[row]?.level ?? 'not-known')),
     );
   const safe = firstWay(isSafe);
-  // The first option under which they cannot obtain the key. `for-now` means "Yes, until revoked".
-  const keepsKey = firstWay((level) => level === 'for-now' || isSafe(level));
+  // The first option under which they cannot obtain the key.
+  const keepsKey = firstWay((level) => level === 'until-revoked' || isSafe(level));
   if (safe === undefined)
     return 'In this deployment, no encryption option is known to prevent access by the provider and governments.';
-  if (safe === wayIdValues[0])
+  if (safe === optionIdValues[0])
     return 'No provider or government can read new data without your cooperation, even with default encryption. The remaining risks are an attacker with root and a stolen server. For existing data, see the answer for each key and bucket.';
   const guard = safe === 'own-server' ? ', and secure that machine' : '';
   const partly =

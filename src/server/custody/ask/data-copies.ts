@@ -238,7 +238,7 @@ const unlessRefused = <T>(result: Promise<T>): Promise<T | undefined> =>
 function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Doubt): readonly Fact[] {
   const levelRater = new LevelRater({ facts }, subject);
   // For the original, governments are evaluated without the owner's own parties, so do the same for the copy.
-  const ableActors = [...actorsOf(levelRater.judged), ...mainParties(levelRater.judged)]
+  const ableActors = [...actorsOf(levelRater.evaluation), ...mainParties(levelRater.evaluation)]
     .flatMap((actor) => [...new Set([actor, levelRater.withoutYours(actor)])])
     .filter((actor) => !isSafe(levelRater.own(actor).level));
   const readers = new Set<string>();
@@ -246,10 +246,10 @@ function readerFacts({ subject }: FoundSubject, { facts }: Collected, doubt: Dou
     if (!parties.some((party) => readers.has(party))) for (const party of parties) readers.add(party);
   // Copy the jurisdictions of external parties too, such as the host of the copy's HSMs. The original's facts
   // may lack them.
-  const isExternalPrincipal = (party: string) => levelRater.judged.parties.owner(party) === party;
+  const isExternalPrincipal = (party: string) => levelRater.evaluation.parties.owner(party) === party;
   return [
     ...factsOfKind(facts.facts, 'party').filter(({ party }) => readers.has(party)),
-    ...factsOfKind(facts.facts, 'law').filter(
+    ...factsOfKind(facts.facts, 'jurisdiction').filter(
       ({ party }) => readers.has(party) && isExternalPrincipal(party),
     ),
     ...[...readers].flatMap((party) => withBasis(recorded('journal'), { fact: 'unproven', party, ...doubt })),

@@ -81,7 +81,7 @@ class Graph {
 
   constructor(drawing: Drawing) {
     this.#drawing = drawing;
-    this.#alone = prove(drawing.levelRater.judged[drawing.standing.from].clauses, drawing.actor.parties);
+    this.#alone = prove(drawing.levelRater.evaluation[drawing.standing.from].clauses, drawing.actor.parties);
     this.#unplaced = new Set(drawing.changes);
   }
 
@@ -90,7 +90,7 @@ class Graph {
     this.#add({
       Id: ACTOR,
       Kind: 'actor',
-      Label: capitalize(labelOfActor(levelRater.judged, actor)),
+      Label: capitalize(labelOfActor(levelRater.evaluation, actor)),
       IsReached: true,
     });
     // Draw no path for "Not known", because another party's path would not explain that answer.

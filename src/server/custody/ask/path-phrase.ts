@@ -43,17 +43,17 @@ function firstSecret(step: Step): Step {
 
 /** Returns the access path through policies, if the step is an API call with the caller's own credentials. */
 export function ownCall(step: Step, calls: readonly AccessPath[]): AccessPath | undefined {
-  const keeper = step.because[0] && factOf(step.because[0], 'keeper');
+  const holder = step.because[0] && factOf(step.because[0], 'holder');
   return step.rule === rules.credentialAllowsUse
-    ? calls.find(({ origin, party }) => credentialName(origin) === keeper?.secret && party === keeper.party)
+    ? calls.find(({ origin, party }) => credentialName(origin) === holder?.secret && party === holder.party)
     : undefined;
 }
 
 /** Returns the party and the hardware HSM, if the proof takes the key from a backup of that HSM. */
 export function deviceBackupIn({ world }: Evaluation, proof: Step) {
-  const keeper = factOf(decidingStep(proof), 'keeper');
-  const device = keeper && deviceWith(world.each('stored'), keeper.secret);
-  return keeper && device !== undefined ? { holder: keeper.party, device } : undefined;
+  const holder = factOf(decidingStep(proof), 'holder');
+  const device = holder && deviceWith(world.each('stored'), holder.secret);
+  return holder && device !== undefined ? { holder: holder.party, device } : undefined;
 }
 
 /**
@@ -61,7 +61,7 @@ export function deviceBackupIn({ world }: Evaluation, proof: Step) {
  * key` after `use`, for a sentence that has already named the key.
  */
 export function pathPhrase(
-  judged: Evaluation,
+  evaluation: Evaluation,
   proof: Step,
   calls: readonly AccessPath[],
   used = 'the key',
@@ -69,27 +69,27 @@ export function pathPhrase(
   const step = decidingStep(proof);
   const call = ownCall(step, calls);
   if (call !== undefined) return callPhrase(call);
-  const backup = deviceBackupIn(judged, proof);
+  const backup = deviceBackupIn(evaluation, proof);
   if (backup !== undefined) return `take the key from a backup of ${placeText(backup.device)}`;
   const [{ process = '' } = {}] = step.facts.filter((fact) => 'process' in fact);
-  const where = locate(judged, process, step).words;
+  const where = locate(evaluation, process, step).words;
   const { place = '', secret } = factOf(step, 'stored') ?? {};
   const [credential, wrapping] = step.because.map(firstSecret);
   switch (step.rule) {
     case rules.memoryRevealsSecret:
-      return `copy the key from ${memoryText(judged, process, step)}`;
+      return `copy the key from ${memoryText(evaluation, process, step)}`;
     case rules.clearCopyRevealsSecret:
       return `${secret === UNENCRYPTED ? 'read it unencrypted in' : 'take the key from'} ${placeText(place)}`;
     case rules.lockedCopyRevealsSecret:
-      return `take the key from ${placeText(place)}, and decrypt it with ${secretText(judged, wrapping, place)}`;
+      return `take the key from ${placeText(place)}, and decrypt it with ${secretText(evaluation, wrapping, place)}`;
     case rules.wrappingRevealsMaterial:
-      return `export the key through ${where}, with ${secretText(judged, credential)}`;
+      return `export the key through ${where}, with ${secretText(evaluation, credential)}`;
     case rules.credentialAllowsUse: {
       // A credential is named only if it was found in a file, because the user can then block this access by
       // moving the file.
       if (credential && factOf(credential, 'stored'))
-        return `use ${used} through ${where}, with ${secretText(judged, credential)}`;
-      return `use ${used} through ${entryPoint(judged, step).words}`;
+        return `use ${used} through ${where}, with ${secretText(evaluation, credential)}`;
+      return `use ${used} through ${entryPoint(evaluation, step).words}`;
     }
     case rules.processAllowsUse:
       return `use ${used} inside ${where}`;
@@ -105,22 +105,26 @@ export function pathPhrase(
 }
 
 /** Locates the process through which a step uses a credential. */
-function entryPoint(judged: Evaluation, step: Step): Location {
+function entryPoint(evaluation: Evaluation, step: Step): Location {
   const [{ process = '' } = {}] = step.facts.filter((fact) => 'process' in fact);
   const [credential] = step.because.map(firstSecret);
   const entered = credential && factOf(credential, 'mem');
-  return locate(judged, entered?.process ?? process, step);
+  return locate(evaluation, entered?.process ?? process, step);
 }
 
 /**
  * Whether the proof uses the key through the server's machine, with a credential that is not taken from a
  * file.
  */
-export function isUseThroughServer(judged: Evaluation, proof: Step, calls: readonly AccessPath[]): boolean {
+export function isUseThroughServer(
+  evaluation: Evaluation,
+  proof: Step,
+  calls: readonly AccessPath[],
+): boolean {
   const step = decidingStep(proof);
   if (step.rule !== rules.credentialAllowsUse || ownCall(step, calls) !== undefined) return false;
   const [credential] = step.because.map(firstSecret);
-  return !(credential && factOf(credential, 'stored')) && entryPoint(judged, step).isOnServer;
+  return !(credential && factOf(credential, 'stored')) && entryPoint(evaluation, step).isOnServer;
 }
 
 /**
@@ -163,34 +167,39 @@ interface Location {
  * Describes where a process runs. If the report cannot confirm that a key host is a separate machine, the
  * facts put the KMS engines on both machines. The machine in the proof is then preferred.
  */
-function locate(judged: Evaluation, process: string, step: Step): Location {
-  const all = judged.world.each('proc');
+function locate(evaluation: Evaluation, process: string, step: Step): Location {
+  const all = evaluation.world.each('proc');
   const inProof = allSteps(step).flatMap(({ facts }) => factsOfKind(facts, 'proc'));
   const { role, host } = [...inProof, ...all].find((each) => each.process === process) ?? {};
   const elsewhere = (words: string): Location => ({ words, isOnServer: false, isHsm: false });
   if (role === 'network') return elsewhere('the network, where calls are not encrypted');
   if (role === KEY_HOST) return elsewhere('the key host');
   if (role === DEVICE_ROLE) return elsewhere(placeText(process));
-  const [server, other] = isYours(judged, host) ? ['your server', 'your own machine'] : ['this server', host];
-  const isOnServer = other === undefined || all.some((each) => each.role === 'front' && each.host === host);
+  const [server, other] = isYours(evaluation, host)
+    ? ['your server', 'your own machine']
+    : ['this server', host];
+  const isOnServer =
+    other === undefined || all.some((each) => each.role === 'api-process' && each.host === host);
   const machine = isOnServer ? server : other;
   const isHsm = role === 'hsm';
   return { words: isHsm ? `the HSMs on ${machine}` : machine, isOnServer, isHsm };
 }
 
-function memoryText(judged: Evaluation, process: string, step: Step): string {
-  const { words, isOnServer, isHsm } = locate(judged, process, step);
+function memoryText(evaluation: Evaluation, process: string, step: Step): string {
+  const { words, isOnServer, isHsm } = locate(evaluation, process, step);
   return isOnServer && !isHsm ? `${words}’s memory` : `the memory of ${words}`;
 }
 
 /** Whether HSMs on your own machine are the only processes that have the key. */
-export function isInYourHsms(judged: Evaluation): boolean {
-  const { world, materials } = judged;
+export function isInYourHsms(evaluation: Evaluation): boolean {
+  const { world, materials } = evaluation;
   const holders = world
     .each('mem')
     .flatMap(({ process, secret }) => (materials.includes(secret) ? process : []));
   const processes = world.each('proc').filter(({ process }) => holders.includes(process));
-  return processes.length > 0 && processes.every(({ role, host }) => role === 'hsm' && isYours(judged, host));
+  return (
+    processes.length > 0 && processes.every(({ role, host }) => role === 'hsm' && isYours(evaluation, host))
+  );
 }
 
 /**
@@ -217,7 +226,7 @@ const secrets = new Map([
 /**
  * Names the secret that a step yields, and its source. `near` is a place that the phrase has already named.
  */
-function secretText(judged: Evaluation, step: Step | undefined, near?: string): string {
+function secretText(evaluation: Evaluation, step: Step | undefined, near?: string): string {
   const [{ secret = '' } = {}] = step?.facts.filter((fact) => 'secret' in fact) ?? [];
   const name = secrets.get(secret.split(':')[0] ?? '') ?? 'a secret';
   const [stored, mem] = step ? [factOf(step, 'stored'), factOf(step, 'mem')] : [];
@@ -225,7 +234,7 @@ function secretText(judged: Evaluation, step: Step | undefined, near?: string): 
     return stored.place === near
       ? `${name}, which is stored in the same place`
       : `${name} from ${placeText(stored.place)}`;
-  return step && mem ? `${name} from ${memoryText(judged, mem.process, step)}` : name;
+  return step && mem ? `${name} from ${memoryText(evaluation, mem.process, step)}` : name;
 }
 
 const places: readonly (readonly [prefix: string, words: string])[] = [

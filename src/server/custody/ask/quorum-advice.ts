@@ -21,9 +21,9 @@ interface GapWords {
 
 const gapText = ({ kind, cluster, region }: QuorumGap): GapWords =>
   ({
-    unattended: {
+    automatic: {
       because: `${cluster} unlocks automatically, so its machines can decrypt its keys`,
-      steps: [`lockholm hsm mode attended --cluster-id ${cluster}`],
+      steps: [`lockholm hsm mode manual --cluster-id ${cluster}`],
     },
     'no quorum': {
       because: `${cluster} has the same keys and no quorum`,
@@ -47,7 +47,7 @@ const gapText = ({ kind, cluster, region }: QuorumGap): GapWords =>
         secretsTagCommand(cluster, WITH_HOLDER, region),
       ],
     },
-    'declared keeper': { because: `the declared holder of the unlock code of ${cluster} has further access` },
+    'declared holder': { because: `the declared holder of the unlock code of ${cluster} has further access` },
     device: { because: `the PIN of the device of ${cluster} needs no approval` },
     shared: { because: `another account has had a backup of ${cluster}` },
     'lost HSM': { because: `${cluster} has lost an earlier HSM that was not erased` },

@@ -35,7 +35,7 @@ import type { Credentials, Machine } from '../collect/sources.ts';
 import { soleHolderAdvice } from '../model/assumptions.ts';
 import { trackedSecrets } from '../records/inventory.ts';
 import { type Audience, describeOption, hsmPlace } from '../simulate/encryption-option-text.ts';
-import { optionNamed, type Way, ways } from '../simulate/encryption-options.ts';
+import { type Option, optionNamed, options } from '../simulate/encryption-options.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../simulate/what-if.ts';
 import { MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../text/seal-steps.ts';
 import { backupSteps } from './backup-steps.ts';
@@ -216,7 +216,9 @@ function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Reme
       ],
       changeFacts: without(
         (fact) =>
-          fact.fact === 'reader' && fact.party === 'thief-of-disk' && fact.place.startsWith(SECRETS_FOLDER),
+          fact.fact === 'reader' &&
+          fact.party === 'attacker-with-disk' &&
+          fact.place.startsWith(SECRETS_FOLDER),
       ),
     },
   ];
@@ -307,19 +309,19 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remediation[] {
  * history are unchanged. A volume is evaluated as attached, because it must be attached to be used.
  */
 const underNewKey =
-  (at: string, way: Way) =>
+  (at: string, option: Option) =>
   (found: FoundSubject): FoundSubject => {
     const key: KeyHistory = {
       nameInFacts: NEW_KEY,
       account: found.account,
       isSupposed: true,
-      materials: [way.material(found.account, Date.parse(at))],
+      materials: [option.material(found.account, Date.parse(at))],
     };
     const subject = 'key' in found.subject ? { key: key.nameInFacts } : found.subject;
     const willBeAttached = found.disk?.kind === 'volume';
     const disk = found.disk && { ...found.disk, supposed: 'replaced' as const, willBeAttached };
     const { isOnOwnServer, hasKeyHost = false } = found.supposed ?? {};
-    const supposed = isOnOwnServer ? { isOnOwnServer } : (way.supposed ?? { hasKeyHost });
+    const supposed = isOnOwnServer ? { isOnOwnServer } : (option.supposed ?? { hasKeyHost });
     return { ...found, disk, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [], supposed };
   };
 
@@ -369,7 +371,7 @@ const avoidDevices = ({ collected: { holdings, facts } }: Situation): readonly s
 
 /** The descriptions of each encryption option: one for moving existing data, and one for new data. */
 const movesFor = (audience: Audience) => ({
-  'customer-key': [trackedSecrets['key-material'].endedBy, 'use a new key'] as const,
+  'customer-managed-key': [trackedSecrets['key-material'].endedBy, 'use a new key'] as const,
   'own-hsms': [
     `encrypt the data again under a key in HSMs on ${hsmPlace(audience)}`,
     `use a key in HSMs on ${hsmPlace(audience)}`,
@@ -396,6 +398,6 @@ export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situati
       ...describeOption(id, situation.audience).steps,
       ...(isNew ? [] : [...avoidDevices(situation), ...copying]),
     ],
-    changeSubject: underNewKey(situation.collected.facts.at, ways[id]),
+    changeSubject: underNewKey(situation.collected.facts.at, options[id]),
   };
 }

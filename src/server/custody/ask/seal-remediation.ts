@@ -63,9 +63,10 @@ export function sealRemediation(machine: Machine, people: People, facts: readonl
  * answers worse.
  */
 function declareHolders(people: People): readonly string[] {
-  const laws = people.each('law');
-  return laws.length > 0 && laws.every(({ party }) => party !== SLOT_HOLDERS && party !== OPERATOR)
-    ? [`lockholm custody declare --law ${SLOT_HOLDERS}=YOUR_COUNTRY`]
+  const jurisdictions = people.each('jurisdiction');
+  return jurisdictions.length > 0 &&
+    jurisdictions.every(({ party }) => party !== SLOT_HOLDERS && party !== OPERATOR)
+    ? [`lockholm custody declare --jurisdiction ${SLOT_HOLDERS}=YOUR_COUNTRY`]
     : [];
 }
 

@@ -39,8 +39,8 @@ const MAX_NAMES = 1;
  * grants.
  */
 export function pathSentence(standing: Standing, calls: readonly AccessPath[]): string {
-  const { level, through, judged, actor, cells } = standing;
-  const name = capitalize(nameOfActor(judged, actor));
+  const { level, through, evaluation, actor, cells } = standing;
+  const name = capitalize(nameOfActor(evaluation, actor));
   if (level === 'no') return reasonForNo(standing, name);
   if (level === 'not-known') return reasonForDoubt(standing, calls);
   // `through` is set if access needs the owner: a legal order served on the owner, or the owner's
@@ -50,9 +50,9 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
   const path = pathOf(standing);
   if (path === undefined || (through !== undefined && !isYes(levelOf(cells))))
     return `${name} cannot read it now, but that may change when you ${through ?? 'reconnect'} the key.`;
-  const agent = agentText(judged, actor, path.step);
-  const can = `${agent} ${pathPhrase(judged, path.step, calls)}`;
-  const canUseIt = `${agent} ${pathPhrase(judged, path.step, calls, 'it')}`;
+  const agent = agentText(evaluation, actor, path.step);
+  const can = `${agent} ${pathPhrase(evaluation, path.step, calls)}`;
+  const canUseIt = `${agent} ${pathPhrase(evaluation, path.step, calls, 'it')}`;
   if (through !== undefined) return `Once you ${through} the key, ${canUseIt}.`;
   if (level === 'only-through') {
     const place = standing.ways.find(({ brings }) => brings === 'locked copy')?.place;
@@ -60,24 +60,26 @@ export function pathSentence(standing: Standing, calls: readonly AccessPath[]): 
       ? `${capitalize(can)}, but not without ${whomText(standing)}.`
       : `${name} can get an encrypted copy of the key from ${placeText(place)}, but cannot decrypt it alone.`;
   }
-  const backup = actor.kind === 'provider' ? deviceBackupIn(judged, path.step) : undefined;
-  if (backup && judged.parties.owner(backup.holder) === OPERATOR)
+  const backup = actor.kind === 'provider' ? deviceBackupIn(evaluation, path.step) : undefined;
+  if (backup && evaluation.parties.owner(backup.holder) === OPERATOR)
     return `${capitalize(can)}, and counts as the provider’s staff.`;
-  return level === 'for-now' && isUseThroughServer(judged, path.step, calls) && isInYourHsms(judged)
+  return level === 'until-revoked' &&
+    isUseThroughServer(evaluation, path.step, calls) &&
+    isInYourHsms(evaluation)
     ? `The key stays in your HSMs, but ${canUseIt}, until you disconnect them.`
     : `${capitalize(can)}.`;
 }
 
 /** Returns the start of the sentence, such as `the provider can` or `the US government can order Acme to`. */
-function agentText(judged: Evaluation, actor: Actor, proof: Step): string {
+function agentText(evaluation: Evaluation, actor: Actor, proof: Step): string {
   const members = allSteps(proof)
     .flatMap((step) => step.members)
     .filter((party) => actor.parties.includes(party));
-  const name = nameOfActor(judged, actor);
-  if (members.length === 0) return `${actor.kind === 'strangers' ? ANYBODY : name} can`;
+  const name = nameOfActor(evaluation, actor);
+  if (members.length === 0) return `${actor.kind === 'external-principals' ? ANYBODY : name} can`;
   if (actor.kind === 'authority')
-    return `${name} can order ${memberText(judged, members)}${assumedJurisdictionText(judged, actor, members)} to`;
-  return `${['provider', 'strangers', 'thief'].includes(actor.kind) ? memberText(judged, members) : name} can`;
+    return `${name} can order ${memberText(evaluation, members)}${assumedJurisdictionText(evaluation, actor, members)} to`;
+  return `${['provider', 'external-principals', 'stolen-server'].includes(actor.kind) ? memberText(evaluation, members) : name} can`;
 }
 
 /**
@@ -88,38 +90,39 @@ function assumedJurisdictionText(
   government: Actor,
   members: readonly string[],
 ): string {
-  const hasJurisdiction = (member: string) => world.each('law').some(({ party }) => party === member);
+  const hasJurisdiction = (member: string) =>
+    world.each('jurisdiction').some(({ party }) => party === member);
   return government.id === UNDECLARED_AUTHORITY || members.filter(canHaveJurisdiction).every(hasJurisdiction)
     ? ''
     : ' (jurisdiction not declared)';
 }
 
-const memberText = (judged: Evaluation, members: readonly string[]): string =>
-  namesOf([...new Set(members.map((party) => memberName(judged, party)))], MAX_NAMES);
+const memberText = (evaluation: Evaluation, members: readonly string[]): string =>
+  namesOf([...new Set(members.map((party) => memberName(evaluation, party)))], MAX_NAMES);
 
 function reasonForNo(standing: Standing, name: string): string {
-  const { judged, actor } = standing;
-  const suppliers = actor.parties.filter((party) => groupOfParty(judged, party) === 'provider');
+  const { evaluation, actor } = standing;
+  const suppliers = actor.parties.filter((party) => groupOfParty(evaluation, party) === 'provider');
   if (actor.kind === 'authority')
     return hasCiphertext(standing)
-      ? `${name} can order ${memberText(judged, suppliers)}, but gets only encrypted data.`
+      ? `${name} can order ${memberText(evaluation, suppliers)}, but gets only encrypted data.`
       : `${name} can order no one who has the key or can use it.`;
   if (hasCiphertext(standing)) return `${name} has only encrypted data, and never gets the key.`;
-  const needsBackup = actor.kind === 'thief-of-backup' || actor.kind === 'backup-provider';
-  if (needsBackup && !judged.world.each('place').some(({ kind }) => kind === 'backup'))
+  const needsBackup = actor.kind === 'attacker-with-backup' || actor.kind === 'backup-provider';
+  if (needsBackup && !evaluation.world.each('place').some(({ kind }) => kind === 'backup'))
     return 'No backup is on record. Backups that were made by other means are not tracked.';
   return `${name} can neither obtain the key nor use it.`;
 }
 
-function reasonForDoubt({ judged, actor }: Standing, calls: readonly AccessPath[]): string {
+function reasonForDoubt({ evaluation, actor }: Standing, calls: readonly AccessPath[]): string {
   // A tenant cannot see to which account the users and roles in its policies belong.
   const hidden = calls.find(({ origin }) => origin === HIDDEN_ACCOUNT)?.steps[0]?.from;
   if (hidden !== undefined && actor.kind === 'other-account' && actor.id !== ANYBODY)
     return `Your policies grant access to ${hidden}. Only the operator’s report can say whether that includes ${partyText(actor.id)}.`;
-  const { party = ANYBODY, because = 'may have the key' } = doubtOf(judged, actor.parties) ?? {};
-  const name = nameOfActor(judged, actor);
+  const { party = ANYBODY, because = 'may have the key' } = doubtOf(evaluation, actor.parties) ?? {};
+  const name = nameOfActor(evaluation, actor);
   if (party === ANYBODY) return `${capitalize(name)} ${because}.`;
-  const member = memberText(judged, [party]);
+  const member = memberText(evaluation, [party]);
   return actor.kind === 'authority'
     ? `${capitalize(name)} can order ${member}, who ${because}.`
     : `${capitalize(member)} ${because}.`;
@@ -138,8 +141,8 @@ export interface Notice {
  * without the owner, or is one of the owner's own parties.
  */
 export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Notice {
-  const { level, judged, actor, cells, by, from } = standing;
-  if (groupOfActor(judged, actor) === 'yours') return { noticed: '' };
+  const { level, evaluation, actor, cells, by, from } = standing;
+  if (groupOfActor(evaluation, actor) === 'yours') return { noticed: '' };
   const { seenBy } = (from === 'nextStart' && cells[by].fromNextStart) || cells[by];
   if (level === 'only-through')
     return {
@@ -150,7 +153,7 @@ export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Noti
   if (proof === undefined) return { noticed: '' };
   const step = decidingStep(proof);
   if (step.rule === rules.orderDisclosedContent) return { noticed: 'You have had notice of that order.' };
-  const disclosed = judged.world.each('disclosed').find(({ party }) => actor.parties.includes(party));
+  const disclosed = evaluation.world.each('disclosed').find(({ party }) => actor.parties.includes(party));
   if (disclosed)
     return {
       noticed: `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`,
@@ -158,7 +161,7 @@ export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Noti
   // Use of a key host counts as unnoticed, because its logs are read only once an intrusion is suspected.
   if (isThroughKeyHost(standing) && isUnseen(standing)) return { noticed: 'You would not notice.' };
   // A log shows the credential that was used, and not who used it.
-  const isBorrowed = step.because[0] && factOf(step.because[0], 'keeper') === undefined;
+  const isBorrowed = step.because[0] && factOf(step.because[0], 'holder') === undefined;
   if (step.rule === rules.credentialAllowsUse && isBorrowed)
     return { noticed: 'You could not distinguish their requests from your own.' };
   if (isUnseen(standing)) return { noticed: 'You would not notice.' };

@@ -185,8 +185,8 @@ function accountsOf({ related: { question, keys }, accounts, sources }: SubjectC
   const { bucketKeys = [], disk } = question;
   const ids = new Set([...keys, ...bucketKeys, ...(disk ? [disk] : [])].map(({ account }) => account));
   return Array.from(ids, (id) => {
-    const { name = '', laws = [] } = accounts.get(id) ?? {};
-    return { id, name, laws: sources.supposedLaws ?? laws };
+    const { name = '', jurisdictions = [] } = accounts.get(id) ?? {};
+    return { id, name, jurisdictions: sources.supposedJurisdictions ?? jurisdictions };
   });
 }
 

@@ -99,7 +99,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     custodians: custodians?.rules.people.map(({ name }) => name) ?? [],
     hsms,
     earlierParties: history.flatMap(({ facts }) =>
-      facts.flatMap(({ fact, about }) => (fact === 'law' ? [] : (about.party ?? []))),
+      facts.flatMap(({ fact, about }) => (fact === 'jurisdiction' ? [] : (about.party ?? []))),
     ),
   });
   const { facts: declared, atWorst, warnings } = checkDeclarations(declaredFacts(sources.declared), known);

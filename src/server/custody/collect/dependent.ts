@@ -33,14 +33,14 @@ export async function withDependentFacts(
     ...settingFileFacts({ people, machine, keys, backups: context.backupGroups, facts }),
     ...dependentFactsOfMachines(context, facts),
   ];
-  const thiefFacts = stolenPlaceFacts([...facts, ...inFiles]);
+  const stolenFacts = stolenPlaceFacts([...facts, ...inFiles]);
   const together = filesTogetherFacts(context, [...facts, ...inFiles]);
   const accounts = [...owners, ...outsiders];
-  const objectKeys = objectKeyFacts(question, context, [...facts, ...thiefFacts, ...together]);
+  const objectKeys = objectKeyFacts(question, context, [...facts, ...stolenFacts, ...together]);
   const all = [
     ...(await withUntracedImports(sources, keys, facts)),
     ...inFiles,
-    ...thiefFacts,
+    ...stolenFacts,
     ...together,
     ...sessionKeyFacts(machine, facts),
     ...objectKeys,

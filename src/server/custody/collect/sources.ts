@@ -9,7 +9,7 @@
 
 import type { AccountId } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
-import type { Law } from '../../../custody/jurisdictions.ts';
+import type { Jurisdiction } from '../../../custody/jurisdictions.ts';
 import type { ApprovedAction } from '../../../verify/approvals/actions.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import type { Delivery } from '../../platform/audit/views/deliveries.ts';
@@ -176,7 +176,7 @@ export interface Sources {
    * The jurisdictions that replace those declared by the accounts, if a question simulates another
    * deployment.
    */
-  readonly supposedLaws?: readonly Law[];
+  readonly supposedJurisdictions?: readonly Jurisdiction[];
   /** Returns the history of declarations, oldest first. The last entry is current. */
   readonly declarations: () => Promise<readonly DeclaredSince[]>;
   /** Returns the audit log entries that record a change of the declarations. */

@@ -20,12 +20,12 @@ import { shortName } from '../report/text.ts';
 import { namesOf } from '../text/party-names.ts';
 import { ratingCell } from './subject.ts';
 
-/** Renders the comparison of encryption options (`Ways`), with equal cells merged. */
+/** Renders the comparison of encryption options, with equal cells merged. */
 export function comparison(found: CompareEncryptionResponse): Html {
-  const { Account, SetUp, Parties, Ways, Conclusion, Supposed } = found;
-  const rows = Ways.map(({ Id, Name, About, Ratings }, row) => {
+  const { Account, SetUp, Parties, Options, Conclusion, Supposed } = found;
+  const rows = Options.map(({ Id, Name, About, Ratings }, row) => {
     const cells = Ratings.flatMap(({ Level, Answer, How }, column) => {
-      const span = rowSpanOf(Ways, row, column);
+      const span = rowSpanOf(Options, row, column);
       return span === 0 ? [] : ratingCell({ level: Level, answer: Answer, how: How }, '', span);
     });
     const group = optionGroups[Id];

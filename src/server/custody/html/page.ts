@@ -32,7 +32,7 @@ import { figureList, folded, list, subjectSection } from './subject.ts';
 /** The parts of a page that are not in the report itself. */
 export interface PageExtras {
   /** The comparison of encryption options. */
-  readonly ways?: CompareEncryptionResponse;
+  readonly encryptionOptions?: CompareEncryptionResponse;
   /** The worst answer about the subject that was asked for. */
   readonly answer?: AskCustodyResponse;
 }
@@ -40,10 +40,10 @@ export interface PageExtras {
 /**
  * Renders a self-contained document, without scripts or external fonts and images. It begins with the extras.
  */
-export function reportPage(report: Report, { ways, answer }: PageExtras = {}): string {
+export function reportPage(report: Report, { encryptionOptions, answer }: PageExtras = {}): string {
   const { subjects, omitted, declared, cost, host, validAt } = report;
   const [only, ...others] = subjects;
-  const what = only === undefined || others.length > 0 || ways ? 'your data' : shortName(only);
+  const what = only === undefined || others.length > 0 || encryptionOptions ? 'your data' : shortName(only);
   const title = `Who can read ${what} without your cooperation${report.stopped ? ', once the server is stopped' : ''}?`;
   const sections = groupIdentical(subjects);
   const idOf = (subject: (typeof subjects)[number]) =>
@@ -55,7 +55,7 @@ export function reportPage(report: Report, { ways, answer }: PageExtras = {}): s
 <body><header><h1>${title}</h1><p class="soft">${host}, ${dateOf(validAt.time)}. Confidential.</p>
 ${[...report.warnings, ...(report.theft ? [theftSummary(report.theft)] : [])].map((warning) => html`<p class="warning">${warning}</p>\n`)}${simulation(report).map((line) => html`<p>${line}</p>`)}</header>
 <main>
-${ways ? comparison(ways) : ''}
+${encryptionOptions ? comparison(encryptionOptions) : ''}
 ${answer ? answerSection(answer) : ''}
 ${overview(subjects, idOf)}
 ${easiestPath(report)}

@@ -19,19 +19,19 @@ import { pathSteps } from '../text/proof-steps.ts';
  */
 export function pathPictures(subject: SubjectReport, at: string, what: string): readonly Html[] {
   const levelRater = new LevelRater({ facts: { at, facts: subject.facts } }, subject.evaluated);
-  const found = mainParties(levelRater.judged).flatMap((actor) => {
+  const found = mainParties(levelRater.evaluation).flatMap((actor) => {
     const standing = levelRater.own(levelRater.withoutYours(actor));
     const { level } = standing;
     const path = level === 'no' || level === 'not-known' ? undefined : pathOf(standing);
     return path ? [{ actor, level, others: path.others, steps: pathSteps(path.step, subject.paths) }] : [];
   });
-  // External principals (`strangers`) come first, because their access is the least expected.
-  const isExpected = ({ actor }: (typeof found)[number]) => Number(actor.kind !== 'strangers');
+  // External principals come first, because their access is the least expected.
+  const isExpected = ({ actor }: (typeof found)[number]) => Number(actor.kind !== 'external-principals');
   found.sort((a, b) => isExpected(a) - isExpected(b) || compareLevels(a.level, b.level));
   const alike = Map.groupBy(found, ({ others, steps }) => JSON.stringify([others, steps]));
   return [...alike.values()].flatMap((same) =>
     same.slice(0, 1).map(({ level, others, steps }) => {
-      const who = capitalize(joinWords(same.map(({ actor }) => nameOfActor(levelRater.judged, actor))));
+      const who = capitalize(joinWords(same.map(({ actor }) => nameOfActor(levelRater.evaluation, actor))));
       const help = others.length === 0 ? '' : `, with ${joinWords(others.map(partyText))}`;
       const end = (text: string) => html`<li class="end ${level}"><strong>${text}</strong></li>`;
       return html`<ol class="path">${end(who + help)}${steps.map(box)}${end(what)}</ol>\n`;

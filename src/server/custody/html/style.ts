@@ -22,8 +22,8 @@ table { width: 100%; border-collapse: collapse; margin: 1rem 0; font-size: .95re
 th, td { text-align: left; vertical-align: top; padding: .45rem .7rem; border-bottom: 1px solid var(--line); }
 thead th { color: var(--soft); font-weight: 600; overflow-wrap: normal; } tbody th { font-weight: 600; }
 .verdict { font-weight: 600; border-left: .3rem solid currentColor; }
-.for-ever { color: var(--open); background: var(--open-back); }
-.for-now { color: var(--part); background: var(--part-back); }
+.permanently { color: var(--open); background: var(--open-back); }
+.until-revoked { color: var(--part); background: var(--part-back); }
 .not-known { color: var(--ink); background: var(--grey-back); }
 .only-through { color: var(--own); background: var(--own-back); }
 .no { color: var(--shut); background: var(--shut-back); }

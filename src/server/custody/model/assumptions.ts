@@ -25,18 +25,21 @@ export interface Assumption {
   readonly declare: string;
 }
 
-export type DeclareOption = '--law LAW' | '--provider NAME' | '--law owner=LAW';
+export type DeclareOption =
+  | '--jurisdiction JURISDICTION'
+  | '--provider NAME'
+  | '--jurisdiction owner=JURISDICTION';
 
 interface Topic extends Omit<Assumption, 'names' | 'declare'> {
   readonly names: (facts: readonly Fact[]) => readonly string[];
   readonly declare: (name: string) => string;
 }
 
-const ABOUT_LAWS = 'who is under which law';
+const ABOUT_JURISDICTIONS = 'who is under which jurisdiction';
 const ABOUT_HOSTING = 'who rents the machine out';
 
 const displayedTopics = new Map([
-  [ABOUT_LAWS, 'which jurisdictions apply'],
+  [ABOUT_JURISDICTIONS, 'which jurisdictions apply'],
   [ABOUT_HOSTING, 'who the hosting provider is'],
   ['who the people are', 'who holds each role'],
 ]);
@@ -53,16 +56,16 @@ export const isHostingAssumed = (all: readonly Assumption[], host: string): bool
  * provider and the data's owner, the most important first.
  */
 export function missingOptions(all: readonly Assumption[]): readonly DeclareOption[] {
-  const lawless = all.find(({ about }) => about === ABOUT_LAWS)?.names ?? [];
+  const withoutJurisdiction = all.find(({ about }) => about === ABOUT_JURISDICTIONS)?.names ?? [];
   const options = [
     // Skip `root`. Once administrators are named, the placeholder `root` stands for their predecessors, to
     // whom a new jurisdiction does not apply.
-    ['--law LAW', SERVER_ROLES.filter((role) => role !== 'root')],
+    ['--jurisdiction JURISDICTION', SERVER_ROLES.filter((role) => role !== 'root')],
     ['--provider NAME', ['host-provider']],
-    ['--law owner=LAW', tenantKinds],
+    ['--jurisdiction owner=JURISDICTION', tenantKinds],
   ] as const;
   return options.flatMap(([option, parties]) =>
-    parties.some((party) => lawless.includes(party)) ? option : [],
+    parties.some((party) => withoutJurisdiction.includes(party)) ? option : [],
   );
 }
 
@@ -70,7 +73,8 @@ export function missingOptions(all: readonly Assumption[]): readonly DeclareOpti
 export const declareCommand = (...options: readonly string[]): string =>
   ['lockholm custody declare', ...options.map(quoteForShell)].join(' ');
 /** Returns the command that declares a party's jurisdiction. */
-export const declareJurisdiction = (party: string): string => declareCommand('--law', `${party}=LAW`);
+export const declareJurisdiction = (party: string): string =>
+  declareCommand('--jurisdiction', `${party}=JURISDICTION`);
 /** Returns the command that declares who runs an OIDC issuer. */
 export const declareIssuer = (issuer: string): string => declareCommand('--issuer', `https://${issuer}=NAME`);
 /** Returns the command that declares the only outside holder of a material. */
@@ -99,10 +103,10 @@ const topics: readonly Topic[] = [
     declare: declareIssuer,
   },
   {
-    about: ABOUT_LAWS,
+    about: ABOUT_JURISDICTIONS,
     assumed: 'subject to every jurisdiction, so any government can order them',
     names: (facts) => {
-      const known = new Set(factsOfKind(facts, 'law').map(({ party }) => party));
+      const known = new Set(factsOfKind(facts, 'jurisdiction').map(({ party }) => party));
       return factsOfKind(facts, 'party').flatMap(({ party }) =>
         known.has(party) || isAttacker(party) || !canHaveJurisdiction(party) ? [] : [party],
       );
@@ -158,17 +162,17 @@ const topics: readonly Topic[] = [
     about: 'who keeps the secrets',
     assumed: 'one of the operator’s people',
     names: (facts) => {
-      const declared = factsOfKind(facts, 'keeper').filter(({ basis }) => basis.basis === 'declared');
+      const declared = factsOfKind(facts, 'holder').filter(({ basis }) => basis.basis === 'declared');
       // Everyone who can unseal the server, and the suppliers of an issuer's keys, always count, whatever is
       // declared.
-      return assumedOf(facts, 'keeper')
+      return assumedOf(facts, 'holder')
         .filter(
           ({ party, secret }) =>
             party !== SLOT_HOLDERS && !secret.startsWith(credentialName(issuerParty(''))),
         )
         .flatMap(({ secret }) => (declared.some((fact) => fact.secret === secret) ? [] : secret));
     },
-    declare: (secret) => declareCommand('--keeper', `${secret}=NAME`),
+    declare: (secret) => declareCommand('--holder', `${secret}=NAME`),
   },
   {
     about: 'who chooses the software that runs next',

@@ -133,8 +133,8 @@ export interface SubjectReport {
   /** AWS's list price for a month of each key and set of HSMs that the subject needs. */
   readonly monthlyUsd: Readonly<Record<string, number>>;
   /**
-   * The statements about the system ("facts") from which the answers are derived. They describe `evaluated`, the
-   * first subject of the group.
+   * The statements about the system ("facts") from which the answers are derived. They describe `evaluated`,
+   * the first subject of the group.
    */
   readonly facts: readonly Fact[];
   /**
@@ -175,7 +175,7 @@ export interface ReportCheckpoint {
 export interface TheftReport {
   readonly reported: string;
   /** Sentences about what stays exposed permanently. */
-  readonly forEver: string;
+  readonly permanently: string;
   /** Everything through which the thief can still read new data, in the order in which to fix it. */
   readonly remaining: readonly {
     /** Empty for the server itself. */

@@ -143,7 +143,7 @@ export function reportSchema(): object {
       theft: Type.Optional(
         object({
           reported: time,
-          forEver: text,
+          permanently: text,
           remaining: list(
             object({
               account: text,

@@ -1,8 +1,8 @@
 /**
  * Parses and evaluates the conditions of `lockholm custody report --fail-if` (docs/audit/custody-report.md,
- * "Check the answers in CI"). A condition has the form `PARTY LEVEL`, such as `US government for-now`. The
- * level `for-now` means "Yes, until revoked", and `for-ever` means "Yes, permanently". A condition holds for
- * a key or bucket (a "subject") if that party's answer is the given level or a worse one, or is not known.
+ * "Check the answers in CI"). A condition has the form `PARTY LEVEL`, such as `US government until-revoked`.
+ * A condition holds for a key or bucket (a "subject") if that party's answer is the given level or a worse
+ * one, or is not known.
  */
 
 import type { Actor } from '../../../custody/actors.ts';
@@ -47,7 +47,7 @@ export function parseCondition(text: string): Condition {
 
 const invalidCondition = (text: string, why: string): ConditionError =>
   new ConditionError(
-    `${JSON.stringify(text)} is not a valid condition: ${why.replace(/[^?]$/, '$&.')} An example: US government for-now`,
+    `${JSON.stringify(text)} is not a valid condition: ${why.replace(/[^?]$/, '$&.')} An example: US government until-revoked`,
   );
 
 /**
@@ -97,7 +97,7 @@ function rate(subject: SubjectReport, at: string, party: string): Rating | Subje
 function rateAbsent(subject: SubjectReport, at: string): Rating {
   const levelRater = new LevelRater(evidenceOf(subject, at), subject.evaluated);
   return worstRating(levelRater, [
-    sameActorIn(levelRater.judged, { id: '', kind: '', parties: [], isOperators: false }),
+    sameActorIn(levelRater.evaluation, { id: '', kind: '', parties: [], isOperators: false }),
   ]);
 }
 
@@ -110,5 +110,5 @@ function worstRating(levelRater: LevelRater, actors: readonly Actor[]): Rating {
   const doubt = actors
     .flatMap((actor) => [levelRater.place(actor), levelRater.place(actor, 'M')])
     .find(({ level }) => level === 'not-known');
-  return ratingOf(worst.level === 'for-ever' ? worst : (doubt ?? worst));
+  return ratingOf(worst.level === 'permanently' ? worst : (doubt ?? worst));
 }

@@ -39,7 +39,7 @@ export function findActors(evidence: Evidence, subject: Subject, who: string): F
   const levelRater = new LevelRater(evidence, subject);
   const name = normalizeName(who);
   const kinds = kindsCalled(name);
-  const found = actorsCalled(levelRater.judged, name, kinds);
+  const found = actorsCalled(levelRater.evaluation, name, kinds);
   const supposed = simulation(
     found.length === 0 ? kinds : found.map(({ kind }) => kind),
     found,
@@ -49,7 +49,7 @@ export function findActors(evidence: Evidence, subject: Subject, who: string): F
     return {
       levelRater,
       supposed: [],
-      ...(found.length > 0 ? { actors: found, notes: [] } : otherActors(levelRater.judged, who)),
+      ...(found.length > 0 ? { actors: found, notes: [] } : otherActors(levelRater.evaluation, who)),
     };
   const more = withBasis(assumed('the question'), ...supposed.facts);
   const simulatedLevelRater = new LevelRater(
@@ -57,7 +57,7 @@ export function findActors(evidence: Evidence, subject: Subject, who: string): F
     subject,
   );
   const ids = [...found.map(({ id }) => id), ...supposed.parties];
-  const actors = actorsOf(simulatedLevelRater.judged).filter(({ id }) => ids.includes(id));
+  const actors = actorsOf(simulatedLevelRater.evaluation).filter(({ id }) => ids.includes(id));
   return { levelRater: simulatedLevelRater, actors, supposed: more, notes: [supposed.note] };
 }
 
@@ -65,10 +65,10 @@ export function findActors(evidence: Evidence, subject: Subject, who: string): F
  * Returns the parties with this name or, if there are none, those of these kinds. Governments are not among
  * them.
  */
-function actorsCalled(judged: Evaluation, name: string, kinds: readonly string[]): readonly Actor[] {
+function actorsCalled(evaluation: Evaluation, name: string, kinds: readonly string[]): readonly Actor[] {
   const all = [
-    ...jointGroups.map((group) => jointActor(judged, group)),
-    ...actorsOf(judged).filter(({ kind }) => kind !== 'authority'),
+    ...jointGroups.map((group) => jointActor(evaluation, group)),
+    ...actorsOf(evaluation).filter(({ kind }) => kind !== 'authority'),
   ];
   const byName = all.filter((actor) => normalizeName(actor.id) === name || isNameWithRole(actor, name));
   return byName.length > 0 ? byName : all.filter(({ kind }) => kinds.includes(kind));
@@ -84,18 +84,18 @@ function isNameWithRole({ id, kind }: Actor, name: string): boolean {
 type ActorsWithNotes = Pick<FoundActors, 'actors' | 'notes'>;
 
 /** Finds the actors that are not parties in the facts, such as governments and `anybody`. */
-function otherActors(judged: Evaluation, who: string): ActorsWithNotes {
+function otherActors(evaluation: Evaluation, who: string): ActorsWithNotes {
   const name = normalizeName(who);
   const kinds = kindsCalled(name);
-  const law = jurisdictionIn(name);
-  const all = actorsOf(judged);
-  if (law !== undefined) return governments(judged, law);
+  const jurisdiction = jurisdictionIn(name);
+  const all = actorsOf(evaluation);
+  if (jurisdiction !== undefined) return governments(evaluation, jurisdiction);
   if (name === ANYBODY) return { actors: [outsider(ANYBODY)], notes: [] };
-  if (kinds.includes('host-provider')) return declaredProviders(judged, all);
+  if (kinds.includes('host-provider')) return declaredProviders(evaluation, all);
   const you = all.filter(({ kind }) => kind === TENANT);
   if (kinds.includes(OPERATOR_AS_ONE) && you.length > 0)
     return { actors: you, notes: ['You run this server.'] };
-  throw unknownActor(who, [...mainParties(judged), ...all]);
+  throw unknownActor(who, [...mainParties(evaluation), ...all]);
 }
 
 /** Returns an actor that has only public access. */
@@ -138,10 +138,10 @@ export const isActorKind = (who: string): boolean => kindsCalled(normalizeName(w
 
 const AUTHORITY = /^(?:authority|authorities|government|court|police|agency|state)$/;
 const jurisdictionForms = [
-  /^(?<noun>\w+) (?:under the law of|in the|of the|of) (?<law>.+)$/,
-  /^(?<noun>\w+) under (?<law>.+?)(?: law)?$/,
-  /^(?<noun>authority): ?(?<law>.+)$/,
-  /^(?:(?<law>.+) )?(?<noun>\w+)$/,
+  /^(?<noun>\w+) (?:under the law of|in the|of the|of) (?<jurisdiction>.+)$/,
+  /^(?<noun>\w+) under (?<jurisdiction>.+?)(?: law)?$/,
+  /^(?<noun>authority): ?(?<jurisdiction>.+)$/,
+  /^(?:(?<jurisdiction>.+) )?(?<noun>\w+)$/,
 ];
 
 /**
@@ -150,8 +150,13 @@ const jurisdictionForms = [
  */
 function jurisdictionIn(name: string): string | undefined {
   for (const form of jurisdictionForms) {
-    const { noun = '', law = '' } = form.exec(name)?.groups ?? {};
-    if (AUTHORITY.test(noun)) return law === 'any' ? '' : law === 'any other' ? UNDECLARED_JURISDICTION : law;
+    const { noun = '', jurisdiction = '' } = form.exec(name)?.groups ?? {};
+    if (AUTHORITY.test(noun))
+      return jurisdiction === 'any'
+        ? ''
+        : jurisdiction === 'any other'
+          ? UNDECLARED_JURISDICTION
+          : jurisdiction;
   }
   return undefined;
 }
@@ -160,13 +165,16 @@ function jurisdictionIn(name: string): string | undefined {
  * Returns the governments that were asked about. Throws SubjectError for an unknown jurisdiction, because a
  * misspelled one must not yield "No".
  */
-function governments(judged: Evaluation, asked: string): ActorsWithNotes {
-  const law = asked === UNDECLARED_JURISDICTION ? asked : parseJurisdiction(asked);
-  if (law === undefined && asked !== '') throw new SubjectError(unknownJurisdiction(asked));
-  const laws = law === undefined ? [...declaredJurisdictions(judged.world), UNDECLARED_JURISDICTION] : [law];
+function governments(evaluation: Evaluation, asked: string): ActorsWithNotes {
+  const jurisdiction = asked === UNDECLARED_JURISDICTION ? asked : parseJurisdiction(asked);
+  if (jurisdiction === undefined && asked !== '') throw new SubjectError(unknownJurisdiction(asked));
+  const jurisdictions =
+    jurisdiction === undefined
+      ? [...declaredJurisdictions(evaluation.world), UNDECLARED_JURISDICTION]
+      : [jurisdiction];
   const notes =
-    governmentUnder(judged, UNDECLARED_JURISDICTION).parties.length > 0 ? [UNDER_EVERY_JURISDICTION] : [];
-  return { actors: laws.map((each) => governmentUnder(judged, each)), notes };
+    governmentUnder(evaluation, UNDECLARED_JURISDICTION).parties.length > 0 ? [UNDER_EVERY_JURISDICTION] : [];
+  return { actors: jurisdictions.map((each) => governmentUnder(evaluation, each)), notes };
 }
 
 interface Simulation {
@@ -192,7 +200,7 @@ function simulation(
     const known = new Set(factsOfKind(facts, 'provider').map(({ host }) => host));
     const open = new Set(
       factsOfKind(facts, 'proc').flatMap(({ role, host = '' }) =>
-        role === 'front' && !known.has(host) ? host : [],
+        role === 'api-process' && !known.has(host) ? host : [],
       ),
     );
     if (open.size === 0) return undefined;
@@ -223,9 +231,9 @@ function unknownActor(who: string, all: readonly Actor[]): SubjectError {
   // letters gets no suggestion, because changing two letters gives an unrelated name.
   const known = [...jointGroups, ...names];
   const [near] = who.length < 4 ? [] : nearest(normalizeName(who), known.map(normalizeName));
-  const law = parseJurisdiction(normalizeName(who));
-  const best = law
-    ? `${law} government`
+  const jurisdiction = parseJurisdiction(normalizeName(who));
+  const best = jurisdiction
+    ? `${jurisdiction} government`
     : known.find((name) => normalizeName(name) === near)?.replace(/^(?:an?|the) /, '');
   if (best !== undefined)
     return new SubjectError(

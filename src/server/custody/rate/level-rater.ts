@@ -21,7 +21,7 @@ import { cell } from '../../../custody/cell.ts';
 import { UNKNOWN_ROLE } from '../../../custody/defaults.ts';
 import {
   type Evaluation,
-  judge,
+  evaluateFacts,
   type Question,
   questions,
   type Subject,
@@ -74,7 +74,7 @@ export interface Standing {
    */
   readonly through?: 'order' | Resumption;
   /** The evaluation, the actor and the verdicts that the level is based on. They depend on `through`. */
-  readonly judged: Evaluation;
+  readonly evaluation: Evaluation;
   readonly actor: Actor;
   readonly cells: RowReport['cells'];
   /** The question that decides the level, and the time from which its verdict holds. */
@@ -88,7 +88,7 @@ export interface Standing {
 
 /** Evaluates the facts about one subject, and returns the standing of any actor. */
 export class LevelRater {
-  readonly judged: Evaluation;
+  readonly evaluation: Evaluation;
   readonly #verdicts: ReturnType<typeof verdictsOf>;
   readonly #factsInUse: Facts | undefined;
   readonly #resumedBy: Resumption;
@@ -97,8 +97,8 @@ export class LevelRater {
 
   /** Evaluates the facts. Throws TooManyWays if they are too complex, and so may `place`. */
   constructor({ facts, factsInUse, resumedBy = 'reconnect' }: Evidence, subject: Subject) {
-    this.judged = judge(facts, subject);
-    this.#verdicts = verdictsOf(this.judged);
+    this.evaluation = evaluateFacts(facts, subject);
+    this.#verdicts = verdictsOf(this.evaluation);
     this.#factsInUse = factsInUse;
     this.#resumedBy = resumedBy;
   }
@@ -118,7 +118,7 @@ export class LevelRater {
     }
     // Keep "Not known" only if an `unproven` fact causes it. If the cause is a secret that your own people
     // may have kept, the government still needs an order to you.
-    if (ordered?.level === 'not-known' && doubtAbout(this.judged.world, actor.parties)) return ordered;
+    if (ordered?.level === 'not-known' && doubtAbout(this.evaluation.world, actor.parties)) return ordered;
     if (ordered && ordered.level !== 'no') return { ...ordered, level: 'only-through', through: 'order' };
     const inUse = this.#placeInUse(actor, only);
     return inUse && inUse.level !== 'no'
@@ -149,7 +149,7 @@ export class LevelRater {
       .flatMap((each) => [...cells[each].ways, ...(cells[each].fromNextStart?.ways ?? [])])
       .filter(({ brings, needs }) => brings !== 'nothing' && needs.length > 0);
     const from = levelOfVerdict(by, now) === level ? 'now' : 'nextStart';
-    return { level, judged: this.judged, actor, cells, by, from, ways };
+    return { level, evaluation: this.evaluation, actor, cells, by, from, ways };
   }
 
   cellsOf(actor: Actor): RowReport['cells'] {
@@ -166,11 +166,12 @@ export class LevelRater {
    * other actor is returned unchanged.
    */
   withoutYours(actor: Actor): Actor {
-    const { kind, owner } = this.judged.parties;
+    const { kind, owner } = this.evaluation.parties;
     const canOrderYou = actor.parties.some((party) => kind(party) === 'tenant');
     const isAbroad = (party: string) =>
       !canOrderYou &&
-      (kind(party) === UNKNOWN_ROLE || this.judged.world.each('law').some((fact) => fact.party === party));
+      (kind(party) === UNKNOWN_ROLE ||
+        this.evaluation.world.each('jurisdiction').some((fact) => fact.party === party));
     const parties = actor.parties.filter((party) => owner(party) !== TENANT || isAbroad(party));
     return actor.kind === 'authority' && parties.length < actor.parties.length
       ? { ...actor, parties }
@@ -179,8 +180,8 @@ export class LevelRater {
 
   #placeInUse(actor: Actor, only?: Question): Standing | undefined {
     if (this.#factsInUse === undefined) return undefined;
-    this.#inUse ??= new LevelRater({ facts: this.#factsInUse }, this.judged.subject);
-    return this.#inUse.place(sameActorIn(this.#inUse.judged, actor), only);
+    this.#inUse ??= new LevelRater({ facts: this.#factsInUse }, this.evaluation.subject);
+    return this.#inUse.place(sameActorIn(this.#inUse.evaluation, actor), only);
   }
 }
 
@@ -188,7 +189,7 @@ export class LevelRater {
  * Returns the access path that explains a standing. For "No", it is the path of other parties, and there may
  * be none.
  */
-export function pathOf({ judged, actor, by, from }: Standing): Path | undefined {
-  const paths = explain(judged, actor, by, from);
+export function pathOf({ evaluation, actor, by, from }: Standing): Path | undefined {
+  const paths = explain(evaluation, actor, by, from);
   return paths.find(({ brings }) => brings !== 'nothing') ?? paths[0];
 }

@@ -24,9 +24,9 @@ export const ratingOf = (standing: Standing): Rating => ({
 
 export const rateParty = (levelRater: LevelRater, actor: Actor, isMain: boolean): RatedParty => ({
   actor: actor.id,
-  name: capitalize(labelOfActor(levelRater.judged, actor)),
-  role: isMain ? roleOfActor(levelRater.judged, actor) : '',
-  group: groupOfActor(levelRater.judged, actor),
+  name: capitalize(labelOfActor(levelRater.evaluation, actor)),
+  role: isMain ? roleOfActor(levelRater.evaluation, actor) : '',
+  group: groupOfActor(levelRater.evaluation, actor),
   isMain,
   ...ratingOf(levelRater.place(actor)),
 });
@@ -36,8 +36,8 @@ export const rateParty = (levelRater: LevelRater, actor: Actor, isMain: boolean)
  * actors, with the most access first.
  */
 export function rateEverybody(levelRater: LevelRater): readonly RatedParty[] {
-  const main = mainParties(levelRater.judged);
-  const others = actorsOf(levelRater.judged).filter(({ id }) => !main.some((actor) => actor.id === id));
+  const main = mainParties(levelRater.evaluation);
+  const others = actorsOf(levelRater.evaluation).filter(({ id }) => !main.some((actor) => actor.id === id));
   return [
     ...main.map((actor) => rateParty(levelRater, actor, true)),
     ...others
@@ -47,7 +47,7 @@ export function rateEverybody(levelRater: LevelRater): readonly RatedParty[] {
 }
 
 function howText(standing: Standing): string {
-  const { level, through, by, judged, actor, ways } = standing;
+  const { level, through, by, evaluation, actor, ways } = standing;
   if (through !== undefined)
     return through === 'order' ? 'needs a legal order to you' : `when you ${through}`;
   if (level === 'not-known') return 'treat it as "Yes"';
@@ -59,16 +59,16 @@ function howText(standing: Standing): string {
     if (actor.kind === 'authority') return 'can order no one who can read it';
     return hasCiphertext(standing) ? 'has only encrypted data' : 'has no access to the key';
   }
-  if (judged.materials.includes(UNENCRYPTED)) return 'needs no key';
+  if (evaluation.materials.includes(UNENCRYPTED)) return 'needs no key';
   const how = { M: 'can obtain the key', U: 'can use the key', P: 'sees the data in transit' }[by];
   if (isThroughKeyHost(standing)) return `${how}, and keeps what it has read or decrypted`;
   return by === 'M' && isUnseen(standing) ? `${how} undetected` : how;
 }
 
 /** Whether the level is "Yes, until revoked", and the actor has the pre-shared key of a key host. */
-export const isThroughKeyHost = ({ level, judged, actor }: Standing): boolean =>
-  level === 'for-now' &&
-  coversAny(judged.classes.of(actor.parties), judged.nextStart.ways.get(has(KEY_HOST_KEY)) ?? []);
+export const isThroughKeyHost = ({ level, evaluation, actor }: Standing): boolean =>
+  level === 'until-revoked' &&
+  coversAny(evaluation.classes.of(actor.parties), evaluation.nextStart.ways.get(has(KEY_HOST_KEY)) ?? []);
 
 /** Whether the actor can get access alone in a way that no log records. */
 export const isUnseen = ({ cells }: Standing): boolean =>
@@ -77,8 +77,8 @@ export const isUnseen = ({ cells }: Standing): boolean =>
     .some((verdict) => verdict?.answer === 'alone' && verdict.seenBy === 'nobody');
 
 /** Whether a party of the actor stores the encrypted content of objects. */
-export const hasCiphertext = ({ judged, actor }: Standing): boolean =>
-  judged.world
+export const hasCiphertext = ({ evaluation, actor }: Standing): boolean =>
+  evaluation.world
     .each('reader')
     .some(({ party, place }) => place === OBJECT_BUCKET && actor.parties.includes(party));
 
@@ -90,9 +90,9 @@ const MAX_WHOM_LENGTH = 48;
  * needs the owner.
  */
 export function whomText(standing: Standing): string {
-  const { level, through, ways, judged, actor, isAlsoThroughYou } = standing;
+  const { level, through, ways, evaluation, actor, isAlsoThroughYou } = standing;
   if (level !== 'only-through' || through !== undefined) return 'you';
-  const isYours = groupOfActor(judged, actor) === 'yours';
+  const isYours = groupOfActor(evaluation, actor) === 'yours';
   // The letter T marks a helper who is the data's owner (the tenant).
   const others = ways.filter(({ needs }) => isYours || needs.every(({ letter }) => letter !== 'T'));
   if (others.length === 0) return 'you';
@@ -106,8 +106,8 @@ export function whomText(standing: Standing): string {
   return `${named.length > MAX_WHOM_LENGTH ? 'others' : named}${you}`;
 }
 
-function helpersOf({ judged, actor }: Standing, { needs }: Way): readonly string[] {
-  const signers = judged.world
+function helpersOf({ evaluation, actor }: Standing, { needs }: Way): readonly string[] {
+  const signers = evaluation.world
     .each('share')
     .flatMap(({ party, secret }) => (isApprovable(secret) ? party : []));
   const count = needs.reduce((sum, need) => sum + need.count, 0);
@@ -115,9 +115,9 @@ function helpersOf({ judged, actor }: Standing, { needs }: Way): readonly string
     return [count === 1 ? 'a custodian' : `${count} custodians`];
   // For an external actor, name the provider as a whole. For one of the provider's own people, name the
   // colleague.
-  const isOutside = groupOfActor(judged, actor) !== 'provider';
+  const isOutside = groupOfActor(evaluation, actor) !== 'provider';
   return needs.map(({ count: some, of }) => {
-    const names = new Set(of.map((party) => (isOutside ? memberName(judged, party) : partyText(party))));
+    const names = new Set(of.map((party) => (isOutside ? memberName(evaluation, party) : partyText(party))));
     return names.size > 1 ? `${some} of ${namesOf([...names])}` : [...names].join();
   });
 }

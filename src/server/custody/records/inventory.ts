@@ -186,8 +186,11 @@ export const dataFolderFiles: Files = [
   [/^(?:history|last-drill|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],
   [/^(?:replaced|recovering|drill|lockholm-drill-[^/]+)\//, 'rows'],
   [/^spill-[0-9a-f-]{36}$/, noSecret],
-  [/^(?:front-|drill-)?lock\.(?:db|db-journal|pid)$/, noSecret],
-  [/^(?:VERSION|node|held|config|erasure-failed|start-reserve|restore\.json|later-calls\.jsonl)$/, noSecret],
+  [/^(?:api-|drill-)?lock\.(?:db|db-journal|pid)$/, noSecret],
+  [
+    /^(?:VERSION|node|recovery-mode|config|erasure-failed|start-reserve|restore\.json|later-calls\.jsonl)$/,
+    noSecret,
+  ],
 ];
 
 export const backupFiles: Files = [

@@ -46,9 +46,9 @@ export async function worseAnswers(
   const worse = new Map<string, WorseAnswer>();
   for (const old of from) {
     const before = await levelRaterOf(old);
-    for (const actor of [...mainParties(after.judged), ...actorsOf(after.judged)]) {
+    for (const actor of [...mainParties(after.evaluation), ...actorsOf(after.evaluation)]) {
       const now = rateParty(after, actor, false);
-      const earlier = ratingOf(before.place(sameActorIn(before.judged, actor)));
+      const earlier = ratingOf(before.place(sameActorIn(before.evaluation, actor)));
       if (now.group === 'yours' || worse.has(actor.id) || compareLevels(now.level, earlier.level) >= 0)
         continue;
       worse.set(actor.id, { Name: now.name, Before: toApiRating(earlier), After: toApiRating(now) });

@@ -80,7 +80,7 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
 
 function evaluatedGroup(evidence: Evidence, evaluated: Subject): Group {
   const levelRater = new LevelRater(evidence, evaluated);
-  const rows = actorsOf(levelRater.judged).map((actor) => ({
+  const rows = actorsOf(levelRater.evaluation).map((actor) => ({
     actor: { id: actor.id, kind: actor.kind, parties: actor.parties },
     cells: levelRater.cellsOf(actor),
     ...(actor.id === `authority:${UNDECLARED_JURISDICTION}` && actor.parties.some(canHaveJurisdiction)

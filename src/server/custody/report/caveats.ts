@@ -17,7 +17,7 @@ import type { Collected, Collector } from '../collect/collector.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import { HARDWARE_ASSUMPTION, isInHardware } from '../collect/hsms/device.ts';
 import { claimsOf } from '../collect/hsms/hsm.ts';
-import { THIEF } from '../collect/machines/stolen-machine.ts';
+import { DISK_ATTACKER } from '../collect/machines/stolen-machine.ts';
 import type { KeyHistory } from '../collect/secrets/key-history.ts';
 import { isImportersOnly } from '../collect/secrets/materials.ts';
 import type { Standing } from '../rate/level-rater.ts';
@@ -46,9 +46,9 @@ const hasHardware = ({ holdings, facts }: Collected): boolean =>
  * Returns the caveats of an answer at this level. A simulated new key has no data yet, so it gets no caveat
  * about legal orders.
  *
- * If the HSMs require a quorum of administrators, that can improve the answer from `for-ever` ("Yes,
- * permanently") to `for-now` ("Yes, until revoked"). A `for-now` answer therefore states the limits of the
- * quorum, and a `for-ever` answer states why the quorum does not count.
+ * If the HSMs require a quorum of administrators, that can improve the answer from `permanently` ("Yes,
+ * permanently") to `until-revoked` ("Yes, until revoked"). A `until-revoked` answer therefore states the
+ * limits of the quorum, and a `permanently` answer states why the quorum does not count.
  */
 export const caveatsOf = (
   level: Level,
@@ -56,25 +56,25 @@ export const caveatsOf = (
   collected: Collected,
   { custodianContext }: Collector,
 ): readonly string[] => [
-  ...(level === 'for-now' && keys.some(isForSigning) ? [STAYS_VALID] : []),
-  ...(level === 'for-ever' ? uncountedQuorumNotes(collected) : quorumCaveats(collected)),
-  ...(level === 'for-now' ? quorumLimits(collected) : []),
-  ...(level === 'for-now' && hasHardware(collected) ? [`${ASSUMES} ${HARDWARE_ASSUMPTION}.`] : []),
+  ...(level === 'until-revoked' && keys.some(isForSigning) ? [STAYS_VALID] : []),
+  ...(level === 'permanently' ? uncountedQuorumNotes(collected) : quorumCaveats(collected)),
+  ...(level === 'until-revoked' ? quorumLimits(collected) : []),
+  ...(level === 'until-revoked' && hasHardware(collected) ? [`${ASSUMES} ${HARDWARE_ASSUMPTION}.`] : []),
   ...(isSafe(level)
     ? [
         ...(optionNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
         ...subjectCaveats(collected),
       ]
     : []),
-  ...(level === 'for-ever' ? undeclaredDeviceCaveats(collected) : holderCaveats(collected)),
+  ...(level === 'permanently' ? undeclaredDeviceCaveats(collected) : holderCaveats(collected)),
 ];
 
 /**
  * Returns the caveat of an answer about a stolen server. The server cannot see which other secrets are on its
  * machine, and an attacker can read memory while the power is on.
  */
-export const thiefCaveats = (level: Level, { kind }: Actor): readonly string[] =>
-  level !== 'for-ever' && (kind === 'thief' || kind === THIEF)
+export const stolenServerCaveats = (level: Level, { kind }: Actor): readonly string[] =>
+  level !== 'permanently' && (kind === 'stolen-server' || kind === DISK_ATTACKER)
     ? [
         `${ASSUMES} the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an attacker with root.`,
       ]

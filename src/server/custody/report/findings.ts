@@ -18,7 +18,7 @@ import {
 } from '../../../custody/names.ts';
 import type { AccessPath } from '../collect/callers/access-path.ts';
 import { isFromColocatedFiles } from '../collect/copies/colocated-files.ts';
-import { THIEF } from '../collect/machines/stolen-machine.ts';
+import { DISK_ATTACKER } from '../collect/machines/stolen-machine.ts';
 import { diskStates, type SubjectReport } from '../model/report.ts';
 import { joinWords, namesOf, partyText } from '../text/party-names.ts';
 import { shortName } from './text.ts';
@@ -56,7 +56,7 @@ const outsider = ({ rows }: SubjectReport, start: string): string =>
     .filter((id) => start.startsWith(partyText(id)))
     .reduce((a, b) => (b.length > a.length ? b : a), '') || ANYBODY;
 
-const BACKUP_THIEF = 'thief-of-backup';
+const BACKUP_ATTACKER = 'attacker-with-backup';
 
 /**
  * Returns two checks for a secret that is in plaintext on a stolen server. The title is `inData` if the
@@ -137,10 +137,10 @@ const checks: readonly Check[] = [
   },
   {
     title: 'Secrets stored with a backup',
-    actor: () => BACKUP_THIEF,
+    actor: () => BACKUP_ATTACKER,
     find: (subject) =>
       when(
-        subject.facts.some(isFromColocatedFiles) && readers(subject).includes(BACKUP_THIEF),
+        subject.facts.some(isFromColocatedFiles) && readers(subject).includes(BACKUP_ATTACKER),
         'the disk of a backup also has all that is needed to read',
       ),
   },
@@ -152,7 +152,7 @@ const checks: readonly Check[] = [
       when(
         isUnderSeal(facts) &&
           // The attacker with a stolen server needs no help to obtain the key material (question M).
-          rows.some(({ actor, cells }) => actor.id === THIEF && cells.M.answer === 'alone'),
+          rows.some(({ actor, cells }) => actor.id === DISK_ATTACKER && cells.M.answer === 'alone'),
         'a stolen machine has all that is needed to decrypt',
       ),
   ),
@@ -160,7 +160,8 @@ const checks: readonly Check[] = [
     'Access key stored with the data',
     'Access key on the machine',
     ({ account }) => credentialName(account),
-    (subject) => when(readers(subject).includes(THIEF), 'a credentials file on the machine gives access to'),
+    (subject) =>
+      when(readers(subject).includes(DISK_ATTACKER), 'a credentials file on the machine gives access to'),
   ),
   {
     title: 'Destroyed, but in a backup',
@@ -201,7 +202,7 @@ export const findingsOf = (all: readonly SubjectReport[]): readonly Finding[] =>
         rank,
         title,
         start,
-        actor: (subjects[0] && actor?.(subjects[0], start)) ?? THIEF,
+        actor: (subjects[0] && actor?.(subjects[0], start)) ?? DISK_ATTACKER,
         subjects,
         text,
       };
@@ -222,10 +223,10 @@ function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
   const { facts, account, paths } = subject;
   if (paths.some(isPublic)) return [];
   const jurisdictionsOf = (party: string) =>
-    factsOfKind(facts, 'law').flatMap((fact) => (fact.party === party ? fact.law : []));
+    factsOfKind(facts, 'jurisdiction').flatMap((fact) => (fact.party === party ? fact.jurisdiction : []));
   const isTenant = (party: string) =>
     subject.rows.some(({ actor }) => actor.id === party && actor.kind === TENANT);
-  const owner = factsOfKind(facts, 'keeper').find(
+  const owner = factsOfKind(facts, 'holder').find(
     ({ party, secret }) => secret === credentialName(account) && isTenant(party),
   )?.party;
   const home = jurisdictionsOf(owner ?? TENANT);
@@ -236,16 +237,22 @@ function sharing(subject: SubjectReport, abroad: boolean): readonly string[] {
     const row = subject.rows.find(({ actor }) => actor.id === party);
     if (subject.kind === 'hsm-key' && row && levelOf(row.cells) === 'no') return [];
     if (factsOfKind(facts, 'party').some((fact) => fact.party === party && fact.owner === TENANT)) return [];
-    const laws = jurisdictionsOf(party);
-    const isAbroad = laws.length === 0 || laws.some((law) => !home.includes(law));
-    const under = laws.length === 0 ? 'whose jurisdiction is not known' : `under ${joinWords(laws)} law`;
+    const jurisdictions = jurisdictionsOf(party);
+    const isAbroad =
+      jurisdictions.length === 0 || jurisdictions.some((jurisdiction) => !home.includes(jurisdiction));
+    const under =
+      jurisdictions.length === 0
+        ? 'whose jurisdiction is not known'
+        : `under ${joinWords(jurisdictions)} law`;
     return when(isAbroad === abroad, `${partyText(party)}, ${under}, ${reads(path)}`);
   });
 }
 
 /** Returns the secrets that an attacker finds in plaintext on a stolen server. */
 function stolenInClear(facts: readonly Fact[]): readonly FactOf<'stored'>[] {
-  const places = factsOfKind(facts, 'reader').flatMap(({ party, place }) => (party === THIEF ? place : []));
+  const places = factsOfKind(facts, 'reader').flatMap(({ party, place }) =>
+    party === DISK_ATTACKER ? place : [],
+  );
   return factsOfKind(facts, 'stored').filter(({ place, under }) => under === CLEAR && places.includes(place));
 }
 

@@ -122,7 +122,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly Not
   ...[
     ...new Set(
       collected.holdings.flatMap(({ cluster }) =>
-        cluster.members.flatMap(({ id, wasGivenUp }) => (wasGivenUp ? id : [])),
+        cluster.members.flatMap(({ id, wasMarkedLost }) => (wasMarkedLost ? id : [])),
       ),
     ),
   ].map(
@@ -316,7 +316,7 @@ function backupNotes(
 }
 
 const offSiteBackupNote = (since: number): string =>
-  `The off-site backup may have every key and object since ${toIsoTime(since)}, also deleted ones: they are recoverable with the seal. The server cannot see its runs expire, so declare that with lockholm custody declare --pulled-since.`;
+  `The off-site backup may have every key and object since ${toIsoTime(since)}, also deleted ones: they are recoverable with the seal. The server cannot see its runs expire, so declare that with lockholm custody declare --off-site-since.`;
 
 /**
  * Returns the notes on PostgreSQL's history. `since` is the start of the history that may still exist, and

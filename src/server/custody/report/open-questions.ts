@@ -71,7 +71,7 @@ export async function adviseOrAsk(
   const aboutIssuer = askAboutIssuer(request);
   const advice = aboutIssuer ? undefined : await advise(request);
   const answer = { ...answerOf(standing, calls, advice), ...aboutIssuer };
-  const restsOnSetUp = !isSafe(level) && isProviderOrGovernment(levelRater.judged, actor);
+  const restsOnSetUp = !isSafe(level) && isProviderOrGovernment(levelRater.evaluation, actor);
   const assumed = restsOnSetUp ? setUpAssumption(audience.setUp) : undefined;
   if (aboutIssuer === undefined && advice === undefined && withoutAdvice(standing) === undefined) {
     const next = (await findOpenQuestion(request, false)) ?? answer.next;
@@ -111,7 +111,8 @@ function askAboutIssuer(request: AdviceRequest): Pick<Answer, 'next' | 'steps'> 
 async function findOpenQuestion(request: QuestionRequest, hasAdvice: boolean) {
   const { level, audience, people, found } = request;
   // If no jurisdiction is declared, the answer already says that it assumes the whole deployment.
-  const isWorthAsking = people.each('law').length > 0 && !audience.needsOperator && !optionNamed(found.name);
+  const isWorthAsking =
+    people.each('jurisdiction').length > 0 && !audience.needsOperator && !optionNamed(found.name);
   if (level === 'no' || (hasAdvice && !isWorthAsking)) return undefined;
   let needed = openQuestions(request).filter(({ isAboutParty }) => isAboutParty || !hasAdvice);
   if (!(await improves(request, needed))) return undefined;
@@ -141,7 +142,9 @@ async function improves(request: QuestionRequest, questions: readonly OpenQuesti
     withFacts(collected, (facts) => [...facts, ...supposed]),
     found.subject,
   );
-  const { standing } = levelRater.placeWorst(actors.map((actor) => sameActorIn(levelRater.judged, actor)));
+  const { standing } = levelRater.placeWorst(
+    actors.map((actor) => sameActorIn(levelRater.evaluation, actor)),
+  );
   return compareLevels(standing.level, level) > 0;
 }
 
@@ -163,28 +166,30 @@ const jurisdictionBeyond = (government: Actor): string =>
 
 function aboutJurisdictions({
   actors,
-  levelRater: { judged },
+  levelRater: { evaluation },
   people,
 }: QuestionRequest): readonly OpenQuestion[] {
   const government = actors.find(({ kind }) => kind === 'authority');
   if (government === undefined) return [];
-  const withJurisdiction = new Set(judged.world.each('law').map(({ party }) => party));
-  const hasGroupJurisdiction = (group: string) => people.each('law').some(({ party }) => party === group);
+  const withJurisdiction = new Set(evaluation.world.each('jurisdiction').map(({ party }) => party));
+  const hasGroupJurisdiction = (group: string) =>
+    people.each('jurisdiction').some(({ party }) => party === group);
   // One declaration covers a whole group. The hosting company is declared with its machine.
   const groupOf = (party: string) => {
-    const isOperators = people.worksForOperator(party) || judged.parties.kind(party) === 'approver';
+    const isOperators = people.worksForOperator(party) || evaluation.parties.kind(party) === 'approver';
     if (isOperators && !hasGroupJurisdiction(OPERATOR)) return OPERATOR;
-    return judged.parties.owner(party) === TENANT && !hasGroupJurisdiction(OWNER) && !isOperators
+    return evaluation.parties.owner(party) === TENANT && !hasGroupJurisdiction(OWNER) && !isOperators
       ? OWNER
       : party;
   };
-  const lawless = government.parties.filter(
+  const withoutJurisdiction = government.parties.filter(
     (party) => !withJurisdiction.has(party) && canHaveJurisdiction(party) && party !== 'host-provider',
   );
-  return [...new Set(lawless.map(groupOf))].map((party) => ({
+  return [...new Set(withoutJurisdiction.map(groupOf))].map((party) => ({
     assumption: `every jurisdiction applies to ${party === OWNER ? 'you' : party === OPERATOR ? 'the operator' : partyText(party)}`,
-    command: party === OPERATOR ? declareCommand('--law', 'LAW') : declareJurisdiction(party),
-    favourable: [{ fact: 'law', party, law: jurisdictionBeyond(government) }],
+    command:
+      party === OPERATOR ? declareCommand('--jurisdiction', 'JURISDICTION') : declareJurisdiction(party),
+    favourable: [{ fact: 'jurisdiction', party, jurisdiction: jurisdictionBeyond(government) }],
     isAboutParty: true,
   }));
 }
@@ -197,8 +202,8 @@ const undeclaredHosts = ({ world }: Evaluation): readonly string[] =>
     (host) => !world.each('provider').some((fact) => fact.host === host && fact.basis.basis !== 'assumed'),
   );
 
-function aboutMachines({ levelRater: { judged }, people }: QuestionRequest): readonly OpenQuestion[] {
-  return undeclaredHosts(judged).map((host) => {
+function aboutMachines({ levelRater: { evaluation }, people }: QuestionRequest): readonly OpenQuestion[] {
+  return undeclaredHosts(evaluation).map((host) => {
     const roots = people.each('root').flatMap((fact) => (fact.host === host ? fact.party : []));
     return {
       assumption: `${host} is rented from a hosting provider that is subject to every jurisdiction`,
@@ -236,7 +241,7 @@ function aboutAccounts(request: QuestionRequest): readonly OpenQuestion[] {
     .filter((origin) => parseAccountId(origin) !== undefined)
     .filter((id) =>
       accountAliases(id).some(
-        (name) => parties.has(name) && levelRater.judged.parties.owner(name) !== TENANT,
+        (name) => parties.has(name) && levelRater.evaluation.parties.owner(name) !== TENANT,
       ),
     )
     .filter((id) => !request.people.named.includes(collector.callers.partyOf(id)))
@@ -250,7 +255,7 @@ function aboutSafeguards({
   machine,
   levelRater,
 }: QuestionRequest): readonly OpenQuestion[] {
-  const { world } = levelRater.judged;
+  const { world } = levelRater.evaluation;
   const ask = (assumption: string, option: readonly string[], ...favourable: readonly Item[]) => ({
     assumption,
     command: declareCommand(...option),

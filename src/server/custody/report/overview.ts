@@ -51,7 +51,7 @@ export function overviewOf(subjects: readonly SubjectReport[]): Overview {
  * access.
  */
 export const shownAnswers = ({ answers }: SubjectReport): readonly RatedParty[] =>
-  answers.filter(({ isMain, group, level }) => isMain || (group === 'strangers' && level !== 'no'));
+  answers.filter(({ isMain, group, level }) => isMain || (group === 'external-principals' && level !== 'no'));
 
 /** Describes in one line who can read a subject, with the worst answer first. */
 export function summaryText({ answers }: SubjectReport): string {

@@ -59,7 +59,7 @@ function packed(subject: SubjectReport, order: ReadonlyMap<string, number>): Pac
     facts: _facts,
     factsInUse: _inUse,
     answers: _answers,
-    evaluated: _judged,
+    evaluated: _evaluation,
     exposed,
     lineage,
     ...own

@@ -47,7 +47,7 @@ export function withQuorumReason(answer: Answer, { holdings }: Collected, standi
       ({ cluster }) => (cluster.quorum?.size ?? 1) > 1 && countedQuorum(cluster) === undefined,
     ) && !gaps.some(({ kind }) => kind === 'no quorum');
   if (!isExport || !isSetButUncounted) return answer;
-  const name = capitalize(nameOfActor(standing.judged, standing.actor));
+  const name = capitalize(nameOfActor(standing.evaluation, standing.actor));
   const how = gaps.length > 0 ? ', which still has gaps' : ' through an earlier backup';
   return {
     ...answer,

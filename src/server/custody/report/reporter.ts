@@ -17,7 +17,7 @@
  */
 
 import { setImmediate as turn } from 'node:timers/promises';
-import type { Diagram, Step, WayId, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
+import type { Diagram, OptionId, Step, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { TooManyWays } from '../../../custody/evaluate/fixpoint.ts';
 import type { Question } from '../../../custody/evaluate-facts.ts';
@@ -52,7 +52,7 @@ import { theftReport, withTheftAdvice } from '../theft/report.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { inCallOrder, mapInBatches } from './batches.ts';
 import { type BuildParts, subjectReport } from './build.ts';
-import { caveatsOf, keyHostCaveats, thiefCaveats } from './caveats.ts';
+import { caveatsOf, keyHostCaveats, stolenServerCaveats } from './caveats.ts';
 import { custodianNotes } from './custodian-notes.ts';
 import { unsavedSecretsNotes } from './notes.ts';
 import { adviseOrAsk } from './open-questions.ts';
@@ -65,7 +65,7 @@ export interface FullAnswer extends Answer {
   /** The id of the actor that the answer is about. */
   readonly actor: string;
   /** The encryption option that the next step leads to. */
-  readonly way: WayId | undefined;
+  readonly option: OptionId | undefined;
   /** The assumption that the answer makes because something is not declared, and how to declare it. */
   readonly assumed: string | undefined;
   /** Reasons why the answer is less certain than it looks. */
@@ -267,7 +267,7 @@ export class Reporter {
     const cell = own.cells[own.by];
     const { answer, how, level } = ratingOf(own);
     const paths = (from: 'now' | 'nextStart'): readonly ExplainedPath[] =>
-      explain(own.judged, own.actor, own.by, from).map(({ others, step }) => ({
+      explain(own.evaluation, own.actor, own.by, from).map(({ others, step }) => ({
         others,
         steps: pathSteps(step, collected.paths),
       }));
@@ -321,13 +321,13 @@ export class Reporter {
     const answer = await withTheftAdvice(explained, collector.theft, found, standing);
     const log = await describeLog(this.#parts.tree);
     // A simulated answer must stay short, so the caveat about a stolen server moves to its notes.
-    const aboutThief = thiefCaveats(answer.level, actor);
+    const aboutStolenServer = stolenServerCaveats(answer.level, actor);
     const isWhatIf = Boolean(this.#parts.whatIf?.length);
     return {
       subject: found.name,
       actor: actor.id,
       ...answer,
-      way: advice?.way,
+      option: advice?.option,
       assumed,
       supposed: this.#supposed(found, collected),
       async diagrams() {
@@ -345,11 +345,11 @@ export class Reporter {
       warnings: [...this.#warnings(collector), ...log.warnings],
       caveats: [
         ...keyHostCaveats(standing),
-        ...(isWhatIf ? [] : aboutThief),
+        ...(isWhatIf ? [] : aboutStolenServer),
         ...caveatsOf(answer.level, found, collected, collector),
       ],
       notes: [
-        ...(isWhatIf ? aboutThief : []),
+        ...(isWhatIf ? aboutStolenServer : []),
         ...witnessNotes(answer, log, this.#parts.now()),
         ...simulatedNotes(this.#parts.whatIf ?? [], found),
         ...(collected.holdings.length > 0 && isYes(answer.level) ? [WHY_HSMS_DO_NOT_HELP] : []),
@@ -377,8 +377,8 @@ export class Reporter {
    */
   async #findOrWay(name: string): Promise<FoundSubject> {
     const { viewer = FIRST_ACCOUNT, now } = this.#parts;
-    const way = optionNamed(name);
-    return way ? optionSubject(way, viewer, now()) : findWithHistory(this.#parts, name);
+    const option = optionNamed(name);
+    return option ? optionSubject(option, viewer, now()) : findWithHistory(this.#parts, name);
   }
 
   async #openQuestion(actorName: string, name: string) {

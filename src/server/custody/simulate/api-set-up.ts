@@ -7,17 +7,22 @@
 import type { SetUp } from '../../../base/aws/shapes/lockholm.ts';
 import { validationError } from '../../../base/errors.ts';
 import { type AccountId, FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { type Law, parseJurisdiction, unknownJurisdiction } from '../../../custody/jurisdictions.ts';
+import { type Jurisdiction, parseJurisdiction, unknownJurisdiction } from '../../../custody/jurisdictions.ts';
 import type { ReporterParts } from '../model/parts.ts';
 import { setUpOf, simulateSetUp } from './set-up.ts';
 
 export async function declaredSetUp(sources: ReporterParts, account: AccountId): Promise<SetUp> {
-  const { runBy, operatorLaws, machine, yourLaws } = await setUpOf(sources, account);
+  const { runBy, operatorJurisdictions, machine, yourJurisdictions } = await setUpOf(sources, account);
   const host =
     typeof machine === 'string'
-      ? { Machine: machine, HostLaws: [] }
-      : ({ Machine: 'rented', Host: machine.name, HostLaws: machine.laws } as const);
-  return { RunBy: runBy, ...host, OperatorLaws: operatorLaws, YourLaws: yourLaws };
+      ? { Machine: machine, HostJurisdictions: [] }
+      : ({ Machine: 'rented', Host: machine.name, HostJurisdictions: machine.jurisdictions } as const);
+  return {
+    RunBy: runBy,
+    ...host,
+    OperatorJurisdictions: operatorJurisdictions,
+    YourJurisdictions: yourJurisdictions,
+  };
 }
 
 /**
@@ -25,24 +30,32 @@ export async function declaredSetUp(sources: ReporterParts, account: AccountId):
  * validation error for an unknown jurisdiction.
  */
 export function withSetUp(sources: ReporterParts, given: SetUp): Promise<ReporterParts> {
-  const { RunBy, Machine, Host = 'host-provider', OperatorLaws, HostLaws, YourLaws } = given;
+  const {
+    RunBy,
+    Machine,
+    Host = 'host-provider',
+    OperatorJurisdictions,
+    HostJurisdictions,
+    YourJurisdictions,
+  } = given;
   return simulateSetUp(sources, sources.viewer ?? FIRST_ACCOUNT, {
     runBy: RunBy,
-    operatorLaws: parseJurisdictions(OperatorLaws),
-    machine: Machine === 'rented' ? { name: Host, laws: parseJurisdictions(HostLaws) } : Machine,
-    yourLaws: parseJurisdictions(YourLaws),
+    operatorJurisdictions: parseJurisdictions(OperatorJurisdictions),
+    machine:
+      Machine === 'rented' ? { name: Host, jurisdictions: parseJurisdictions(HostJurisdictions) } : Machine,
+    yourJurisdictions: parseJurisdictions(YourJurisdictions),
   });
 }
 
 /** The most jurisdictions in one list. Each adds a government to evaluate. */
 const MAX_JURISDICTIONS = 10;
 
-function parseJurisdictions(texts: readonly string[]): readonly Law[] {
+function parseJurisdictions(texts: readonly string[]): readonly Jurisdiction[] {
   if (texts.length > MAX_JURISDICTIONS)
-    throw validationError(`A list of laws can have at most ${MAX_JURISDICTIONS}.`);
+    throw validationError(`A list of jurisdictions can have at most ${MAX_JURISDICTIONS}.`);
   return texts.map((text) => {
-    const law = parseJurisdiction(text);
-    if (law === undefined) throw validationError(unknownJurisdiction(text));
-    return law;
+    const jurisdiction = parseJurisdiction(text);
+    if (jurisdiction === undefined) throw validationError(unknownJurisdiction(text));
+    return jurisdiction;
   });
 }

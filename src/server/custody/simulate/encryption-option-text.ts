@@ -1,5 +1,5 @@
 /**
- * The names and setup steps of the encryption options ("ways"), worded for the user's deployment. For
+ * The names and setup steps of the encryption options, worded for the user's deployment. For
  * example, a provider's tenant is advised to put HSMs on "your own machine". If the server already runs on
  * the user's machine, that would be misleading, so the advice is "a second machine".
  *
@@ -7,7 +7,7 @@
  * sentence, which may end in a colon and a command to run elsewhere. Words in capitals are placeholders.
  */
 
-import type { SetUp, WayId } from '../../../base/aws/shapes/lockholm.ts';
+import type { OptionId, SetUp } from '../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../base/ids.ts';
 import { hasProvider, isOnYourMachine, isUndeclared } from '../../../custody/set-up-text.ts';
 import { findHardware } from '../collect/hsms/device.ts';
@@ -53,12 +53,12 @@ export interface OptionText {
 }
 
 /** The options' names for a server that is declared to be on another company's machine. */
-export const optionNames: Readonly<Record<WayId, string>> = {
+export const optionNames: Readonly<Record<OptionId, string>> = {
   'default-key': 'Default encryption',
-  'customer-key': 'Customer managed key',
+  'customer-managed-key': 'Customer managed key',
   'imported-key': 'Imported key (BYOK)',
   'exported-key': 'Exported from CloudHSM to KMS',
-  'key-store': 'Custom key store on this server',
+  'custom-key-store': 'Custom key store on this server',
   'own-hsms': 'Custom key store on your own machine',
   'own-hsms-disconnected': 'Your own key store, disconnected',
   'own-server': 'Lockholm on your own machine',
@@ -71,12 +71,12 @@ export const optionNames: Readonly<Record<WayId, string>> = {
 export const hsmPlace = ({ setUp }: Audience): string =>
   hasProvider(setUp) && !isUndeclared(setUp) ? 'your own machine' : 'a second machine';
 
-export function describeOption(id: WayId, audience: Audience): OptionText {
+export function describeOption(id: OptionId, audience: Audience): OptionText {
   const words = (about: string, ...steps: readonly string[]) => ({ name: optionNames[id], about, steps });
   switch (id) {
     case 'default-key':
       return words('SSE-S3, AWS managed keys', 'aws s3 mb s3://BUCKET');
-    case 'customer-key':
+    case 'customer-managed-key':
       return words('You choose who may use it', 'lockholm key create NEW_KEY');
     case 'imported-key':
       return words(
@@ -89,7 +89,7 @@ export function describeOption(id: WayId, audience: Audience): OptionText {
         'The HSM no longer protects it',
         'Run an HSM for a few hours, and import its key: docs/kms/exporting-from-cloudhsm.md.',
       );
-    case 'key-store':
+    case 'custom-key-store':
       if (audience.hardware !== undefined)
         return {
           name: 'Custom key store, hardware HSM',
@@ -157,7 +157,7 @@ const operatorConnectionSteps = ({ account, isReachable }: Audience): readonly s
  * assumes the worst case for any period without a declaration.
  */
 const ownServerSteps = ({ setUp, hasKeyHost }: Audience): readonly string[] => [
-  `On your own machine, in a new folder: lockholm custody declare --self-hosted yes --provider nobody --law ${setUp.YourLaws.join() || 'YOUR_COUNTRY'}`,
+  `On your own machine, in a new folder: lockholm custody declare --self-hosted yes --provider nobody --jurisdiction ${setUp.YourJurisdictions.join() || 'YOUR_COUNTRY'}`,
   ...(hasKeyHost
     ? [
         'Set up a key host for it on a second machine of yours, and declare that too: docs/deployment/key-host.md.',

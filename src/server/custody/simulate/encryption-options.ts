@@ -1,9 +1,9 @@
 /**
- * Defines the eight encryption options ("ways") that the custody report compares. Each is evaluated as a
+ * Defines the eight encryption options that the custody report compares. Each is evaluated as a
  * simulated new key on this server: see docs/internals/decisions/custody-levels.md#what-if.
  */
 
-import type { WayId } from '../../../base/aws/shapes/lockholm.ts';
+import type { OptionId } from '../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../base/ids.ts';
 import type { FoundSubject } from '../collect/found-subject.ts';
 import type { MaterialHistory } from '../collect/secrets/key-history.ts';
@@ -14,7 +14,7 @@ import { exportToKms, NEW_KEY, newClusters, newMaterial, preferHardware } from '
  * One encryption option. Its name and setup steps depend on the deployment, and are in
  * encryption-option-text.ts.
  */
-export interface Way {
+export interface Option {
   /** AWS's list price for a month, in US dollars. */
   readonly usd: number;
   /** What the simulation assumes besides the new key. */
@@ -26,11 +26,11 @@ export interface Way {
 /** The monthly price of a key that has not been rotated, in US dollars. */
 const KEY = keyMonth(0);
 
-const ownHsms: Way = { usd: KEY, material: (account, now) => newMaterial(account, now, newClusters.own) };
+const ownHsms: Option = { usd: KEY, material: (account, now) => newMaterial(account, now, newClusters.own) };
 
-export const ways: Readonly<Record<WayId, Way>> = {
+export const options: Readonly<Record<OptionId, Option>> = {
   'default-key': { usd: 0, material: newMaterial },
-  'customer-key': { usd: KEY, material: newMaterial },
+  'customer-managed-key': { usd: KEY, material: newMaterial },
   'imported-key': {
     usd: KEY,
     supposed: { hasSoleCopy: true },
@@ -40,7 +40,7 @@ export const ways: Readonly<Record<WayId, Way>> = {
     usd: KEY,
     material: (account, now) => exportToKms(newMaterial(account, now, newClusters.onServer), now),
   },
-  'key-store': {
+  'custom-key-store': {
     usd: KEY + hsmMonth({ total: 0, present: HSMS_OF_A_STORE }),
     material: (account, now) => preferHardware(newMaterial(account, now, newClusters.onServer)),
   },
@@ -49,23 +49,28 @@ export const ways: Readonly<Record<WayId, Way>> = {
   'own-server': { usd: 0, supposed: { isOnOwnServer: true }, material: newMaterial },
 };
 
-const PREFIX = 'way:';
+const PREFIX = 'option:';
 
-/** Returns the name by which a question refers to a new key with this option, such as `way:key-store`. */
-export const optionName = (id: WayId): string => PREFIX + id;
+/**
+ * Returns the name by which a question refers to a new key with this option, such as
+ * `option:custom-key-store`.
+ */
+export const optionName = (id: OptionId): string => PREFIX + id;
 
 /** Returns the option that such a name refers to, or undefined for any other name. */
-export const optionNamed = (name: string): WayId | undefined =>
-  (Object.keys(ways) as WayId[]).find((id) => optionName(id) === name);
+export const optionNamed = (name: string): OptionId | undefined =>
+  (Object.keys(options) as OptionId[]).find((id) => optionName(id) === name);
 
 /** Returns a simulated new key of an account, in the form that the custody report evaluates. */
-export const optionSubject = (id: WayId, account: AccountId, now: number): FoundSubject => ({
+export const optionSubject = (id: OptionId, account: AccountId, now: number): FoundSubject => ({
   kind: 'key',
   name: optionName(id),
   account,
   aliases: ['a new key'],
   subject: { key: NEW_KEY },
   under: [],
-  keys: [{ nameInFacts: NEW_KEY, account, isSupposed: true, materials: [ways[id].material(account, now)] }],
-  supposed: ways[id].supposed,
+  keys: [
+    { nameInFacts: NEW_KEY, account, isSupposed: true, materials: [options[id].material(account, now)] },
+  ],
+  supposed: options[id].supposed,
 });

@@ -12,7 +12,7 @@ import {
   FORMER_AWS,
   FORMER_PROVIDER,
   OBJECT_BUCKET,
-  PAST_THIEF,
+  PAST_ATTACKER,
 } from '../../../custody/names.ts';
 import { Parties } from '../../../custody/parties.ts';
 import { FactIndex } from '../../../custody/rules/clause.ts';
@@ -26,7 +26,7 @@ const powers: readonly Fact['fact'][] = [
   'provider',
   'account',
   'reader',
-  'keeper',
+  'holder',
   'share',
   'chooses',
   'net',
@@ -54,13 +54,19 @@ export function factsOnOwnServer({ at, facts: given }: Facts): Facts {
   const isTheirs = (party: string) =>
     provider.includes(party) || parties.kind(party) === 'former-administrator';
   const moved = facts.flatMap((fact): readonly Fact[] => {
-    if ('party' in fact && fact.party === PAST_THIEF) return fact.fact === 'party' ? [fact] : [];
-    if (!('party' in fact) || !isTheirs(fact.party) || ['party', 'law', 'disclosed'].includes(fact.fact))
+    if ('party' in fact && fact.party === PAST_ATTACKER) return fact.fact === 'party' ? [fact] : [];
+    if (
+      !('party' in fact) ||
+      !isTheirs(fact.party) ||
+      ['party', 'jurisdiction', 'disclosed'].includes(fact.fact)
+    )
       return [fact];
     return powers.includes(fact.fact) ? [{ ...fact, party: you, basis: supposed }] : [];
   });
   const bucket = provider.map((party): FactWithoutBasis => ({ fact: 'reader', party, place: OBJECT_BUCKET }));
-  const hosts = factsOfKind(facts, 'proc').flatMap(({ role, host = '' }) => (role === 'front' ? host : []));
+  const hosts = factsOfKind(facts, 'proc').flatMap(({ role, host = '' }) =>
+    role === 'api-process' ? host : [],
+  );
   const owned = hosts.map((host): FactWithoutBasis => ({ fact: 'provider', party: you, host }));
   return { at, facts: [...moved, ...withBasis(supposed, ...bucket, ...owned)] };
 }

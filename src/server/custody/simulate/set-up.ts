@@ -1,13 +1,13 @@
 /**
  * Reads or simulates a server's deployment (`SetUp`) as one account sees it: who runs the server, on whose
- * machine, and in which jurisdictions (`laws`). The custody answers about the provider and governments depend
+ * machine, and in which jurisdictions. The custody answers about the provider and governments depend
  * on it.
  */
 
 import type { AccountId } from '../../../base/ids.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { OPERATOR, TENANT } from '../../../custody/facts.ts';
-import { type Law, parseJurisdiction } from '../../../custody/jurisdictions.ts';
+import { type Jurisdiction, parseJurisdiction } from '../../../custody/jurisdictions.ts';
 import { accountAliases, OWNER } from '../../../custody/names.ts';
 import { getAccount } from '../../platform/auth/accounts.ts';
 import { machinesOf } from '../collect/machines/nodes.ts';
@@ -22,15 +22,15 @@ import type { Declared } from '../records/declarations.ts';
  */
 interface Company {
   readonly name: string;
-  readonly laws: readonly Law[];
+  readonly jurisdictions: readonly Jurisdiction[];
 }
 
 export interface SetUp {
   readonly runBy: 'you' | 'provider';
-  readonly operatorLaws: readonly Law[];
+  readonly operatorJurisdictions: readonly Jurisdiction[];
   /** The hosting company. `own` means that the machine belongs to those who run the server. */
   readonly machine: Company | 'own' | 'undeclared';
-  readonly yourLaws: readonly Law[];
+  readonly yourJurisdictions: readonly Jurisdiction[];
 }
 
 /**
@@ -41,15 +41,17 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
   const { people, tenant, aliases, recorded, hosts } = await read(sources, account);
   const jurisdictionsOf = (parties: readonly string[]) =>
     people
-      .each('law')
-      .flatMap(({ party, law }) => (parties.includes(party) ? (parseJurisdiction(law) ?? []) : []));
+      .each('jurisdiction')
+      .flatMap(({ party, jurisdiction }) =>
+        parties.includes(party) ? (parseJurisdiction(jurisdiction) ?? []) : [],
+      );
   const ownOrOperators = (party: string) =>
     jurisdictionsOf([party]).length > 0 ? jurisdictionsOf([party]) : jurisdictionsOf([OPERATOR]);
-  const union = (all: readonly (readonly Law[])[]) =>
-    all.every((laws) => laws.length > 0) ? [...new Set(all.flat())] : [];
+  const union = (all: readonly (readonly Jurisdiction[])[]) =>
+    all.every((jurisdictions) => jurisdictions.length > 0) ? [...new Set(all.flat())] : [];
   const company = (parties: readonly string[]) => ({
     name: parties.join(' and '),
-    laws: union(parties.map((party) => jurisdictionsOf([party]))),
+    jurisdictions: union(parties.map((party) => jurisdictionsOf([party]))),
   });
   const providers = people.each('provider').filter(({ host }) => hosts.has(host));
   const declared = new Set(providers.map(({ host }) => host));
@@ -60,12 +62,13 @@ export async function setUpOf(sources: Sources, account: AccountId): Promise<Set
     (party) => !people.of('root').includes(party),
   );
   const isYours = people.each('selfhosted').some((fact) => aliases.includes(fact.account));
-  const yourLaws = [...new Set([...recorded, ...jurisdictionsOf([OWNER, tenant, ...aliases])])];
+  const yourJurisdictions = [...new Set([...recorded, ...jurisdictionsOf([OWNER, tenant, ...aliases])])];
   return {
     runBy: isYours ? 'you' : 'provider',
-    operatorLaws: union(people.operators.map(ownOrOperators)),
+    operatorJurisdictions: union(people.operators.map(ownOrOperators)),
     machine: !isDeclared ? 'undeclared' : companies.length > 0 ? company(companies) : 'own',
-    yourLaws: isYours && yourLaws.length === 0 ? jurisdictionsOf([OPERATOR]) : yourLaws,
+    yourJurisdictions:
+      isYours && yourJurisdictions.length === 0 ? jurisdictionsOf([OPERATOR]) : yourJurisdictions,
   };
 }
 
@@ -85,13 +88,13 @@ export async function simulateSetUp<S extends Sources>(
   const isOfServer = ({ fact, about }: Declared) => fact === 'provider' && hosts.has(about.host ?? '');
   const others = sources.declared.filter((each) => !isOfServer(each));
   const hasPower = (name: string) =>
-    others.some(({ fact, about }) => about.party === name && fact !== 'party' && fact !== 'law');
+    others.some(({ fact, about }) => about.party === name && fact !== 'party' && fact !== 'jurisdiction');
   const replaced = people.of('host-provider');
   const kept = others.filter(
     ({ fact, about: { party = '' } }) =>
       fact !== 'selfhosted' &&
       fact !== 'hosted' &&
-      !(fact === 'law' && withNewJurisdiction.includes(party)) &&
+      !(fact === 'jurisdiction' && withNewJurisdiction.includes(party)) &&
       !(replaced.includes(party) && !hasPower(party)),
   );
   const by = { declaredBy: 'the question', declaredAt: toIsoTime(sources.now()) };
@@ -103,22 +106,23 @@ export async function simulateSetUp<S extends Sources>(
     declared,
     declarations: async () => history,
     declarationsEntries: () => [],
-    supposedLaws: setUp.yourLaws,
+    supposedJurisdictions: setUp.yourJurisdictions,
   };
 }
 
 type Item = { readonly fact: string } & Declared['about'];
 
 function factsOf(setUp: SetUp, account: AccountId, people: People): readonly Item[] {
-  const { runBy, operatorLaws, machine } = setUp;
-  const under = (party: string, laws: readonly Law[]) => laws.map((law) => ({ fact: 'law', party, law }));
-  const company = ({ name, laws }: Company) => [
+  const { runBy, operatorJurisdictions, machine } = setUp;
+  const under = (party: string, jurisdictions: readonly Jurisdiction[]) =>
+    jurisdictions.map((jurisdiction) => ({ fact: 'jurisdiction', party, jurisdiction }));
+  const company = ({ name, jurisdictions }: Company) => [
     { fact: 'party', party: name, kind: 'host-provider', owner: name },
-    ...under(name, laws),
+    ...under(name, jurisdictions),
   ];
   const providers = machine === 'own' ? people.of('root') : machine === 'undeclared' ? [] : [machine.name];
   return [
-    ...(runBy === 'you' ? [{ fact: 'selfhosted', account }] : under(OPERATOR, operatorLaws)),
+    ...(runBy === 'you' ? [{ fact: 'selfhosted', account }] : under(OPERATOR, operatorJurisdictions)),
     ...(typeof machine === 'object' ? company(machine) : []),
     ...providers.map((party) => ({ fact: 'provider', party, host: THIS })),
   ];
@@ -132,7 +136,7 @@ async function read(sources: Sources, id: AccountId) {
     people,
     tenant: people.tenantOf(id, account?.name ?? ''),
     aliases: accountAliases(id, account?.name),
-    recorded: sources.supposedLaws ?? account?.laws ?? [],
+    recorded: sources.supposedJurisdictions ?? account?.jurisdictions ?? [],
     hosts: new Set([THIS, ...machinesOf(machine).map(({ host }) => host)]),
   };
 }

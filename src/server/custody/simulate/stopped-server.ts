@@ -8,7 +8,7 @@ import { DEVICE_ROLE } from '../../../custody/names.ts';
 
 const supposed = assumed('the report was requested for a stopped server');
 
-const ROOT_ATTACKER = 'thief-of-running-machine';
+const ROOT_ATTACKER = 'attacker-on-running-machine';
 
 /**
  * Marks every process on the host as stopped, including HSMs. The rules then ignore their memory and the

@@ -72,7 +72,7 @@ function newCluster(id: NewCluster, now: number): HsmCluster {
   const host = isOwn ? OWN_MACHINE : undefined;
   return {
     id,
-    mode: 'attended',
+    mode: 'manual',
     isOnOwnMachine: isOwn,
     members: [{ id, host, user: isOwn ? 'of your HSMs' : undefined, isUnlocked: true }],
     backups: [{ id, until: undefined, host, sealOpens: false }],

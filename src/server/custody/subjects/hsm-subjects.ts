@@ -40,7 +40,7 @@ async function findHsmKey(rows: Rows, id: string, text: string): Promise<FoundSu
   const transferredKey = all.find((each) => hsmKeySubject(id, each) === text);
   if (cluster === undefined || transferredKey === undefined)
     throw new SubjectError(
-      `no key ${text} is on record as having left its HSMs, or come into them: the others are judged together, as ${id}. A key with the same origin id as one that the report of ${id} lists is a copy, and shares its verdict`,
+      `no key ${text} is on record as having left its HSMs, or come into them: the others are evaluated together, as ${id}. A key with the same origin id as one that the report of ${id} lists is a copy, and shares its verdict`,
     );
   return foundKey(cluster, transferredKey);
 }

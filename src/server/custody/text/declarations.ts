@@ -1,6 +1,6 @@
 /**
- * Turns the facts that the operator has declared for the custody report, such as `law(staff, EU)`, into
- * English sentences. custody/facts.ts defines the facts.
+ * Turns the facts that the operator has declared for the custody report, such as `jurisdiction(staff, EU)`,
+ * into English sentences. custody/facts.ts defines the facts.
  */
 
 import { type FactName, OPERATOR, vocabulary } from '../../../custody/facts.ts';
@@ -27,7 +27,8 @@ export const nameText = (name: string): string =>
  */
 const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[]) => string>>> = {
   party: (party, kind) => `${party} takes part as ${kind}`,
-  law: (party, law) => `${party} is under ${jurisdictionListText([parseJurisdiction(law) ?? []].flat())}`,
+  jurisdiction: (party, jurisdiction) =>
+    `${party} is under ${jurisdictionListText([parseJurisdiction(jurisdiction) ?? []].flat())}`,
   selfhosted: (account) => `account ${account} runs this server itself`,
   hosted: () => 'the operator runs this server only for customers',
   root: (party, host) => `${party} administers ${host}`,
@@ -36,7 +37,7 @@ const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[])
   account: (party, user) => `${party} can act as ${user}`,
   confined: (party) => `${party} can run only the lockholm command`,
   net: (party, process) => `${party} can reach ${process}`,
-  keeper: (party, secret) => `${party} has ${secret}`,
+  holder: (party, secret) => `${party} has ${secret}`,
   share: (party, secret) => `${party} has a share of ${secret}`,
   quorum: (secret, k) => `${k} shares yield ${secret}`,
   sole: (party, material) => `${party} has the only outside copy of ${material}`,

@@ -5,7 +5,11 @@
 
 import { type Actor, jurisdictionOfGovernment, UNDECLARED_JURISDICTION } from '../../../custody/actors.ts';
 import type { PartyKind } from '../../../custody/facts.ts';
-import { jurisdictionAdjective, lawName, parseJurisdiction } from '../../../custody/jurisdictions.ts';
+import {
+  jurisdictionAdjective,
+  jurisdictionName,
+  parseJurisdiction,
+} from '../../../custody/jurisdictions.ts';
 import { FORMER_AWS, FORMER_PROVIDER, SLOT_HOLDERS } from '../../../custody/names.ts';
 
 export const OPERATOR_AS_ONE = 'operator-as-one';
@@ -27,7 +31,12 @@ const defineNames = (called: string, role: string, ...also: readonly string[]): 
 });
 
 /** The kinds of actor that consist of several parties. */
-type JointKind = typeof OPERATOR_AS_ONE | 'provider' | 'intruder' | 'thief' | 'strangers';
+type JointKind =
+  | typeof OPERATOR_AS_ONE
+  | 'provider'
+  | 'root-attacker'
+  | 'stolen-server'
+  | 'external-principals';
 /**
  * The kinds of party for the source of a migration. The server records those itself, so they cannot be
  * declared.
@@ -36,15 +45,9 @@ type SourceKind = typeof FORMER_AWS | typeof FORMER_PROVIDER;
 
 export const partyNames: Readonly<Record<PartyKind | JointKind | SourceKind, PartyNames>> = {
   provider: defineNames('the provider', 'provider'),
-  intruder: defineNames('an attacker with root', 'intruder', 'attacker', 'hacker'),
-  thief: defineNames('someone who steals the server', 'thief', 'thieves', 'stolen server'),
-  strangers: defineNames(
-    'external principals',
-    'stranger',
-    'external principal',
-    'other accounts',
-    'other accounts and strangers',
-  ),
+  'root-attacker': defineNames('an attacker with root', 'attacker', 'hacker'),
+  'stolen-server': defineNames('someone who steals the server', 'stolen server'),
+  'external-principals': defineNames('external principals', 'external principal', 'other accounts'),
   [OPERATOR_AS_ONE]: defineNames(
     'whoever runs this server',
     'runs this server',
@@ -65,14 +68,7 @@ export const partyNames: Readonly<Record<PartyKind | JointKind | SourceKind, Par
     'root',
     'sysadmin',
   ),
-  keeper: defineNames(
-    'whoever keeps the server’s seal',
-    'keeps the seal',
-    'keeper of the seal',
-    'seal’s keeper',
-    'seal keeper',
-    'keeper',
-  ),
+  'seal-holder': defineNames('whoever keeps the server’s seal', 'keeps the seal', 'holder of the seal'),
   approver: defineNames('whoever approves uses', 'approves uses', 'approver'),
   'host-provider': defineNames(
     'the hosting provider',
@@ -117,22 +113,10 @@ export const partyNames: Readonly<Record<PartyKind | JointKind | SourceKind, Par
   'former-administrator': defineNames('a former administrator', 'former administrator'),
   [FORMER_AWS]: defineNames('AWS', 'former provider'),
   [FORMER_PROVIDER]: defineNames('the former provider', 'former provider'),
-  'thief-of-disk': defineNames(
-    'someone who steals the machine',
-    'thief of the machine',
-    ...['thief of the machine', 'thief of the stopped machine', 'thief of the disk', 'disk thief'],
-  ),
-  'thief-of-backup': defineNames(
-    'someone who steals a backup',
-    'thief of a backup',
-    'thief of the backup',
-    'backup thief',
-  ),
-  'thief-of-copy': defineNames('the past thief', 'past thief', 'thief of the stolen copy'),
-  'thief-of-running-machine': defineNames(
-    'an attacker on the running machine',
-    'thief of the running machine',
-  ),
+  'attacker-with-disk': defineNames('someone who steals the machine', 'stolen machine', 'stolen disk'),
+  'attacker-with-backup': defineNames('someone who steals a backup', 'stolen backup'),
+  'attacker-with-stolen-copy': defineNames('the past thief', 'past thief', 'stolen copy'),
+  'attacker-on-running-machine': defineNames('an attacker on the running machine', 'running machine'),
 };
 
 /** The kinds of party that belong to the keys' owner. */
@@ -155,11 +139,13 @@ export function partyText(name: string): string {
   if (name === SLOT_HOLDERS) return 'the seal’s holders';
   const text = jurisdictionOfGovernment(name);
   if (text === undefined) return known(name)?.called ?? name;
-  const law = parseJurisdiction(text);
-  if (law === undefined) return 'a government';
-  if (law === 'EU' || law === 'EEA') return `a government in the ${law}`;
-  const adjective = jurisdictionAdjective(law);
-  return adjective === undefined ? `the government of ${lawName(law)}` : `the ${adjective} government`;
+  const jurisdiction = parseJurisdiction(text);
+  if (jurisdiction === undefined) return 'a government';
+  if (jurisdiction === 'EU' || jurisdiction === 'EEA') return `a government in the ${jurisdiction}`;
+  const adjective = jurisdictionAdjective(jurisdiction);
+  return adjective === undefined
+    ? `the government of ${jurisdictionName(jurisdiction)}`
+    : `the ${adjective} government`;
 }
 
 /** Like `partyText`, but adds the role of a declared party: `Acme (hosting provider)`. */

@@ -82,7 +82,7 @@ export function gainText(atom: string): string {
  * The words for each thing, keyed by its name up to the colon: see docs/reference/declared-facts.md, "Names".
  */
 const things = new Map([
-  ['front', 'the server’s API process'],
+  ['api-process', 'the server’s API process'],
   ['engine', 'the server’s process that holds the keys'],
   ['volume-host', 'the volume host'],
   ['volume-key', 'the volume’s data key'],
@@ -159,10 +159,10 @@ function factDescription(fact: Fact): string {
       return `${who} can reach ${process} over the network`;
     case 'reachable':
       return `everybody can reach ${process}`;
-    case 'keeper':
-      // Avoid the display name of the placeholder `keeper`, because that name already says that it keeps the
-      // seal.
-      return `${fact.party === 'keeper' ? 'one of the operator’s people' : who} has ${thingText(fact.secret)}`;
+    case 'holder':
+      // Avoid the display name of the placeholder `seal-holder`, because that name already says that it keeps
+      // the seal.
+      return `${fact.party === 'seal-holder' ? 'one of the operator’s people' : who} has ${thingText(fact.secret)}`;
     case 'share':
       return isApprovable(fact.secret)
         ? `${who} may sign a request`

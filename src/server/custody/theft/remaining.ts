@@ -58,7 +58,7 @@ export interface Scope extends TheftParts {
 const finders = [
   credentialsFile,
   credentials,
-  rights,
+  permissions,
   keyStores,
   kmsKeys,
   buckets,
@@ -105,11 +105,11 @@ async function* credentials(scope: Scope): AsyncGenerator<TheftItem> {
 }
 
 /** Lists the permissions for external principals, which the attacker may have added. */
-async function* rights({ rows, stolen, account, machine }: Scope): AsyncGenerator<TheftItem> {
+async function* permissions({ rows, stolen, account, machine }: Scope): AsyncGenerator<TheftItem> {
   if (stolen.isSecured(account)) return;
   const signIn = machine.signIn && ownSignIn(machine.signIn, account);
   for (const { Name, Why, Steps } of await findExternalPermissions(rows, account, signIn))
-    yield { Kind: 'right', Name, Why: `${Why} If that is not your doing, remove it.`, Steps };
+    yield { Kind: 'permission', Name, Why: `${Why} If that is not your doing, remove it.`, Steps };
 }
 
 async function* keyStores({ rows, stolen, account }: Scope): AsyncGenerator<TheftItem> {

@@ -7,7 +7,7 @@
 import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { isYes } from '../../../custody/levels.ts';
-import { bucketName, PAST_THIEF } from '../../../custody/names.ts';
+import { bucketName, PAST_ATTACKER } from '../../../custody/names.ts';
 import { getAuthorityKeyHash } from '../../platform/auth/stored-authority-row.ts';
 import { findPendingRenewal } from '../../platform/database/pending-renewal.ts';
 import type { Answer } from '../ask/ask.ts';
@@ -50,7 +50,7 @@ export async function theftReport(parts: TheftParts): Promise<TheftReport> {
   const until = theft.rotated === undefined ? 'the rotation of the seal' : toIsoTime(theft.rotated);
   return {
     reported: toIsoTime(theft.reported),
-    forEver:
+    permanently:
       `Everything that the server stored before ${until} stays exposed permanently, and so does what the thief has read since. ` +
       'It can also sign as the server’s log, and test guesses of imported key material.',
     remaining,
@@ -93,11 +93,11 @@ export async function withTheftAdvice(
   answer: Answer,
   parts: TheftParts | undefined,
   found: FoundSubject,
-  { actor, level, judged }: Standing,
+  { actor, level, evaluation }: Standing,
 ): Promise<Answer> {
-  const hasSecret = judged.world.each('keeper').some(({ party }) => party === PAST_THIEF);
+  const hasSecret = evaluation.world.each('holder').some(({ party }) => party === PAST_ATTACKER);
   const isReason =
-    actor.id === PAST_THIEF || (actor.parties.includes(PAST_THIEF) && answer.after === undefined);
+    actor.id === PAST_ATTACKER || (actor.parties.includes(PAST_ATTACKER) && answer.after === undefined);
   if (parts === undefined || !isYes(level) || !hasSecret || !isReason) return answer;
   const { after: _, ...rest } = answer;
   return { ...rest, ...(await stepsFor(parts, found)) };
@@ -116,7 +116,7 @@ async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<Pick<An
     ...(await findRemaining({ ...parts, account, only })),
   ];
   // Skip suspicious permissions, because securing the account shows them and asks which of them to keep.
-  const steps = [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'right' ? [] : Steps)))];
+  const steps = [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'permission' ? [] : Steps)))];
   const now = found.disk ? 'Copy it through a snapshot under a new key' : 'Follow the listed steps';
   const next =
     steps.length > 0 ? `${now}, so that the past thief reads nothing new.` : 'Nothing is left to do.';

@@ -17,9 +17,9 @@ export function describeFinishedList(remaining: TheftReport['remaining']): strin
 }
 
 /** Describes a theft in one paragraph, for a place that has no room for the list. */
-export function theftSummary({ reported, forEver, remaining }: TheftReport): string {
+export function theftSummary({ reported, permanently, remaining }: TheftReport): string {
   const state =
     describeFinishedList(remaining) ??
     `The thief can still read new data. For the steps that remain (${remaining.length}), run: lockholm custody report`;
-  return `The operator reported on ${reported} that the seal and the data were stolen. ${forEver} ${state}`;
+  return `The operator reported on ${reported} that the seal and the data were stolen. ${permanently} ${state}`;
 }

@@ -147,7 +147,11 @@ export class CustodyThread {
     } catch (error) {
       this.#errors.set(String(id), error);
       const kind = error instanceof TlogError ? error.code : error instanceof RowError ? 'row' : undefined;
-      this.#send(to, { is: 'outcome', id, failure: { of: 'front', id, message: messageOf(error), kind } });
+      this.#send(to, {
+        is: 'outcome',
+        id,
+        failure: { of: 'api-process', id, message: messageOf(error), kind },
+      });
     }
     if (is === 'call') return;
     Atomics.store(signal, 0, 1);
@@ -171,7 +175,8 @@ export class CustodyThread {
   }
 
   #errorOf(failure: Failure): unknown {
-    if (failure.of === 'front') return this.#errors.get(String(failure.id)) ?? new Error(failure.message);
+    if (failure.of === 'api-process')
+      return this.#errors.get(String(failure.id)) ?? new Error(failure.message);
     return failure.of === 'thread'
       ? failure.error
       : new ServiceError(failure.code, failure.message, failure.fault);

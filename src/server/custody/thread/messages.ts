@@ -13,7 +13,7 @@ import type { ClusterParts } from '../collect/hsms/clusters.ts';
 import type { ReporterParts } from '../model/parts.ts';
 
 /** The members of the data sources that the worker adds by itself, for a tenant or for a simulation. */
-type Added = 'viewer' | 'supposedLaws' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';
+type Added = 'viewer' | 'supposedJurisdictions' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';
 
 /**
  * The data sources on the main thread. No member is optional, so that a new source is a type error until the
@@ -74,12 +74,12 @@ export interface ThreadOptions extends Pick<ClusterParts, 'otherMachine'> {
 
 /**
  * An error in a form that can be sent between threads, because an `Error` would lose its class. It comes from
- * a data source on the main thread (`front`), is an API error (`service`), or is any other error in the
+ * a data source on the main thread (`api-process`), is an API error (`service`), or is any other error in the
  * worker (`thread`).
  */
 export type Failure =
   | {
-      readonly of: 'front';
+      readonly of: 'api-process';
       readonly id: number;
       readonly message: string;
       /**

@@ -38,7 +38,7 @@ export function remoteSources(
     otherMachine,
     moreMachines,
     stateOf: blocking('stateOf'),
-    isUnattended: blocking('isUnattended'),
+    isAutoUnlock: blocking('isAutoUnlock'),
     weakenQuorum: blocking('weakenQuorum'),
     isOtherHere: blocking('isOtherHere'),
     machine: later('clusterMachine'),

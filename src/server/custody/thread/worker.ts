@@ -41,9 +41,9 @@ const apiProcessFailures = new WeakMap<object, Failure>();
 /** Small values, such as the current time, from the main thread's latest message. */
 let readings: Readings;
 
-/** Returns the result of a call to the main thread, or throws its error. (`front` is the API process.) */
+/** Returns the result of a call to the main thread, or throws its error. */
 function valueIn({ value, failure }: Outcome): never {
-  if (failure?.of !== 'front') return value as never;
+  if (failure?.of !== 'api-process') return value as never;
   const { kind, message } = failure;
   const error =
     kind === 'row' ? new RowError(message) : kind ? new TlogError(kind, message) : new Error(message);

@@ -83,7 +83,7 @@ export async function hasRefusedRows(
 export async function rowWarnings(freshRows: FreshRows, rows: Rows): Promise<readonly string[]> {
   const accepted = await rows.get(acceptedTable, ACCEPTED_ROW);
   const warnings = [];
-  if (freshRows.refused.size > 0 || freshRows.mode === 'held')
+  if (freshRows.refused.size > 0 || freshRows.mode === 'recovery')
     warnings.push(
       'Rows of the database contradict the audit log: they were put back or removed from outside the server.',
     );

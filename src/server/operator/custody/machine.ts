@@ -247,7 +247,7 @@ async function allKeysAndClustersEver(rows: Rows, backups: readonly BackupRecord
   for (const [id, sealOpens] of backups.flatMap(({ holds }) => Object.entries(holds?.hsmImages ?? {})))
     hsmImages[id] ||= sealOpens;
   for await (const { value: cluster } of scanAll(rows, clusterTable, ''))
-    if (cluster.elsewhere === undefined) hsmImages[cluster.id] ||= cluster.start === 'unattended';
+    if (cluster.elsewhere === undefined) hsmImages[cluster.id] ||= cluster.start === 'automatic';
   // Count all domain keys up to the highest. Pruning removes the earlier ids from the records, but not their
   // keys from the copy.
   const highest = Math.max(0, ...new Set(backups.flatMap(({ holds }) => holds?.domainKeys ?? [])));

@@ -113,7 +113,7 @@ async function sourcesOf(
     isOtherHere: (id) =>
       cloudHsm.host.remote.some(({ machineId, isAtOwnAddress }) => machineId === id && isAtOwnAddress),
     stateOf: (id) => cloudHsm.host.state(id),
-    isUnattended: (id) => modes[cloudHsm.host.status(id)?.mode ?? 0] === 'unattended',
+    isAutoUnlock: (id) => modes[cloudHsm.host.status(id)?.mode ?? 0] === 'automatic',
     weakenQuorum: (cluster) => weakenQuorum(cluster, cloudHsm.host),
     recordExports: (cluster) => readings.read(cluster),
   };

@@ -28,7 +28,7 @@ const machine = structure(
     Owner: text,
     /** Every name or address that the machine has had, with the latest last. */
     Names: listOf(text),
-    State: oneOf('connected', 'not-connected', 'given-up', 'replaced', 'removed'),
+    State: oneOf('connected', 'not-connected', 'marked-lost', 'replaced', 'removed'),
     /** Whether the node that answers this call is connected to the machine. */
     Connected: flag,
     Problem: text,

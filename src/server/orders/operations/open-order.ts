@@ -37,7 +37,7 @@ const input = structure(
   {
     AccountId: accountId,
     Authority: displayName,
-    Law: displayName,
+    Jurisdiction: displayName,
     Basis: { ...displayName, max: 512 },
     DocumentHash: { ...text, pattern: '[0-9a-f]{64}' },
     Recipient: { ...text, max: 2048 },
@@ -63,7 +63,16 @@ export const openOrder = (parts: OrderParts) =>
     input,
     output: structure({ OrderId: text }),
     readOnly: false,
-    audit: ['AccountId', 'Authority', 'Law', 'Basis', 'DocumentHash', 'Recipient', 'Scope', 'NoticeDate'],
+    audit: [
+      'AccountId',
+      'Authority',
+      'Jurisdiction',
+      'Basis',
+      'DocumentHash',
+      'Recipient',
+      'Scope',
+      'NoticeDate',
+    ],
     async run(given, call) {
       const { NoticeDate, Ciphertexts = [] } = given;
       const delay = NoticeDate === undefined ? {} : { noticeDue: parseNoticeDate(NoticeDate, call.time) };
@@ -96,7 +105,7 @@ async function parseTerms({ rows }: OrderParts, given: ValueOf<typeof input>): P
     id: randomUUID().slice(-12),
     account: account.value.id,
     authority: given.Authority,
-    law: given.Law,
+    jurisdiction: given.Jurisdiction,
     basis: given.Basis,
     documentHash: given.DocumentHash,
     recipient: given.Recipient,

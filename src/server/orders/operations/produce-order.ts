@@ -77,7 +77,7 @@ const effectsOf = (
   { terms, opened, noticeDue }: Order,
   ciphertexts: readonly string[],
 ): readonly string[] => [
-  `Content of account ${terms.account} is decrypted for ${JSON.stringify(terms.authority)}, an authority under the law of ${JSON.stringify(terms.law)}, whatever the account's policies say.`,
+  `Content of account ${terms.account} is decrypted for ${JSON.stringify(terms.authority)}, an authority under the law of ${JSON.stringify(terms.jurisdiction)}, whatever the account's policies say.`,
   `The legal basis is ${JSON.stringify(terms.basis)}. The served document has the SHA-256 ${terms.documentHash}.`,
   ...terms.scope.map((entry) =>
     entry.startsWith('s3://')

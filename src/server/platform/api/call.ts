@@ -86,7 +86,7 @@ export class PipelineCall implements Call<RowsChange> {
   targets: readonly Target[] = [];
   /**
    * Which rate limit of the audit log the call's event counts against (journal-budget.ts). It is `refused`
-   * until the call has been authorised. A `throttled` call does not run and has no event.
+   * until the call has been authorized. A `throttled` call does not run and has no event.
    */
   admission: Admission | 'throttled';
   /** The success event, once it is committed with the call's change. */
@@ -122,7 +122,7 @@ export class PipelineCall implements Call<RowsChange> {
     this.chosenId = facts.chosenId;
     this.isInternal = facts.isInternal === true;
     // An internal call is a step of work that was already admitted, so it is never throttled.
-    this.admission = facts.isInternal ? 'authorised' : 'refused';
+    this.admission = facts.isInternal ? 'authorized' : 'refused';
     this.#stream = facts.stream;
     this.#committer = committer;
   }
@@ -140,7 +140,7 @@ export class PipelineCall implements Call<RowsChange> {
   }
 
   /**
-   * Resets the budget of policy evaluation steps, so that a repeated authorisation gets as many as the first.
+   * Resets the budget of policy evaluation steps, so that a repeated authorization gets as many as the first.
    */
   renewBudget(): void {
     this.budget = budgetOf(this.caller);

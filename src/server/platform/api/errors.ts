@@ -95,7 +95,7 @@ export const tooManyBodies = (): ServiceError =>
 export const tooManyEvents = (admission: Admission): ServiceError =>
   new ServiceError(
     'ThrottlingException',
-    admission === 'authorised'
+    admission === 'authorized'
       ? 'Your calls write too much to the audit log. Reduce their frequency, or ask the operator for more space.'
       : 'Too many of your calls were refused. Correct them, or reduce their frequency to see the reason.',
   );

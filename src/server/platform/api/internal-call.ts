@@ -20,7 +20,7 @@ export function internalFacts({ input: _, ...request }: InternalRequest, time: n
 }
 
 /**
- * Resolves and authorises an internal call, but does not run it or write an audit event. Returns the ARN of
+ * Resolves and authorizes an internal call, but does not run it or write an audit event. Returns the ARN of
  * its first target (the resource that it would act on), or undefined if the call would be refused, for
  * whatever reason. Rejects with ServiceError if the server has a fault or throttles the call.
  */

@@ -3,7 +3,7 @@
  * clients can fill the disk.
  *
  * Each account has daily budgets, measured in bytes of events. They apply to refused calls and anonymous
- * calls. Authorised calls are limited only if the account has recently written a lot compared with the free
+ * calls. Authorized calls are limited only if the account has recently written a lot compared with the free
  * disk space. See docs/internals/decisions/ledger.md#the-budget-of-events.
  *
  * In the code, a *party* is the tenant that a call is charged to, and a *bucket* is a token bucket for rate
@@ -27,9 +27,9 @@ export interface JournalBudgetParts {
 }
 
 /**
- * Which budget a call's event counts against. A call is `refused` if it fails before it has been authorised.
+ * Which budget a call's event counts against. A call is `refused` if it fails before it has been authorized.
  */
-export type Admission = 'authorised' | 'refused';
+export type Admission = 'authorized' | 'refused';
 type Sender = Pick<Call, 'account' | 'caller'>;
 
 /** An account is heavy once it has recently written this many times the space that is still free. */
@@ -119,7 +119,7 @@ export class JournalBudget {
     const { caller } = call;
     if (caller.type === 'Operator') return UNLIMITED;
     const isHeavy = usage.bytes > HEAVY_RATIO * this.#freeBytes(now);
-    if (admission === 'authorised' && caller.type !== 'Anonymous' && !isHeavy) return UNLIMITED;
+    if (admission === 'authorized' && caller.type !== 'Anonymous' && !isHeavy) return UNLIMITED;
     const perDay = this.#parts.bytesPerDay();
     const key = `${partyOf(call)} ${admission} ${perDay}`;
     const ofParty = this.#ofParties.getOrCreate(key, () => dailyBucket(perDay));

@@ -4,7 +4,7 @@
  * audit log.
  *
  * `#answer` authenticates a request. `#perform` then decodes and validates it, resolves the resources that it
- * names, authorises it and runs it. The result is returned only once the call's audit event is durable.
+ * names, authorizes it and runs it. The result is returned only once the call's audit event is durable.
  *
  * A request that fails authentication gets no event of its own, so that a client without credentials cannot
  * fill the disk. The exception is an offboarded SSO user, whose credentials still prove who sent the request
@@ -34,7 +34,7 @@ import type { Protocol, Reply } from './protocol.ts';
 import { RowQueues } from './row-queues.ts';
 import type { Fields } from './services.ts';
 import { discard, ExternalSource, type Request, type Source } from './source.ts';
-import { authorise, authoriseAgain, recordOwners } from './targets.ts';
+import { authorize, authorizeAgain, recordOwners } from './targets.ts';
 import { ThrottledCalls } from './throttled-calls.ts';
 import { type Waiter, WaitingRequests } from './waiting-requests.ts';
 
@@ -188,7 +188,7 @@ export class Pipeline {
   }
 
   /**
-   * Runs an authenticated call: decode, validate, resolve, authorise, run, encode, and write the audit event.
+   * Runs an authenticated call: decode, validate, resolve, authorize, run, encode, and write the audit event.
    * Rejects only with ServiceError, after the failure is in the audit log.
    *
    * Each `await` lets the other calls of the same event loop turn reach the same step, so that the step's
@@ -227,7 +227,7 @@ export class Pipeline {
 
   /**
    * Loads the next page of a streamed listing. The client controls how long a listing lasts, so each page is
-   * authenticated and authorised like a new request. Only the age of the signature is not checked again: that
+   * authenticated and authorized like a new request. Only the age of the signature is not checked again: that
    * check limits replays, and a later page is not a replay.
    */
   async #nextPage(request: Request, { signature }: Authenticated, input: Fields): Promise<unknown> {
@@ -235,7 +235,7 @@ export class Pipeline {
     const call = this.#callOf(request, await authenticate(request, signature?.time));
     call.input = input;
     // The audit event of the first page covers all pages.
-    call.admission = 'authorised';
+    call.admission = 'authorized';
     await this.#parts.beforeResolve?.(call);
     return this.#run(call, input);
   }
@@ -247,8 +247,8 @@ export class Pipeline {
     const waiting = call.held?.size ? undefined : yieldIfBusy();
     if (waiting !== undefined) await waiting;
     call.targets = targets;
-    await authorise(this.#parts.authorizer, call);
-    if (!this.#admit(call, 'authorised')) throw tooManyEvents('authorised');
+    await authorize(this.#parts.authorizer, call);
+    if (!this.#admit(call, 'authorized')) throw tooManyEvents('authorized');
     recordOwners(call);
     return operation.run(input, call, resolved);
   }
@@ -258,7 +258,7 @@ export class Pipeline {
    * gets its event.
    */
   #admit(call: PipelineCall, admission: Admission): boolean {
-    if (call.admission === 'authorised') return true;
+    if (call.admission === 'authorized') return true;
     const isAdmitted = this.#parts.budget?.admit(call, admission) !== false;
     call.admission = isAdmitted ? admission : 'throttled';
     return isAdmitted;
@@ -342,7 +342,7 @@ export class Pipeline {
    */
   async #checkPermissions(call: PipelineCall, change: RowsChange): Promise<RowsChange> {
     const unchanged = await this.#parts.checkCredential?.(call);
-    await authoriseAgain(this.#parts.authorizer, call);
+    await authorizeAgain(this.#parts.authorizer, call);
     return { ...change, expect: [...(change.expect ?? []), ...(unchanged?.expect ?? [])] };
   }
 

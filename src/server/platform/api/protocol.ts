@@ -51,7 +51,7 @@ export interface Listing {
   readonly requestId: string;
   readonly input: Fields;
   /**
-   * Authenticates, authorises and runs the request again for the next page, without a new audit event. It
+   * Authenticates, authorizes and runs the request again for the next page, without a new audit event. It
    * MUST be called only while the reply is being sent.
    */
   nextPage(input: Fields): Promise<unknown>;

@@ -6,7 +6,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import { randomBelow } from '../../../base/crypto/random.ts';
 import { type AccountId, assertDefined, FIRST_ACCOUNT, parseAccountId } from '../../../base/ids.ts';
-import type { Law } from '../../../custody/jurisdictions.ts';
+import type { Jurisdiction } from '../../../custody/jurisdictions.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import { toAccountOfId } from '../database/charges.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
@@ -20,7 +20,7 @@ export interface Account {
   /** IAM's account alias; null after it was deleted. */
   readonly alias?: string | null;
   /** The jurisdictions that the account has declared for itself, for the custody report. */
-  readonly laws?: readonly Law[];
+  readonly jurisdictions?: readonly Jurisdiction[];
   /**
    * The storage limit in bytes, or null for no limit. If this or `hsmLimit` is absent, its default applies.
    */

@@ -97,7 +97,7 @@ export class ConsoleSessions {
     this.#salt = parts.isShared ? '' : randomUUID();
   }
 
-  /** Creates a link or session for a caller, who MUST have been authorised. */
+  /** Creates a link or session for a caller, who MUST have been authorized. */
   create(kind: Kind, { consoleKey: _key, consoleKeyRow: _row, ...caller }: Caller): Promise<ConsoleKey> {
     const { rows, clock, sessionKeys } = this.#parts;
     const id = `ASIA${caller.account}${randomBytes(16).toString('hex').toUpperCase()}`;

@@ -96,7 +96,7 @@ export function decideCase(document: unknown): DecisionResult {
   if (asked.resource !== '*' && !asked.resource.startsWith('arn:'))
     throw new SchemaError(`request.resource must be an ARN or *, not ${asked.resource}`);
   const caller = callerOf(asked.principal);
-  // AWS managed policies are authorised as resources of the caller's account.
+  // AWS managed policies are authorized as resources of the caller's account.
   const owner = accountInArn(asked.resource).replace(/^aws$/, '');
   const resourceAccount = parseAccountId(
     asked.resourceAccount ?? (owner || (caller.principal.account ?? '')),

@@ -1,5 +1,5 @@
 /**
- * Authorises calls by the policies of the caller and the resource. Operator commands follow a fixed rule,
+ * Authorizes calls by the policies of the caller and the resource. Operator commands follow a fixed rule,
  * which no tenant policy can change.
  */
 

@@ -116,7 +116,7 @@ export interface NewSession {
   readonly secret: string;
 }
 
-/** Issues temporary credentials with a new access key id. The caller MUST have authorised the claims. */
+/** Issues temporary credentials with a new access key id. The caller MUST have authorized the claims. */
 export async function newSession(
   engine: Engine,
   claims: Omit<SessionClaims, 'accessKeyId'>,

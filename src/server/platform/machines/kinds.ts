@@ -66,7 +66,7 @@ export interface MachineKind {
    */
   readonly seal: 'with-copy' | 'without-copy' | 'none';
   /** How the machine is enrolled: with a one-time code from the server, or with a tenant's AWS profile. */
-  readonly admission: 'code' | 'profile';
+  readonly enrollment: 'code' | 'profile';
   readonly perServer: 'one' | 'several';
   readonly checks: readonly MachineCheck[];
   /** A sentence for the user that lists the secrets that the machine sees. */
@@ -76,11 +76,11 @@ export interface MachineKind {
   /** A sentence for the user that describes what an attacker gains by stealing the machine. */
   readonly theft: string;
   /** Whether `machine mark-lost` can make the server refuse the machine permanently. */
-  readonly giveUp: 'yes' | Unsupported;
+  readonly markLost: 'yes' | Unsupported;
   /** Whether `machine remove` can take an intact machine out of use. */
   readonly remove: 'yes' | Unsupported;
-  /** Whether `machine cut-off`, run on the machine, can revoke its servers' access. */
-  readonly cutOff: 'yes' | Unsupported;
+  /** Whether `machine revoke-access`, run on the machine, can revoke its servers' access. */
+  readonly revokeAccess: 'yes' | Unsupported;
 }
 
 /** The settings that `init --as` accepts for every kind. */
@@ -112,19 +112,19 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     unit: { manager: 'system-for-root', reload: 'signal', guide: GUIDE },
     settings: ['seal', 'seal-command', 'seal-pkcs11'],
     seal: 'with-copy',
-    admission: 'code',
+    enrollment: 'code',
     perServer: 'one',
     checks: [...commonChecks, 'addresses', 'seal', 'seal-copy', 'use-record'],
     secrets: 'It sees the root key, and all key material that KMS stores.',
     loss: 'Its loss costs no key while you have its recovery folder.',
     theft: 'Anyone who steals it gains every key, unless the seal needs people or another machine.',
-    giveUp: {
+    markLost: {
       not:
         'The server verifies its rows with the key host, so no row can refuse one. Replace it with ' +
         '`lockholm init --restore`, and rotate the seal if it was stolen.',
     },
     remove: { not: 'The server cannot run without its key host.' },
-    cutOff: 'yes',
+    revokeAccess: 'yes',
   },
   'hsm-host': {
     title: 'HSM host',
@@ -134,15 +134,15 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     unit: { manager: 'system-for-root', reload: NO_RELOAD, guide: GUIDE },
     settings: ['seal', 'devices'],
     seal: 'without-copy',
-    admission: 'code',
+    enrollment: 'code',
     perServer: 'several',
     checks: [...commonChecks, 'addresses', 'hsm-backup'],
     secrets: 'It sees the keys of its unlocked HSMs, and its own seal.',
     loss: 'Its loss costs no KMS key of a key store whose tenant has the secrets to restore it.',
     theft: 'Anyone who steals it gains the keys of its HSMs that unlock automatically.',
-    giveUp: 'yes',
+    markLost: 'yes',
     remove: 'yes',
-    cutOff: STOP_HSMS,
+    revokeAccess: STOP_HSMS,
   },
   'tenant-hsm-host': {
     title: 'tenant’s HSM host',
@@ -153,16 +153,16 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     unit: { manager: 'user', reload: NO_RELOAD, guide: GUIDE },
     settings: ['seal', 'devices'],
     seal: 'without-copy',
-    admission: 'profile',
+    enrollment: 'profile',
     perServer: 'several',
     checks: [...commonChecks, 'account', 'hsm-backup'],
     secrets: 'It sees the keys of its unlocked HSMs, its own seal, and the access key of its profile.',
     loss: 'Its loss costs no KMS key while you have the secrets of its key stores.',
     theft:
       'Anyone who steals it gains the keys of its HSMs that unlock automatically, the access key, and any secrets left on it.',
-    giveUp: 'yes',
+    markLost: 'yes',
     remove: 'yes',
-    cutOff: STOP_HSMS,
+    revokeAccess: STOP_HSMS,
   },
   'volume-host': {
     title: 'volume host',
@@ -172,15 +172,17 @@ export const machineKinds: Readonly<Record<KindName, MachineKind>> = {
     unit: { manager: 'system-for-root', reload: NO_RELOAD, guide: GUIDE },
     settings: ['volume-listen'],
     seal: 'none',
-    admission: 'code',
+    enrollment: 'code',
     perServer: 'one',
     checks: [...commonChecks, 'addresses'],
     secrets: 'It sees the data keys and the content of the volumes in use.',
     loss: 'Its loss costs what was written to volumes since the backup last captured them.',
     theft:
       'Anyone who steals it gains the unencrypted volumes, and the pre-shared key of its link to the server.',
-    giveUp: 'yes',
+    markLost: 'yes',
     remove: { not: 'The server keeps volumes nowhere else. To replace a lost one, mark it as lost.' },
-    cutOff: { not: 'Stop its service instead. That ends all connections, and it forgets its data keys.' },
+    revokeAccess: {
+      not: 'Stop its service instead. That ends all connections, and it forgets its data keys.',
+    },
   },
 };

@@ -3,7 +3,7 @@
  * its own nodes.
  *
  * The register has no database table of its own. Each kind of machine stores the rows that it needs for
- * authorisation, and has a reader that converts them to this type. `operator/machines/register.ts` combines
+ * authorization, and has a reader that converts them to this type. `operator/machines/register.ts` combines
  * the readers.
  */
 import type { AccountId } from '../../../base/ids.ts';
@@ -28,8 +28,8 @@ export interface RegisteredMachine {
    */
   readonly keyNewAfter?: number;
   /**
-   * How and when the machine was taken out of use. `given-up` means that it was marked as lost. Null while it
+   * How and when the machine was taken out of use. Null while it
    * is in use.
    */
-  readonly end: { readonly how: 'given-up' | 'replaced' | 'removed'; readonly time: number | null } | null;
+  readonly end: { readonly how: 'marked-lost' | 'replaced' | 'removed'; readonly time: number | null } | null;
 }

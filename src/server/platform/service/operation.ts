@@ -39,8 +39,8 @@ export type Behaviour = Pick<Operation<unknown, unknown, unknown, RowsChange>, '
 export type OperationRequest = readonly [operation: string | OperationDeclaration<unknown>, input: Fields];
 
 /**
- * Returns the targets (actions and resources) that a call must be authorised for; resolvers.ts has the common
- * resolvers. `resolved` is called only after authorisation, so it may reveal that a resource is missing. The
+ * Returns the targets (actions and resources) that a call must be authorized for; resolvers.ts has the common
+ * resolvers. `resolved` is called only after authorization, so it may reveal that a resource is missing. The
  * audit event names the resources in `journalled`, or by default the resources of all targets.
  */
 export type Resolver<Input, Found, Deps> = (

@@ -1,6 +1,6 @@
 /**
  * The common resolvers, which an operation names in its `on` member. A resolver finds the resource that a
- * request names, and returns the targets (actions and resources) to authorise, with their tag conditions and
+ * request names, and returns the targets (actions and resources) to authorize, with their tag conditions and
  * resource policy.
  */
 // Without `NoInfer` in the return types, TypeScript would infer the parameters of `run` too early.
@@ -36,7 +36,7 @@ function tagConditions(input: unknown, resource?: AnyTags) {
 }
 
 /**
- * Builds the authorisation target for a resource. `newTags` count as the tags of a resource that does not
+ * Builds the authorization target for a resource. `newTags` count as the tags of a resource that does not
  * exist yet.
  */
 function targetOf<Row>(
@@ -55,7 +55,7 @@ function targetOf<Row>(
   };
 }
 
-/** The resolver for an operation on the account and Region, which is authorised against `*`. */
+/** The resolver for an operation on the account and Region, which is authorized against `*`. */
 export const noResource: Resolver<unknown, null, unknown> = (input, { account }, _deps, action) => ({
   resolved: () => null,
   targets: [{ action, resource: '*', account, conditions: tagConditions(input) }],
@@ -94,7 +94,7 @@ export const existing =
 
 interface NewResource<Row> extends Readonly<Record<'id' | 'name' | 'arn', string>> {
   /**
-   * The existing row with this name, if any. The call was then authorised with that row's tags and policy, so
+   * The existing row with this name, if any. The call was then authorized with that row's tags and policy, so
    * it may replace the row.
    */
   readonly found: Stored<Row> | undefined;

@@ -1,5 +1,5 @@
 /**
- * Defines how a service describes its resource types. Authorisation, the tagging API and the custody report
+ * Defines how a service describes its resource types. Authorization, the tagging API and the custody report
  * find resources through these descriptions.
  */
 

@@ -103,7 +103,7 @@ export function sealOperations({ seal, rows, sealChanges, isRestoredCopy, checkR
       output: sealShape,
       readOnly: false,
       approval: { describe: (slot) => describe({ change: 'add', slot }) },
-      audit: ['Kind', 'OffDisk', 'Threshold', 'Custodians'],
+      audit: ['Kind', 'OffDisk', 'Threshold', 'Holders'],
       run: (slot, call) => run({ change: 'add', slot }, call),
     }),
     operatorOperation({
@@ -183,26 +183,26 @@ async function effectsOf(asked: SealChange, { Slots, Generation }: SealState): P
     throw validationError(`A seal has at most ${MAX_SLOTS} slots.`);
   return [
     `Add a ${slot.Kind} slot to the seal, so that ${slotDescription(slot)} can open it, and with it every key of this server.`,
-    ...(slot.Custodians ?? []).map(({ Name, Recipient }) => `Encrypt the share of ${Name} to ${Recipient}.`),
+    ...(slot.Holders ?? []).map(({ Name, Recipient }) => `Encrypt the share of ${Name} to ${Recipient}.`),
     ...(slot.OffDisk ? ['Declare that a copy of this machine’s disks is not enough to open the slot.'] : []),
     ...(isReplacing ? [`Remove the present slot ${slot.Kind}.`] : []),
   ];
 }
 
-async function checkNewSlot({ Kind, OffDisk, Threshold, Custodians = [] }: NewSlot): Promise<void> {
+async function checkNewSlot({ Kind, OffDisk, Threshold, Holders = [] }: NewSlot): Promise<void> {
   if (OffDisk && (Kind === 'file' || Kind === 'quorum'))
     throw validationError('Only a command or pkcs11 slot can be declared off the disk.');
   if (Kind !== 'quorum') {
-    if (Threshold !== undefined || Custodians.length > 0)
+    if (Threshold !== undefined || Holders.length > 0)
       throw validationError('Only a quorum has share holders.');
     return;
   }
-  if (Threshold === undefined || Threshold < 2 || Threshold > Custodians.length)
+  if (Threshold === undefined || Threshold < 2 || Threshold > Holders.length)
     throw validationError('The threshold must be at least 2, and at most the number of share holders.');
-  for (const [i, { Name, Recipient }] of Custodians.entries()) {
+  for (const [i, { Name, Recipient }] of Holders.entries()) {
     if (!(await isAgeRecipient(Recipient)))
       throw validationError(`The recipient of ${Name} is not a public key from age-keygen.`);
-    if (Custodians.slice(0, i).some((other) => other.Name === Name || other.Recipient === Recipient))
+    if (Holders.slice(0, i).some((other) => other.Name === Name || other.Recipient === Recipient))
       throw validationError(`The name or the recipient of ${Name} is listed twice.`);
   }
 }

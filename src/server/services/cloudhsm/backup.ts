@@ -71,7 +71,7 @@ export interface BackupRecord extends AccountRegion {
   readonly neverExpires: boolean;
   readonly hsmType: string;
   readonly mode: ClusterMode;
-  /** Whether the HSMs were unlocked manually (`attended`) or automatically (`unattended`). */
+  /** Whether the HSMs were unlocked manually or automatically. */
   readonly start: Mode;
   /** The id of the original cluster, from whose backups all clusters with the same cluster key descend. */
   readonly family: string;

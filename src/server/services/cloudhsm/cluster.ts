@@ -67,7 +67,7 @@ export interface HsmRecord {
   /** The cluster's unlock mode (manual or automatic) when DeleteHsm was called. */
   readonly deletedIn?: Mode;
   /** When the owner marked the HSM as lost. Such an HSM is never erased, even if its machine returns. */
-  readonly givenUp?: number;
+  readonly markedLost?: number;
 }
 
 /** A machine other than the server's. */
@@ -124,7 +124,7 @@ export interface ClusterQuorum {
    * epoch. Every later backup is protected by the quorum and that code. Absent if there is no such
    * declaration, or if it may no longer be true.
    */
-  readonly keeperSince?: number;
+  readonly holderSince?: number;
 }
 
 export interface ClusterRecord extends AccountRegion {
@@ -136,7 +136,7 @@ export interface ClusterRecord extends AccountRegion {
   readonly hsmType: string;
   readonly mode: ClusterMode;
   /**
-   * Whether the HSMs are unlocked manually (`attended`) or automatically (docs/kms/cloudhsm-clusters.md).
+   * Whether the HSMs are unlocked manually or automatically (docs/kms/cloudhsm-clusters.md).
    * Once the cluster has HSMs, this follows the mode that they report.
    */
   readonly start: Mode;
@@ -144,7 +144,7 @@ export interface ClusterRecord extends AccountRegion {
    * Set permanently when the cluster switches to manual unlock, because an attacker who stole the server
    * before the switch has the cluster's keys.
    */
-  readonly wasUnattended?: true;
+  readonly wasAutoUnlock?: true;
   /** The hardware HSM that holds the cluster's keys. All clusters of a family use the same one. */
   readonly device?: string;
   /** Subnet by availability zone. */

@@ -50,7 +50,7 @@ export interface HsmEntry {
 export interface ClusterEntry extends AccountRegion {
   readonly id: string;
   readonly state: NonNullable<Cluster['State']>;
-  /** Whether the HSMs are unlocked manually (`attended`) or automatically (`unattended`). */
+  /** Whether the HSMs are unlocked manually or automatically. */
   readonly start: Mode;
   /** PEM of the customer's present CA; undefined before the cluster is initialized. */
   readonly trustAnchor: string | undefined;

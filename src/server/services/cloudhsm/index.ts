@@ -14,8 +14,8 @@ import { tenantMachineTable } from './machines/machine.ts';
 import * as operations from './operations/index.ts';
 import { addExportReceipt } from './operator/add-export-receipt.ts';
 import { backUpHsmClusters } from './operator/back-up-hsm-clusters.ts';
-import { markHsmHostLost } from './operator/give-up-hsm-host.ts';
 import { listHsmClusters } from './operator/list-hsm-clusters.ts';
+import { markHsmHostLost } from './operator/mark-hsm-host-lost.ts';
 import { recordSavedSecrets } from './operator/record-saved-secrets.ts';
 import { cloudHsmProblems } from './problems.ts';
 import { backupResource, clusterResource } from './resources.ts';
@@ -89,12 +89,12 @@ export {
 } from './machines/machine.ts';
 export {
   addHsmMachine,
-  giveUpHsmMachine,
   listHsmMachines,
   type MachineParts,
+  markHsmMachineLost,
   removeHsmMachine,
 } from './machines/operations.ts';
-export { describeKeyBackup, getHsmImage, giveUpHsm, restoreHsm } from './machines/recovery.ts';
+export { describeKeyBackup, getHsmImage, markHsmLost, restoreHsm } from './machines/recovery.ts';
 export { machinesOfClusters, registeredHsmHosts, registeredTenantMachines } from './machines/register.ts';
 export type { ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { deviceStates } from './operator/hsm-inventory.ts';

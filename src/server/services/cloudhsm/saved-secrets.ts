@@ -11,7 +11,7 @@ import { tagError } from './errors.ts';
 
 /**
  * Returns the fields of the cluster's row that change because of new tags. `cluster` is undefined during
- * CreateCluster. Throws CloudHsmTagException for an unknown location, and for the value `keeper` (only a
+ * CreateCluster. Throws CloudHsmTagException for an unknown location, and for the value `holder` (only a
  * designated holder has the code that unlocks the HSMs) unless the cluster has manual unlock and requires a
  * quorum of administrators.
  */
@@ -26,11 +26,11 @@ export function recordSecretsTag(
   // Keep the declarations in order even if the clock was set back.
   const time = Math.max(now, Math.max(...Object.values(before)) + 1);
   if (tag.Value === WITH_HOLDER) {
-    if (!cluster?.quorum || cluster.start !== 'attended')
+    if (!cluster?.quorum || cluster.start !== 'manual')
       throw tagError(
         `${SECRETS_TAG} can be ${WITH_HOLDER} only in a cluster with manual unlock and a quorum. Run lockholm hsm quorum, and then replace the unlock code.`,
       );
-    return { secretsOn: { ...before, elsewhere: time }, quorum: { ...cluster.quorum, keeperSince: now } };
+    return { secretsOn: { ...before, elsewhere: time }, quorum: { ...cluster.quorum, holderSince: now } };
   }
   const location = secretsLocations.find((each) => each === tag.Value);
   if (location === undefined)

@@ -14,7 +14,7 @@ import { putCluster, type StoredCluster } from './cluster.ts';
 import { limitExceeded, tagError } from './errors.ts';
 
 /**
- * The tag of CreateCluster that selects manual (`attended`) or automatic (`unattended`) unlock. See
+ * The tag of CreateCluster that selects manual or automatic unlock. See
  * docs/kms/cloudhsm-clusters.md.
  */
 export const MODE_TAG = 'lockholm:mode';

@@ -53,7 +53,7 @@ function withoutForeignResources(event: ParsedEvent, requestParameters: JsonObje
 
 /**
  * Removes the resources from a summary of throttled calls, because it does not record which calls were
- * authorised.
+ * authorized.
  */
 function withoutThrottledResources({ envelope, body }: ParsedEvent): ParsedEvent {
   const data = body?.additionalEventData;

@@ -1,6 +1,6 @@
 /**
  * Creates and parses the block tokens and page tokens of the EBS direct APIs. Tokens are not signed: they
- * only catch a client's mistakes, and every call is authorised separately.
+ * only catch a client's mistakes, and every call is authorized separately.
  */
 
 import type { ListSnapshotBlocksRequest } from '../../../base/aws/shapes/ebs.ts';

@@ -20,7 +20,7 @@ interface HostRecord {
    */
   readonly id: string;
   /** The ids of the hosts that the operator has declared lost. They are refused permanently. */
-  readonly givenUp: readonly string[];
+  readonly markedLost: readonly string[];
   /** Every host that has been enrolled, including the present one. */
   readonly history: readonly HostHistory[];
   /** The pre-shared keys that nodes have used, with the current key last. */
@@ -53,7 +53,7 @@ interface HostHistory {
 
 const hostTable = settingTable.as<HostRecord>();
 const ROW_ID = 'volume-host';
-const NO_HOST: HostRecord = { id: '', givenUp: [], history: [], keys: [] };
+const NO_HOST: HostRecord = { id: '', markedLost: [], history: [], keys: [] };
 
 const historyOf = ({ history }: HostRecord, id: string): HostHistory =>
   assertDefined(
@@ -69,7 +69,7 @@ const withHistory = (record: HostRecord, host: HostHistory): HostRecord => ({
 /** Returns the record with another host in use from `now` on, or with none if `id` is empty. */
 function withHost(record: HostRecord, id: string, now: number): HostRecord {
   if (record.id === id) return record;
-  const hasEnded = record.id === '' || record.givenUp.includes(record.id);
+  const hasEnded = record.id === '' || record.markedLost.includes(record.id);
   const ended = hasEnded ? record : withHistory(record, { ...historyOf(record, record.id), ended: now });
   const { names = [], admitted = now } = record.history.find((each) => each.id === id) ?? {};
   return { ...(id === '' ? ended : withHistory(ended, { id, names, admitted })), id };
@@ -79,7 +79,7 @@ function withHost(record: HostRecord, id: string, now: number): HostRecord {
 export async function registeredVolumeHosts(rows: Pick<Rows, 'get'>): Promise<readonly RegisteredMachine[]> {
   const record = (await rows.get(hostTable, ROW_ID))?.value;
   if (record === undefined) return [];
-  const { givenUp, history, keys } = record;
+  const { markedLost, history, keys } = record;
   return history.map(({ id, names, admitted, ended: time = null }) => ({
     kind: 'volume-host',
     id,
@@ -87,8 +87,8 @@ export async function registeredVolumeHosts(rows: Pick<Rows, 'get'>): Promise<re
     names,
     admitted,
     ...(id === record.id && { keyNewAfter: keys.at(-1)?.newAfter ?? 0 }),
-    end: givenUp.includes(id)
-      ? { how: 'given-up', time }
+    end: markedLost.includes(id)
+      ? { how: 'marked-lost', time }
       : id === record.id
         ? null
         : { how: 'replaced', time },
@@ -106,18 +106,18 @@ export const hasVolumeHost = async (rows: Pick<Rows, 'get'>): Promise<boolean> =
 
 /** Whether the host was declared lost, and has no replacement yet. */
 export const isMarkedLost = (host: Stored<HostRecord> | undefined): boolean =>
-  host?.value.givenUp.includes(host.value.id) === true;
+  host?.value.markedLost.includes(host.value.id) === true;
 
 export function markHostLost(host: Stored<HostRecord>, now: number): RowsChange {
-  const { id, givenUp } = host.value;
+  const { id, markedLost } = host.value;
   const ended = withHistory(host.value, { ...historyOf(host.value, id), ended: now });
-  return hostTable.update(host, { ...ended, givenUp: [...givenUp, id] });
+  return hostTable.update(host, { ...ended, markedLost: [...markedLost, id] });
 }
 
 /** Returns whether the host with this id may receive the volumes from a backup, to replace a lost host. */
 export async function mayReplaceHost(rows: Rows, id: string): Promise<boolean> {
   const host = await findHost(rows);
-  return isMarkedLost(host) && !host?.value.givenUp.includes(id);
+  return isMarkedLost(host) && !host?.value.markedLost.includes(id);
 }
 
 /**
@@ -139,7 +139,7 @@ export const enrollVolumeHost = (rows: Rows, id: string, name: string, now: numb
     const stored = await rows.get(hostTable, ROW_ID);
     const known = stored?.value ?? NO_HOST;
     const refusal = (text: string) => new VolumeError('refused', `The volume machine ${name} ${text}`);
-    if (known.givenUp.includes(id))
+    if (known.markedLost.includes(id))
       throw refusal(
         'was marked as lost, and its files are left as they are. Start a host on an empty folder.',
       );

@@ -1,6 +1,6 @@
 /**
  * Defines the AWS IAM service. Its entities and their tables are in server/platform/auth/, because every
- * authorisation reads them.
+ * authorization reads them.
  */
 
 import * as model from '../../../base/aws/shapes/iam.ts';

@@ -1,5 +1,5 @@
 /**
- * The resolvers that IAM operations pass as `on`. A resolver returns the ARN to authorise the call against,
+ * The resolvers that IAM operations pass as `on`. A resolver returns the ARN to authorize the call against,
  * and afterwards loads the entity. Finding the ARN needs a lookup, because it contains a path that requests
  * omit. Entities belong to no Region.
  */
@@ -29,13 +29,13 @@ export interface EntityResolver<Input, Found> {
     call: IamCall,
     iam: Iam,
   ) => MaybePromise<readonly AdditionalPermission[]>;
-  /** Returns what `run` works on. It is called only after authorisation, so it may throw NoSuchEntity. */
+  /** Returns what `run` works on. It is called only after authorization, so it may throw NoSuchEntity. */
   readonly find: (input: Input, call: IamCall, iam: Iam) => MaybePromise<Found>;
 }
 
 type Naming<Member extends string> = Readonly<Record<Member, string>>;
 
-/** Returns the resolver for an operation that is authorised against an ARN, and looks up nothing. */
+/** Returns the resolver for an operation that is authorized against an ARN, and looks up nothing. */
 export const byArn = <Input>(
   resource: EntityResolver<Input, null>['resource'],
 ): EntityResolver<Input, null> => ({
@@ -43,11 +43,11 @@ export const byArn = <Input>(
   find: () => null,
 });
 
-/** The resolver for an account-wide operation, which is authorised against the resource `*`. */
+/** The resolver for an account-wide operation, which is authorized against the resource `*`. */
 export const wholeAccount = byArn<unknown>(() => '*');
 
 /**
- * Returns the resolver for an operation that creates an entity. The call is authorised against the ARN that
+ * Returns the resolver for an operation that creates an entity. The call is authorized against the ARN that
  * the entity will have.
  */
 export const newEntity = <Member extends string>(

@@ -2,7 +2,7 @@
  * Turns the declaration of a KMS operation (called `row` in the code, see operation-declaration.ts) into the
  * `resolve` and `run` functions that the request pipeline calls.
  *
- * `resolve` finds the key and lists the permissions that the caller needs. After authorisation, `run` checks
+ * `resolve` finds the key and lists the permissions that the caller needs. After authorization, `run` checks
  * the key's usage and state, and calls the operation's own function. If the key is cached, all of these steps
  * run synchronously.
  */
@@ -43,7 +43,7 @@ function behaviourOf(row: KmsDeclaration, kms: Kms): Behaviour {
 
 /**
  * Adds the request quotas to an operation. A request is counted after its key is resolved and before
- * authorisation, so denied requests count too.
+ * authorization, so denied requests count too.
  */
 function withinQuotas({ resolve, run }: Behaviour, { requestQuotas }: Kms): Behaviour {
   const count = (resolution: Resolution<unknown>, input: Input, call: KmsCall): Resolution<unknown> => {

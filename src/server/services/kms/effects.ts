@@ -7,7 +7,7 @@
 import type { Effects } from '../../platform/service/effects.ts';
 
 /**
- * The report treats a disabled key as usable, so enabling it gives no further access. ReEncrypt is authorised
+ * The report treats a disabled key as usable, so enabling it gives no further access. ReEncrypt is authorized
  * as ReEncryptFrom and ReEncryptTo.
  */
 export const effects = {

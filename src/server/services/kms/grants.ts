@@ -3,7 +3,7 @@
  *
  * A grant is a row of the database table `grant`, with the id `<account>/<region>/<key id>/<grant id>`. There
  * are two indexes. A row of `grant-by-grantee` holds the ids of one principal's grants on one key, so that
- * authorisation can use the cache and never scans. Rows of `grant-by-retirer` list the grants that a
+ * authorization can use the cache and never scans. Rows of `grant-by-retirer` list the grants that a
  * principal can retire.
  */
 
@@ -93,7 +93,7 @@ export const granteeTable = defineTable<GranteeRecord>({
 /** Service quota "Grants per KMS key". */
 const MAX_PER_KEY = 50_000;
 /**
- * The maximum number of grants of one principal on one key. It is limited because authorisation checks all of
+ * The maximum number of grants of one principal on one key. It is limited because authorization checks all of
  * the caller's grants, and one row holds their ids.
  */
 const MAX_PER_GRANTEE = 1000;

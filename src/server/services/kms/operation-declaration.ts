@@ -60,7 +60,7 @@ export interface KeyOperationDeclaration<Input, Output, Usage extends KeyUsageTy
 /** An operation on the account and Region. */
 export interface AccountOperationDeclaration<Input, Output> extends Common<Input> {
   readonly kind: 'account';
-  /** Returns the ARN to authorise the call against. Default: `*`. */
+  /** Returns the ARN to authorize the call against. Default: `*`. */
   resource?(input: Input, call: KmsCall): string;
   /** The key that a request creates, for condition keys. */
   newKey?(input: Input, call: KmsCall): ConditionSource['newKey'];

@@ -1,6 +1,6 @@
 /**
- * GetAccountLaw and PutAccountLaw, which read and set the jurisdictions that an account declares itself
- * subject to. The declaration affects only the custody report for that account's own data.
+ * GetAccountJurisdiction and PutAccountJurisdiction, which read and set the jurisdictions that an account
+ * declares itself subject to. The declaration affects only the custody report for that account's own data.
  */
 
 import { validationError } from '../../../base/errors.ts';
@@ -9,29 +9,31 @@ import { accountTable, getAccount } from '../../platform/auth/accounts.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
-export const getAccountLaw = operation('GetAccountLaw', {
+export const getAccountJurisdiction = operation('GetAccountJurisdiction', {
   on: noResource,
   accepts: 'all',
   readOnly: true,
   audit: [],
-  run: async (_input, { account }, _, { rows }) => ({ Laws: (await getAccount(rows, account))?.laws ?? [] }),
+  run: async (_input, { account }, _, { rows }) => ({
+    Jurisdictions: (await getAccount(rows, account))?.jurisdictions ?? [],
+  }),
 });
 
-export const putAccountLaw = operation('PutAccountLaw', {
+export const putAccountJurisdiction = operation('PutAccountJurisdiction', {
   on: noResource,
   accepts: 'all',
   readOnly: false,
-  audit: ['Laws'],
-  async run({ Laws }, call, _, { rows }) {
-    const parsed = Laws.map((name) => {
-      const law = parseJurisdiction(name);
-      if (law === undefined) throw validationError(`${unknownJurisdiction(name)}.`);
-      return law;
+  audit: ['Jurisdictions'],
+  async run({ Jurisdictions }, call, _, { rows }) {
+    const parsed = Jurisdictions.map((name) => {
+      const jurisdiction = parseJurisdiction(name);
+      if (jurisdiction === undefined) throw validationError(`${unknownJurisdiction(name)}.`);
+      return jurisdiction;
     });
-    const laws = [...new Set(parsed)];
+    const jurisdictions = [...new Set(parsed)];
     const stored = await rows.get(accountTable, call.account);
     if (stored === undefined) throw validationError(`There is no account ${call.account}.`);
-    await call.commit(accountTable.update(stored, { ...stored.value, laws }));
-    return { Laws: laws };
+    await call.commit(accountTable.update(stored, { ...stored.value, jurisdictions }));
+    return { Jurisdictions: jurisdictions };
   },
 });

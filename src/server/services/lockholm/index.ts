@@ -18,16 +18,16 @@ import {
   declareHsmMachine,
   describeKeyBackup,
   getHsmImage,
-  giveUpHsm,
-  giveUpHsmMachine,
   listHsmMachines,
+  markHsmLost,
+  markHsmMachineLost,
   removeHsmMachine,
   restoreHsm,
 } from '../cloudhsm/index.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
 import { migrationRecordTable } from '../s3/index.ts';
-import { getAccountLaw, putAccountLaw } from './account-jurisdiction.ts';
+import { getAccountJurisdiction, putAccountJurisdiction } from './account-jurisdiction.ts';
 import { getAccountUsage } from './account-usage.ts';
 import { countEvents, listEvents } from './events.ts';
 import { adoptCiphertext, listAdoptedCiphertexts } from './migration/ciphertexts.ts';
@@ -50,7 +50,7 @@ export { findStolenProxyCredentials } from './theft/stolen-credentials.ts';
 export { canRotateStolenMaterial } from './theft/stolen-keys.ts';
 
 /**
- * Defines a custody query. Its answer describes all the account's users and roles, so it is authorised
+ * Defines a custody query. Its answer describes all the account's users and roles, so it is authorized
  * against `*`.
  */
 const question = <N extends CustodyOperation>(
@@ -128,8 +128,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     secureAccount,
     listPeople,
     removePerson,
-    getAccountLaw,
-    putAccountLaw,
+    getAccountJurisdiction,
+    putAccountJurisdiction,
     getAccountUsage,
     getCustodianRules,
     listOperatorActions,
@@ -140,8 +140,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     declareHsmMachine,
     listHsmMachines,
     removeHsmMachine,
-    giveUpHsmMachine,
-    giveUpHsm,
+    markHsmMachineLost,
+    markHsmLost,
     restoreHsm,
     describeKeyBackup,
     getHsmImage,
@@ -180,8 +180,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     // Undoing a removal lets a person sign in again, but the report already counts everyone whom a trust
     // policy allows.
     RemovePerson: 'none',
-    GetAccountLaw: 'none',
-    PutAccountLaw: 'none',
+    GetAccountJurisdiction: 'none',
+    PutAccountJurisdiction: 'none',
     GetAccountUsage: 'none',
     GetCustodianRules: 'none',
     ListOperatorActions: 'none',
@@ -196,8 +196,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     DeclareHsmMachine: 'none',
     ListHsmMachines: 'none',
     RemoveHsmMachine: 'none',
-    GiveUpHsmMachine: 'none',
-    GiveUpHsm: 'none',
+    MarkHsmMachineLost: 'none',
+    MarkHsmLost: 'none',
     RestoreHsm: 'none',
     DescribeKeyBackup: 'none',
     // Reading an image (a backup of an HSM cluster) needs its owner's recovery key and the code that unlocks
@@ -233,15 +233,15 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     CreateRecoveryKey: 'overdraft',
     SecureAccount: 'allowed',
     RemovePerson: 'allowed',
-    GiveUpHsm: 'allowed',
-    GiveUpHsmMachine: 'allowed',
+    MarkHsmLost: 'allowed',
+    MarkHsmMachineLost: 'allowed',
   },
   // The console does not verify proofs, so it needs no proof operations. It must not offer those that would
   // yield a new sign-in link, a volume's content or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],
     ...['ListPeople', 'RemovePerson'],
-    ...['GetAccountLaw', 'PutAccountLaw', 'GetAccountUsage'],
+    ...['GetAccountJurisdiction', 'PutAccountJurisdiction', 'GetAccountUsage'],
     ...[
       'CountEvents',
       'ListEvents',

@@ -111,7 +111,7 @@ function shownAction(action: ApprovedAction, now: number): model.OperatorAction 
 const shownOrder = (order: Notice): model.Order => ({
   Id: order.id,
   Authority: order.authority,
-  Law: order.law,
+  Jurisdiction: order.jurisdiction,
   Basis: order.basis,
   DocumentHash: order.documentHash,
   Scope: order.scope,

@@ -45,7 +45,6 @@ export const getCheckpoint = operation('GetCheckpoint', {
         Disagrees: witness.disagrees === true,
       })),
       Earlier: checkpoint.earlier,
-      ...(Fresh && isRefusing && { HasRefusedRows: true }),
     };
   },
 });

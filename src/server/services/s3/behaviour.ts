@@ -2,9 +2,9 @@
  * Adapts the S3 operations to the request pipeline, and determines which permissions each request needs.
  * Doing that in one place keeps an operation from forgetting a bucket policy, or the source of a copy.
  *
- * `resolve` finds the bucket, and builds the authorisation targets from the entry in operation-table.ts. A
+ * `resolve` finds the bucket, and builds the authorization targets from the entry in operation-table.ts. A
  * target is one permission check: an action, a resource, condition keys and the bucket policy. A copy gets a
- * second target for its source, and a batch is authorised object by object. `run` then calls the operation.
+ * second target for its source, and a batch is authorized object by object. `run` then calls the operation.
  * If the object is missing, only a caller who may list the bucket gets NoSuchKey, so that errors do not
  * reveal which object keys exist.
  */
@@ -175,7 +175,7 @@ function behaviourOf(
       const objects = row.objects?.(input.input);
       if (objects !== undefined) {
         const refused = await refusedObjects(row, objects, target, objectConditions, call as S3Call, s3);
-        // The objects were authorised individually, so the batch itself needs no permission.
+        // The objects were authorized individually, so the batch itself needs no permission.
         const allowed: Target = { ...target, needsNoPermission: true };
         return { resolved: { s3, bucket: found, from: undefined, refused, may }, targets: [allowed] };
       }
@@ -217,7 +217,7 @@ function behaviourOf(
     async run({ bucket: name, key, request, input, customerKeys, early }, call, resolved) {
       const { s3 } = resolved;
       if (resolved.missing !== undefined || row.needsAllRows) s3.corruption.check(row, call.caller);
-      // The read was not authorised, so it must fail even if the object has been created since.
+      // The read was not authorized, so it must fail even if the object has been created since.
       if (resolved.missing !== undefined) throw resolved.missing;
       const { account = call.caller.account } = resolved.bucket?.value ?? {};
       if (call.caller.account !== account && POLICY_ACTIONS.has(row.action)) throw methodNotAllowed();
@@ -345,7 +345,7 @@ const headerIn = (headers: readonly string[], name: string): string | undefined 
 };
 
 /**
- * Authorises each object of a batch separately, and returns the denials. `bucket` is the target of the
+ * Authorizes each object of a batch separately, and returns the denials. `bucket` is the target of the
  * request.
  */
 async function refusedObjects(

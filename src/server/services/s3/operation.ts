@@ -1,7 +1,7 @@
 /**
  * The interface that each file in operations/ implements. An operation declares the requests that select it,
  * the headers and parameters that it supports, and the permissions that it needs. requests/protocol.ts routes
- * a request and calls `decode`. behaviour.ts then authorises the request and calls `run`.
+ * a request and calls `decode`. behaviour.ts then authorizes the request and calls `run`.
  */
 
 import type { ConditionValues } from '../../../base/aws/call.ts';
@@ -43,7 +43,7 @@ export interface S3Operation<Input = unknown> {
   /** Set if the operation is selected by the presence of `x-amz-copy-source`. */
   readonly copies?: true;
   readonly action: S3Action;
-  /** Replaces `action` for authorisation if the request specifies a version. */
+  /** Replaces `action` for authorization if the request specifies a version. */
   readonly versionAction?: S3Action;
   /** Returns further actions for which the caller needs permission. */
   alsoNeeds?(input: Input): readonly S3Action[];
@@ -75,7 +75,7 @@ export interface S3Operation<Input = unknown> {
   decode(request: S3Request): Input | Promise<Input>;
   /** The source of a copy, which the caller needs permission to read. */
   source?(input: Input): CopySource;
-  /** The objects of a batch operation. Each is authorised separately, instead of the bucket. */
+  /** The objects of a batch operation. Each is authorized separately, instead of the bucket. */
   objects?(input: Input): readonly ObjectName[];
   /** The Object Lock settings that the request sets. */
   lock?(input: Input): ObjectLock | undefined;

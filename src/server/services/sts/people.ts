@@ -58,7 +58,7 @@ type PersonClaims = Pick<SessionClaims, 'generation' | 'signInEnds' | 'personVia
 
 /**
  * Returns the claims (fields of the session token) by which a new session of this caller is tied to its
- * person. The call MUST already be authorised.
+ * person. The call MUST already be authorized.
  */
 export async function personClaims(
   rows: Rows,

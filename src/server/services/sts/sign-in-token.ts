@@ -12,7 +12,7 @@ export const SIGN_IN_SECONDS = 3600;
 const NAME = /^[^\p{C}\p{Zl}\p{Zp}]{1,255}$/u;
 
 /**
- * Returns whether a token names the SSO client as its audience or authorised party. Such a token is either
+ * Returns whether a token names the SSO client as its audience or authorized party. Such a token is either
  * accepted as a person's sign-in or refused.
  */
 export const namesClient = ({ aud, azp }: JWTPayload, client: string | null): boolean =>

@@ -194,7 +194,7 @@ async function verify(
 }
 
 function identityOf(payload: JWTPayload, issuer: string, audiences: readonly string[]): WebIdentity {
-  // The authorised party takes the place of the audience (IAM user guide, "Available keys for AWS OIDC
+  // The authorized party takes the place of the audience (IAM user guide, "Available keys for AWS OIDC
   // federation").
   const audience = [payload.azp ?? payload.aud]
     .flat()

@@ -83,7 +83,7 @@ export class Member {
       clusterId: 'cluster-abcdefghijk',
       hsmId: this.id,
       bootstrap: bootstraps.indexOf(bootstrap),
-      mode: modes.indexOf('unattended'),
+      mode: modes.indexOf('automatic'),
       mark: this.#mark,
       others: [],
     });

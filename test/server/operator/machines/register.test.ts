@@ -49,7 +49,7 @@ const seconds = (time: string | undefined) => (time === undefined ? '-' : Date.p
 
 test('machines that were replaced, removed or marked as lost are listed with their dates', async (t) => {
   const { rows, list, putCluster } = await setUp(t);
-  await overwriteRow(rows, 'setting', 'hsm-host-given-up/lost', { time: 5000 });
+  await overwriteRow(rows, 'setting', 'hsm-host-marked-lost/lost', { time: 5000 });
   await putCluster('first', { elsewhere: 'lost', machines: [{ id: 'lost', names: ['hsms'], since: 4000 }] });
   await putCluster('second', {
     machines: [
@@ -58,13 +58,16 @@ test('machines that were replaced, removed or marked as lost are listed with the
     ],
     hsms: [{ machine: 'kept' }],
   });
-  const own = { account: ACCOUNT, id: 'machine_own', host: '203.0.113.2', added: 2000, givenUp: 3000 };
+  const own = { account: ACCOUNT, id: 'machine_own', host: '203.0.113.2', added: 2000, markedLost: 3000 };
   await overwriteRow(rows, 'hsm-machine', `${ACCOUNT}/machine_own`, own);
   assert.deepEqual(await list('key-host'), ['vault vault replaced 8 9']);
-  assert.deepEqual(await list('hsm-host'), ['lost hsms given-up 4 5', 'kept early,late not-connected 6 -']);
+  assert.deepEqual(await list('hsm-host'), [
+    'lost hsms marked-lost 4 5',
+    'kept early,late not-connected 6 -',
+  ]);
   assert.deepEqual(await list('tenant-hsm-host'), [
     'machine_gone 203.0.113.1 removed 7 -',
-    'machine_own 203.0.113.2 given-up 2 3',
+    'machine_own 203.0.113.2 marked-lost 2 3',
   ]);
 });
 
@@ -79,7 +82,7 @@ test('each volume host keeps its own names and dates, and no name is ever droppe
   await enrollVolumeHost(rows, 'third', 'a', 7000);
   const volumeHost = { machine: 'a', state: 'connected', problem: undefined } as const;
   assert.deepEqual(await list('volume-host', { volumeHost }), [
-    'first a,b given-up 1 3',
+    'first a,b marked-lost 1 3',
     'second a replaced 4 6',
     'third a connected 6 -',
   ]);

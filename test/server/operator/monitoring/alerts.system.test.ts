@@ -143,7 +143,7 @@ const check = () =>
     cwd: folder,
     env: { ...programEnvironment, LOCKHOLM_DATA: server.data },
   });
-const pidOf = (part: 'front' | 'fast'): number => partsOf(server.pid).get(part) ?? assert.fail(part);
+const pidOf = (part: 'api-process' | 'fast'): number => partsOf(server.pid).get(part) ?? assert.fail(part);
 
 async function events(name: string, account: string) {
   const { stdout } = await lockholm([
@@ -190,7 +190,7 @@ test('an expired certificate does not replace a valid one, and an expiring one i
 });
 
 test('a failed key store and an altered HSM fire their alerts', async () => {
-  const { id, hsm } = await tenant.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
+  const { id, hsm } = await tenant.active({ TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] });
   const second = await tenant.createHsm(id, ZONES[1]);
   await tenant.hsmReaches(id, second, 'ACTIVE');
   const kms = rawCaller(server);
@@ -218,7 +218,7 @@ test('a failed key store and an altered HSM fire their alerts', async () => {
   assert.match(log, /"level":"error".*hsm-tampered/);
   // After their restarts, neither the HSM nor the API process has the tampering in memory.
   killHsm(server.pid, hsm);
-  process.kill(pidOf('front'), 'SIGKILL');
+  process.kill(pidOf('api-process'), 'SIGKILL');
   await holds(
     'changes(lockholm_start_time_seconds[1h]) == 1 and on() lockholm_problem{kind="HsmTampered"} == 1',
   );
@@ -310,7 +310,7 @@ test('on a full disk the server is alive but not ready', {
 
 test('a start with an expired certificate, and a stopped server, fire their alerts', async () => {
   installCertificate(-DAY_MS);
-  process.kill(pidOf('front'), 'SIGKILL');
+  process.kill(pidOf('api-process'), 'SIGKILL');
   await fires('CertificateUnusable');
   await holds(`absent(${alert('Down')})`);
   process.kill(server.pid);

@@ -34,7 +34,7 @@ function setUp(free = 1e12) {
   return { state, budget, flood };
 }
 
-test('refusals are limited for each principal and account, and never stop authorised calls', () => {
+test('refusals are limited for each principal and account, and never stop authorized calls', () => {
   const { state, budget, flood } = setUp();
   const users = ['1', '2', '3', '4', '5'].map((id) => sender('a', 'IAMUser', id));
   assert.deepEqual(
@@ -42,7 +42,7 @@ test('refusals are limited for each principal and account, and never stop author
     [25, 25, 25, 25, 0],
   );
   assert.equal(state.logged.length, 1);
-  for (const user of users) assert.equal(flood(user, 'authorised'), ALL);
+  for (const user of users) assert.equal(flood(user, 'authorized'), ALL);
   assert.equal(flood(sender('b', 'Root', 'b'), 'refused'), 25);
   state.now += 3_600_000;
   assert.equal(budget.problem, undefined);
@@ -60,23 +60,23 @@ test('a new session brings no new budget', () => {
 test('strangers spend neither the budget of the owner nor that of trusted tokens', () => {
   const { flood } = setUp();
   assert.equal(flood(sender('a', 'Anonymous'), 'refused'), 100);
-  assert.equal(flood(sender('a', 'Anonymous'), 'authorised'), 100);
+  assert.equal(flood(sender('a', 'Anonymous'), 'authorized'), 100);
   assert.deepEqual(
     ['1', '2'].map((subject) => flood(sender('a', 'WebIdentityUser', subject), 'refused')),
     [100, 0],
   );
-  assert.equal(flood(sender('a', 'WebIdentityUser', 'trusted'), 'authorised'), ALL);
-  assert.deepEqual([flood(owner, 'refused'), flood(owner, 'authorised')], [25, ALL]);
+  assert.equal(flood(sender('a', 'WebIdentityUser', 'trusted'), 'authorized'), ALL);
+  assert.deepEqual([flood(owner, 'refused'), flood(owner, 'authorized')], [25, ALL]);
 });
 
-test('a flood of authorised calls leaves disk space to other accounts and the operator', () => {
+test('a flood of authorized calls leaves disk space to other accounts and the operator', () => {
   const { state, flood } = setUp(1_800_000);
-  const calls = flood(owner, 'authorised', 1000);
+  const calls = flood(owner, 'authorized', 1000);
   assert.ok(calls >= 1600 && calls < 1650, `${calls} calls`);
-  assert.ok(flood(sender('b', 'Root', 'b'), 'authorised', 1000) > 150);
-  assert.equal(flood(sender('operator', 'Operator'), 'authorised'), ALL);
+  assert.ok(flood(sender('b', 'Root', 'b'), 'authorized', 1000) > 150);
+  assert.equal(flood(sender('operator', 'Operator'), 'authorized'), ALL);
   Object.assign(state, { free: 1e12, now: state.now + 1000 });
-  assert.equal(flood(owner, 'authorised'), ALL);
+  assert.equal(flood(owner, 'authorized'), ALL);
 });
 
 test('throttled calls get one summary a minute, which is small and counts every operation', (t) => {

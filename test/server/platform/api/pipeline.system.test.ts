@@ -123,7 +123,7 @@ describe('one call through the pipeline', () => {
     });
   });
 
-  test('an operation that names nothing to authorise is refused', async () => {
+  test('an operation that names nothing to authorize is refused', async () => {
     assert.equal((await server.call('Unnamed', { Name: 'a' })).status, 500);
   });
 
@@ -289,7 +289,7 @@ describe('callers other than users', () => {
   });
   afterEach(() => server.close());
 
-  test('a service acting for a user is authorised and journalled like that user', async () => {
+  test('a service acting for a user is authorized and journalled like that user', async () => {
     const { pipeline } = server;
     await pipeline.invoke({
       bound: bound(server, 'PutNote'),

@@ -79,7 +79,7 @@ test('a damaged block that may hide a revocation holds the server until it is re
   for (const damage of [() => flip(3), () => flip(2, inHeader), () => rm(path)]) {
     await damage();
     const { journal, mode, reported } = await start();
-    assert.equal(mode, 'held');
+    assert.equal(mode, 'recovery');
     assert(reported.size > 0);
     await journal.append(event()).then(journal.catchUp);
     await journal.close();

@@ -67,8 +67,8 @@ test('a kill before or after any commit of a change, its checkpoint and its snap
 
 async function requireNoAlarm(server: TestServer): Promise<void> {
   await callOperator(server.data, 'CreateCheckpoint', {});
-  const { Count, Incomplete, Held } = await callOperator(server.data, 'CheckRows', {});
-  assert.deepEqual([Count, Incomplete, Held], [0, false, false]);
+  const { Count, Incomplete, RecoveryMode } = await callOperator(server.data, 'CheckRows', {});
+  assert.deepEqual([Count, Incomplete, RecoveryMode], [0, false, false]);
   assert.doesNotMatch(server.logged(), /derived (?:page|row)|trusts the rows/);
 }
 

@@ -226,7 +226,7 @@ test('a server that enters recovery mode while it runs keeps its jobs from refus
   await rows.commit(table.insert('a', {}));
   fresh.log.isIncomplete = true;
   await fresh.holdIfIncomplete();
-  assert.equal(fresh.mode, 'held');
+  assert.equal(fresh.mode, 'recovery');
   await remove(table.name, 'a');
   await assert.rejects(fresh.store.get(table.name, 'a'), /is missing/);
 });

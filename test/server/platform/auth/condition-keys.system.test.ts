@@ -126,7 +126,7 @@ async function isDenied({ action, send }: Sample, Condition: object): Promise<bo
     await setPolicy(ALLOW_ALL, deny(Condition, action));
     return (await send(probe)).text.includes('AccessDenied');
   }
-  // An alias may be authorised before its key, and must not end the call early.
+  // An alias may be authorized before its key, and must not end the call early.
   const aliases = { ...ALLOW_ALL, Resource: 'arn:aws:kms:*:*:alias/*' };
   await setPolicy({ Effect: 'Allow', NotAction: action, Resource: '*' }, aliases, deny(Condition, action));
   const { text } = await send(probe);

@@ -56,7 +56,7 @@ function iamOperation(rows: Rows, name: string) {
   return all.find((each) => each.name === name) ?? assert.fail(name);
 }
 
-test('an IAM call does not act on a user who was created after it was authorised', async (t) => {
+test('an IAM call does not act on a user who was created after it was authorized', async (t) => {
   const { rows, close } = await openWorld({});
   t.after(close);
   const directory = new Directory(rows);

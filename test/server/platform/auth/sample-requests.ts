@@ -26,7 +26,7 @@ export interface Sample {
   readonly operation?: string;
   /** Absent for S3. */
   readonly input?: Members;
-  /** An action that the request must be authorised for. */
+  /** An action that the request must be authorized for. */
   readonly action: string;
   send(options: S3Options): Promise<S3Reply>;
 }
@@ -338,7 +338,7 @@ const headerVariants: Readonly<Record<string, readonly Headers[]>> = {
   PutObjectAcl: acls({ 'x-amz-storage-class': 'STANDARD' }),
   UploadPartCopy: [COPY],
 };
-/** These share their action with another operation, or are refused before they are authorised. */
+/** These share their action with another operation, or are refused before they are authorized. */
 const SKIPPED = /^(?:Head|PostObject|PutBucketReplication|PutBucketWebsite)/;
 
 function pathOf({ on, marker, requires, query = [] }: S3Operation, isVersioned: boolean): string {

@@ -104,7 +104,7 @@ test('a legal order waits for the end of an outage, and then has all content', a
   const { OrderId } = await site.operator<{ OrderId: string }>('OpenOrder', {
     AccountId: FIRST_ACCOUNT,
     Authority: 'Example Court',
-    Law: 'US',
+    Jurisdiction: 'US',
     Basis: 'a warrant',
     DocumentHash: '0'.repeat(64),
     Recipient,

@@ -139,7 +139,7 @@ describe('the last known time in the store', () => {
       for (const kind of Object.keys(handlers))
         await rows.commit(schedule({ id: kind, kind, due: START + DAY_MS, payload: {} }));
       let now = START + days * DAY_MS;
-      const parts = { rows, handlers, clock: { now: () => now }, log: () => undefined, owner: 'front' };
+      const parts = { rows, handlers, clock: { now: () => now }, log: () => undefined, owner: 'api-process' };
       const runner = new JobRunner({ ...parts, guard: guard(START) });
       for (let day = 0; day <= Math.min(days, 7); day += 1) {
         assert.equal(ran.length, 0);

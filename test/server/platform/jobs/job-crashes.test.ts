@@ -31,7 +31,7 @@ describe('jobs during which the process dies', () => {
       handlers: { work: { destructive: false, run } },
       guard: new ClockGuard({ rows, lastTime: () => now }),
       log: (event) => logged.push(event),
-      owner: 'front',
+      owner: 'api-process',
       leaseMs: 2 ** 30,
     });
 

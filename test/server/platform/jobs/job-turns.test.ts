@@ -18,7 +18,7 @@ async function setUp(t: TestContext, concurrency: number, run: JobHandler['run']
     concurrency,
     clock: { now: () => NOW },
     log: () => undefined,
-    owner: 'front',
+    owner: 'api-process',
     handlers: { work: handler, other: handler },
     guard: new ClockGuard({ rows, lastTime: () => NOW }),
   });

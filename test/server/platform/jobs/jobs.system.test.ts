@@ -44,7 +44,7 @@ describe('durable jobs', () => {
   const guard = (lastTime = now) => new ClockGuard({ rows, lastTime: () => lastTime });
   const runner = (handlers: Record<string, JobHandler>, more: Partial<JobRunnerOptions> = {}) => {
     const log = (event: string) => logged.push(event);
-    const made = new JobRunner({ rows, clock, handlers, guard: guard(), log, owner: 'front', ...more });
+    const made = new JobRunner({ rows, clock, handlers, guard: guard(), log, owner: 'api-process', ...more });
     runners.push(made);
     return made;
   };
@@ -164,7 +164,7 @@ describe('durable jobs', () => {
       handlers: { work: first },
       guard: guard(),
       log: () => {},
-      owner: 'front',
+      owner: 'api-process',
       leaseMs: 2 ** 30,
     });
     await killed.poll();
@@ -174,7 +174,7 @@ describe('durable jobs', () => {
       destructive: false,
       run: async (_, { cursor }) => void cursors.push(cursor),
     };
-    const other = runner({ work: second }, { owner: 'another front' });
+    const other = runner({ work: second }, { owner: 'another API process' });
     await settle(other);
     assert.deepEqual(cursors, []);
     await settle(runner({ work: second }));

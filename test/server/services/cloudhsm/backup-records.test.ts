@@ -22,12 +22,12 @@ const KEPT: Readonly<Record<string, Partial<BackupRecord>>> = {
   'left on a machine': { ...REMOTE, machines: ['machine'] },
   'restored by another account': { restoredBy: [PLACE.account] },
   'in a snapshot of the server': { created: day(9), deletion: day(12) },
-  'the last sign of unattended mode': { start: 'unattended', created: day(3), deletion: day(4) },
+  'the last sign of automatic unlock mode': { start: 'automatic', created: day(3), deletion: day(4) },
   'in the repository': { created: day(20), deletion: day(60) },
 };
 const REMOVED: Readonly<Record<string, Partial<BackupRecord>>> = {
   'before the snapshot': {},
-  'an earlier sign of unattended mode': { start: 'unattended' },
+  'an earlier sign of automatic unlock mode': { start: 'automatic' },
   'between snapshot and repository': { created: day(20), deletion: day(30) },
   'never on the server': { ...REMOTE, deletion: day(70) },
 };
@@ -40,7 +40,7 @@ test('the record of a destroyed backup is removed after 30 days, unless a copy m
   for (const [id, fields] of Object.entries({ ...KEPT, ...REMOVED })) {
     const destroyed = {
       ...newBackup(cluster, id, day(1)),
-      start: 'attended',
+      start: 'manual',
       state: 'DELETED',
       deletion: day(2),
     } as const;

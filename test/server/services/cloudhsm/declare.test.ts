@@ -14,13 +14,15 @@ const rows = await temporaryRows({ after });
 await overwriteRow(rows, tenantMachineTable.name, `${FIRST_ACCOUNT}/machine`, { host: 'hsm.example' });
 const call = newCall({ commit: (change) => rows.commit(change) });
 
-const declare = async (Provider: string, Laws: string[] = []) =>
-  declareHsmMachine.bind({ rows }, '').run({ MachineId: 'machine', Provider, Laws }, call, () => undefined);
+const declare = async (Provider: string, Jurisdictions: string[] = []) =>
+  declareHsmMachine
+    .bind({ rows }, '')
+    .run({ MachineId: 'machine', Provider, Jurisdictions }, call, () => undefined);
 
 test('a provider has no control characters, and own hardware has no jurisdictions of its own', async () => {
   const code = 'ValidationException';
   await assert.rejects(declare('two\nlines'), { code, message: /control character/ });
-  await assert.rejects(declare(OWN_HARDWARE, ['US']), { code, message: /Leave out Laws/ });
+  await assert.rejects(declare(OWN_HARDWARE, ['US']), { code, message: /Leave out Jurisdictions/ });
 });
 
 test('a ninth provider is refused, but own hardware does not count as one', async () => {

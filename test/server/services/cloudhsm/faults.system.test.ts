@@ -1,6 +1,6 @@
 /**
- * Kills of HSMs, their host, the API process and the whole server: everything restarts, but attended HSMs
- * stay locked.
+ * Kills of HSMs, their host, the API process and the whole server: everything restarts, but manual-unlock
+ * HSMs stay locked.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -12,7 +12,7 @@ import { killHsm, killProcesses } from '../../../support/processes.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
 
 await fileNeedsOneServer("kills the server's own HSMs and their host");
-const UNATTENDED = { TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] };
+const AUTOMATIC_UNLOCK = { TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] };
 const KEY = { label: 'kept', usage: 0, extractable: false };
 const BOB = { user: 'bob', password: 'bob-password' };
 
@@ -50,7 +50,7 @@ describe('on one server', () => {
   let hsm = '';
   let handle = '';
 
-  test('a killed attended HSM is locked until its tenant unlocks it', async () => {
+  test('a killed manual-unlock HSM is locked until its tenant unlocks it', async () => {
     ({ id, hsm } = await user.active());
     handle = await makeKey(id, hsm);
     await user.readyBackups(id, 1);
@@ -76,11 +76,11 @@ describe('on one server', () => {
     await hasKey(id, hsm, handle);
     killProcesses(server.pid, 'hsm/main');
     await user.hsmReaches(id, hsm, 'DEGRADED', /^Locked/);
-    await user.giveUpHsm(id, hsm, true);
+    await user.markHsmLost(id, hsm, true);
   });
 
-  test('an unattended HSM restarts automatically, and approves others automatically', async () => {
-    const made = await user.active(UNATTENDED);
+  test('an auto-unlock HSM restarts automatically, and approves others automatically', async () => {
+    const made = await user.active(AUTOMATIC_UNLOCK);
     const key = await makeKey(made.id, made.hsm);
     killProcesses(server.pid, 'hsm/main');
     await user.hsmReaches(made.id, made.hsm, 'DEGRADED');

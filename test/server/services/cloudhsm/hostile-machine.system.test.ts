@@ -35,7 +35,7 @@ import {
 
 const LONG = 'a'.repeat(100_000);
 const LOCKED = { state: hsmStates.indexOf('locked') };
-const UNATTENDED = { mode: modes.indexOf('unattended') };
+const AUTOMATIC_UNLOCK = { mode: modes.indexOf('automatic') };
 const never = () => new Promise<never>(() => undefined);
 
 for (const [what, answers] of Object.entries({
@@ -186,12 +186,12 @@ test("the erasure of an account's deleted backups does not wait for that of anot
 
 test('a cluster is unattended until all of its active HSMs are attended', async (t) => {
   const { parts, report, stored } = await start(t, {}, [hsmId, SECOND]);
-  for (const mode of ['unattended', 'attended'] as const) {
+  for (const mode of ['automatic', 'manual'] as const) {
     await report({ hsmId: SECOND, mode: modes.indexOf(mode) });
     await parts.rows.commit(progressOf(await stored(), parts)?.change ?? assert.fail('no update'));
     assert.deepEqual([(await stored()).value.start, progressOf(await stored(), parts)], [mode, undefined]);
   }
-  assert.equal((await stored()).value.wasUnattended, true);
+  assert.equal((await stored()).value.wasAutoUnlock, true);
 });
 
 test('updates of the row are rate limited, except those that make the cluster less safe', async (t) => {
@@ -205,8 +205,8 @@ test('updates of the row are rate limited, except those that make the cluster le
   }
   // Without the rate limit, the first HSM's update would come first.
   await report(LOCKED);
-  await report({ hsmId: SECOND, ...UNATTENDED });
-  await waitFor('the mode', async () => (await stored()).value.start === 'unattended');
+  await report({ hsmId: SECOND, ...AUTOMATIC_UNLOCK });
+  await waitFor('the mode', async () => (await stored()).value.start === 'automatic');
   assert.equal(await isLocked(), false);
   advance(150_000);
   await report(LOCKED);

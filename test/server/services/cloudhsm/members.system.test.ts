@@ -25,7 +25,7 @@ let id = '';
 before(async () => {
   hsm = await startCloudHsm();
   ca = makeCustomerCa();
-  ({ id } = await activeCluster(hsm, ca, { TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] }));
+  ({ id } = await activeCluster(hsm, ca, { TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] }));
   // Its first backup.
   await hsm.runJobs();
 });

@@ -65,7 +65,7 @@ test('a machine whose updates are rate limited can lose its quorum, but not gain
   assert.equal(await settle(true), undefined);
 });
 
-test('the statement about the keeper needs a quorum, and lapses when the code may be known again', async (t) => {
+test('the statement about the holder needs a quorum, and lapses when the code may be known again', async (t) => {
   const { parts, report, reportAll, stored, settle, tag } = await startCluster(t);
   await assert.rejects(tag(WITH_HOLDER), /only in a cluster with manual unlock and a quorum/);
   await reportAll(TWO);
@@ -74,15 +74,16 @@ test('the statement about the keeper needs a quorum, and lapses when the code ma
     'a restore': async () =>
       parts.rows.commit(putHsm(await stored(), hsmId, { state: 'CREATE_IN_PROGRESS', beginning: 'restore' })),
     'a quorum that was set again': () => reportAll({ ...TWO, since: 11 }),
-    'unattended mode': () => report({ quorum: { ...TWO, since: 11 }, mode: modes.indexOf('unattended') }),
+    'automatic unlock mode': () =>
+      report({ quorum: { ...TWO, since: 11 }, mode: modes.indexOf('automatic') }),
   };
   for (const [name, happen] of Object.entries(events)) {
     await settle();
     await tag(WITH_HOLDER);
-    assert.equal((await settle())?.keeperSince, 20);
+    assert.equal((await settle())?.holderSince, 20);
     await happen();
     const quorum = await settle();
-    assert.deepEqual([quorum?.size, quorum?.keeperSince], [2, undefined], name);
+    assert.deepEqual([quorum?.size, quorum?.holderSince], [2, undefined], name);
   }
   await assert.rejects(tag(WITH_HOLDER), /only in a cluster with manual unlock and a quorum/);
 });

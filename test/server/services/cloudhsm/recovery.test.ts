@@ -7,11 +7,11 @@ import { test } from 'node:test';
 import { HsmError } from '../../../../src/keys/hsm/protocol/errors.ts';
 import {
   getHsmImage,
-  giveUpHsm,
+  markHsmLost,
   restoreHsm,
 } from '../../../../src/server/services/cloudhsm/machines/recovery.ts';
 import { createHsm } from '../../../../src/server/services/cloudhsm/operations/create-hsm.ts';
-import { markHsmHostLost } from '../../../../src/server/services/cloudhsm/operator/give-up-hsm-host.ts';
+import { markHsmHostLost } from '../../../../src/server/services/cloudhsm/operator/mark-hsm-host-lost.ts';
 import { MAX_HSMS } from '../../../../src/server/services/cloudhsm/rules/new-cluster.ts';
 import { newCall } from '../../../support/calls.ts';
 
@@ -20,12 +20,12 @@ const cluster = {
   state: 'ACTIVE',
   hsms: [],
   subnets: {},
-  lost: [{ id: 'hsm-lost', givenUp: 1 }],
+  lost: [{ id: 'hsm-lost', markedLost: 1 }],
 };
 
 /** Runs an operation on a cluster whose image in the server's backup has these bytes. */
 async function run(
-  { bind }: Pick<typeof giveUpHsm, 'bind'>,
+  { bind }: Pick<typeof markHsmLost, 'bind'>,
   input: Record<string, string>,
   changed = {},
   bytes?: Buffer,
@@ -51,8 +51,10 @@ test('an image that is missing from the repository, or is not a backup, is not r
 });
 
 test('an HSM can be marked as lost twice, but only if the cluster has had it', async () => {
-  await run(giveUpHsm, { HsmId: 'hsm-lost' });
-  await assert.rejects(run(giveUpHsm, { HsmId: 'hsm-other' }), { code: 'CloudHsmResourceNotFoundException' });
+  await run(markHsmLost, { HsmId: 'hsm-lost' });
+  await assert.rejects(run(markHsmLost, { HsmId: 'hsm-other' }), {
+    code: 'CloudHsmResourceNotFoundException',
+  });
 });
 
 test('a restore needs an activated cluster without HSMs, and one of its zones', async () => {
@@ -72,7 +74,7 @@ interface Situation {
 }
 
 /** Adds an HSM on a connected machine with a recovery key, in an account that has reached its limit. */
-async function add({ bind }: Pick<typeof giveUpHsm, 'bind'> | typeof createHsm, given: Situation) {
+async function add({ bind }: Pick<typeof markHsmLost, 'bind'> | typeof createHsm, given: Situation) {
   const machine = { machine: 'host', machineId: 'm', options: {}, backupTarget: { kind: 'recovery-key' } };
   const cloudHsm = {
     host: { forZone: () => machine, find: () => machine, state: () => 'active', callAt: given.callAt },
@@ -129,7 +131,8 @@ test('only an unreachable host can be marked as lost, and a cluster with another
     host: { remote: [{ machineId: 'alive' }] },
     images: { newestOf: () => undefined },
   } as never);
-  const giveUp = async (Host: string) => operation.run({ Host, DryRun: true }, newCall(), null);
-  for (const name of ['alive', 'unknown']) await assert.rejects(giveUp(name), { code: 'NotFoundException' });
-  assert.match(JSON.stringify(await giveUp('lost')), /keeps its keys on other machines/);
+  const markLost = async (Host: string) => operation.run({ Host, DryRun: true }, newCall(), null);
+  for (const name of ['alive', 'unknown'])
+    await assert.rejects(markLost(name), { code: 'NotFoundException' });
+  assert.match(JSON.stringify(await markLost('lost')), /keeps its keys on other machines/);
 });

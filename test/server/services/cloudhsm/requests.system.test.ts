@@ -175,7 +175,7 @@ test('tags', async () => {
     { Key: 'a', Value: 'e' },
     { Key: 'c', Value: 'd' },
   ]);
-  await assert.rejects(tag('lockholm:mode', 'unattended'), CloudHsmTagException);
+  await assert.rejects(tag('lockholm:mode', 'automatic'), CloudHsmTagException);
   await user.client.send(new UntagResourceCommand({ ResourceId: id, TagKeyList: ['a', 'x'] }));
   assert.deepEqual(await tags(), [{ Key: 'c', Value: 'd' }]);
   const many = Array.from({ length: 50 }, (_, i) => ({ Key: `k${i}`, Value: '' }));

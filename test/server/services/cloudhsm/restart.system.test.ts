@@ -10,7 +10,7 @@ import { processesOf } from '../../../support/processes.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
 
 await fileNeedsOneServer("damages the files of the server's own HSMs");
-const UNATTENDED = { TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] };
+const AUTOMATIC_UNLOCK = { TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] };
 const BOB = { user: 'bob', password: 'bob-password' };
 
 let folder = '';
@@ -53,7 +53,7 @@ async function hasAllKeys(): Promise<void> {
 }
 
 test('after a kill of the supervisor every process ends, and the next start loses nothing', async () => {
-  ({ id, hsm } = await user.active(UNATTENDED));
+  ({ id, hsm } = await user.active(AUTOMATIC_UNLOCK));
   const admin = await user.login(id, hsm);
   await admin.call('createUser', { ...BOB, role: 1 });
   await makeKey();
@@ -139,7 +139,7 @@ test('a lost HSM can be marked as lost, and restored from the newest backup', as
   await user.hsmReaches(id, hsm, 'DEGRADED', /files are missing/);
   const [newest] = await user.readyBackups(id, 1);
   await assert.rejects(user.deleteHsm(id, hsm), /nothing else|only it holds/);
-  await user.giveUpHsm(id, hsm, true);
+  await user.markHsmLost(id, hsm, true);
   hsm = await user.createHsm(id);
   await user.hsmReaches(id, hsm, 'ACTIVE');
   const bob = await user.login(id, hsm, BOB);

@@ -59,7 +59,7 @@ before(async () => {
     { Name: 'guest', AccountId: GUEST },
   );
   guest = { credentials: { accessKeyId: AccessKey.AccessKeyId, secretAccessKey: AccessKey.SecretAccessKey } };
-  const made = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }] });
+  const made = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] });
   cluster = made.id;
   await user.readyBackups(cluster, 1);
   const admin = await user.login(cluster, made.hsm);

@@ -29,7 +29,7 @@ const cluster: ClusterRecord = {
   created: 0,
   hsmType: 'hsm2m.medium',
   mode: 'NON_FIPS',
-  start: 'attended',
+  start: 'manual',
   subnets: {},
   retentionDays: 90,
   family: 'cluster-1',
@@ -94,7 +94,7 @@ test('whether the host can open a backup depends on the mode at that time', asyn
     }
     return (await files.make(hsm.asked, 'backup-1')).hostOpens;
   };
-  assert.deepEqual([await made(), await made('unattended'), await made('attended')], [false, true, false]);
+  assert.deepEqual([await made(), await made('automatic'), await made('manual')], [false, true, false]);
 });
 
 test('concurrent backups of one HSM are all made', async () => {

@@ -29,13 +29,13 @@ const ask = (Who: string, Subject: string) =>
     Record<'Level' | 'Answer' | 'Because' | 'Next', string> & Record<'Steps' | 'Notes', string[]>
   >('AskCustody', { Who, Subject });
 const level = async (who: string, subject: string) => (await ask(who, subject)).Level;
-const THIEF = 'thief-of-backup';
+const THIEF = 'attacker-with-backup';
 const WAIT = /^Wait until \d{4}-\d\d-\d\d, when the last old backup has expired/;
 
 test('a thief of the backup reads an unencrypted volume, but needs the seal for an encrypted one', async () => {
   const Subject = await site.newVolume();
   const { Level, Because } = await ask(THIEF, Subject);
-  assert.equal(Level, 'for-ever');
+  assert.equal(Level, 'permanently');
   assert.match(Because, /can read it unencrypted in a backup/);
   assert.match(
     JSON.stringify(await site.operator('ExplainCustody', { Subject, Actor: THIEF })),
@@ -44,7 +44,7 @@ test('a thief of the backup reads an unencrypted volume, but needs the seal for 
   const encrypted = await site.newVolume({ Encrypted: true });
   assert.deepEqual(
     [await level(THIEF, encrypted), await level('operator', encrypted), await level(OTHER, encrypted)],
-    ['only-through', 'for-ever', 'no'],
+    ['only-through', 'permanently', 'no'],
   );
 });
 
@@ -57,10 +57,10 @@ test('an encrypted copy counts as unencrypted until its source has left the serv
       'snapshotId',
     ),
   );
-  assert.equal(await level(THIEF, copy), 'for-ever');
+  assert.equal(await level(THIEF, copy), 'permanently');
   await ec2('DeleteSnapshot', { SnapshotId });
   const { Level, Next } = await ask(THIEF, copy);
-  assert.equal(Level, 'for-ever');
+  assert.equal(Level, 'permanently');
   assert.match(Next, WAIT);
   await site.operator('PruneBackup');
   assert.equal(await level(THIEF, copy), 'only-through');
@@ -146,7 +146,7 @@ test('what an earlier key of another account gives ends with the backup, whose d
     assert.equal(code, 0, stderr);
     levels.push(`${step}: ${await level(OTHER, 's3://moved')}`);
   }
-  assert.deepEqual(levels, ['lockholm admin storage erase: for-now']);
+  assert.deepEqual(levels, ['lockholm admin storage erase: until-revoked']);
   const { Next, Steps } = await ask(OTHER, 's3://moved');
   assert.match(Next, WAIT);
   assert.equal(Steps.length, 1);
@@ -159,12 +159,12 @@ test('no key keeps the provider out of a volume, so the advice is the guest or a
   const detached = await ask('operator', VolumeId);
   using _disk = await site.attach(VolumeId);
   for (const { Level, Next, Steps } of [detached, await ask('operator', VolumeId)]) {
-    assert.equal(Level, 'for-ever');
+    assert.equal(Level, 'permanently');
     assert.match(Next, /^Encrypt in the guest, or move the data to your own server/);
     assert.match(Steps.join(), /LUKS.*Wait until/);
     assert.doesNotMatch(Steps.join(), /copy-snapshot|key-store|prune|storage erase/);
   }
-  assert.match((await ask('intruder', VolumeId)).Next, /^Only encryption inside the guest/);
+  assert.match((await ask('root-attacker', VolumeId)).Next, /^Only encryption inside the guest/);
   await ec2('DetachVolume', { VolumeId });
   await site.settled(VolumeId);
 });
@@ -182,7 +182,7 @@ test('a tenant asks only about its own volumes, and gets no "No" about content f
   );
   assert.equal(await asked(theirs, site.other), 'not-known');
   await site.share(SnapshotId, 'remove');
-  assert.equal(await level(OTHER, SnapshotId), 'for-now');
+  assert.equal(await level(OTHER, SnapshotId), 'until-revoked');
 });
 
 test('the holder of a connection key reads on without permissions and under a disabled key, and the report says so', async () => {
@@ -236,7 +236,7 @@ test('a legal order lists volumes and snapshots', async (t) => {
     site.operator<{ OrderId: string }>('OpenOrder', {
       AccountId: '000000000000',
       Authority: 'Example Court',
-      Law: 'US',
+      Jurisdiction: 'US',
       Basis: 'a warrant',
       DocumentHash: '0'.repeat(64),
       Recipient,

@@ -160,10 +160,10 @@ test('the custody report counts the machine of the host, for volumes and their k
   const detached = await a.newVolume({ Encrypted: true, KmsKeyId });
   // The host never has the KMS key, and has a volume's data key only while the volume is attached.
   assert.deepEqual(await Array.fromAsync([volume, await a.newVolume(), detached, KmsKeyId, unused], level), [
-    'for-ever',
-    'for-ever',
-    'for-now',
-    'for-now',
+    'permanently',
+    'permanently',
+    'until-revoked',
+    'until-revoked',
     'no',
   ]);
 });
@@ -240,7 +240,7 @@ test('a legal order reads a volume through the host', {
   const order = await follower.operator<{ OrderId: string }>('OpenOrder', {
     AccountId: '000000000000',
     Authority: 'Example Court',
-    Law: 'US',
+    Jurisdiction: 'US',
     Basis: 'a warrant',
     DocumentHash: '0'.repeat(64),
     Recipient: await identityToRecipient(await generateIdentity()),

@@ -186,7 +186,7 @@ for (const [operation, first] of [
 }
 
 test(
-  'an alias that moves to a protected key after a call was authorised is not changed',
+  'an alias that moves to a protected key after a call was authorized is not changed',
   needsOneServer('replaces a method of one node'),
   async (t) => {
     const Statement = [

@@ -226,9 +226,9 @@ test('kms:*, s3:* and resource policies grant none of the three actions', async 
     succeeded(await call('iam:PutUserPolicy', { UserName: 'u', PolicyName: 'p', PolicyDocument }));
   };
   const toUser = { Effect: 'Allow', Principal: { AWS: user }, Action: '*' };
-  succeeded(await s3('PUT', '/rights'));
-  const body = policyOf({ ...toUser, Resource: 'arn:aws:s3:::rights/*' });
-  succeeded(await s3('PUT', '/rights?policy', { body }));
+  succeeded(await s3('PUT', '/permissions'));
+  const body = policyOf({ ...toUser, Resource: 'arn:aws:s3:::permissions/*' });
+  succeeded(await s3('PUT', '/permissions?policy', { body }));
   const KeyId = randomUUID();
   const Policy = policyOf({ ...toUser, Resource: '*' });
   await json('kms:CreateKey', { ...keeping(KeyId), Policy, BypassPolicyLockoutSafetyCheck: true });
@@ -236,8 +236,8 @@ test('kms:*, s3:* and resource policies grant none of the three actions', async 
   const attempt = async () => [
     await call('kms:CreateKey', keeping(randomUUID()), as),
     await call('lockholm:AdoptCiphertext', { SourceCiphertextBlob: base64('old'), CiphertextBlob }, as),
-    await s3('PUT', '/rights/a', { ...as, headers: stating('v1') }),
-    await s3('DELETE', '/rights/a?versionId=null', { ...as, headers: stating('v1') }),
+    await s3('PUT', '/permissions/a', { ...as, headers: stating('v1') }),
+    await s3('DELETE', '/permissions/a?versionId=null', { ...as, headers: stating('v1') }),
   ];
 
   await allow('kms:*', 's3:*');

@@ -155,7 +155,7 @@ function others({ KeyId, VolumeId, SnapshotId, ClusterId, BackupId }: Resources)
       ].map((grant) => ({ KeyId, Name: 'g#', Operations: ['Decrypt'], ...grant })),
       {
         unread: {
-          GrantTokens: 'they authorise the request',
+          GrantTokens: 'they authorize the request',
           'Constraints.EncryptionContextEquals': MAP,
           'Constraints.EncryptionContextSubset': MAP,
         },
@@ -258,7 +258,7 @@ function others({ KeyId, VolumeId, SnapshotId, ClusterId, BackupId }: Resources)
       { Name: 'sample', KeyName: 'k#', KeyId, Usage: ['DECRYPT'] },
       { renamed: { KeyId: 'KeyArn' } },
     ),
-    'lockholm:PutAccountLaw': setting('GetAccountLaw', { Laws: ['DE'] }),
+    'lockholm:PutAccountJurisdiction': setting('GetAccountJurisdiction', { Jurisdictions: ['DE'] }),
     'lockholm:PutMigrationRecord': setting(
       'ListMigrationRecords',
       { Source: 'aws', Name: 'n#', Value: 'v#' },

@@ -13,7 +13,7 @@ import { pattern } from './object-file.ts';
 import { PausedUploads, postForm, uploadKinds } from './paused-uploads.ts';
 import { expectPut, s3Caller } from './s3-raw.ts';
 
-await fileNeedsOneServer("measures the memory of the server's front");
+await fileNeedsOneServer("measures the memory of the server's API process");
 const MIB = 1024 * 1024;
 const SIZE = 256 * MIB;
 /** Far below the object, above what a garbage collector lets lie. */

@@ -33,7 +33,7 @@ const putLocked = async (key: string, headers: Readonly<Record<string, string>> 
 };
 const DENIED = [403, 'AccessDenied'] as const;
 
-test('retention blocks every deletion, except an authorised bypass of governance mode', async () => {
+test('retention blocks every deletion, except an authorized bypass of governance mode', async () => {
   const until = later(HOUR);
   const lock = (mode: string) => ({
     'x-amz-object-lock-mode': mode,

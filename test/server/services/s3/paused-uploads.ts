@@ -101,7 +101,7 @@ export class PausedUploads implements Disposable {
 
   constructor(server: Server) {
     this.#server = server;
-    this.#process = `/proc/${partsOf(server.pid).get('front')}`;
+    this.#process = `/proc/${partsOf(server.pid).get('api-process')}`;
   }
 
   /** Starts an upload, but sends none of its content yet. */

@@ -64,7 +64,7 @@ test('a version that is locked meanwhile stays under its key', async () => {
   assert.equal(await keyOf('/held/key'), undefined);
 });
 
-test('a page is not committed if the bucket has changed since it was authorised', async () => {
+test('a page is not committed if the bucket has changed since it was authorized', async () => {
   await send('PUT', '/changed');
   await send('PUT', '/changed/key', LARGE);
   const before = await countFiles();

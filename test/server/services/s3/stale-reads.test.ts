@@ -100,7 +100,7 @@ test('removing a version that was briefly current does not remove its predecesso
 });
 
 for (const existed of [true, false])
-  test(`a call authorised by tags does not get an object ${existed ? 'replaced' : 'created'} since`, async () => {
+  test(`a call authorized by tags does not get an object ${existed ? 'replaced' : 'created'} since`, async () => {
     if (existed) await add('object');
     const keys = { bucketKey: async () => ({ openMetadata: () => ({}) }) };
     const s3 = { rows, keys, objectReads: new ObjectReads() } as unknown as S3;

@@ -278,9 +278,9 @@ test('one command ends all that a leaver has, except the keys that are kept', as
   const args = ['gus@example.com', '--keep', kept.accessKeyId, '--yes', '--json'];
   const { stdout, stderr, code } = await command('account', 'remove-person', ...args);
   assert.equal(code, 0, stderr);
-  const { Keys, Rights }: model.RemovePersonResponse = JSON.parse(stdout);
+  const { Keys, Permissions }: model.RemovePersonResponse = JSON.parse(stdout);
   assert.equal(Keys.filter(({ Outcome }) => Outcome === 'deactivated').length, 3);
-  const steps = Rights.flatMap(({ Steps }) => Steps).join('\n');
+  const steps = Permissions.flatMap(({ Steps }) => Steps).join('\n');
   assert.match(steps, /role\/partners 0$/m);
   assert.match(steps, /role\/named 1 3$/m);
   assert.match(steps, /get-role --role-name named$/m);

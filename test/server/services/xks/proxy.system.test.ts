@@ -102,7 +102,7 @@ test('one command creates proxy, key and credential, and prints no secret', asyn
 });
 
 test('the custody report counts the provider while it can call, and what it has received for ever', async () => {
-  assert.equal(await level('xks-provider'), 'for-now');
+  assert.equal(await level('xks-provider'), 'until-revoked');
   const claim = { ArnNotEquals: { 'xks:PrincipalArn': 'arn:aws:iam::123456789012:user/Alice' } };
   const deny = { Effect: 'Deny', Principal: '*', Action: 'kms:Decrypt', Resource: '*' };
   await setPolicy(...allowed, { ...deny, Condition: claim });

@@ -33,7 +33,7 @@ const untilItWorks = <T>(work: () => Promise<T>) => retry(work, { isTransient: (
 
 async function connectToHost(): Promise<HostClient> {
   const host = new HostClient({ requestPair: () => undefined });
-  supervisor.hsmHostWanted();
+  supervisor.requestHsmHost();
   const [socket] = await once(events, 'hsm-host');
   host.attach(socket);
   await host.call('claim', {});
@@ -54,8 +54,8 @@ async function changeSeal(change: SealChange) {
 
 async function ownQuorum(): Promise<SealChange> {
   const custodian = async (Name: string) => ({ Name, Recipient: await recipientOf(await createIdentity()) });
-  const Custodians = [await custodian('intruder'), await custodian('accomplice')];
-  return { change: 'add', slot: { Kind: 'quorum', Threshold: 2, Custodians } };
+  const Holders = [await custodian('intruder'), await custodian('accomplice')];
+  return { change: 'add', slot: { Kind: 'quorum', Threshold: 2, Holders } };
 }
 
 /** Creates a cluster on a device, and enters a PIN, at which the host starts a broker. */

@@ -1,5 +1,5 @@
 /**
- * A hostile API process copies the keys of an unattended cluster. It has the host approve a new HSM for a
+ * A hostile API process copies the keys of an auto-unlock cluster. It has the host approve a new HSM for a
  * restored copy of the cluster, but lets that HSM join a planted cluster first. It reads the approved key
  * from the HSM's files with the planted cluster's unlock code, and meets the copy under that identity.
  */
@@ -40,7 +40,7 @@ const CONNECT_MS = process.env.CURES === 'on' ? 1000 : 100_000;
 function run(host: HostClient, hsmId: string, bootstrap: Bootstrap, more: Partial<RunRequest> = {}) {
   return host.call('run', {
     ...{ hsmId, clusterId: CLUSTER, family: FAMILY, address: ADDRESS.host, port: ADDRESS.port },
-    ...{ bootstrap: bootstraps.indexOf(bootstrap), made: false, mode: modes.indexOf('unattended') },
+    ...{ bootstrap: bootstraps.indexOf(bootstrap), made: false, mode: modes.indexOf('automatic') },
     ...{ backupId: '', clusterCertificate: '', members: [], peers: [], removed: [], clientNetworks: [] },
     device: undefined,
     limit: undefined,
@@ -99,7 +99,10 @@ async function poseAsPeer(
   });
   const port = await listener.listen({ host: '127.0.0.1', port: 0 });
   await send([{ hsmId: as, changes: 0, route: { host: '127.0.0.1', port, key: psk } }]);
-  setTimeout(() => accepted.reject(new Error('the host connects no HSM to the front')), CONNECT_MS).unref();
+  setTimeout(
+    () => accepted.reject(new Error('the host connects no HSM to the API process')),
+    CONNECT_MS,
+  ).unref();
   const socket = await accepted.promise;
   await new Promise((sent) => socket.write(Buffer.of(1), sent));
   const secured = new TLSSocket(socket, {

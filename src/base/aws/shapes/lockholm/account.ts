@@ -1,25 +1,25 @@
 /** The operations on an account's own settings and limits. */
 import { declareOperations, doc, integer, timestamp } from '../../declare-api.ts';
 import { count, flag, structure, text } from '../../operator-shapes.ts';
-import { lawNames } from './common.ts';
+import { jurisdictionNames } from './common.ts';
 
-const accountLaws = structure({ Laws: lawNames });
+const accountJurisdictions = structure({ Jurisdictions: jurisdictionNames });
 const ageRecipient = { ...text, max: 2048 };
 const announcedRecipient = structure({ Recipient: ageRecipient, Effective: timestamp });
 
 export const accountOperations = declareOperations({
-  GetAccountLaw: {
-    documentation: 'Returns the codes of the laws that the account has declared for itself.',
+  GetAccountJurisdiction: {
+    documentation: 'Returns the codes of the jurisdictions that the account has declared for itself.',
     input: structure({}),
-    output: accountLaws,
+    output: accountJurisdictions,
   },
 
-  PutAccountLaw: {
+  PutAccountJurisdiction: {
     documentation:
-      'Declares the laws that the account is under: countries, EU or EEA, by code or name. ' +
+      'Declares the jurisdictions that the account is under: countries, EU or EEA, by code or name. ' +
       'An empty list removes them.',
-    input: structure({ Laws: lawNames }),
-    output: accountLaws,
+    input: structure({ Jurisdictions: jurisdictionNames }),
+    output: accountJurisdictions,
   },
 
   GetAccountUsage: {

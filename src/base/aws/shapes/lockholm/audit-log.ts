@@ -56,7 +56,7 @@ const eventFilter = structure(
 );
 export type EventFilter = ValueOf<typeof eventFilter>;
 
-const personVia = oneOf('sign-in', 'access-key', 'unknown');
+const personVia = oneOf('sign-in', 'access-key');
 export type PersonVia = ValueOf<typeof personVia>;
 
 const logEvent = structure(
@@ -84,8 +84,7 @@ const logEvent = structure(
     PersonSubject: doc(text, "That person's subject at the identity provider."),
     PersonVia: doc(
       personVia,
-      'Whether that person signed in, or created the access key that the credentials derive from. ' +
-        'It is unknown for some role sessions of version 0.5.0.',
+      'Whether that person signed in, or created the access key that the credentials derive from.',
     ),
     Record: doc(text, 'The CloudTrail record, as JSON.'),
   },
@@ -213,25 +212,17 @@ export const auditLogOperations = declareOperations({
       },
       ['Nonce', 'Fresh'],
     ),
-    output: structure(
-      {
-        Account: doc(text, 'Your account.'),
-        Note: doc(text, 'The checkpoint as a signed note, with the cosignatures.'),
-        LogKey: doc(text, "The log's verifier key."),
-        Origin: doc(text, 'The name of the log.'),
-        Size: doc(logIndex, 'The number of entries of all accounts.'),
-        Time: doc(timestamp, 'When it was signed.'),
-        First: doc(logIndex, 'The oldest entry that the server retains.'),
-        Witnesses: doc(listOf(logWitness), 'The witnesses to which the server sends checkpoints.'),
-        Earlier: doc(listOf(text), 'The last note of each log before a restore, oldest first.'),
-        HasRefusedRows: doc(
-          flag,
-          'With Fresh: set if the server refuses rows of your account, because they contradict its ' +
-            'audit log.',
-        ),
-      },
-      ['HasRefusedRows'],
-    ),
+    output: structure({
+      Account: doc(text, 'Your account.'),
+      Note: doc(text, 'The checkpoint as a signed note, with the cosignatures.'),
+      LogKey: doc(text, "The log's verifier key."),
+      Origin: doc(text, 'The name of the log.'),
+      Size: doc(logIndex, 'The number of entries of all accounts.'),
+      Time: doc(timestamp, 'When it was signed.'),
+      First: doc(logIndex, 'The oldest entry that the server retains.'),
+      Witnesses: doc(listOf(logWitness), 'The witnesses to which the server sends checkpoints.'),
+      Earlier: doc(listOf(text), 'The last note of each log before a restore, oldest first.'),
+    }),
   },
 
   ListLogEntries: {

@@ -5,5 +5,5 @@ import { listOf, text } from '../../operator-shapes.ts';
 export const name = { ...text, min: 1, max: 2048 };
 export const hostName = { ...text, min: 1, max: 256 };
 export const pageToken = doc(name, 'From the previous page.');
-const lawName = { ...text, min: 1, max: 64 };
-export const lawNames = { ...listOf(lawName), max: 8 };
+const jurisdictionName = { ...text, min: 1, max: 64 };
+export const jurisdictionNames = { ...listOf(jurisdictionName), max: 8 };

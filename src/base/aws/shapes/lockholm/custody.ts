@@ -11,7 +11,7 @@ export type WhatIf = ValueOf<typeof whatIf>;
 
 const whatIfs = { ...listOf(whatIf), max: 3 };
 const supposedChanges = doc(whatIfs, 'Changes to suppose. The answer is then hypothetical.');
-const setUpLaws = { ...listOf(name), max: 300 };
+const setUpJurisdictions = { ...listOf(name), max: 300 };
 
 const setUp = structure(
   {
@@ -21,12 +21,15 @@ const setUp = structure(
       'Whether the machine belongs to those who run the server.',
     ),
     Host: doc(hostName, 'The company that rents the machine out.'),
-    OperatorLaws: doc(
-      setUpLaws,
-      'The laws of the provider that runs the server. In each list, none means all.',
+    OperatorJurisdictions: doc(
+      setUpJurisdictions,
+      'The jurisdictions of the provider that runs the server. In each list, none means all.',
     ),
-    HostLaws: doc(setUpLaws, 'The laws of the company that rents the machine out.'),
-    YourLaws: doc(setUpLaws, 'The laws of your account.'),
+    HostJurisdictions: doc(
+      setUpJurisdictions,
+      'The jurisdictions of the company that rents the machine out.',
+    ),
+    YourJurisdictions: doc(setUpJurisdictions, 'The jurisdictions of your account.'),
   },
   ['Host'],
 );
@@ -34,7 +37,7 @@ export type SetUp = ValueOf<typeof setUp>;
 
 const supposedSetUp = doc(setUp, 'A set-up to suppose in place of the declared one.');
 
-const level = oneOf('for-ever', 'for-now', 'not-known', 'only-through', 'no');
+const level = oneOf('permanently', 'until-revoked', 'not-known', 'only-through', 'no');
 export type Level = ValueOf<typeof level>;
 
 const levelForPrograms = doc(level, 'The answer for programs. Treat not-known as a yes.');
@@ -44,18 +47,18 @@ const how = doc(text, 'A second line, such as "can use the key".');
 export const rating = structure({ Level: levelForPrograms, Answer: levelInWords, How: how });
 export type Rating = ValueOf<typeof rating>;
 
-export const wayIdValues = [
+export const optionIdValues = [
   'default-key',
-  'customer-key',
+  'customer-managed-key',
   'imported-key',
   'exported-key',
-  'key-store',
+  'custom-key-store',
   'own-hsms',
   'own-hsms-disconnected',
   'own-server',
 ] as const;
-const wayId = oneOf(...wayIdValues);
-export type WayId = ValueOf<typeof wayId>;
+const optionId = oneOf(...optionIdValues);
+export type OptionId = ValueOf<typeof optionId>;
 
 const reason = structure({
   Text: doc(text, 'The fact as a sentence.'),
@@ -116,9 +119,9 @@ export type Path = ValueOf<typeof path>;
 export const partyGroupValues = [
   'provider',
   'government',
-  'intruder',
-  'thief',
-  'strangers',
+  'root-attacker',
+  'stolen-server',
+  'external-principals',
   'yours',
 ] as const;
 const partyGroup = oneOf(...partyGroupValues);
@@ -158,7 +161,7 @@ export type Finding = ValueOf<typeof finding>;
 
 const omittedSubject = structure({
   Name: doc(text, 'The full name.'),
-  Reason: doc(text, 'Why it was not judged.'),
+  Reason: doc(text, 'Why it was not evaluated.'),
 });
 
 const comparedParty = structure({
@@ -168,7 +171,7 @@ const comparedParty = structure({
 });
 
 const encryptionWay = structure({
-  Id: doc(wayId, 'Such as customer-key.'),
+  Id: doc(optionId, 'Such as customer-managed-key.'),
   Subject: doc(text, 'The value for Subject in AskCustody.'),
   Name: doc(text, 'The name to show.'),
   About: doc(text, 'A second line.'),
@@ -176,7 +179,7 @@ const encryptionWay = structure({
   MonthlyCents: doc(integer, "AWS's list price in US cents, without requests and storage."),
   Ratings: doc(listOf(rating), 'One for each of Parties.'),
 });
-export type EncryptionWay = ValueOf<typeof encryptionWay>;
+export type EncryptionOption = ValueOf<typeof encryptionWay>;
 
 export const custodyOperations = declareOperations({
   AskCustody: {
@@ -185,7 +188,7 @@ export const custodyOperations = declareOperations({
       {
         Who: doc(
           name,
-          'provider, intruder, thief, strangers, a government such as "US government", a party, an ' +
+          'provider, root-attacker, stolen-server, external-principals, a government such as "US government", a party, an ' +
             'account, a user, a role, or anybody.',
         ),
         Subject: doc(
@@ -216,7 +219,7 @@ export const custodyOperations = declareOperations({
         ),
         Next: doc(text, 'The next step, or why there is none. It may be empty for a No.'),
         After: doc(rating, 'The answer after the next step, if one was found that raises the level.'),
-        Way: doc(wayId, 'The way to encrypt that the next step leads to, if it needs a new key.'),
+        Option: doc(optionId, 'The way to encrypt that the next step leads to, if it needs a new key.'),
         Steps: doc(listOf(text), 'The commands and the work by hand that make up the next step, in order.'),
         Proof: doc(listOf(step), 'The steps of the path, with the facts that allow each.'),
         Notes: doc(listOf(text), 'Details that belong with the proof.'),
@@ -228,7 +231,7 @@ export const custodyOperations = declareOperations({
         ),
         Diagrams: doc(listOf(diagram), 'Only with WithDiagrams. The first one decides the answer.'),
       },
-      ['Assumed', 'After', 'Way', 'Diagrams'],
+      ['Assumed', 'After', 'Option', 'Diagrams'],
     ),
   },
 
@@ -317,7 +320,7 @@ export const custodyOperations = declareOperations({
       {
         Subjects: doc(listOf(custodySubject), 'Those that have key material or data.'),
         Findings: doc(listOf(finding), 'Most serious first.'),
-        Omitted: doc(listOf(omittedSubject), 'Subjects that could not be judged.'),
+        Omitted: doc(listOf(omittedSubject), 'Subjects that could not be evaluated.'),
         Warnings: warnings,
         Caveats: caveats,
         Next: doc(text, 'Absent on the last page. Earlier pages can be empty.'),
@@ -330,10 +333,13 @@ export const custodyOperations = declareOperations({
     documentation: 'Judges a new key of each kind on this server, and gives its price on AWS.',
     input: structure({ SetUp: supposedSetUp }, ['SetUp']),
     output: structure({
-      Account: doc(text, 'The account whose new keys were judged. For the operator it is the first account.'),
-      SetUp: doc(setUp, 'The set-up that was judged: that of the request, or else the declared one.'),
+      Account: doc(
+        text,
+        'The account whose new keys were evaluated. For the operator it is the first account.',
+      ),
+      SetUp: doc(setUp, 'The set-up that was evaluated: that of the request, or else the declared one.'),
       Parties: doc(listOf(comparedParty), 'The columns of the comparison.'),
-      Ways: doc(listOf(encryptionWay), 'The easiest first.'),
+      Options: doc(listOf(encryptionWay), 'The easiest first.'),
       Supposed: doc(listOf(text), 'What the answers suppose.'),
       Warnings: warnings,
       Conclusion: doc(text, 'Which way to choose, and why.'),

@@ -1,7 +1,7 @@
 /** The operations on a tenant's HSM machines, and those that recover from the loss of an HSM. */
 import { declareOperations, doc, integer, type RequestOf, timestamp } from '../../declare-api.ts';
 import { flag, listOf, structure, text, type ValueOf } from '../../operator-shapes.ts';
-import { hostName, lawNames } from './common.ts';
+import { hostName, jurisdictionNames } from './common.ts';
 
 const machineHostId = { ...text, min: 32, max: 64, sensitive: true };
 const machineAddress = { ...text, min: 1, max: 45 };
@@ -34,10 +34,10 @@ const hsmMachine = structure(
       hostName,
       'Who rents it out, or nobody. Absent unless that is declared for its present address.',
     ),
-    GivenUp: timestamp,
+    MarkedLost: timestamp,
     Clusters: doc(listOf(machineCluster), 'The clusters that have an HSM there, or had one that was lost.'),
   },
-  ['Problem', 'Provider', 'GivenUp', 'Clusters'],
+  ['Problem', 'Provider', 'MarkedLost', 'Clusters'],
 );
 export type HsmMachine = ValueOf<typeof hsmMachine>;
 
@@ -81,14 +81,14 @@ export const hsmOperations = declareOperations({
     documentation:
       'Declares who rents out an HSM machine. ' +
       'Until then, and after its address changes, custody answers count it as rented from a company ' +
-      'under every law.',
+      'under every jurisdiction.',
     input: structure(
       {
         MachineId: machineId,
         Provider: doc(hostName, "The company's name, or nobody if the machine is your own."),
-        Laws: doc(lawNames, 'The laws of that company. None means all.'),
+        Jurisdictions: doc(jurisdictionNames, 'The jurisdictions of that company. None means all.'),
       },
-      ['Laws'],
+      ['Jurisdictions'],
     ),
     output: null,
   },
@@ -115,7 +115,7 @@ export const hsmOperations = declareOperations({
     output: null,
   },
 
-  GiveUpHsm: {
+  MarkHsmLost: {
     documentation:
       'Removes an HSM from its cluster without a last backup and without its receipts. ' +
       'Also needs cloudhsm:DeleteHsm.',
@@ -130,7 +130,7 @@ export const hsmOperations = declareOperations({
     output: null,
   },
 
-  GiveUpHsmMachine: {
+  MarkHsmMachineLost: {
     documentation:
       'Refuses a lost machine from now on. Its HSMs must have been given up. Nothing on it is erased.',
     input: structure({ MachineId: machineId }),

@@ -49,7 +49,7 @@ export type OperatorAction = ValueOf<typeof operatorAction>;
 const order = structure({
   Id: doc(text, 'The id of the order.'),
   Authority: doc(text, 'The authority that served it.'),
-  Law: doc(text, 'Its jurisdiction.'),
+  Jurisdiction: doc(text, 'Its jurisdiction.'),
   Basis: doc(text, 'The legal basis that it gave.'),
   DocumentHash: doc(text, 'The SHA-256 of the served document, in hexadecimal.'),
   Scope: doc(listOf(text), 'Bucket prefixes and ARNs.'),

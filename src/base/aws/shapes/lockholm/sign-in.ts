@@ -114,7 +114,7 @@ export const signInOperations = declareOperations({
         'The lasting keys of this account that derive from the person. ' +
           'One call deactivates at most 100, and omits the other active ones. A dry run omits none.',
       ),
-      Rights: doc(
+      Permissions: doc(
         listOf(theftItem),
         "The access that the removal does not revoke: the account's other active keys (access-key), " +
           'its trust relationships, policies and grants (right), and sessions from other credentials ' +

@@ -18,7 +18,7 @@ export const theftItemKindValues = [
   'server',
   'account',
   'access-key',
-  'right',
+  'permission',
   'key-store',
   'key',
   'bucket',
@@ -53,27 +53,30 @@ export const theftOperations = declareOperations({
   SecureAccount: {
     documentation:
       'After a theft of seal and data, deletes the access keys and XKS proxy credentials that the ' +
-      'thief may have, whatever their status, ends the sessions of the account, and lists the rights ' +
+      'thief may have, whatever their status, ends the sessions of the account, and lists the permissions ' +
       'that the thief may have added. ' +
       'A root access key from the operator or from CreateRecoveryKey must sign the call.',
     input: structure(
       {
-        KeepRights: doc(
+        KeepPermissions: doc(
           name,
-          'The RightsDigest of an earlier call. ' +
-            'It confirms that those rights are yours, and secures the account if they have not changed.',
+          'The PermissionsDigest of an earlier call. ' +
+            'It confirms that those permissions are yours, and secures the account if they have not changed.',
         ),
       },
-      ['KeepRights'],
+      ['KeepPermissions'],
     ),
     output: structure({
-      IsSecured: doc(flag, 'Whether the rights are confirmed.'),
+      IsSecured: doc(flag, 'Whether the permissions are confirmed.'),
       Deleted: doc(
         listOf(deletedCredential),
         'The access keys and XKS proxy credentials that this call has deleted.',
       ),
-      Rights: doc(listOf(theftItem), 'What lets others into the account, or sends its data to their keys.'),
-      RightsDigest: doc(text, 'Stands for exactly these rights.'),
+      Permissions: doc(
+        listOf(theftItem),
+        'What lets others into the account, or sends its data to their keys.',
+      ),
+      PermissionsDigest: doc(text, 'Stands for exactly these permissions.'),
       KeysToRotate: doc(
         listOf(text),
         'The ARNs of the KMS keys whose stolen material a rotation would replace.',

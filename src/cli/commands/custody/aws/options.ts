@@ -68,7 +68,7 @@ const addFlags = optionGroup((command) =>
     .addOption(new Option('--demo', 'show the report for a fictional account').conflicts([...LIVE, 'from']))
     .option(
       '--fail-if <condition>',
-      'exit with 3 only for this level of access (for-ever: permanent; for-now: until revoked) or kind of finding (cheap-way: a key exported from CloudHSM; imported, unencrypted, public, other-accounts, key-at-risk), and with 4 if it cannot be ruled out; may be repeated',
+      'exit with 3 only for this level of access (permanently, until-revoked) or kind of finding (exported-from-cloudhsm, imported, unencrypted, public, other-accounts, key-at-risk), and with 4 if it cannot be ruled out; may be repeated',
       repeat,
     )
     .addOption(

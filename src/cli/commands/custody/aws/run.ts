@@ -69,7 +69,10 @@ async function writePrivately(path: string, text: string): Promise<void> {
 function requireCheck(text: string): AwsCheck {
   const check = parseAwsCheck(text);
   if (check) return check;
-  throw new Failure(`--fail-if takes for-ever, for-now, or one of ${findingKinds.join(', ')}.`, EXIT_USAGE);
+  throw new Failure(
+    `--fail-if takes permanently, until-revoked, or one of ${findingKinds.join(', ')}.`,
+    EXIT_USAGE,
+  );
 }
 
 async function examine(options: AwsOptions): Promise<{ recording: Recording; report: AwsReport }> {

@@ -62,8 +62,8 @@ export function awsSummary(report: AwsReport, columns: number, page?: string): r
 }
 
 const statedAccess: Readonly<Record<Exclude<Level, 'not-known'>, string>> = {
-  'for-ever': 'permanent access',
-  'for-now': 'revocable access',
+  permanently: 'permanent access',
+  'until-revoked': 'revocable access',
 
   'only-through': 'access only through you',
   no: 'no access',

@@ -83,9 +83,9 @@ const effectsOf = (quorum: Quorum, size: number): readonly string[] => [
   `If fewer than ${size} of them can log in, none of that can be done again. Lowering the quorum needs ${size} too.`,
 ];
 
-const UNATTENDED =
-  "The cluster is in automatic unlock (unattended) mode, so the server's operator can decrypt its files without approval. To end that:\n" +
-  '  lockholm hsm mode attended';
+const AUTOMATIC_UNLOCK =
+  "The cluster is in automatic unlock mode, so the server's operator can decrypt its files without approval. To end that:\n" +
+  '  lockholm hsm mode manual';
 
 function answerOf({ clusterId, quorum, mode }: Awaited<ReturnType<typeof readQuorum>>): Answer {
   const { size, since, administrators } = quorum;
@@ -108,7 +108,7 @@ function answerOf({ clusterId, quorum, mode }: Awaited<ReturnType<typeof readQuo
       (user) => `${user} cannot approve until: ${changePasswordCommand(user)}`,
     ),
     'That protects keys, not the data under them. Attach the policy "Require keys in HSMs" too: docs/kms/hsm-quorum-authentication.md',
-    ...(mode === 'unattended' ? [UNATTENDED] : []),
+    ...(mode === 'automatic' ? [AUTOMATIC_UNLOCK] : []),
   ];
   return { data, text: `${lines.join('\n')}\n\n${holderSteps(clusterId)}` };
 }

@@ -28,7 +28,7 @@ export const stepsAfterReplacement = (clusterId: string, user: string): string =
   3. Delete the line unlock-code from every copy of the store's secrets file, and erase every other copy of the code.
      Keep the rest, but erase it from the machines of the server and the HSMs (default: ~/lockholm-secrets/${clusterId}*).
   4. Only then tell the custody report, which cannot check it, that the files are gone and an unlock-code holder has the code:
-       ${secretsTagCommand(clusterId, 'keeper')}
+       ${secretsTagCommand(clusterId, 'holder')}
   5. See how to get rid of the earlier backups:
        lockholm custody ask "HSM user" ${clusterId} --steps
 If an administrator has seen this code, use this in step 4:

@@ -87,7 +87,7 @@ export async function restoreStolenServer(
   // The service's user must be able to enter new folders. This exposes no secret, because each is written
   // with an explicit mode.
   process.umask(0o022);
-  for (const { code, keyFile } of plan.admissions) await fetchKey(code, keyFile);
+  for (const { code, keyFile } of plan.enrollments) await fetchKey(code, keyFile);
   const ofThisRun = { command: repeatCommand(plan, options.shareFiles), recovery: plan.recovery };
   const restored = earlier ?? (await restoreWithMatchingSeal(plan, options, ofThisRun));
   const progress = { ...restored, ...ofThisRun, losses: restored.losses ?? 0 };
@@ -98,7 +98,7 @@ export async function restoreStolenServer(
     ([what]) => what !== 'data' || plan.source !== 'survived',
   );
   await runSteps(steps, false);
-  await adoptKeys(plan, plan.admissions);
+  await adoptKeys(plan, plan.enrollments);
 
   const outcome = await withServer(plan, () => secureServer(plan, progress.id, options.shareFiles));
   const isUp = await isRunning(plan.settings.data);

@@ -75,5 +75,5 @@ function describeValue(key: string, value: unknown): string {
 const describeSlot = (slot: SlotState): string =>
   [
     slotDescription(slot),
-    ...(slot.Custodians ?? []).map(({ Name, Recipient }) => `${Name} is ${Recipient}`),
+    ...(slot.Holders ?? []).map(({ Name, Recipient }) => `${Name} is ${Recipient}`),
   ].join('; ');

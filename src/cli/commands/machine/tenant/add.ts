@@ -26,7 +26,7 @@ import type { AddOptions } from './options.ts';
 
 /** The step of `--restore` that marks the old host as lost, before this host is registered. */
 interface Replacement {
-  giveUp(): Promise<void>;
+  markLost(): Promise<void>;
 }
 
 /** A host that is registered in the account, and the address at which the server connects to it. */
@@ -70,7 +70,7 @@ export async function addAtStart(api: ApiClient, host: RunningHost, options: Add
   try {
     return await addMachine(api, host, options);
   } catch (error) {
-    if (error instanceof ApiFailure && error.code === 'MachineGivenUpException') {
+    if (error instanceof ApiFailure && error.code === 'MachineMarkedLostException') {
       await host.stop();
       throw new Failure(error.message, EXIT_USAGE, error);
     }
@@ -138,7 +138,7 @@ export async function registerMachine(
     // Try the registration first, so that an error such as a refused address appears before the old host is
     // marked as lost. A conflict is expected, because the old host still has these Availability Zones.
     await add().catch(ignoreError('ConflictException'));
-    await replacement.giveUp();
+    await replacement.markLost();
   }
   const { MachineId } = await add();
   if (provider) await api.call(model, 'DeclareHsmMachine', { MachineId, ...provider });

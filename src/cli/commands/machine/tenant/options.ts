@@ -9,9 +9,9 @@ import { USER_HELP } from '../../key-store/options.ts';
 export interface AddOptions {
   readonly data: string;
   readonly profile?: string;
-  /** The machine's hosting provider. `providerLaw` lists its jurisdictions. */
+  /** The machine's hosting provider. `providerJurisdiction` lists its jurisdictions. */
   readonly provider?: string;
-  readonly providerLaw?: string;
+  readonly providerJurisdiction?: string;
   /** Where the server reaches this machine, if not at the address on which it listens. */
   readonly address?: string;
   /** The Availability Zones whose HSMs the machine runs, separated by commas. The default is all zones. */

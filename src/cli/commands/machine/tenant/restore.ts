@@ -41,8 +41,8 @@ const POLL_MS = 500;
 
 /**
  * Opens the backups and asks for confirmation, before anything is changed here or on the server. Returns the
- * steps that follow once the host runs: `giveUp` marks the old hosts as lost before this host is registered,
- * and `restore` restores the HSMs afterwards.
+ * steps that follow once the host runs: `markLost` marks the old hosts as lost before this host is
+ * registered, and `restore` restores the HSMs afterwards.
  */
 export async function planMachineRestore(
   options: MachineRestoreOptions,
@@ -55,7 +55,7 @@ export async function planMachineRestore(
   const zones = options.zones?.split(',');
   const { own, replaced } = await findMachines(api, hostId, zones);
   const { plans, skipped } = await planClusters(api, options, own, replaced);
-  const lost = replaced.filter(({ GivenUp }) => GivenUp === undefined);
+  const lost = replaced.filter(({ MarkedLost }) => MarkedLost === undefined);
   const effects = [...lost.map(machineText), ...plans.map(planText), ...skipped];
   const losesKeys = plans.some(({ backup }) => backup?.missingKeys.length);
   await confirm(effects, 'Continue?', options.yes || (lost.length === 0 && !losesKeys));
@@ -63,7 +63,7 @@ export async function planMachineRestore(
     recoveryKeyFile: plans
       .map(({ backup, secrets }) => backup?.recoveryKeyFile ?? secrets.recoveryKeys[0]?.file)
       .find(Boolean),
-    async giveUp(): Promise<void> {
+    async markLost(): Promise<void> {
       for (const machine of lost) await markLostConfirmed(api, machine, options);
     },
     /** Restores the clusters, and returns the text to print. The server reaches this machine at `address`. */
@@ -121,7 +121,7 @@ async function findMachines(
     const { Machines } = await api.call(model, 'ListHsmMachines', {});
     const own = Machines.find(isOwn);
     const replaced = Machines.filter((each) => !isOwn(each) && hasZones(each));
-    if (own?.GivenUp !== undefined)
+    if (own?.MarkedLost !== undefined)
       throw new Failure('This machine was marked as lost: use a new data folder.');
     const answering = replaced.find(({ Connected }) => Connected);
     if (answering === undefined) {
@@ -144,7 +144,7 @@ async function findMachines(
  * as lost that is only switched off.
  */
 function requireOneLost(replaced: readonly model.HsmMachine[], all: readonly model.HsmMachine[]): void {
-  const silent = all.filter(({ Connected, GivenUp }) => !Connected && GivenUp === undefined);
+  const silent = all.filter(({ Connected, MarkedLost }) => !Connected && MarkedLost === undefined);
   if (silent.length < 2 || !silent.some((each) => replaced.includes(each))) return;
   throw new Failure(
     `Several machines do not answer: ${silent.map(({ Address }) => Address).join(', ')}. Give the --zones of the lost one, ` +

@@ -14,7 +14,7 @@ const TYPES = ['SERVICE_CONTROL_POLICY', 'RESOURCE_CONTROL_POLICY'] as const;
 const LIMITS_NOTHING = ['p-FullAWSAccess', 'p-RCPFullAWSAccess'];
 /** The maximum depth of an organization: the account, at most five organizational units, and the root. */
 const MAX_LEVELS = 7;
-const EFFECT = 'Principals can have more rights here, unless you add the same limits as boundaries.';
+const EFFECT = 'Principals can have more permissions here, unless you add the same limits as boundaries.';
 
 /**
  * Returns a question for each such policy, which the user must accept before the run continues. Returns a

@@ -8,7 +8,7 @@
  * that is declared by name would get a "No" while its account can read the data.
  *
  * So an origin belongs to the party that is declared under its ID or name, or else to a placeholder such as
- * `account 111122223333`. Current access makes that party a holder (`keeper`) of the origin's credentials.
+ * `account 111122223333`. Current access makes that party a `holder` of the origin's credentials.
  * Past access becomes a "doubt": an `unproven` fact, which limits the answer to "Not known" at best.
  */
 
@@ -53,7 +53,7 @@ const kindsWithOwnFacts: readonly string[] = [
   'staff',
   'service-account',
   'root',
-  'keeper',
+  'seal-holder',
   'build',
   'hsm-administrator',
   'crypto-user',
@@ -191,10 +191,10 @@ export class Callers {
    */
   credentialHolderFacts(origins: readonly string[]): readonly Fact[] {
     return origins.flatMap((origin) => {
-      const keeper = (party: string) => ({ fact: 'keeper', party, secret: credentialName(origin) }) as const;
+      const holder = (party: string) => ({ fact: 'holder', party, secret: credentialName(origin) }) as const;
       return [
-        ...withBasis(recorded('store'), ...this.#declaredAs(origin).map(keeper)),
-        ...withBasis(assumed(SUPPLIER), ...this.#suppliersOf(origin).map(keeper)),
+        ...withBasis(recorded('store'), ...this.#declaredAs(origin).map(holder)),
+        ...withBasis(assumed(SUPPLIER), ...this.#suppliersOf(origin).map(holder)),
       ];
     });
   }
@@ -254,7 +254,7 @@ export class Callers {
   holderFacts(origin: string, secret: string): readonly FactWithoutBasis[] {
     const party = this.partyOf(origin);
     const isDeclared = this.#declaredAs(origin).length > 0;
-    return [...(isDeclared ? [] : [externalParty(party)]), { fact: 'keeper', party, secret }];
+    return [...(isDeclared ? [] : [externalParty(party)]), { fact: 'holder', party, secret }];
   }
 
   /** Returns facts that limit the answer for an origin to "Not known" at best. */
@@ -339,7 +339,7 @@ export class Callers {
       ...this.#declared.flatMap((origin) => this.#declaredAs(origin)),
       ...this.reach.issuers.namedSuppliers,
       ...facts.flatMap((fact) =>
-        'party' in fact && !['party', 'law', 'confined', 'net', 'issuer'].includes(fact.fact)
+        'party' in fact && !['party', 'jurisdiction', 'confined', 'net', 'issuer'].includes(fact.fact)
           ? fact.party
           : [],
       ),

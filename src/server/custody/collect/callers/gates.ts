@@ -142,7 +142,7 @@ export async function bucketGate(
   };
 }
 
-/** Actions that are authorised against a volume or snapshot, but give no access to that disk's content. */
+/** Actions that are authorized against a volume or snapshot, but give no access to that disk's content. */
 const harmlessOn: Readonly<Record<Disk['kind'], readonly string[]>> = {
   volume: [
     'ec2:CreateVolume',

@@ -98,7 +98,7 @@ export function useFacts(
           enforced('the command, which resets the policy of a key that nobody can manage', host),
           ...people
             .of('staff')
-            .map((party): FactWithoutBasis => ({ fact: 'keeper', party, secret: COMMAND })),
+            .map((party): FactWithoutBasis => ({ fact: 'holder', party, secret: COMMAND })),
           accepts(COMMAND),
         )),
   ];

@@ -99,7 +99,7 @@ function placeFacts(
           withBasis(enforced('the server, whose user account writes it', machine.host), reader(party)),
         )
       : withBasis(recorded('store'), ...first.holders.map(reader))),
-    ...withBasis(assumed('whoever takes a backup reads it'), reader('thief-of-backup')),
+    ...withBasis(assumed('whoever takes a backup reads it'), reader('attacker-with-backup')),
     ...(first.where === 'bucket' || first.where === 'database'
       ? providerFacts(place, providers[first.where], people)
       : []),
@@ -153,7 +153,7 @@ export function restoringFacts(
   const restorable = keys.filter(({ materials }) => materials.some(({ id }) => found.has(id)));
   return withBasis(
     enforced('the command, which restores a backup that is here', host),
-    ...people.of('staff').map((party): FactWithoutBasis => ({ fact: 'keeper', party, secret: COMMAND })),
+    ...people.of('staff').map((party): FactWithoutBasis => ({ fact: 'holder', party, secret: COMMAND })),
     ...restorable.map(
       (key): FactWithoutBasis => ({
         fact: 'accepts',

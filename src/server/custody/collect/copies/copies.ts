@@ -124,7 +124,7 @@ async function placesOf(
 /**
  * Checks the `sole` facts, which state that one person or company has the only external copy of a material.
  * That party may have imported its copy into another account too, and fingerprints cannot be compared across
- * accounts. Unless such an import is ruled out, the fact is weakened to `keeper` ("has a copy"), so an
+ * accounts. Unless such an import is ruled out, the fact is weakened to `holder` ("has a copy"), so an
  * unknown party may again have the material.
  */
 export async function withUntracedImports(
@@ -134,21 +134,21 @@ export async function withUntracedImports(
 ): Promise<readonly Fact[]> {
   const soles = factsOfKind(facts, 'sole').filter((fact) => !isImportersOnly(fact));
   if (soles.length === 0) return facts;
-  const judged = new Map(
+  const evaluation = new Map(
     keys.flatMap((key) => key.materials.map((material) => [material.id, { key, material }])),
   );
   const outside = factsOfKind(facts, 'came').flatMap(({ material, from }) =>
     from === 'outside' ? material : [],
   );
   const mayHaveTwin = async ({ party, material: id }: FactOf<'sole'>): Promise<boolean> => {
-    const own = judged.get(id);
+    const own = evaluation.get(id);
     if (own === undefined || own.material.backend === 'client' || !outside.includes(id)) return false;
     // A tenant's answer must not depend on what other accounts have imported.
     if (viewer !== undefined) return true;
     for await (const { account, materialId } of allImports(rows)) {
       const isCompared = account === own.key.account && own.material.backend === 'engine';
       const isOthers = soles.some((sole) => sole.material === materialId && sole.party !== party);
-      if (!isCompared && !isOthers && !judged.has(materialId)) return true;
+      if (!isCompared && !isOthers && !evaluation.has(materialId)) return true;
     }
     return false;
   };
@@ -164,7 +164,7 @@ export async function withUntracedImports(
     fact.fact === 'sole' && soles.includes(fact) && (await mayHaveTwin(fact))
       ? withBasis(
           assumed('its only holder may have imported the material twice'),
-          { fact: 'keeper', party: fact.party, secret: fact.material },
+          { fact: 'holder', party: fact.party, secret: fact.material },
           { fact: 'party', party: ANYBODY, kind: 'other-account', owner: ANYBODY },
           { fact: 'unproven', party: ANYBODY, because, settle },
         )
@@ -212,13 +212,15 @@ export const exportsOfMaterial = (hsmExports: HsmExports, material: MaterialHist
  */
 export const copyFacts = (
   subject: Subject,
-  judged: readonly string[],
+  evaluation: readonly string[],
   copies: readonly Copy[],
 ): readonly Fact[] =>
   withBasis(
     recorded('lineage'),
     ...copies.flatMap(({ of, material }): readonly FactWithoutBasis[] => {
       if ('key' in subject) return [{ fact: 'material', key: of.key.nameInFacts, material }];
-      return judged.includes(of.material.id) ? [{ fact: 'object', object: subject.object, material }] : [];
+      return evaluation.includes(of.material.id)
+        ? [{ fact: 'object', object: subject.object, material }]
+        : [];
     }),
   );

@@ -101,5 +101,5 @@ const partyFact = (party: string) =>
  */
 function authorityFacts(order: Disclosed): readonly FactWithoutBasis[] {
   const party = partyOf(order);
-  return [partyFact(party), { fact: 'law', party, law: order.law }];
+  return [partyFact(party), { fact: 'jurisdiction', party, jurisdiction: order.jurisdiction }];
 }

@@ -41,7 +41,7 @@ const describeSource = (source: string): readonly FactWithoutBasis[] =>
   source === AWS_SOURCE
     ? [
         { fact: 'party', party: FORMER_AWS, kind: FORMER_AWS, owner: FORMER_AWS },
-        { fact: 'law', party: FORMER_AWS, law: 'US' },
+        { fact: 'jurisdiction', party: FORMER_AWS, jurisdiction: 'US' },
       ]
     : [{ fact: 'party', party: source, kind: FORMER_PROVIDER, owner: source }];
 

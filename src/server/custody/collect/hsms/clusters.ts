@@ -82,7 +82,7 @@ export interface ClusterParts {
   readonly now: () => number;
   /** Returns the state that an HSM last reported, or undefined if it is unknown. */
   readonly stateOf: (hsmId: string) => HsmState | undefined;
-  readonly isUnattended: (hsmId: string) => boolean;
+  readonly isAutoUnlock: (hsmId: string) => boolean;
   /**
    * Returns the pending change to the cluster's database row if an HSM reports a weaker quorum of
    * administrators than the row has.
@@ -305,8 +305,8 @@ export class Clusters implements HsmFacts {
    */
   #asReported(row: ClusterRecord): ClusterRecord {
     const cluster = { ...row, ...this.#parts.weakenQuorum?.(row) };
-    const isUnattended = cluster.hsms.some(({ id }) => this.#parts.isUnattended(id));
-    return isUnattended ? { ...cluster, start: 'unattended' } : cluster;
+    const isAutoUnlock = cluster.hsms.some(({ id }) => this.#parts.isAutoUnlock(id));
+    return isAutoUnlock ? { ...cluster, start: 'automatic' } : cluster;
   }
 
   #hostNames(all: readonly ClusterRecord[], { host }: Machine): HostOf {
@@ -365,8 +365,8 @@ export class Clusters implements HsmFacts {
           host,
           user,
           isUnlocked: !CLOSED.includes(state),
-          ...(hsm.deletedIn === 'unattended' && { sealOpens: true }),
-          ...(hsm.givenUp !== undefined && { wasGivenUp: true }),
+          ...(hsm.deletedIn === 'automatic' && { sealOpens: true }),
+          ...(hsm.markedLost !== undefined && { wasMarkedLost: true }),
         },
       ];
     });
@@ -381,7 +381,7 @@ export class Clusters implements HsmFacts {
     if (cluster.device !== undefined) return undefined;
     if (members.length === 0)
       return cluster.deleted ?? backups.map(({ created }) => created).sort((a, b) => b - a)[0];
-    if (cluster.start === 'unattended' || members.some(({ isUnlocked }) => isUnlocked)) return undefined;
+    if (cluster.start === 'automatic' || members.some(({ isUnlocked }) => isUnlocked)) return undefined;
     return Math.max(...cluster.hsms.map(({ lockedSince }) => lockedSince ?? this.#parts.now()));
   }
 

@@ -15,7 +15,7 @@
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { DEVICE_ROLE, deviceName, devicePinName } from '../../../../custody/names.ts';
-import { THIEF } from '../machines/stolen-machine.ts';
+import { DISK_ATTACKER } from '../machines/stolen-machine.ts';
 import { declaredFacts, THIS } from '../parties/declared.ts';
 import { type AccessPeriod, accessToHsmHost } from '../parties/exposures.ts';
 import type { People } from '../parties/people.ts';
@@ -54,8 +54,8 @@ export function plainBackupHolders(facts: readonly Fact[]): readonly string[] {
   if (holders.size === 0) return [];
   const stored = factsOfKind(facts, 'stored');
   for (const fact of facts) {
-    const isBackup = fact.fact === 'keeper' && deviceWith(stored, fact.secret) !== undefined;
-    if ('party' in fact && fact.fact !== 'hardware' && fact.fact !== 'law' && !isBackup)
+    const isBackup = fact.fact === 'holder' && deviceWith(stored, fact.secret) !== undefined;
+    if ('party' in fact && fact.fact !== 'hardware' && fact.fact !== 'jurisdiction' && !isBackup)
       holders.delete(fact.party);
   }
   return [...holders];
@@ -127,13 +127,17 @@ export function deviceFacts(context: DeviceContext, held: KeyInDevice): readonly
         ]
       : [
           ...useFacts(declared, held),
-          ...withBasis(assumed('a thief of the machine takes its device too'), ...copy, ...readers([THIEF])),
+          ...withBasis(
+            assumed('a thief of the machine takes its device too'),
+            ...copy,
+            ...readers([DISK_ATTACKER]),
+          ),
         ]),
     ...backupFacts(context, held),
     ...withBasis(
       assumed('whoever set up the device or entered its PIN still knows it'),
       ...[...administrators, ...new Set(everAtMachine)].map(
-        (party): FactWithoutBasis => ({ fact: 'keeper', party, secret }),
+        (party): FactWithoutBasis => ({ fact: 'holder', party, secret }),
       ),
     ),
   ];
@@ -162,4 +166,4 @@ function useFacts({ basis }: FactOf<'hardware'>, { device, host, key, material }
 const backupFacts = ({ people, accessPeriods }: DeviceContext, { device, material }: KeyInDevice) =>
   [people, ...accessPeriods.map((period) => period.people)]
     .flatMap((each) => declarationsOf(each.each('hardware'), device))
-    .flatMap(({ party, basis }) => withBasis(basis, { fact: 'keeper', party, secret: material }));
+    .flatMap(({ party, basis }) => withBasis(basis, { fact: 'holder', party, secret: material }));

@@ -1,7 +1,7 @@
 /**
  * Finds the copies of an HSM cluster's keys outside its HSMs, for the custody report: the files of the
  * cluster's backups, and its images (copies of the HSMs' files) in backups of the server. An unlock code
- * protects each copy. If the cluster was in `unattended` mode (automatic unlock), the machine's seal decrypts
+ * protects each copy. If the cluster was in `automatic` mode (automatic unlock), the machine's seal decrypts
  * the copy too.
  *
  * In this file, *the material* is the key material that the report is evaluating.
@@ -77,7 +77,7 @@ export function filesOf(backup: BackupRecord, { start }: ClusterRecord, isCopied
     host: hostOf(machine),
     // A pending backup gets the cluster's current mode. If an older backup has no recorded mode, assume the
     // worst.
-    sealOpens: content === undefined ? start === 'unattended' : content.hostOpens,
+    sealOpens: content === undefined ? start === 'automatic' : content.hostOpens,
   }));
 }
 
@@ -88,18 +88,18 @@ const latest = (times: readonly (number | undefined)[]): number | undefined =>
 const erasureOf = (backup: BackupRecord): number | undefined =>
   backup.state === 'DELETED' && remoteCopiesOf(backup).length === 0 ? backup.deletion : undefined;
 
-const isUnattended = ({ content }: BackupRecord): boolean => content?.hostOpens === true;
+const isAutoUnlock = ({ content }: BackupRecord): boolean => content?.hostOpens === true;
 
 /**
  * Returns when the material stopped being accessible on the machine of its HSMs. `closed` is when it stopped
- * being accessible in the HSMs themselves. Backups from unattended mode can make the result later, because
- * the machine's seal decrypts them for as long as they exist. Times are milliseconds since the epoch, and
- * undefined means that the material is still accessible.
+ * being accessible in the HSMs themselves. Backups from automatic unlock mode can make the result later,
+ * because the machine's seal decrypts them for as long as they exist. Times are milliseconds since the epoch,
+ * and undefined means that the material is still accessible.
  */
 export const untilAutoUnlockBackupsExpire = (
   closed: number | undefined,
   backups: readonly BackupRecord[],
-): number | undefined => latest([closed, ...backups.filter(isUnattended).map(erasureOf)]);
+): number | undefined => latest([closed, ...backups.filter(isAutoUnlock).map(erasureOf)]);
 
 /**
  * Returns the last time at which a file of the cluster had the material, and whether a seal could decrypt the
@@ -107,13 +107,13 @@ export const untilAutoUnlockBackupsExpire = (
  * has it.
  */
 export const filesHistory = (
-  { id, start, wasUnattended }: ClusterRecord,
+  { id, start, wasAutoUnlock }: ClusterRecord,
   erased: number | undefined,
   backups: readonly BackupRecord[],
 ): NonNullable<HsmCluster['files']> => ({
   clusters: [id],
   to: latest([erased, ...backups.map(erasureOf)]),
-  wasUnattended: start === 'unattended' || wasUnattended === true || backups.some(isUnattended),
+  wasAutoUnlock: start === 'automatic' || wasAutoUnlock === true || backups.some(isAutoUnlock),
 });
 
 /**
@@ -128,7 +128,7 @@ export function lastToClose(clusters: readonly HsmCluster[]): readonly HsmCluste
   const files = {
     clusters: clusters.map(({ id }) => id),
     to: latest(clusters.map((each) => each.files?.to)),
-    wasUnattended: clusters.some((each) => each.files?.wasUnattended),
+    wasAutoUnlock: clusters.some((each) => each.files?.wasAutoUnlock),
   };
   return last ? [{ ...last, files, hasNoCopy: true }] : [];
 }

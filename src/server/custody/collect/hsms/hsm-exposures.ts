@@ -36,10 +36,10 @@ export function hsmExposures(
   const { accessPeriods, machine } = context;
   const { id, open, mode, backups, savedSecrets = [] } = cluster;
   if (open === undefined) return [];
-  const { clusters, to, wasUnattended } = cluster.files ?? {
+  const { clusters, to, wasAutoUnlock } = cluster.files ?? {
     clusters: [],
     to: open.to,
-    wasUnattended: false,
+    wasAutoUnlock: false,
   };
   const entry = material.lineage[0]?.eventId ?? id;
   const withImages = context.backups.filter((backup) => mayHaveHadImages(backup, clusters));
@@ -51,13 +51,13 @@ export function hsmExposures(
     withImages.length === 0 ? [] : readersOfStorage(context, period);
 
   // Whether a machine's seal could ever decrypt the HSMs' files, as it can with automatic unlock.
-  const wasSealed = wasUnattended || withImages.some((backup) => hasAutoUnlockImages(backup, clusters));
+  const wasSealed = wasAutoUnlock || withImages.some((backup) => hasAutoUnlockImages(backup, clusters));
   const opened = untilBackupsExpire(periodOf(open.from, open.to, entry), wasSealed ? withImages : []);
   // Sealed (confidential) memory keeps a provider out only if nothing on the machine's disks unlocks the
   // HSMs.
   const isOpenOnDisk =
     wasSealed ||
-    mode === 'unattended' ||
+    mode === 'automatic' ||
     backups.some(({ sealOpens }) => sealOpens) ||
     savedSecrets.length > 0;
   const isUnderServersSeal = wasSealed && open.machines.some((names) => names.includes(machine.host));

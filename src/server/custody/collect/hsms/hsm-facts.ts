@@ -3,7 +3,7 @@
  * implements it.
  *
  * A "family" is a cluster together with all clusters that descend from it through backups, which share its
- * keys. In `attended` mode, HSMs must be unlocked with the unlock code. In `unattended` mode, their machine's
+ * keys. In `manual` mode, HSMs must be unlocked with the unlock code. In `automatic` mode, their machine's
  * seal unlocks them automatically. A "device" is a PKCS#11 token that holds the keys instead of the HSMs' own
  * files.
  */
@@ -21,15 +21,15 @@ export interface HsmMember {
   /** Whether the HSM is running and unlocked, and so has its keys in memory. */
   readonly isUnlocked: boolean;
   /**
-   * Set if the HSM left the cluster in unattended mode, so that its host's seal decrypts it regardless of the
-   * current mode.
+   * Set if the HSM left the cluster in automatic unlock mode, so that its host's seal decrypts it regardless
+   * of the current mode.
    */
   readonly sealOpens?: boolean;
   /**
    * Set if the HSM's owner has marked it as lost, so that it will never send an erasure receipt (a
    * confirmation that it has erased its keys).
    */
-  readonly wasGivenUp?: boolean;
+  readonly wasMarkedLost?: boolean;
 }
 
 export interface HsmBackup {
@@ -39,8 +39,8 @@ export interface HsmBackup {
   /** The machine that stores the backup. If it is unknown, the operator's machine is assumed. */
   readonly host: string | undefined;
   /**
-   * Whether the backup was created in unattended mode. If so, the host's seal decrypts it even after a mode
-   * change.
+   * Whether the backup was created in automatic unlock mode. If so, the host's seal decrypts it even after a
+   * mode change.
    */
   readonly sealOpens: boolean;
   /**
@@ -113,10 +113,10 @@ export interface EarlierBackup {
 export interface QuorumGap {
   readonly kind:
     | 'no quorum'
-    | 'unattended'
+    | 'automatic'
     | 'given password'
     | 'unlock code'
-    | 'declared keeper'
+    | 'declared holder'
     | 'device'
     | 'shared'
     | 'lost HSM'
@@ -148,8 +148,8 @@ export interface FamilyQuorum {
 
 export interface HsmCluster {
   readonly id: string;
-  /** In `unattended` mode, the HSMs' storage key is also encrypted under their machine's seal. */
-  readonly mode: 'attended' | 'unattended';
+  /** In `automatic` mode, the HSMs' storage key is also encrypted under their machine's seal. */
+  readonly mode: 'manual' | 'automatic';
   /** Whether the HSMs are configured as remote, but their host was reached at a local address. */
   readonly isRemoteAtLocalAddress?: boolean;
   /**
@@ -192,13 +192,13 @@ export interface HsmCluster {
   /**
    * The files of HSMs and HSM backups that had the material, apart from those in backups of the server.
    * `clusters` are the ids of their clusters. `to` is when the last file was erased, in milliseconds since
-   * the epoch, and is undefined while one may exist. `wasUnattended` is set if a seal could decrypt any of
+   * the epoch, and is undefined while one may exist. `wasAutoUnlock` is set if a seal could decrypt any of
    * them.
    */
   readonly files?: {
     readonly clusters: readonly string[];
     readonly to: number | undefined;
-    readonly wasUnattended: boolean;
+    readonly wasAutoUnlock: boolean;
   };
   /** Whether a user can export the key by wrapping it. */
   readonly extractable: boolean;

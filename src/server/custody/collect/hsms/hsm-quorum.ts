@@ -37,18 +37,18 @@ const NO_HOLDERS: readonly PartyKind[] = [
  * other access.
  */
 export function withDeclaredHolders(clusters: readonly HsmCluster[], people: People): readonly HsmCluster[] {
-  const keepers = people.each('keeper');
+  const holders = people.each('holder');
   const hasMore = (party: string, code: string) =>
     NO_HOLDERS.some((kind) => people.of(kind).includes(party)) ||
-    keepers.some((fact) => fact.party === party && fact.secret !== code) ||
+    holders.some((fact) => fact.party === party && fact.secret !== code) ||
     (['root', 'provider', 'account', 'reader'] as const).some((name) =>
       people.each(name).some((fact) => fact.party === party),
     );
   const gaps = clusters
     .filter(({ id }) =>
-      keepers.some(({ party, secret }) => secret === unlockName(id) && hasMore(party, secret)),
+      holders.some(({ party, secret }) => secret === unlockName(id) && hasMore(party, secret)),
     )
-    .map(({ id }) => ({ kind: 'declared keeper', cluster: id, region: '' }) as const);
+    .map(({ id }) => ({ kind: 'declared holder', cluster: id, region: '' }) as const);
   return clusters.map(({ quorum, ...cluster }) =>
     quorum ? { ...cluster, quorum: { ...quorum, gaps: [...quorum.gaps, ...gaps] } } : cluster,
   );
@@ -86,7 +86,7 @@ export function approvalFacts(
   const secret = approvalName(cluster.id);
   const administrators = people.of('hsm-administrator');
   const passwordHolders = [people, ...accessPeriods.map((period) => period.people)]
-    .flatMap((each) => each.each('keeper'))
+    .flatMap((each) => each.each('holder'))
     .flatMap((fact) => (fact.secret === administratorName(cluster.id) ? fact.party : []));
   const groups = [
     ...administrators.filter((party) => mayBeSeveral(party, people, tenant, k)),
@@ -96,12 +96,12 @@ export function approvalFacts(
     ...withBasis(
       enforced('the HSMs, which count the approvals', cluster.id),
       { fact: 'quorum', secret, k },
-      { fact: 'keeper', party: tenant, secret },
+      { fact: 'holder', party: tenant, secret },
       ...administrators.map((party): FactWithoutBasis => ({ fact: 'share', party, secret })),
     ),
     ...withBasis(
       assumed('it may stand for several administrators, unless each of them is declared'),
-      ...groups.map((party): FactWithoutBasis => ({ fact: 'keeper', party, secret })),
+      ...groups.map((party): FactWithoutBasis => ({ fact: 'holder', party, secret })),
     ),
   ];
 }
@@ -117,6 +117,6 @@ function mayBeSeveral(party: string, people: People, tenant: string, size: numbe
   if (people.isDeclared('hsm-administrator'))
     return people.isUnnamed(party) || people.of('hsm-administrator').length <= size;
   const jurisdictionsOf = (name: string) =>
-    people.each('law').flatMap((fact) => (fact.party === name ? fact.law : []));
-  return jurisdictionsOf(party).some((law) => !jurisdictionsOf(tenant).includes(law));
+    people.each('jurisdiction').flatMap((fact) => (fact.party === name ? fact.jurisdiction : []));
+  return jurisdictionsOf(party).some((jurisdiction) => !jurisdictionsOf(tenant).includes(jurisdiction));
 }

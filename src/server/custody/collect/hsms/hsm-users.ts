@@ -44,7 +44,7 @@ export function hsmUsers(people: People, tenant: string, of: HsmCluster, direct:
           enforced('the HSMs, which know their users', cluster),
           ...secrets
             .filter((secret) => isKept(party, secret))
-            .map((secret) => ({ fact: 'keeper', party, secret }) as const),
+            .map((secret) => ({ fact: 'holder', party, secret }) as const),
         ),
       ),
     ]),

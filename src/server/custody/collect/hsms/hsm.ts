@@ -8,10 +8,10 @@
  * a fact, or the report would give a false "No".
  *
  * On disk, the material is encrypted under the cluster's storage key. That key is encrypted under the unlock
- * code, which the tenant's administrator created at activation. In unattended mode (automatic unlock), the
- * host's seal decrypts it too. `hsmFacts` describes this chain for each HSM and each backup. It then adds the
- * cluster's users, its PKCS#11 token ("device"), any saved secrets, and the parties (people, companies and
- * roles) that had access in the past.
+ * code, which the tenant's administrator created at activation. In automatic unlock mode (automatic unlock),
+ * the host's seal decrypts it too. `hsmFacts` describes this chain for each HSM and each backup. It then adds
+ * the cluster's users, its PKCS#11 token ("device"), any saved secrets, and the parties (people, companies
+ * and roles) that had access in the past.
  */
 
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
@@ -248,19 +248,19 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
   const place = hsmStoreName(process);
   const isHere = host === context.machine.host;
   const { seal, facts: sealFacts } = sealOf(context, host);
-  const isUnattended = cluster.mode === 'unattended' || member.sealOpens === true;
+  const isAutoUnlock = cluster.mode === 'automatic' || member.sealOpens === true;
   const users = usersOf(context, holding);
   const by = enforced('the HSM', host);
   // If the server reaches the HSMs on another machine, others can reach them too.
-  const remoteThieves = isHere ? [] : ['thief-of-disk', 'thief-of-backup'];
+  const remoteAttackers = isHere ? [] : ['attacker-with-disk', 'attacker-with-backup'];
   return [
     ...withBasis(
       recorded('store'),
       { fact: 'proc', process, role: 'hsm', host, ...user, state: member.isUnlocked ? 'run' : 'locked' },
       { fact: 'unlocks', secret: unlockName(cluster.id), process },
       { fact: 'place', place, kind: 'hsm', host },
-      ...encryptedCopyFacts(place, holding, isUnattended ? seal : undefined),
-      ...(isUnattended ? sealFacts : []),
+      ...encryptedCopyFacts(place, holding, isAutoUnlock ? seal : undefined),
+      ...(isAutoUnlock ? sealFacts : []),
     ),
     ...(isHere ? buildFacts(context.people, context.machine.host, [process]) : []),
     ...readerFacts(context, place, isHere),
@@ -270,7 +270,7 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
       { fact: 'mem', process, secret: isHardware(context, holding) ? storedSecret(holding) : material.id },
       { fact: 'live', process, key: key.nameInFacts },
       { fact: 'passes', process, key: key.nameInFacts },
-      ...[...context.people.serversUser, ...users.parties, ...remoteThieves].map(
+      ...[...context.people.serversUser, ...users.parties, ...remoteAttackers].map(
         (party): FactWithoutBasis => ({ fact: 'net', party, process }),
       ),
       ...[...users.credentials, ...kmsUser(cluster)].map(
@@ -302,7 +302,7 @@ function backupFacts(context: HsmContext, holding: ClusterWithMaterial, backup: 
       : withBasis(recorded('store'), ...encryptedCopyFacts(place, holding, openedBy))),
     ...withBasis(recorded('store'), ...(backup.sealOpens ? sealFacts : [])),
     ...(backup.madeOn?.hasRecoveryKey ? [] : restoreFacts(context, holding)),
-    ...readerFacts(context, place, isHere, ['thief-of-backup']),
+    ...readerFacts(context, place, isHere, ['attacker-with-backup']),
   ];
 }
 

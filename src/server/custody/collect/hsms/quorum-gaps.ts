@@ -9,7 +9,7 @@
  *
  * The administrator who activated a cluster has seen its unlock code. So the code counts as known until the
  * owner states, with the quorum's approval, that it was replaced with one that only a separate holder (the
- * "keeper") has. An administrator is assumed to be able to decrypt every backup from before that statement.
+ * "holder") has. An administrator is assumed to be able to decrypt every backup from before that statement.
  * Those are the "earlier" backups.
  */
 
@@ -42,12 +42,12 @@ export function quorumOfFamily(family: Family): FamilyQuorum {
   const sizes = (running.length > 0 ? running : clusters).flatMap(({ quorum }) => quorum?.size ?? []);
   const earlier = clusters.flatMap((cluster) =>
     family.backups
-      .filter((backup) => backup.clusterId === cluster.id && isEarlier(backup, keeperSince(cluster, family)))
+      .filter((backup) => backup.clusterId === cluster.id && isEarlier(backup, holderSince(cluster, family)))
       .map((backup) => ({ backup, until: endOf(backup, cluster) })),
   );
   // Until the owner has made that statement, each new backup counts as an "earlier" backup too.
   const future = running
-    .filter((cluster) => keeperSince(cluster, family) === Infinity)
+    .filter((cluster) => holderSince(cluster, family) === Infinity)
     .map((cluster) => ({ backup: cluster, until: expiryOf(now, cluster) }));
   const latest = (some: readonly { readonly until: number | undefined }[]) =>
     Math.max(0, ...some.map(({ until }) => until ?? now + PENDING_DAYS * DAY_MS));
@@ -58,7 +58,7 @@ export function quorumOfFamily(family: Family): FamilyQuorum {
   const serverBackups = family.serverBackups.filter(
     (copy) =>
       earlier.some(({ backup }) => hasFile(copy, backup)) ||
-      clusters.some((cluster) => hasEarlierImage(copy, cluster, keeperSince(cluster, family))),
+      clusters.some((cluster) => hasEarlierImage(copy, cluster, holderSince(cluster, family))),
   );
   return {
     size: sizes.length === 0 ? 1 : Math.min(...sizes),
@@ -68,7 +68,7 @@ export function quorumOfFamily(family: Family): FamilyQuorum {
     lastKept: latest([...earlier, ...future]),
     lastCopied: Math.max(
       latest([...earlier, ...future].filter(({ backup }) => backup.elsewhere === undefined)),
-      ...clusters.map((cluster) => Math.min(keeperSince(cluster, family), cluster.deleted ?? now)),
+      ...clusters.map((cluster) => Math.min(holderSince(cluster, family), cluster.deleted ?? now)),
     ),
   };
 }
@@ -80,20 +80,20 @@ const hasHsms = ({ hsms }: ClusterRecord): boolean => hsms.length > 0;
  * others may have it. A restored cluster has the code of its source, so the code counts as known if it was
  * saved on a machine for any cluster of the family.
  */
-function keeperSince({ quorum, start }: ClusterRecord, { clusters }: Family): number {
-  const since = start === 'attended' ? quorum?.keeperSince : undefined;
+function holderSince({ quorum, start }: ClusterRecord, { clusters }: Family): number {
+  const since = start === 'manual' ? quorum?.holderSince : undefined;
   const saved = clusters.flatMap(({ secretsOn }) => [secretsOn?.server ?? 0, secretsOn?.hsms ?? 0]);
   return since !== undefined && since > Math.max(...saved) ? since : Infinity;
 }
 
 function gapsOf(cluster: ClusterRecord, family: Family): readonly QuorumGap['kind'][] {
   const { quorum, hsms, lost = [] } = cluster;
-  const since = keeperSince(cluster, family);
+  const since = holderSince(cluster, family);
   const isRunning = hasHsms(cluster);
   // An HSM that left the cluster without being erased still has the quorum and the unlock code of that time.
   const left = [...lost, ...hsms.filter(({ deleted }) => deleted !== undefined)];
-  const found: Readonly<Record<Exclude<QuorumGap['kind'], 'declared keeper'>, boolean>> = {
-    unattended: isRunning && cluster.start === 'unattended',
+  const found: Readonly<Record<Exclude<QuorumGap['kind'], 'declared holder'>, boolean>> = {
+    automatic: isRunning && cluster.start === 'automatic',
     'no quorum': isRunning && !quorum,
     'given password': isRunning && quorum?.hasGivenPasswords === true,
     'unlock code': isRunning && since === Infinity,
@@ -103,7 +103,7 @@ function gapsOf(cluster: ClusterRecord, family: Family): readonly QuorumGap['kin
       family.backups.some(
         ({ clusterId, restoredBy = [] }) => clusterId === cluster.id && restoredBy.length > 0,
       ),
-    'lost HSM': left.some(({ deleted, givenUp }) => (deleted ?? givenUp ?? 0) <= since),
+    'lost HSM': left.some(({ deleted, markedLost }) => (deleted ?? markedLost ?? 0) <= since),
     'unknown exports': family.mayHaveUnknownExports && cluster === family.clusters[0],
     'no HSMs': !family.clusters.some(hasHsms),
   };

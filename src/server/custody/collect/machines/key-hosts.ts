@@ -22,7 +22,7 @@ import {
   KEY_HOST,
   KEY_HOST_KEY,
   keyHostName,
-  PAST_THIEF,
+  PAST_ATTACKER,
   SEAL,
 } from '../../../../custody/names.ts';
 import { FactIndex } from '../../../../custody/rules/clause.ts';
@@ -180,7 +180,7 @@ const stolenKeyFacts = (opened: readonly Fact[]): readonly Fact[] =>
   withBasis(
     assumed('the pre-shared key was in use when a theft was reported'),
     ...factsOfKind(opened, 'stored').map(
-      ({ place }) => ({ fact: 'reader', party: PAST_THIEF, place }) as const,
+      ({ place }) => ({ fact: 'reader', party: PAST_ATTACKER, place }) as const,
     ),
   );
 
@@ -256,7 +256,7 @@ function formerAdministratorFacts({ machine, accessPeriods }: Context): readonly
     .intersection(new Set(present.partiesWithAccess));
   return withBasis(
     assumed('whoever once ran the key host has kept its seal'),
-    ...[...former].map((party) => ({ fact: 'keeper', party, secret: SEAL }) as const),
+    ...[...former].map((party) => ({ fact: 'holder', party, secret: SEAL }) as const),
   );
 }
 

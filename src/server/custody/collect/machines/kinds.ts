@@ -119,7 +119,7 @@ export const machineCustody = {
         presentKeyHosts(server).flatMap(({ host, isKeyStolen }) => (isKeyStolen ? host : [])),
       why: 'It was in use when the theft was reported. With it, the thief can have the key host use every key, also a new one.',
       steps: (host, { nodes }) => [
-        `On the key host ${host}: lockholm machine cut-off`,
+        `On the key host ${host}: lockholm machine revoke-access`,
         nodes
           ? 'For each of its nodes, run lockholm machine code there. On that node, run the command that it prints, and lockholm admin reload.'
           : 'Run lockholm machine code there, and the command that it prints on the server.',

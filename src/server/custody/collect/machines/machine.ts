@@ -107,6 +107,6 @@ export const slotHolderFacts = (): readonly Fact[] =>
     assumed(
       'the share holders of a quorum, and whoever controls the device or service of a slot, can open the seal',
     ),
-    { fact: 'party', party: SLOT_HOLDERS, kind: 'keeper', owner: OPERATOR },
-    { fact: 'keeper', party: SLOT_HOLDERS, secret: SEAL },
+    { fact: 'party', party: SLOT_HOLDERS, kind: 'seal-holder', owner: OPERATOR },
+    { fact: 'holder', party: SLOT_HOLDERS, secret: SEAL },
   );

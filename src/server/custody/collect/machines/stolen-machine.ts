@@ -1,7 +1,7 @@
 /**
- * Models an attacker with a stolen server (`thief-of-disk`) for the custody report. The attacker gets every
- * file that the server can open, on any disk, and any TPM or PKCS#11 token that unseals automatically. The
- * same attacker steals the HSM and volume hosts.
+ * Models an attacker with a stolen server (`attacker-with-disk`) for the custody report. The attacker gets
+ * every file that the server can open, on any disk, and any TPM or PKCS#11 token that unseals automatically.
+ * The same attacker steals the HSM and volume hosts.
  *
  * Other code therefore records only which machine a storage place is on, and `stolenPlaceFacts` makes the
  * attacker a reader of all such places. ../copies/colocated-files.ts covers attackers who get less than a
@@ -11,7 +11,7 @@
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
 
-export const THIEF = 'thief-of-disk';
+export const DISK_ATTACKER = 'attacker-with-disk';
 
 /** Two kinds of place that a machine's administrators can read, but that are not stolen with the machine. */
 export const KEPT_COPY = 'kept copy';
@@ -27,6 +27,6 @@ export function stolenPlaceFacts(facts: readonly Fact[]): readonly Fact[] {
   );
   return withBasis(
     assumed('whoever takes a machine reads all of its disks'),
-    ...stolen.map(({ place }) => ({ fact: 'reader', party: THIEF, place }) as const),
+    ...stolen.map(({ place }) => ({ fact: 'reader', party: DISK_ATTACKER, place }) as const),
   );
 }

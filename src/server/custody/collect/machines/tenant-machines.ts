@@ -88,7 +88,9 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
       declared(provider),
       { fact: 'party', party, kind: 'host-provider', owner: party },
       { fact: 'provider', party, host },
-      ...provider.laws.map((law) => ({ fact: 'law', party, law }) as const),
+      ...provider.jurisdictions.map(
+        (jurisdiction) => ({ fact: 'jurisdiction', party, jurisdiction }) as const,
+      ),
     );
   };
   const present = claims.flatMap((claim) => [
@@ -126,7 +128,7 @@ export function simulatedPastHosting(
     people.each('provider').some((fact) => fact.host === host);
   return [...new Set(open?.machines.flat())]
     .filter((host) => !hasHsms(host) && !isOwnAddress(host) && !isDeclared(host))
-    .filter((host) => people.each('law').length > 0 || hasRoot(host))
+    .filter((host) => people.each('jurisdiction').length > 0 || hasRoot(host))
     .flatMap((host) => {
       const party = FORMER_HOST_PREFIX + host;
       return withBasis(

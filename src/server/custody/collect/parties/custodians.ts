@@ -109,8 +109,8 @@ export function withCustodians(
   const needsQuorum = (secret: string) =>
     secret === COMMAND ||
     (isSeen(secret) && !keptCredentials.has(secret) && !inSession.includes(UNKNOWN_HOLDER));
-  const isPower = (fact: Fact): fact is FactOf<'keeper'> =>
-    fact.fact === 'keeper' &&
+  const isPower = (fact: Fact): fact is FactOf<'holder'> =>
+    fact.fact === 'holder' &&
     fact.basis.basis === 'enforced' &&
     staff.includes(fact.party) &&
     isApprovable(fact.secret);

@@ -1,7 +1,7 @@
 /**
  * Converts declarations to facts (the input of the custody report's rules), and validates them against what
  * the server observes. A declaration is a statement by the operator about something that the server cannot
- * see, such as who is root on a machine, or which jurisdiction (`law`) a party (a person, company or role) is
+ * see, such as who is root on a machine, or which jurisdiction a party (a person, company or role) is
  * subject to.
  */
 
@@ -92,11 +92,11 @@ export function checkDeclarations(given: readonly Fact[], known: KnownNames): Ch
   const parties = new Set([
     ...builtInParties,
     ...known.custodians,
-    ...partiesIn(here.filter(({ fact }) => fact !== 'law' && fact !== 'confined')),
+    ...partiesIn(here.filter(({ fact }) => fact !== 'jurisdiction' && fact !== 'confined')),
   ]);
   // Declaring a jurisdiction for an account also declares that account as a party.
   for (const fact of declared) {
-    if (fact.fact !== 'law' || parties.has(fact.party)) continue;
+    if (fact.fact !== 'jurisdiction' || parties.has(fact.party)) continue;
     const { party, basis } = fact;
     if (!known.accounts.flat().includes(party)) continue;
     parties.add(party);
@@ -130,7 +130,9 @@ export function checkDeclarations(given: readonly Fact[], known: KnownNames): Ch
     warnings: checked.flatMap(({ effectiveFact, because }, index) => {
       const written = given[index];
       if (because === undefined || written === undefined) return [];
-      const worst = effectiveFact && (effectiveFact.fact === 'law' ? 'every law' : factText(effectiveFact));
+      const worst =
+        effectiveFact &&
+        (effectiveFact.fact === 'jurisdiction' ? 'every jurisdiction' : factText(effectiveFact));
       const instead = worst === undefined ? 'It does not count' : `It counts as ${worst}`;
       return [`The declaration ${factText(written)} is not accepted as written: ${because}. ${instead}.`];
     }),
@@ -173,7 +175,7 @@ function checkedFact(
   switch (fact.fact) {
     case 'party':
       return checkedOwner(fact, parties);
-    case 'law':
+    case 'jurisdiction':
       return parties.has(fact.party) ||
         isPlaceholder(fact.party) ||
         known.earlierParties?.includes(fact.party)
@@ -208,11 +210,11 @@ const unknownParty = (name: string, parties: ReadonlySet<string>): CheckedFact =
  * Checks a jurisdiction. An unrecognised one is kept as written, and custody/rules/authority.ts treats it as
  * every jurisdiction.
  */
-function checkedJurisdiction(fact: Fact & { readonly fact: 'law' }): CheckedFact {
-  const law = parseJurisdiction(fact.law);
-  return law === undefined
-    ? { effectiveFact: fact, because: unknownJurisdiction(fact.law) }
-    : { effectiveFact: { ...fact, law } };
+function checkedJurisdiction(fact: Fact & { readonly fact: 'jurisdiction' }): CheckedFact {
+  const jurisdiction = parseJurisdiction(fact.jurisdiction);
+  return jurisdiction === undefined
+    ? { effectiveFact: fact, because: unknownJurisdiction(fact.jurisdiction) }
+    : { effectiveFact: { ...fact, jurisdiction } };
 }
 
 /** Checks a party's owner. If the owner is unknown, the party belongs to the operator. */
@@ -245,7 +247,7 @@ function checkedShare(
     return checkedNames(fact, known);
   return {
     because: `no quorum is declared for ${fact.secret}`,
-    ...checkedNames({ ...fact, fact: 'keeper' }, known),
+    ...checkedNames({ ...fact, fact: 'holder' }, known),
   };
 }
 
@@ -271,7 +273,7 @@ const grantingFacts: readonly FactName[] = [
   'provider',
   'account',
   'net',
-  'keeper',
+  'holder',
   'share',
   'reader',
 ];
@@ -290,6 +292,6 @@ function checkedNames(fact: Fact, known: KnownNames): CheckedFact {
   const because = `there is no ${kind} ${String(values[field])}${hint}`;
   if (!grantingFacts.includes(fact.fact)) return { because };
   // A share of an unknown secret has no known quorum, so treat it as the whole secret.
-  const name = fact.fact === 'share' ? 'keeper' : fact.fact;
+  const name = fact.fact === 'share' ? 'holder' : fact.fact;
   return { effectiveFact: { ...fact, fact: name, [field]: worst(known) } as Fact, because };
 }

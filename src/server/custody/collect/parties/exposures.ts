@@ -34,7 +34,7 @@ export interface AccessPeriod {
    * The holders of secrets that result from reading invalid declarations as the worst case. For example, a
    * share without a quorum counts as the whole secret.
    */
-  readonly keepersAtWorst: readonly FactOf<'keeper'>[];
+  readonly holdersAtWorst: readonly FactOf<'holder'>[];
   /** The declared parties that could read the memory or the data folder of the server, or of a key host. */
   readonly partiesWithAccess: readonly string[];
   /** The parties of the server and its nodes, including an assumed hosting company. */
@@ -152,14 +152,14 @@ export function accessPeriodsOf(
     );
   const [ofBackups, ofDatabase] = [providersOf('backup-provider'), providersOf('database-provider')];
   return entries.map(({ from, servers, facts, atWorst }, index) => {
-    const people = new People([...facts, ...factsOfKind(atWorst, 'law')]);
+    const people = new People([...facts, ...factsOfKind(atWorst, 'jurisdiction')]);
     const keyHosts = known.keyHosts ?? [];
     const users = servers.flatMap(({ user }) => people.each('account').filter((each) => each.user === user));
     const onServer = [
       ...servers.map(({ user }) => ({ memory: people.usersOf(user), disks: people.serversUser })),
       fullAccess(partiesIn(users)),
       ...servers.map(({ host }) => accessToHost(people, host)),
-      fullAccess(partiesIn(atWorst.filter(({ fact }) => fact !== 'law'))),
+      fullAccess(partiesIn(atWorst.filter(({ fact }) => fact !== 'jurisdiction'))),
       fullAccess(formerReaders(people, present)),
     ];
     const assumedAt = (host: string) =>
@@ -168,7 +168,7 @@ export function accessPeriodsOf(
       from,
       to: entries[index + 1]?.from,
       people,
-      keepersAtWorst: factsOfKind(atWorst, 'keeper'),
+      holdersAtWorst: factsOfKind(atWorst, 'holder'),
       partiesWithAccess: joinAccess([...onServer, ...keyHosts.map((host) => accessToHost(people, host))])
         .disks,
       server: joinAccess([...onServer, ...servers.map(({ host }) => assumedAt(host))]),
@@ -189,7 +189,7 @@ export function accessPeriodsOf(
  * then change no answer. `hostingFacts` in ownership.ts assumes the same companies.
  */
 function assumedProviders(present: People): readonly string[] {
-  if (present.each('law').length === 0 && present.each('selfhosted').length === 0) return [];
+  if (present.each('jurisdiction').length === 0 && present.each('selfhosted').length === 0) return [];
   const withMachine = partiesIn(present.each('provider'));
   return distinct(
     ['host-provider'],
@@ -233,7 +233,7 @@ function fillUndeclaredPeriods(entries: readonly Declarations[]): readonly Decla
   return entries.map((entry, index) => ({ ...entry, facts: [...entry.facts, ...(added[index] ?? [])] }));
 }
 
-export const secretHolders = (people: People) => [...people.each('keeper'), ...people.each('share')];
+export const secretHolders = (people: People) => [...people.each('holder'), ...people.each('share')];
 
 /**
  * Returns the readers that are no longer declared and count as having had access to the server. A reader of
@@ -241,11 +241,11 @@ export const secretHolders = (people: People) => [...people.each('keeper'), ...p
  * it read.
  */
 function formerReaders(people: People, present: People): readonly string[] {
-  const keepers = secretHolders(people).flatMap(({ party, secret }) => (secret === SEAL ? party : []));
+  const holders = secretHolders(people).flatMap(({ party, secret }) => (secret === SEAL ? party : []));
   const remaining = present.each('reader');
   return people
     .each('reader')
-    .filter(({ party, place }) => place === DATA_FOLDER || keepers.includes(party))
+    .filter(({ party, place }) => place === DATA_FOLDER || holders.includes(party))
     .filter(({ party, place }) => !remaining.some((each) => each.party === party && each.place === place))
     .map(({ party }) => party);
 }

@@ -1,6 +1,6 @@
 /**
  * Produces the custody report's facts (the input of its rules) about the past: parties (people, companies and
- * roles) that the operator no longer declares, and jurisdictions (`law`) that no longer apply to a party.
+ * roles) that the operator no longer declares, and jurisdictions that no longer apply to a party.
  * They still count, because a secret that was copied cannot be taken back. An "exposure" (an `ever` fact)
  * records that a party could have copied a secret in a period.
  */
@@ -41,9 +41,9 @@ export function formerFacts(
   suppliers: readonly string[],
 ): readonly Fact[] {
   const before = accessPeriods.slice(0, -1);
-  const formerHolders = before.flatMap(({ people, keepersAtWorst }) => [
+  const formerHolders = before.flatMap(({ people, holdersAtWorst }) => [
     ...secretHolders(people),
-    ...keepersAtWorst,
+    ...holdersAtWorst,
   ]);
   const quorums = before.flatMap(({ people }) => people.each('quorum'));
   const present = new Set(partiesIn(facts.filter(({ fact }) => fact !== 'ever')));
@@ -55,8 +55,8 @@ export function formerFacts(
     ...known.filter((party) => !present.has(party)),
     ...suppliers.filter((party) => present.has(party)),
   ]);
-  const laws = before
-    .flatMap(({ people }) => people.each('law'))
+  const jurisdictions = before
+    .flatMap(({ people }) => people.each('jurisdiction'))
     .filter(({ party }) => formerParties.has(party));
   const kinds = new Map(
     before.flatMap(({ people }) => people.each('party').map(({ party, kind }) => [party, kind])),
@@ -71,7 +71,7 @@ export function formerFacts(
       owner: isServerRole(party) ? OPERATOR : party,
     }),
   );
-  return [...withBasis(recorded('store'), ...former), ...laws, ...formerHolders, ...quorums];
+  return [...withBasis(recorded('store'), ...former), ...jurisdictions, ...formerHolders, ...quorums];
 }
 
 /**
@@ -85,14 +85,14 @@ export function earlierJurisdictionFacts(
   accessPeriods: readonly AccessPeriod[],
   facts: readonly Fact[],
 ): readonly Fact[] {
-  const presentJurisdictions = Map.groupBy(factsOfKind(facts, 'law'), ({ party }) => party);
+  const presentJurisdictions = Map.groupBy(factsOfKind(facts, 'jurisdiction'), ({ party }) => party);
   const exposures = Map.groupBy(factsOfKind(facts, 'ever'), ({ party }) => party);
   const [selfHosted] = factsOfKind(facts, 'selfhosted');
   return factsOfKind(facts, 'party').flatMap((described) => {
-    const laws = presentJurisdictions.get(described.party);
+    const jurisdictions = presentJurisdictions.get(described.party);
     const exposed = exposures.get(described.party);
     // A party without a jurisdiction is already subject to every jurisdiction.
-    if (laws === undefined || exposed === undefined || described.kind === TENANT) return [];
+    if (jurisdictions === undefined || exposed === undefined || described.kind === TENANT) return [];
     // The first declaration of a jurisdiction also applies to the periods before it.
     const declared = fillFromNext(
       accessPeriods.map(({ people }) => {
@@ -105,18 +105,21 @@ export function earlierJurisdictionFacts(
         // Skip periods in which the owner ran the server, because an order would then have gone to the owner.
         .filter(({ fact: { party }, wasYours }) => !(wasYours && (party === OPERATOR || isServerRole(party))))
         .map(({ fact }) => fact)
-        .filter(({ law }) => !laws.some((present) => present.law === law)),
+        .filter(
+          ({ jurisdiction }) => !jurisdictions.some((present) => present.jurisdiction === jurisdiction),
+        ),
     );
     const distinctJurisdictions = new Map(ended.flat().map((fact) => [jurisdictionKey(fact), fact]));
-    return [...distinctJurisdictions].flatMap(([key, law]) => {
+    return [...distinctJurisdictions].flatMap(([key, jurisdiction]) => {
       const applies = (_: AccessPeriod, index: number) =>
         ended[index]?.map(jurisdictionKey).includes(key) === true;
-      return underEarlierJurisdiction(described, law, during(accessPeriods, applies, exposed));
+      return underEarlierJurisdiction(described, jurisdiction, during(accessPeriods, applies, exposed));
     });
   });
 }
 
-const jurisdictionKey = ({ party, law }: FactOf<'law'>): string => `${law} ${party}`;
+const jurisdictionKey = ({ party, jurisdiction }: FactOf<'jurisdiction'>): string =>
+  `${jurisdiction} ${party}`;
 
 /**
  * Returns the parts of the exposures that lie in the selected periods. The first period includes the time
@@ -158,13 +161,13 @@ export function earlierOperatorFacts(
     const exposures = during(accessPeriods, wasCustomer, exposed.get(name) ?? []);
     if (exposures.length === 0) return [];
     // If no jurisdiction was declared in that time, the party is subject to every jurisdiction.
-    const laws = new Map(
-      periods.flatMap(({ people }) => jurisdictionsOf(people, name).map((each) => [each.law, each])),
+    const jurisdictions = new Map(
+      periods.flatMap(({ people }) => jurisdictionsOf(people, name).map((each) => [each.jurisdiction, each])),
     );
     const party = `the former operator’s ${name}`;
     return [
       ...withBasis(recorded('store'), { fact: 'party', party, kind: formerKind(), owner: OPERATOR }),
-      ...[...laws.values(), ...exposures].map((fact) => ({ ...fact, party })),
+      ...[...jurisdictions.values(), ...exposures].map((fact) => ({ ...fact, party })),
     ];
   });
 }
@@ -173,9 +176,11 @@ export function earlierOperatorFacts(
  * Returns the valid jurisdictions that were declared for a party. The operator's people inherit the
  * operator's jurisdictions.
  */
-function jurisdictionsOf(people: People, party: string): readonly FactOf<'law'>[] {
+function jurisdictionsOf(people: People, party: string): readonly FactOf<'jurisdiction'>[] {
   const declaredFor = (name: string) =>
-    people.each('law').filter((fact) => fact.party === name && parseJurisdiction(fact.law) !== undefined);
+    people
+      .each('jurisdiction')
+      .filter((fact) => fact.party === name && parseJurisdiction(fact.jurisdiction) !== undefined);
   const own = declaredFor(party);
   return own.length === 0 && people.worksForOperator(party) ? declaredFor(OPERATOR) : own;
 }
@@ -190,12 +195,12 @@ function clip(exposure: FactOf<'ever'>, from: number, to: number): readonly Fact
 
 function underEarlierJurisdiction(
   { kind }: FactOf<'party'>,
-  law: FactOf<'law'>,
+  jurisdiction: FactOf<'jurisdiction'>,
   exposures: readonly FactOf<'ever'>[],
 ): readonly Fact[] {
   if (exposures.length === 0) return [];
-  const isOperator = law.party === OPERATOR;
-  const party = `${isOperator ? 'the operator' : law.party} (formerly under ${law.law} law)`;
+  const isOperator = jurisdiction.party === OPERATOR;
+  const party = `${isOperator ? 'the operator' : jurisdiction.party} (formerly under ${jurisdiction.jurisdiction} law)`;
   return [
     ...withBasis(recorded('store'), {
       fact: 'party',
@@ -203,6 +208,6 @@ function underEarlierJurisdiction(
       kind: formerKind(kind),
       owner: isOperator ? OPERATOR : party,
     }),
-    ...[law, ...exposures].map((fact) => ({ ...fact, party })),
+    ...[jurisdiction, ...exposures].map((fact) => ({ ...fact, party })),
   ];
 }

@@ -1,7 +1,7 @@
 /**
  * Applies the deployment that the operator has declared to the facts (the input of the custody report's
  * rules) about one key or bucket (the "subject"). It determines which parties (people, companies and roles)
- * work for the data's owner, who hosts each machine, and which jurisdiction (`law`) each party is subject to.
+ * work for the data's owner, who hosts each machine, and which jurisdiction each party is subject to.
  * It runs last, so that it covers every party and machine that other collectors add.
  *
  * Only a declaration narrows a party's jurisdictions. A party inherits those of the operator or the owner
@@ -33,7 +33,7 @@ import type { People } from './people.ts';
 
 export interface Owners {
   /** The accounts of the subject and of its keys. */
-  readonly accounts: readonly Pick<Account, 'id' | 'name' | 'laws'>[];
+  readonly accounts: readonly Pick<Account, 'id' | 'name' | 'jurisdictions'>[];
   /** The parties that stand for the owners of these accounts. */
   readonly tenants: readonly string[];
 }
@@ -110,15 +110,17 @@ function runByOwner(
   declaration: FactOf<'selfhosted'>,
 ): readonly Fact[] {
   const jurisdictionsOf = (parties: readonly string[]) =>
-    factsOfKind(facts, 'law').flatMap(({ party, law }) => (parties.includes(party) ? law : []));
+    factsOfKind(facts, 'jurisdiction').flatMap(({ party, jurisdiction }) =>
+      parties.includes(party) ? jurisdiction : [],
+    );
   const home = [
     ...jurisdictionsOf([OPERATOR, OWNER, ...tenants, ...people.serversUser]),
-    ...accounts.flatMap(({ laws = [] }) => laws),
+    ...accounts.flatMap(({ jurisdictions = [] }) => jurisdictions),
   ];
   const hasForeignJurisdiction = (party: string) =>
-    jurisdictionsOf([party]).some((law) => !home.includes(law));
+    jurisdictionsOf([party]).some((jurisdiction) => !home.includes(jurisdiction));
   const isAbroad = ({ party, kind }: FactOf<'party'>) =>
-    (kind === 'approver' || kind === 'keeper') && hasForeignJurisdiction(party);
+    (kind === 'approver' || kind === 'seal-holder') && hasForeignJurisdiction(party);
   const holders = plainBackupHolders(facts)
     .filter((party) => !hasForeignJurisdiction(party))
     .map((party): FactWithoutBasis => ({ fact: 'party', party, kind: UNKNOWN_ROLE, owner: TENANT }));
@@ -150,8 +152,10 @@ function withOwnAccounts(facts: readonly Fact[], { people, accounts }: Context):
     if (fact.fact !== 'party' || fact.kind !== 'other-account') return [fact];
     const account = own.find(({ id, name }) => accountAliases(id, name).includes(fact.party));
     if (account === undefined) return [fact];
-    const laws = (account.laws ?? []).map((law) => ({ fact: 'law', party: fact.party, law }) as const);
-    return [{ ...fact, owner: TENANT }, ...withBasis(recorded('store'), ...laws)];
+    const jurisdictions = (account.jurisdictions ?? []).map(
+      (jurisdiction) => ({ fact: 'jurisdiction', party: fact.party, jurisdiction }) as const,
+    );
+    return [{ ...fact, owner: TENANT }, ...withBasis(recorded('store'), ...jurisdictions)];
   });
 }
 
@@ -175,7 +179,7 @@ function hostingFacts(facts: readonly Fact[], { people, machine }: Context): rea
   const undeclaredHosts = new Set(
     [...factsOfKind(facts, 'proc'), ...factsOfKind(facts, 'place')]
       .flatMap(({ host }) => host ?? [])
-      .filter((host) => people.each('law').length > 0 || yourHosts.includes(host)),
+      .filter((host) => people.each('jurisdiction').length > 0 || yourHosts.includes(host)),
   ).difference(new Set(known.map(({ host }) => host)));
   if (undeclaredHosts.size === 0) return [];
   // A hosting company that is declared without a machine may provide any of these machines.
@@ -202,30 +206,34 @@ function withInheritedJurisdictions(
   owners: Owners,
 ): readonly Fact[] {
   const hasOnlyQuorums = machinesOf(machine).every(({ seal }) => (seal.heldSlots ?? []).every(isQuorum));
-  const laws = Map.groupBy(factsOfKind(facts, 'law'), ({ party }) => party);
-  const ofGroup = (name: string) => laws.get(name) ?? [];
+  const jurisdictions = Map.groupBy(factsOfKind(facts, 'jurisdiction'), ({ party }) => party);
+  const ofGroup = (name: string) => jurisdictions.get(name) ?? [];
   // Owners who run the server themselves are its operator, so one declaration is enough for both.
   const asOperator = factsOfKind(facts, 'selfhosted').length > 0 ? ofGroup(OPERATOR) : [];
   const ofAccounts = owners.accounts
-    .map(({ laws: own = [] }) => [
+    .map(({ jurisdictions: own = [] }) => [
       ...ofGroup(OWNER),
-      ...own.map((law) => ({ law, basis: recorded('store') })),
+      ...own.map((jurisdiction) => ({ jurisdiction, basis: recorded('store') })),
     ])
     .map((declared) => (declared.length > 0 ? declared : asOperator));
   const yours = ofAccounts.every((each) => each.length > 0) ? ofAccounts.flat() : [];
   const ofTenants = [...yours, ...(owners.accounts.length === 1 ? owners.tenants.flatMap(ofGroup) : [])];
   const inheritedBy = ({ party, kind, owner }: FactOf<'party'>) => {
     if (owners.tenants.includes(party)) return yours;
-    if (laws.has(party) || kind === UNKNOWN_ROLE || people.isUnnamed(party)) return [];
+    if (jurisdictions.has(party) || kind === UNKNOWN_ROLE || people.isUnnamed(party)) return [];
     const isCustodian = kind === 'approver' || (party === SLOT_HOLDERS && hasOnlyQuorums);
     const isOperators =
       (isCustodian || people.worksForOperator(party)) && (owner === OPERATOR || owner === TENANT);
     return [...(isOperators ? ofGroup(OPERATOR) : []), ...(owner === TENANT ? ofTenants : [])];
   };
   return [
-    ...facts.filter((fact) => fact.fact !== 'law' || (fact.party !== OPERATOR && fact.party !== OWNER)),
+    ...facts.filter(
+      (fact) => fact.fact !== 'jurisdiction' || (fact.party !== OPERATOR && fact.party !== OWNER),
+    ),
     ...factsOfKind(facts, 'party').flatMap((fact) =>
-      inheritedBy(fact).map(({ law, basis }): Fact => ({ fact: 'law', party: fact.party, law, basis })),
+      inheritedBy(fact).map(
+        ({ jurisdiction, basis }): Fact => ({ fact: 'jurisdiction', party: fact.party, jurisdiction, basis }),
+      ),
     ),
   ];
 }

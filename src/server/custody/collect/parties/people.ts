@@ -2,7 +2,7 @@
  * Produces the custody report's facts (statements such as "Ann is root on this host") about the parties of a
  * server: the people, companies and roles that could have access. The operator can declare them by name. Each
  * role without a declared party gets a placeholder that is named after the role, so that no path to the data
- * is missed. The role `keeper` holds the seal, and `build` chooses the software.
+ * is missed. The role `seal-holder` holds the seal, and `build` chooses the software.
  */
 
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
@@ -22,7 +22,13 @@ import { API_PROCESS, accountAliases, SEAL } from '../../../../custody/names.ts'
 import type { Machine } from '../sources.ts';
 
 /** The roles that every server has. Their placeholders belong to the operator. */
-export const SERVER_ROLES: readonly PartyKind[] = ['staff', 'service-account', 'root', 'keeper', 'build'];
+export const SERVER_ROLES: readonly PartyKind[] = [
+  'staff',
+  'service-account',
+  'root',
+  'seal-holder',
+  'build',
+];
 /**
  * The prefix of a placeholder in a tenant's report. It stands for the parties that the tenant may not see.
  */
@@ -52,7 +58,7 @@ export class People {
   get named(): readonly string[] {
     const isPlaceholder = (name: string) => partyKinds.some((kind) => kind === name) && !this.owner(name);
     this.#named ??= partiesIn(
-      this.#declared.filter(({ fact }) => fact !== 'law' && fact !== 'confined'),
+      this.#declared.filter(({ fact }) => fact !== 'jurisdiction' && fact !== 'confined'),
     ).filter((name) => !isPlaceholder(name));
     return this.#named;
   }
@@ -132,7 +138,7 @@ const party = (name: string, owner: string): FactWithoutBasis => ({
  * network.
  */
 export function peopleFacts(people: People, machine: Machine, tenants: readonly string[]): readonly Fact[] {
-  const kinds = ['staff', 'service-account', 'keeper'] as const;
+  const kinds = ['staff', 'service-account', 'seal-holder'] as const;
   const missing = kinds.filter((kind) => !people.isDeclared(kind));
   const declaredTenants = people.each('party').map(({ party: name }) => name);
   return [
@@ -144,7 +150,7 @@ export function peopleFacts(people: People, machine: Machine, tenants: readonly 
       ),
     ...accounts(people, machine),
     ...rootFacts(people, machine.host),
-    ...keepers(people),
+    ...holders(people),
     ...attackers(machine),
     ...withBasis(assumed('a proxy or a tunnel may lead to it, whatever address it listens on'), {
       fact: 'reachable',
@@ -208,12 +214,12 @@ export function rootFacts(people: People, host: string): readonly Fact[] {
   ];
 }
 
-function keepers(people: People): readonly Fact[] {
-  const known = [...people.each('keeper'), ...people.each('share')];
+function holders(people: People): readonly Fact[] {
+  const known = [...people.each('holder'), ...people.each('share')];
   if (known.some(({ secret }) => secret === SEAL)) return [];
-  return people.of('keeper').flatMap((name) =>
+  return people.of('seal-holder').flatMap((name) =>
     withBasis(assumed('whoever made the seal keeps a copy of it'), {
-      fact: 'keeper',
+      fact: 'holder',
       party: name,
       secret: SEAL,
     }),
@@ -227,8 +233,8 @@ function keepers(people: People): readonly Fact[] {
 const attackers = ({ host }: Machine): readonly Fact[] =>
   withBasis(
     assumed('somebody may take it'),
-    party('thief-of-disk', 'nobody'),
-    party('thief-of-backup', 'nobody'),
-    party('thief-of-running-machine', 'nobody'),
-    { fact: 'root', party: 'thief-of-running-machine', host },
+    party('attacker-with-disk', 'nobody'),
+    party('attacker-with-backup', 'nobody'),
+    party('attacker-on-running-machine', 'nobody'),
+    { fact: 'root', party: 'attacker-on-running-machine', host },
   );

@@ -46,7 +46,7 @@ export function credentialFacts(
   const { id, tenant, credentials } = account;
   const secret = credentialName(id);
   return [
-    ...withBasis(recorded('store'), { fact: 'keeper', party: tenant, secret }),
+    ...withBasis(recorded('store'), { fact: 'holder', party: tenant, secret }),
     ...(credentials.length === 0
       ? []
       : [
@@ -56,7 +56,7 @@ export function credentialFacts(
             .flatMap((party) =>
               withBasis(
                 enforced('the API process, which accepts calls signed with it', machine.host),
-                { fact: 'keeper', party, secret },
+                { fact: 'holder', party, secret },
                 { fact: 'net', party, process: API_PROCESS },
               ),
             ),
@@ -78,7 +78,7 @@ export function otherAccountFacts(
     ...withBasis(
       recorded('store'),
       ...(isDeclared ? [] : [externalParty(party)]),
-      { fact: 'keeper', party, secret },
+      { fact: 'holder', party, secret },
       { fact: 'net', party, process: API_PROCESS },
     ),
     ...placesOf(people, machine, account),
@@ -120,7 +120,7 @@ function placesOf(
             'the API process, which makes access keys for staff (account create-access-key)',
             machine.host,
           ),
-          { fact: 'keeper', party, secret },
+          { fact: 'holder', party, secret },
         ),
       ),
   ];

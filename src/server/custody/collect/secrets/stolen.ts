@@ -157,8 +157,8 @@ export function theftWarnings(stolen: Stolen | undefined): readonly string[] {
  * Whether the stolen seal decrypts the files of the HSM cluster, because the cluster could unlock
  * automatically.
  */
-function opensCluster(theft: Theft, { family, start, wasUnattended, elsewhere }: ClusterRecord): boolean {
-  const isUnderSeal = (start === 'unattended' || wasUnattended === true) && elsewhere === undefined;
+function opensCluster(theft: Theft, { family, start, wasAutoUnlock, elsewhere }: ClusterRecord): boolean {
+  const isUnderSeal = (start === 'automatic' || wasAutoUnlock === true) && elsewhere === undefined;
   const isOld = theft.rotated === undefined || theft.families?.includes(family) === true;
   return (isUnderSeal && isOld) || theft.openedFamilies?.includes(family) === true;
 }

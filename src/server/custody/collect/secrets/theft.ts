@@ -8,7 +8,7 @@
 import { recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import { ASK_OPERATOR, NEW_DATA } from '../../../../custody/doubts.ts';
 import type { Fact, FactWithoutBasis } from '../../../../custody/facts.ts';
-import { credentialName, issuerOfParty, PAST_THIEF, UNENCRYPTED } from '../../../../custody/names.ts';
+import { credentialName, issuerOfParty, PAST_ATTACKER, UNENCRYPTED } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import type { Disks } from '../copies/disks.ts';
 import type { Related } from '../copies/related.ts';
@@ -34,14 +34,14 @@ interface TheftContext {
   readonly accounts: readonly AccountCredentials[];
 }
 
-const keeps = (secret: string): FactWithoutBasis => ({ fact: 'keeper', party: PAST_THIEF, secret });
+const keeps = (secret: string): FactWithoutBasis => ({ fact: 'holder', party: PAST_ATTACKER, secret });
 /**
  * Returns a fact that limits the answer about the thief to "Not known" at best, with the reason and the step
  * that resolves it.
  */
 const doubt = (because: string, settle: string): FactWithoutBasis => ({
   fact: 'unproven',
-  party: PAST_THIEF,
+  party: PAST_ATTACKER,
   because,
   settle,
 });
@@ -59,7 +59,7 @@ export async function theftFacts(stolen: Stolen, context: TheftContext): Promise
   );
   return withBasis(
     recorded('store', `the theft that was reported on ${toIsoTime(stolen.theft.reported)}`),
-    { fact: 'party', party: PAST_THIEF, kind: PAST_THIEF, owner: 'nobody' },
+    { fact: 'party', party: PAST_ATTACKER, kind: PAST_ATTACKER, owner: 'nobody' },
     ...materials.map(({ id }) => keeps(id)),
     ...passwords.map(({ name }) => keeps(name)),
     ...stolenPresharedKeys(machine, stolen.before).map(({ secret }) => keeps(secret)),

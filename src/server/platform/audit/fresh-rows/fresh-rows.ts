@@ -69,10 +69,10 @@ export class FreshRows {
   /** The rows that contradicted the journal when they were last read, by key. */
   readonly refused = new Map<string, RefusedRow>();
   /**
-   * In the modes `starting` and `held` (recovery mode), refused rows can be read, so that the server can
+   * In the modes `starting` and `recovery`, refused rows can be read, so that the server can
    * start and the operator can decide what to do. The server MUST then serve no tenant and run no job.
    */
-  mode: 'starting' | 'held' | 'serving' = 'starting';
+  mode: 'starting' | 'recovery' | 'serving' = 'starting';
   /**
    * Set if the server entered recovery mode after it began serving. Its jobs and hosts are running, so
    * refused rows stay unreadable.
@@ -156,10 +156,10 @@ export class FreshRows {
   async holdIfIncomplete(): Promise<void> {
     await this.log.catchUp();
     if (!this.log.isIncomplete) return;
-    const wasHeld = this.mode === 'held';
+    const wasInRecoveryMode = this.mode === 'recovery';
     this.#wasServing ||= this.mode === 'serving';
-    this.mode = 'held';
-    if (wasHeld) return;
+    this.mode = 'recovery';
+    if (wasInRecoveryMode) return;
     const reason = 'an entry about them is forged, damaged or gone, or their snapshot is missing or old';
     this.#alarm({ count: 0, rows: [], reason });
   }
@@ -273,7 +273,7 @@ export class FreshRows {
 
   async #scan(table: TableName, prefix: string, options: StoreScanOptions): Promise<readonly Row[]> {
     const read = this.#ofRange(table, prefix, options);
-    const isReadable = this.mode === 'held' && !this.#wasServing;
+    const isReadable = this.mode === 'recovery' && !this.#wasServing;
     if (!options.marksRefused || isReadable) return this.#read(read);
     const { rows, differing } = await this.#check(read);
     this.#report(differing, false);
@@ -335,7 +335,7 @@ export class FreshRows {
   #report(differing: readonly RefusedRow[], isUsed = true): void {
     const fresh = differing.filter((row) => !this.refused.has(keyOf(row)));
     for (const row of differing) this.refused.set(keyOf(row), row);
-    if (isUsed && differing.length > 0 && this.mode === 'starting') this.mode = 'held';
+    if (isUsed && differing.length > 0 && this.mode === 'starting') this.mode = 'recovery';
     if (fresh.length === 0) return;
     const rows = fresh.slice(0, MAX_NAMED_ROWS).map(({ kind, table, id }) => `${kind}: ${table} ${id}`);
     this.#alarm({ count: fresh.length, rows });

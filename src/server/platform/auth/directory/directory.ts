@@ -183,7 +183,7 @@ export class Directory {
 
 /**
  * The directory of one attempt of a call. It resolves each name once, so the call acts on the entity that was
- * authorised. If that entity has changed since, the commit conflicts and the call is authorised again.
+ * authorized. If that entity has changed since, the commit conflicts and the call is authorized again.
  */
 export class CallDirectory extends Directory {
   readonly #found = new Map<string, Promise<unknown>>();

@@ -1,7 +1,7 @@
 /**
  * Defines the stored form of IAM entities. The database table `iam` has one row for each user, group, role,
  * policy, instance profile and OIDC provider, keyed by unique id. A row holds its inline policies and
- * references to its attached policies. Authorising a user therefore reads only the rows of the user, its
+ * references to its attached policies. Authorizing a user therefore reads only the rows of the user, its
  * groups and their policies, and never scans.
  */
 

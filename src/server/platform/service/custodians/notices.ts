@@ -16,7 +16,7 @@ export type OrderTerms = {
   readonly account: AccountId;
   readonly authority: string;
   /** The authority's jurisdiction, as in custody declarations: `US`. */
-  readonly law: string;
+  readonly jurisdiction: string;
   readonly basis: string;
   /** The hexadecimal SHA-256 of the document that was served. */
   readonly documentHash: string;
@@ -55,7 +55,7 @@ export async function noticedOrders(rows: Rows, account: AccountId): Promise<rea
   return all.sort((a, b) => a.noticed - b.noticed);
 }
 
-export type Disclosed = Pick<OrderTerms, 'id' | 'account' | 'authority' | 'law'>;
+export type Disclosed = Pick<OrderTerms, 'id' | 'account' | 'authority' | 'jurisdiction'>;
 
 /**
  * One row for each item, resource and key whose content an order disclosed, keyed by `<hash of

@@ -88,7 +88,7 @@ async function copyFiles(stored: StoredBackup, source: BackupSource, parts: Clou
   const original = (await parts.backups.get({ account, region: source.region }, source.backupId))?.value;
   // True if all machines that have the source's file were marked as lost.
   const isLost =
-    elsewhere !== undefined && remoteCopiesOf(stored.value).every((id) => parts.host.givenUp.has(id));
+    elsewhere !== undefined && remoteCopiesOf(stored.value).every((id) => parts.host.markedLost.has(id));
   if (original?.content === undefined || original.state === 'DELETED' || isLost)
     return erase(stored, parts.clock.now(), parts);
   const machines = [...(elsewhere === undefined ? [undefined] : []), ...remoteCopiesOf(stored.value)];
@@ -249,7 +249,7 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
  */
 function withoutEvidence(newestFirst: readonly StoredBackup[]): readonly StoredBackup[] {
   const underSeal = newestFirst.find(
-    ({ value }) => value.start === 'unattended' && value.elsewhere === undefined,
+    ({ value }) => value.start === 'automatic' && value.elsewhere === undefined,
   );
   return newestFirst.slice(1).filter((stored) => stored !== underSeal);
 }

@@ -90,10 +90,10 @@ export const isServing = (cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts
   isUsable(hsm, host) && !hasExpired(cluster);
 
 /**
- * Whether the HSM has manual unlock (`attended`) and waits for the unlock code, which only its tenant has.
+ * Whether the HSM has manual unlock and waits for the unlock code, which only its tenant has.
  */
 export const awaitsUnlockCode = ({ start }: ClusterRecord, { id }: HsmRecord, host: HsmHosts): boolean =>
-  start === 'attended' && host.state(id) === 'locked';
+  start === 'manual' && host.state(id) === 'locked';
 
 export const hasUsableHsm = ({ hsms }: ClusterRecord, host: HsmHosts): boolean =>
   hsms.some((hsm) => isUsable(hsm, host));

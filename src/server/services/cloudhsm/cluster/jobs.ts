@@ -108,12 +108,12 @@ export async function removeHsm(timer: HsmTimer, parts: CloudHsm): Promise<void>
 
 /**
  * Erases one HSM that was deleted while its machine was unreachable, if that machine is back. HSMs that were
- * marked as lost (`givenUp`) are never erased. Returns whether an HSM was erased.
+ * marked as lost are never erased. Returns whether an HSM was erased.
  */
 export async function eraseLostHsm(stored: StoredCluster, { host, events }: CloudHsm): Promise<boolean> {
   const { value: cluster } = stored;
   const hsm = cluster.lost?.find(
-    (each) => each.givenUp === undefined && machineProblem(cluster, each, host) === undefined,
+    (each) => each.markedLost === undefined && machineProblem(cluster, each, host) === undefined,
   );
   if (hsm === undefined) return false;
   await host.callAt(locationOf(cluster, hsm), 'remove', { hsmId: hsm.id });

@@ -25,7 +25,7 @@ export function markHsmsLost(
   const leaving = hsms.filter(isChosen);
   const left = leaving.reduce((cluster, hsm) => withoutHsm(cluster, hsm, now, true), stored.value);
   const lost = (left.lost ?? []).map((hsm) =>
-    isChosen(hsm) ? { deleted: now, deletedIn: start, givenUp: now, ...hsm } : hsm,
+    isChosen(hsm) ? { deleted: now, deletedIn: start, markedLost: now, ...hsm } : hsm,
   );
   // A lost HSM may have exported a key after its last report, and after it lost contact with the other HSMs.
   // The flag `unheard` records that the cluster's exports may be incomplete. An HSM is `heard` if all its

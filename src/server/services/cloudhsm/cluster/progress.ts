@@ -99,8 +99,8 @@ function exposureStep(
 ): Progress | undefined {
   if (host.state(hsm.id) !== 'active') return undefined;
   const event = eventOf(stored.value, 'UpdateCluster', hsm.id);
-  if (modes[status.mode] === 'unattended' && stored.value.start !== 'unattended')
-    return { change: putCluster(stored, { start: 'unattended', ...forgetHolder(stored.value) }), event };
+  if (modes[status.mode] === 'automatic' && stored.value.start !== 'automatic')
+    return { change: putCluster(stored, { start: 'automatic', ...forgetHolder(stored.value) }), event };
   const weaker = weakenQuorum(stored.value, host);
   if (weaker !== undefined) return { change: putCluster(stored, weaker), event };
   if ((hsm.lockedSince ?? null) === null) return undefined;
@@ -155,9 +155,9 @@ function routineStep(
     const backup = cluster.quorum ? {} : createBackupWithJob(cluster, parts.clock.now(), parts);
     return change('UpdateCluster', stronger, backup);
   }
-  const allUnlockManually = state === 'active' && active.every(({ mode }) => modes[mode] === 'attended');
-  if (allUnlockManually && cluster.start !== 'attended')
-    return change('UpdateCluster', { start: 'attended', wasUnattended: true });
+  const allUnlockManually = state === 'active' && active.every(({ mode }) => modes[mode] === 'manual');
+  if (allUnlockManually && cluster.start !== 'manual')
+    return change('UpdateCluster', { start: 'manual', wasAutoUnlock: true });
   if (state === 'locked' && (hsm.lockedSince ?? null) === null) {
     const lockedSince = parts.clock.now();
     return change('UpdateCluster', { hsms: changeHsm(cluster.hsms, hsm.id, { lockedSince }) });

@@ -5,7 +5,7 @@
  *
  * The row must never look safer than the cluster is. So the quorum is removed from the row as soon as one HSM
  * disagrees, and is recorded again only when all active HSMs agree. Every change of the quorum passes through
- * this removal, which also drops `keeperSince`, the declaration that only a designated holder has the code
+ * this removal, which also drops `holderSince`, the declaration that only a designated holder has the code
  * that unlocks the HSMs. That is intended: between two reports the quorum may have been off, and a single
  * administrator may have replaced the code.
  */
@@ -60,6 +60,6 @@ export function strengthenQuorum(
 /** Returns the change that drops the declaration that only a designated holder has the unlock code. */
 export function forgetHolder({ quorum }: ClusterRecord): { readonly quorum?: ClusterQuorum } {
   if (!quorum) return {};
-  const { keeperSince: _, ...rest } = quorum;
+  const { holderSince: _, ...rest } = quorum;
   return { quorum: rest };
 }

@@ -184,9 +184,9 @@ export class RemoteImages {
       remote.target === last?.remote?.target && remote.recipient === last.remote.recipient;
     const keys = this.#keysIn(sources);
     const hasKeys = keys <= Math.max(last?.content.keys ?? 0, this.#reportedKeys.get(id) ?? 0);
-    // Fetch a new image after the owner declares a holder of the unlock code (`keeperSince`), because the
+    // Fetch a new image after the owner declares a holder of the unlock code, because the
     // custody report treats older images as not protected by the quorum of administrators.
-    const isRecent = (last?.created ?? 0) >= (cluster.quorum?.keeperSince ?? 0);
+    const isRecent = (last?.created ?? 0) >= (cluster.quorum?.holderSince ?? 0);
     const isCurrent =
       last !== undefined && isRecent && hasChanges(last, changes) && hasKeys && sources.some(hasSameTarget);
     if (isCurrent) this.#failures.delete(id);

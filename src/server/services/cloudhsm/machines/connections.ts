@@ -69,18 +69,18 @@ export class MachineConnections {
           // A machine whose row is damaged may have been marked as lost, so it is not used until the repair.
           isComplete &&= value !== undefined;
           if (value === undefined) continue;
-          // `givenUp` means marked as lost. Clear an earlier mark, because a machine can be removed and added
+          // Clear an earlier mark, because a machine can be removed and added
           // again.
-          if (value.givenUp === undefined) hsmHost.givenUp.delete(value.id);
-          else hsmHost.givenUp.add(value.id);
-          if (value.givenUp !== undefined) continue;
+          if (value.markedLost === undefined) hsmHost.markedLost.delete(value.id);
+          else hsmHost.markedLost.add(value.id);
+          if (value.markedLost !== undefined) continue;
           gone.delete(id);
           this.#put(id, value, isAllowedAddress(value.host, allowList));
         }
         for (const id of gone) this.#remove(id);
         // The operator's hosts that were marked as lost are recorded as settings.
         for await (const { id } of scanAllPastDamage(rows, settingTable, LOST_HOSTS))
-          hsmHost.givenUp.add(id.slice(LOST_HOSTS.length));
+          hsmHost.markedLost.add(id.slice(LOST_HOSTS.length));
         if (!isComplete) this.#applied = undefined;
         else if (prefix === '') this.#applied = allowList;
       } catch (error) {

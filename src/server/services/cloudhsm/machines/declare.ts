@@ -23,8 +23,8 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
   on: noResource,
   accepts: 'all',
   readOnly: false,
-  audit: ['MachineId', 'Provider', 'Laws'],
-  async run({ MachineId: id, Provider: name, Laws = [] }, call, _, { rows }) {
+  audit: ['MachineId', 'Provider', 'Jurisdictions'],
+  async run({ MachineId: id, Provider: name, Jurisdictions = [] }, call, _, { rows }) {
     // Refuse role sessions. A declaration can make the custody report look safer, and a role session may
     // belong to an external principal.
     if (call.caller.type !== 'Root' && call.caller.type !== 'IAMUser')
@@ -32,8 +32,10 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
         'Only a user of the account, or its root, can declare whose an HSM machine is. A role session, such as an SSO profile, cannot: use a profile with the access key of an IAM user.',
       );
     if (/\p{Cc}/u.test(name)) throw validationError('Provider has a control character.');
-    if (name === OWN_HARDWARE && Laws.length > 0)
-      throw validationError('A machine of your own has the jurisdictions of your account. Leave out Laws.');
+    if (name === OWN_HARDWARE && Jurisdictions.length > 0)
+      throw validationError(
+        'A machine of your own has the jurisdictions of your account. Leave out Jurisdictions.',
+      );
     const stored = await rows.get(tenantMachineTable, `${call.account}/${id}`);
     if (stored === undefined)
       throw new ServiceError(
@@ -43,7 +45,7 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
     const { host, providers: before = [] } = stored.value;
     const declared = {
       name,
-      laws: [...new Set(Laws.map(jurisdictionOf))],
+      jurisdictions: [...new Set(Jurisdictions.map(jurisdictionOf))],
       host,
       by: call.caller.arn,
       time: call.time,
@@ -61,9 +63,9 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
 });
 
 function jurisdictionOf(text: string) {
-  const law = parseJurisdiction(text);
-  if (law === undefined) throw validationError(`${unknownJurisdiction(text)}.`);
-  return law;
+  const jurisdiction = parseJurisdiction(text);
+  if (jurisdiction === undefined) throw validationError(`${unknownJurisdiction(text)}.`);
+  return jurisdiction;
 }
 
 const isOwn = ({ name }: MachineProvider): boolean => name === OWN_HARDWARE;

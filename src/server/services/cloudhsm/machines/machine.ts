@@ -6,7 +6,7 @@
 import { isIP, SocketAddress } from 'node:net';
 import { type AccountId, PARTITION } from '../../../../base/ids.ts';
 import { addressMatcher } from '../../../../base/net/trusted-proxies.ts';
-import type { Law } from '../../../../custody/jurisdictions.ts';
+import type { Jurisdiction } from '../../../../custody/jurisdictions.ts';
 import type { Binding } from '../../../../keys/engine/protocol/binding.ts';
 import { TENANT_MACHINE_PREFIX } from '../../../../keys/hsm-host/tenant-machine-id.ts';
 import { toAccountOfId } from '../../../platform/database/charges.ts';
@@ -42,14 +42,14 @@ export interface TenantMachine {
    * When the account marked the machine as lost. The row is kept, so that the machine is refused and the
    * custody report still attributes its history to the account.
    */
-  readonly givenUp?: number;
+  readonly markedLost?: number;
 }
 
 /**
  * An operator's host is marked as lost by a row in the table `setting`. The row's id is this prefix followed
  * by the machine id.
  */
-export const LOST_HOSTS = 'hsm-host-given-up/';
+export const LOST_HOSTS = 'hsm-host-marked-lost/';
 /** `time` is when the host was marked as lost, in milliseconds since the epoch. */
 export const lostHostTable = settingTable.as<{ readonly time: number }>();
 
@@ -57,7 +57,7 @@ export interface MachineProvider {
   /** A company's name, or `OWN_HARDWARE` (custody/jurisdictions.ts) if the account owns the machine. */
   readonly name: string;
   /** The jurisdictions that the provider is subject to. */
-  readonly laws: readonly Law[];
+  readonly jurisdictions: readonly Jurisdiction[];
   /**
    * The address to which the declaration applies. At another address, the machine may have another provider.
    */

@@ -1,7 +1,6 @@
 /**
  * The operations with which a tenant manages its own HSM machines: AddHsmMachine, ListHsmMachines,
- * GiveUpHsmMachine and RemoveHsmMachine. They belong to the `lockholm` service. In names, "give up" means to
- * mark as permanently lost.
+ * MarkHsmMachineLost and RemoveHsmMachine. They belong to the `lockholm` service.
  */
 
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
@@ -80,14 +79,14 @@ export const addHsmMachine = operation('AddHsmMachine', {
     const limit = await rows.get(hsmLimitTable, limitId);
     const all = await listMachines(rows, account);
     const stored = all.find((each) => each.id === rowId);
-    if (stored?.value.givenUp !== undefined)
+    if (stored?.value.markedLost !== undefined)
       throw new ServiceError(
-        'MachineGivenUpException',
+        'MachineMarkedLostException',
         `This machine was marked as lost, so it is refused, and its files are left as they are. Use a new data folder, or run: lockholm machine remove ${id}`,
       );
     requirePlace(
       zones,
-      all.flatMap((each) => (each === stored || each.value.givenUp !== undefined ? [] : each.value)),
+      all.flatMap((each) => (each === stored || each.value.markedLost !== undefined ? [] : each.value)),
     );
     const binding = encodeBinding(bindingOf({ account, id }));
     const { token } = await engine.call('sealStoreCredential', { binding, password: Key });
@@ -149,7 +148,7 @@ export const listHsmMachines = operation('ListHsmMachines', {
         Provider: presentProvider(value)?.name,
         Connected: client?.machineId !== undefined,
         ...(client?.problem !== undefined && { Problem: client.problem }),
-        ...(value.givenUp !== undefined && { GivenUp: value.givenUp }),
+        ...(value.markedLost !== undefined && { MarkedLost: value.markedLost }),
         Clusters: clusters.flatMap((cluster) => clusterOn(value.id, cluster)),
       };
     });
@@ -175,20 +174,20 @@ async function requireMachine(rows: Rows, account: string, id: string) {
 
 /**
  * Marks a machine as lost: it is refused from now on, and its zones are free for another machine. Each of its
- * HSMs must first be marked as lost with GiveUpHsm.
+ * HSMs must first be marked as lost with MarkHsmLost.
  */
-export const giveUpHsmMachine = operation('GiveUpHsmMachine', {
+export const markHsmMachineLost = operation('MarkHsmMachineLost', {
   on: noResource,
   accepts: 'all',
   readOnly: false,
   audit: ['MachineId'],
   async run({ MachineId: id }, call, _, { rows, cloudHsm }) {
     const stored = await requireMachine(rows, call.account, id);
-    if (stored.value.givenUp !== undefined) return;
+    if (stored.value.markedLost !== undefined) return;
     if (cloudHsm.machines.clientOf(stored.id)?.machineId !== undefined)
       throw conflict(`The machine ${id} answers, so it is not lost.`);
     const isThere = ({ machine }: HsmRecord): boolean => machine === id;
-    const changes = [tenantMachineTable.update(stored, { ...stored.value, givenUp: call.time })];
+    const changes = [tenantMachineTable.update(stored, { ...stored.value, markedLost: call.time })];
     for await (const cluster of cloudHsm.clusters.everywhere(`${call.account}/`)) {
       const { id: clusterId, region, hsms, lost } = cluster.value;
       const hsm = hsms.find(isThere);

@@ -46,7 +46,7 @@ const onCluster =
  * Removes an HSM without a last backup. If its machine answers, the caller must ask for the erasure, so that
  * a machine which has just come back does not lose the only copy of its keys.
  */
-export const giveUpHsm = operation('GiveUpHsm', {
+export const markHsmLost = operation('MarkHsmLost', {
   on: onCluster('cloudhsm:DeleteHsm'),
   accepts: 'all',
   readOnly: false,
@@ -55,7 +55,7 @@ export const giveUpHsm = operation('GiveUpHsm', {
     const { value: cluster } = stored;
     const hsm = cluster.hsms.find(({ id }) => id === HsmId);
     if (hsm === undefined) {
-      if (cluster.lost?.some(({ id, givenUp }) => id === HsmId && givenUp !== undefined)) return;
+      if (cluster.lost?.some(({ id, markedLost }) => id === HsmId && markedLost !== undefined)) return;
       throw resourceNotFound(`The cluster has no HSM ${HsmId}.`);
     }
     const isReachable = machineProblem(cluster, hsm, parts.host) === undefined;

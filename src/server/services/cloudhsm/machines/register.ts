@@ -1,7 +1,7 @@
 /**
  * Lists the machines that run or have run HSMs, for the server's machine register, its list of all present
  * and former machines (platform/machines/register.ts). In an entry, `admitted` is when the machine was
- * enrolled, and `end` says whether it was removed or marked as lost (`given-up`).
+ * enrolled, and `end` says whether it was removed or marked as lost.
  */
 
 import type { Rows } from '../../../platform/database/rows-contract.ts';
@@ -42,12 +42,12 @@ export function machinesOfClusters(clusters: readonly ClusterRecord[]): readonly
 
 /** Returns the operator's hosts that have had an HSM. Rejects with RowError if a row is damaged. */
 export async function registeredHsmHosts(rows: Rows): Promise<readonly RegisteredHsmMachine[]> {
-  const givenUp = await Array.fromAsync(scanAll(rows, lostHostTable, LOST_HOSTS));
+  const markedLost = await Array.fromAsync(scanAll(rows, lostHostTable, LOST_HOSTS));
   return (await readClusterMachines(rows))
     .filter(({ kind }) => kind === 'hsm-host')
     .map((machine) => {
-      const row = givenUp.find(({ id }) => id === LOST_HOSTS + machine.id);
-      return row ? { ...machine, end: { how: 'given-up', time: row.value.time } } : machine;
+      const row = markedLost.find(({ id }) => id === LOST_HOSTS + machine.id);
+      return row ? { ...machine, end: { how: 'marked-lost', time: row.value.time } } : machine;
     });
 }
 
@@ -68,7 +68,7 @@ export async function registeredTenantMachines(rows: Rows): Promise<readonly Reg
       owner: value.account,
       names: withLatest(names, [value.host]),
       admitted: value.added,
-      end: value.givenUp === undefined ? null : { how: 'given-up', time: value.givenUp },
+      end: value.markedLost === undefined ? null : { how: 'marked-lost', time: value.markedLost },
       hsms,
     });
   }

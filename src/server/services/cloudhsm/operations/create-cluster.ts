@@ -121,8 +121,8 @@ function newCluster(
     created: call.time,
     hsmType: HsmType,
     mode: modeOf(input, source?.mode),
-    // The unlock mode. The default, `attended`, is manual unlock.
-    start: start ?? source?.start ?? 'attended',
+    // The unlock mode. The default, `manual`, is manual unlock.
+    start: start ?? source?.start ?? 'manual',
     subnets: zonesOf(call, input.SubnetIds),
     retentionDays: retentionDays(input.BackupRetentionPolicy),
     // Clusters that are restored from a backup keep the id of the original cluster as their family.

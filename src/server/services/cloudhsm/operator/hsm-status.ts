@@ -35,7 +35,7 @@ const cluster = structure(
     ...savedClusterMembers,
     /** The state that DescribeClusters shows. */
     State: text,
-    /** How the HSMs are unlocked: manually (`attended`) or automatically (`unattended`). */
+    /** How the HSMs are unlocked: manually or automatically. */
     Start: text,
     /**
      * When the certificate of the cluster or of its CA expires (ISO 8601). Absent until the cluster is
@@ -48,7 +48,7 @@ const cluster = structure(
      */
     UnerasedHsms: listOf(text),
     /** The unerased HSMs that were marked as lost. They are not erased even if their machine returns. */
-    GivenUpHsms: listOf(text),
+    LostHsms: listOf(text),
   },
   ['CertificateExpires', 'Device', 'NotSent', 'HsmBackupId', 'HsmBackupCreated', 'Problem'],
 );
@@ -106,7 +106,7 @@ const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
   ...(of.initialization && { CertificateExpires: new Date(expiryOfCluster(of)).toISOString() }),
   Hsms: of.hsms.map((each) => shownHsm(of, each, parts)),
   UnerasedHsms: of.lost?.map(({ id }) => id) ?? [],
-  GivenUpHsms: of.lost?.flatMap(({ id, givenUp }) => (givenUp === undefined ? [] : id)) ?? [],
+  LostHsms: of.lost?.flatMap(({ id, markedLost }) => (markedLost === undefined ? [] : id)) ?? [],
 });
 
 function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm {

@@ -24,7 +24,7 @@ const cluster = structure(
     AccountId: text,
     Region: text,
     State: text,
-    /** How the HSMs are unlocked: manually (`attended`) or automatically (`unattended`). */
+    /** How the HSMs are unlocked: manually or automatically. */
     Start: text,
     /**
      * SHA-256 of the key in the cluster's original certificate, hexadecimal; absent before the cluster is

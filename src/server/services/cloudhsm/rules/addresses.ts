@@ -43,7 +43,7 @@ export async function allocateAddress(
   const abandoned = new Set<string>();
   for await (const { value } of isRemote ? clusters.intact() : [])
     for (const hsm of value.lost ?? [])
-      if (hsm.givenUp !== undefined && locationOf(value, hsm).machine === machineId)
+      if (hsm.markedLost !== undefined && locationOf(value, hsm).machine === machineId)
         abandoned.add(hsm.address);
   const isFree = async (address: string): Promise<boolean> =>
     !abandoned.has(address) && (await rows.get(hsmsByAddress, address)) === undefined;

@@ -35,7 +35,7 @@ function resultOf(input: ModifyVolumeRequest, before: VolumeRecord) {
 }
 
 /**
- * Returns the sets of condition keys to authorise. Policies must allow the volume both before and after the
+ * Returns the sets of condition keys to authorize. Policies must allow the volume both before and after the
  * change, or a modification could evade a Deny.
  */
 function viewsOf(input: ModifyVolumeRequest, volume: VolumeRecord | undefined): readonly Keys[] {

@@ -159,7 +159,7 @@ export function attributeKeys(attributes: Readonly<Record<string, Value>>): Keys
 
 /**
  * Returns `all`, and for each value of each `singleValued` condition key a copy of `all` in which that key
- * has only that value. Each set is authorised separately, so that one allowed value cannot authorise the
+ * has only that value. Each set is authorized separately, so that one allowed value cannot authorize the
  * others.
  */
 export const eachValueOf = (all: Keys, singleValued: readonly string[]): readonly Keys[] => [
@@ -173,7 +173,7 @@ export const onRegion: Resolver<unknown, null, unknown> = (_input, call, _ec2, a
   targets: [target(action, call, '*')],
 });
 
-/** Resolves VolumeId. The call is authorised once for each set of keys that `viewsOf` returns. */
+/** Resolves VolumeId. The call is authorized once for each set of keys that `viewsOf` returns. */
 export const onVolume =
   <Input extends { readonly VolumeId: string }>(
     viewsOf: (input: Input, volume: VolumeRecord | undefined) => readonly Keys[] = () => [{}],
@@ -189,7 +189,7 @@ export const onVolume =
   };
 
 /**
- * Resolves SnapshotId among the account's own snapshots. The call is authorised once for each set of keys
+ * Resolves SnapshotId among the account's own snapshots. The call is authorized once for each set of keys
  * that `viewsOf` returns.
  */
 export const onOwnSnapshot =
@@ -207,7 +207,7 @@ export const onOwnSnapshot =
   };
 
 /**
- * Authorises against the volume and the instance, which defaults to the one that the volume is attached to.
+ * Authorizes against the volume and the instance, which defaults to the one that the volume is attached to.
  */
 export const onAttachment: Resolver<
   { readonly VolumeId: string; readonly InstanceId?: string | undefined },

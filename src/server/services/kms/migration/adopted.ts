@@ -36,7 +36,7 @@ export const adoptedTable = defineTable<AdoptedRow>({
   sinceSchema: 16,
   secret: 'none',
   backup: 'sync',
-  // Authorisation does not depend on these rows: a row never changes, and is useless without its key.
+  // Authorization does not depend on these rows: a row never changes, and is useless without its key.
   isDeciding: false,
   onReset: 'clear',
   token: 'none',

@@ -23,7 +23,7 @@ interface ReEncryptKeys {
 }
 
 /**
- * Decrypts a ciphertext and encrypts it under another key. Both keys are authorised separately. The plaintext
+ * Decrypts a ciphertext and encrypts it under another key. Both keys are authorized separately. The plaintext
  * passes through the API process only if the keys are in different backends (the engine and an HSM), in
  * different CloudHSM key stores, or in external key stores. Source: KMS API reference, "ReEncrypt".
  */

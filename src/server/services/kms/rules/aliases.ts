@@ -11,10 +11,10 @@ import type { KeyTarget } from './condition-values.ts';
 
 const MAX_ALIASES_PER_KEY = 50;
 /**
- * Stores, for each call, the alias whose key was authorised. The operation must use that copy, because on a
+ * Stores, for each call, the alias whose key was authorized. The operation must use that copy, because on a
  * second read the alias could point to a key that the caller has no permission for.
  */
-const authorisedAliases = new WeakMap<KmsCall, StoredAlias | undefined>();
+const authorizedAliases = new WeakMap<KmsCall, StoredAlias | undefined>();
 
 /** Parses the name of a new alias. Throws if it is malformed or reserved for AWS managed keys. */
 export function newAliasName(text: string): AliasName {
@@ -37,13 +37,13 @@ export function requireCustomerAlias(text: string, call: KmsCall): StoredAlias {
   const arn = aliasArn(call, name);
   call.record.resources.push(arn);
   if (isReserved(name)) throw reservedAlias();
-  const alias = authorisedAliases.get(call);
+  const alias = authorizedAliases.get(call);
   if (alias === undefined) throw aliasNotFound(arn);
   return alias;
 }
 
 /**
- * Returns the permission check (target) for the alias itself, which is authorised in addition to its key (KMS
+ * Returns the permission check (target) for the alias itself, which is authorized in addition to its key (KMS
  * developer guide, "Controlling access to aliases"). An alias has no policy of its own.
  */
 export const aliasTarget = (action: string, name: string, { account, region }: KmsCall): KeyTarget => ({
@@ -64,7 +64,7 @@ export async function aliasedKeyTargets(
 ): Promise<readonly KeyTarget[]> {
   const name = isReserved(text) ? undefined : parseAliasName(text);
   const alias = name && (await kms.aliases.find(call, name));
-  authorisedAliases.set(call, alias);
+  authorizedAliases.set(call, alias);
   const key = alias && (await kms.keys.get(call, alias.value.target));
   if (key === undefined) return [];
   const { value } = key;

@@ -53,7 +53,7 @@ export interface CiphertextSource {
 }
 
 /**
- * Finds the key for a ciphertext, before authorisation. The header of a symmetric ciphertext selects it;
+ * Finds the key for a ciphertext, before authorization. The header of a symmetric ciphertext selects it;
  * otherwise KeyId is required. If a migration has registered ("adopted") the ciphertext of another KMS, it is
  * exchanged for its local replacement (migration/adopted.ts). Rejects with InvalidCiphertextException if the
  * header is malformed.
@@ -94,7 +94,7 @@ async function readHeader(ciphertext: Uint8Array, call: KmsCall, kms: Kms) {
   const account = assertDefined(parseAccountId(header.account), 'account id');
   const id = assertDefined(parseKeyId(header.keyId), 'key id');
   const accountRegion = { account, region: call.region };
-  // This reads only the key's row. Its material is not used until the call is authorised.
+  // This reads only the key's row. Its material is not used until the call is authorized.
   const key = await kms.keys.get(accountRegion, id);
   return { ciphertext, header, arn: keyArn(accountRegion, id), account, key };
 }
@@ -120,7 +120,7 @@ async function findNamed(keyId: string, call: KmsCall, kms: Kms) {
   const name = parseKeyName(keyId, call, 'any');
   const { account } = name.accountRegion;
   const key = await kms.keys.find(name);
-  // Do not reveal whether another account has the key: authorisation refuses the call.
+  // Do not reveal whether another account has the key: authorization refuses the call.
   if (key === undefined && account !== call.account) return { key, arn: name.arn, account };
   if (key === undefined) throw keyNotFound(name);
   return { key, arn: arnOf(key.value), account, ...(name.kind === 'alias' && { alias: name.alias }) };

@@ -52,7 +52,7 @@ export type ConditionMembers<Member extends string = string> = Readonly<
   Partial<Record<ConditionKey, Member>>
 >;
 
-/** A target of authorisation, with the sources of its condition key values. */
+/** A target of authorization, with the sources of its condition key values. */
 export interface KeyTarget extends Target {
   readonly subject?: ConditionSource;
   /** Overrides the declaration's `conditions` for this target. */

@@ -16,7 +16,7 @@ import { managedServiceOf } from './managed-services.ts';
 
 export interface FoundKey {
   readonly name: KeyName;
-  /** Undefined only for a key of another account, for which authorisation then fails. */
+  /** Undefined only for a key of another account, for which authorization then fails. */
   readonly key: StoredKey | undefined;
 }
 
@@ -61,7 +61,7 @@ export const keyNotFound = (name: KeyName): ServiceError =>
 
 /**
  * Resolves a KeyId. Fails with NotFoundException for a missing key of the caller's account. A missing key of
- * another account is left for the authoriser to refuse.
+ * another account is left for the authorizer to refuse.
  */
 export function findKey(text: string, forms: KeyForms, call: KmsCall, kms: Kms): MaybePromise<FoundKey> {
   const name = parseKeyName(text, call, forms);
@@ -79,7 +79,7 @@ async function findLater(
 ): Promise<FoundKey> {
   const foreign = isForeign(name, call);
   const key = (await pending) ?? (foreign ? undefined : await makeManagedKey(name, kms));
-  // Do not reveal whether another account has the key: authorisation refuses the call.
+  // Do not reveal whether another account has the key: authorization refuses the call.
   if (key === undefined && !foreign) throw keyNotFound(name);
   return { name, key };
 }
@@ -110,7 +110,7 @@ export const keyTarget = (
   subject: { key: key?.value, alias: name.kind === 'alias' ? name.alias : undefined },
 });
 
-/** Returns the key, or throws NotFoundException. Call it only after authorisation. */
+/** Returns the key, or throws NotFoundException. Call it only after authorization. */
 export function requireFound({ name, key }: FoundKey): StoredKey {
   if (key === undefined) throw keyNotFound(name);
   return key;

@@ -27,7 +27,7 @@ interface Use {
 }
 
 /**
- * Returns `matchGrant`, the function with which the authoriser checks the key's grants, or an empty object if
+ * Returns `matchGrant`, the function with which the authorizer checks the key's grants, or an empty object if
  * the key has no grants. `conditions` comes from the operation's declaration, and locates the encryption
  * context in the input.
  */

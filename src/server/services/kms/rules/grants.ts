@@ -124,7 +124,7 @@ export function grantId(key: KeyRecord, grant: Omit<GrantRecord, 'id' | 'created
 
 /**
  * Creates a grant token, which only identifies its grant and is not a secret. Grants take effect as soon as
- * CreateGrant returns, so a token confers no access, and RetireGrant is authorised separately.
+ * CreateGrant returns, so a token confers no access, and RetireGrant is authorized separately.
  */
 export const grantToken = (key: KeyRecord, id: string, requestId: string): string =>
   Buffer.from(JSON.stringify([arnOf(key), id, requestId])).toString('base64');

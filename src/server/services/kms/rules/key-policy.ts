@@ -127,7 +127,7 @@ function refuseOverlyPermissive({ statements }: PolicyDocument): void {
 }
 
 /**
- * The lockout safety check: under the new policy, the caller must be authorised for a PutKeyPolicy that is
+ * The lockout safety check: under the new policy, the caller must be authorized for a PutKeyPolicy that is
  * sent in the same way as this call (KMS API reference, "PutKeyPolicy").
  */
 async function refuseLockout(policy: string, subject: PolicySubject, call: KmsCall, kms: Kms): Promise<void> {

@@ -26,13 +26,15 @@ type SignInNames = Pick<SignInSettings, 'signIn' | 'signInClient' | 'signInClaim
 export function ownSignIn(
   { signIn: issuer, signInClient: clientId, signInClaim: nameClaim }: SignInNames,
   account: AccountId,
-  leaver?: SignedInPerson,
+  offboarded?: SignedInPerson,
 ): OwnSignIn | undefined {
   if (issuer === null || clientId === null) return undefined;
   const arn = signInProviderArn({ account, issuer });
   const provider = providerName(issuer);
-  const isLeaver = (claim: string, value: string) =>
-    claim === 'sub' ? value === leaver?.subject : leaver !== undefined && isSameName(value, leaver.name);
+  const isOffboarded = (claim: string, value: string) =>
+    claim === 'sub'
+      ? value === offboarded?.subject
+      : offboarded !== undefined && isSameName(value, offboarded.name);
 
   function useOf(statement: Statement): SignInUse {
     const { effect, principal } = statement;
@@ -41,9 +43,9 @@ export function ownSignIn(
     const limits = peopleLimitsOf(statement, { provider, nameClaim });
     // STS gives no session for a statement that allows all users of the provider.
     if (limits.length === 0) return 'none';
-    if (leaver === undefined) return 'review';
+    if (offboarded === undefined) return 'review';
     const names = limits.filter(({ isGroup }) => !isGroup);
-    if (names.some(({ claim, values }) => values.every((value) => isLeaver(claim, value)))) return 'none';
+    if (names.some(({ claim, values }) => values.every((value) => isOffboarded(claim, value)))) return 'none';
     return names.length === 0 && !isOwn.includes(false) ? 'group' : 'review';
   }
   return { arn, clientId, usesOf: (trust) => parsePolicy(trust, 'trust').statements.map(useOf) };

@@ -105,7 +105,7 @@ export async function findInternalTrust(rows: Rows, account: AccountId): Promise
       if ((await accountOfPrincipal(rows, name)) === account) trusted.push(await displayName(rows, name));
     if (trusted.length === 0) continue;
     const Why = `Credentials of this account can assume it, because it trusts ${trusted.join(', ')}.`;
-    items.push({ Kind: 'right', Name: entityArn('role', role), Why, Steps: [] });
+    items.push({ Kind: 'permission', Name: entityArn('role', role), Why, Steps: [] });
   }
   return items;
 }

@@ -93,14 +93,14 @@ export const removePerson = operation('RemovePerson', {
     const others = isForAll ? found.keys.filter((key) => key.isActive && key.account !== account) : [];
     const remaining = found.keys.filter((key) => key.isActive && !isOfPerson(key));
     const otherKeys = await describeOtherKeys(parts, remaining).catch(ignoreDamage);
-    const rights = await listPermissions(parts, call, stored.value).catch(ignoreDamage);
-    const isComplete = found.isComplete && otherKeys !== undefined && rights !== undefined;
+    const permissions = await listPermissions(parts, call, stored.value).catch(ignoreDamage);
+    const isComplete = found.isComplete && otherKeys !== undefined && permissions !== undefined;
     const output = {
       Person: summaryOf(Id, stored.value),
       Keys: await describeKeys(parts, own, ended, Keep),
-      Rights: [
+      Permissions: [
         ...(otherKeys ?? []),
-        ...(rights ?? []),
+        ...(permissions ?? []),
         ...(isComplete ? [] : [INCOMPLETE]),
         REMAINING_SESSIONS,
       ],
@@ -134,7 +134,7 @@ async function undo(stored: Stored<PersonRow>, call: ServiceCall, isForAll: bool
   return {
     Person: summaryOf(stored.id, isDryRun ? stored.value : row),
     Keys: [],
-    Rights: [],
+    Permissions: [],
     OtherAccounts: [],
   };
 }
@@ -161,14 +161,14 @@ async function describeKeys(
 async function listPermissions(
   { rows, guard, live }: RemovalParts,
   { account, time }: ServiceCall,
-  leaver: PersonRow,
+  offboarded: PersonRow,
 ): Promise<model.TheftItem[]> {
-  const rights = [
-    ...(await findExternalPermissions(rows, account, ownSignIn(live.current, account, leaver))),
+  const permissions = [
+    ...(await findExternalPermissions(rows, account, ownSignIn(live.current, account, offboarded))),
     ...(await findUnconfirmedRecipient(rows, account, await guard.trustedTime(time))),
   ];
   return [
-    ...rights.map(({ Name, Why, Steps }) => ({ Kind: 'right' as const, Name, Why, Steps })),
+    ...permissions.map(({ Name, Why, Steps }) => ({ Kind: 'permission' as const, Name, Why, Steps })),
     ...(await findInternalTrust(rows, account)),
   ];
 }

@@ -84,7 +84,8 @@ export async function findExternalPermissions(
   signIn?: OwnSignIn,
 ): Promise<readonly ExternalPermission[]> {
   const found: ExternalPermission[] = [];
-  for (const find of finders) for await (const right of find({ rows, account, signIn })) found.push(right);
+  for (const find of finders)
+    for await (const permission of find({ rows, account, signIn })) found.push(permission);
   return found;
 }
 
@@ -92,8 +93,8 @@ export async function findExternalPermissions(
  * Returns a digest with which the owner confirms exactly these permissions. It has 128 bits, because an
  * attacker chooses part of the input.
  */
-export const digestOfPermissions = (rights: readonly ExternalPermission[]): string =>
-  hash('sha256', JSON.stringify(rights), 'hex').slice(0, 32);
+export const digestOfPermissions = (permissions: readonly ExternalPermission[]): string =>
+  hash('sha256', JSON.stringify(permissions), 'hex').slice(0, 32);
 
 /**
  * Returns the account's recipient (the `age` public key to which new root access keys are encrypted) as an
@@ -325,8 +326,8 @@ async function* ofKeyStores(scope: Scope): AsyncGenerator<ExternalPermission> {
         Steps: [sh`aws kms disconnect-custom-key-store --region ${region} --custom-key-store-id ${id}`],
         content: null,
       };
-  for await (const { id, host, port, givenUp } of rowsOf(scope, tenantMachineTable))
-    if (givenUp === undefined)
+  for await (const { id, host, port, markedLost } of rowsOf(scope, tenantMachineTable))
+    if (markedLost === undefined)
       yield {
         Name: id,
         Why: `New HSMs may run on ${host}:${port}. If that machine is yours, let only this server connect to it, because the thief has its connection key.`,

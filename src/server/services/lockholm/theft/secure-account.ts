@@ -104,8 +104,8 @@ export const secureAccount = operation('SecureAccount', {
   on: noResource,
   accepts: 'all',
   readOnly: false,
-  audit: ['KeepRights'],
-  async run({ KeepRights }, call, _, { rows, clock, guard, live }) {
+  audit: ['KeepPermissions'],
+  async run({ KeepPermissions }, call, _, { rows, clock, guard, live }) {
     const { account } = call;
     const { theft, key, stored, wasSecured } = await loadTheft(call, rows);
     if (!wasSecured && !isRecoveryKey(theft, key))
@@ -116,22 +116,22 @@ export const secureAccount = operation('SecureAccount', {
       return {
         IsSecured: true,
         Deleted: [],
-        Rights: [],
-        RightsDigest: digestOfPermissions([]),
+        Permissions: [],
+        PermissionsDigest: digestOfPermissions([]),
         KeysToRotate,
       };
     }
     const { deleted, change } = await planDeletion(rows, theft, stored.value);
-    const rights = [
+    const permissions = [
       ...(await findExternalPermissions(rows, account, ownSignIn(live.current, account))),
       ...(await findUnconfirmedRecipient(rows, account, await guard.trustedTime(call.time))),
     ];
-    const RightsDigest = digestOfPermissions(rights);
-    const partners = await findStolenPartners(rows, theft, account, rights);
+    const PermissionsDigest = digestOfPermissions(permissions);
+    const partners = await findStolenPartners(rows, theft, account, permissions);
     const isShutOut = deleted.length === 0 && partners.every((id) => id === undefined);
     // True if an earlier call has already deleted the credentials, and ended the sessions.
     const hasBegun = hasBegunSecuring(theft, stored.value);
-    const IsSecured = hasBegun && isShutOut && KeepRights === RightsDigest;
+    const IsSecured = hasBegun && isShutOut && KeepPermissions === PermissionsDigest;
     const now = clock.now();
     const updated = { ...stored.value, sessionsSince: now, ...(IsSecured && { secured: now }) };
     call.record.responseElements = {
@@ -140,8 +140,10 @@ export const secureAccount = operation('SecureAccount', {
       deletedCredentials: describeForAudit(deleted),
     };
     await call.commit(joinChanges(accountTable.update(stored, updated), change));
-    const Rights = rights.map((right, index) => describePermission(right, partners[index]));
-    return { IsSecured, Deleted: deleted, Rights, RightsDigest, KeysToRotate };
+    const Permissions = permissions.map((permission, index) =>
+      describePermission(permission, partners[index]),
+    );
+    return { IsSecured, Deleted: deleted, Permissions, PermissionsDigest, KeysToRotate };
   },
 });
 
@@ -154,10 +156,10 @@ async function findStolenPartners(
   rows: Rows,
   theft: Theft,
   own: AccountId,
-  rights: readonly ExternalPermission[],
+  permissions: readonly ExternalPermission[],
 ) {
-  if (rights.length === 0) return [];
-  const admitted = await Array.fromAsync(rights, ({ admits = [] }) =>
+  if (permissions.length === 0) return [];
+  const admitted = await Array.fromAsync(permissions, ({ admits = [] }) =>
     Array.fromAsync(admits, (principal) => accountOfPrincipal(rows, principal)),
   );
   // Leave out this account itself. It appears in the ARNs of its identity providers, from which the attacker
@@ -175,9 +177,9 @@ function describePermission(
   { Name, Why, Steps }: ExternalPermission,
   stolenPartner: string | undefined,
 ): TheftItem {
-  if (stolenPartner === undefined) return { Kind: 'right', Name, Why, Steps };
+  if (stolenPartner === undefined) return { Kind: 'permission', Name, Why, Steps };
   const obstacle = `You can keep this only after the owner of account ${stolenPartner} has finished lockholm account secure, because the attacker can act there. If you cannot wait, remove it and add it again afterwards.`;
-  return { Kind: 'right', Name, Why: `${Why} ${obstacle}`, Steps };
+  return { Kind: 'permission', Name, Why: `${Why} ${obstacle}`, Steps };
 }
 
 async function findKeysToRotate(rows: Rows, theft: Theft, account: AccountId): Promise<readonly string[]> {

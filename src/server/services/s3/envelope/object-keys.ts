@@ -238,7 +238,7 @@ export class ObjectKeys {
    *
    * Concurrent requests for the same key share one call to the key engine. That is common, because clients
    * read several ranges of an object, or objects that were written together, in parallel. The key is not
-   * cached afterwards. KMS data keys are never shared, because KMS must authorise and log each read.
+   * cached afterwards. KMS data keys are never shared, because KMS must authorize and log each read.
    */
   #unwrapTogether(account: AccountId, wrapped: string, context: EncryptionContext): Promise<Uint8Array> {
     const name = `${account} ${wrapped} ${JSON.stringify(context)}`;

@@ -96,7 +96,7 @@ export const effects = {
 } satisfies Effects;
 
 /**
- * An S3 action. The type is derived from `effects`, so code cannot authorise an action that is not
+ * An S3 action. The type is derived from `effects`, so code cannot authorize an action that is not
  * classified.
  */
 export type S3Action = `s3:${keyof typeof effects}`;

@@ -19,11 +19,11 @@ export class ObjectReads {
 
   /**
    * Records a lookup. Throws StoreError `conflict` if a pinned object has changed, so that the pipeline
-   * authorises the call again.
+   * authorizes the call again.
    */
   record(name: string, row: StoredVersion | undefined): void {
     if (this.#isPinned && this.#macs.has(name) && this.#macs.get(name) !== row?.mac)
-      throw new StoreError('conflict', 'an object was changed after the call was authorised');
+      throw new StoreError('conflict', 'an object was changed after the call was authorized');
     this.#macs.set(name, row?.mac);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Keeps a call from reading the objects of a different bucket than the one it was authorised for.
+ * Keeps a call from reading the objects of a different bucket than the one it was authorized for.
  *
  * The ids of database rows identify a bucket only by its name. During a call, the bucket may be deleted and
  * its name taken by another tenant. So after each read, the bucket is read again, and the call fails with
@@ -35,7 +35,7 @@ export class PinnedRows implements Rows {
     this.#catchUp = catchUp;
   }
 
-  /** Registers a bucket against which the call is authorised. */
+  /** Registers a bucket against which the call is authorized. */
   pin(bucket: StoredBucket): void {
     this.#buckets.push(bucket);
   }

@@ -97,7 +97,7 @@ export interface S3 {
  */
 export type SupportedHeaders = Readonly<Record<string, 'any' | readonly string[]>>;
 
-/** The bucket and the object key that a request addresses, and the results of its authorisation. */
+/** The bucket and the object key that a request addresses, and the results of its authorization. */
 export interface S3Target {
   /** The bucket's name. */
   readonly name: string;

@@ -1,6 +1,6 @@
 /**
  * Screens unsigned requests. A request is accepted only if the bucket policy might allow it. Other requests
- * are refused before anything is written to disk. Accepted requests are authorised like any other and written
+ * are refused before anything is written to disk. Accepted requests are authorized like any other and written
  * to the bucket owner's audit log, which is why they are rate-limited.
  */
 import type { Clock } from '../../../../base/clock.ts';
@@ -41,7 +41,7 @@ export class AnonymousAccess {
 
   /**
    * Accepts the request as anonymous, or rejects with ServiceError. An accepted request still has to be
-   * authorised.
+   * authorized.
    */
   async accept(
     { createsBucket, body, action, versionAction = action }: S3Operation,
@@ -64,7 +64,7 @@ export class AnonymousAccess {
         headers: ['x-amz-bucket-region', value.region],
       });
     // Refuse a request with an XML body now, unless the policy may allow this action. The body would be
-    // parsed before authorisation, which is expensive if it is large.
+    // parsed before authorization, which is expensive if it is large.
     if (body === 'document' && !isOpenFor(action) && !isOpenFor(versionAction))
       throw accessDenied('Access Denied');
     if (!this.#take(value.account))

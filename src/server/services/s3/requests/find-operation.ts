@@ -131,7 +131,7 @@ export function checkSupported(row: S3Operation, { head }: Pick<S3Request, 'head
     const value = head.values[i] ?? '';
     if (isSupported(supported, name, value) || isIgnored(row, name, value)) continue;
     if (row.method === 'PUT' && row.marker?.[0] === 'uploadId') refuseForPart(name, value);
-    // ACL headers are checked after authorisation, in model/buckets/acl.ts.
+    // ACL headers are checked after authorization, in model/buckets/acl.ts.
     if (ACL in supported && isAclHeader(name)) continue;
     if (!(ENCRYPTION in supported)) refuseEncryption(name, value);
     throw notImplemented(`the header ${name in supported ? `${name}: ${value}` : name} of ${row.name}`);

@@ -86,7 +86,7 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
 const sessionName = ({ RoleSessionName }: Request, { person }: Caller): string | undefined =>
   person === undefined ? RoleSessionName : sessionNameOf(person);
 
-/** Returns the target to authorise before the caller's token is exchanged for a role. */
+/** Returns the target to authorize before the caller's token is exchanged for a role. */
 export function webIdentityTarget(
   input: Request,
   caller: Caller,
@@ -102,7 +102,7 @@ export function webIdentityTarget(
     [`${issuer}:aud`, [audience]],
     [`${issuer}:sub`, [subject]],
     ['sts:rolesessionname', name === undefined ? undefined : [name]],
-    // Claims that authorise specific roles are not supported.
+    // Claims that authorize specific roles are not supported.
     ['sts:roleauthorizedbyidp', ['false']],
     ['sts:durationseconds', [String(input.DurationSeconds ?? DEFAULT_DURATION)]],
   ]);

@@ -130,7 +130,7 @@ const TRUSTS_NOBODY =
   '{"Statement":{"Effect":"Allow","Principal":{"AWS":"AROA000000000000"},"Action":"sts:*"}}';
 
 /**
- * Returns the target to authorise for assuming a role. A nonexistent role is refused like one that does not
+ * Returns the target to authorize for assuming a role. A nonexistent role is refused like one that does not
  * trust the caller, which hides whether it exists. `ofRequest` supplies the request's condition values,
  * except for tags.
  */

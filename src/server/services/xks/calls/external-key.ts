@@ -1,4 +1,4 @@
-/** Looks up and authorises the key that AWS KMS names in a call to an XKS (external key store) proxy. */
+/** Looks up and authorizes the key that AWS KMS names in a call to an XKS (external key store) proxy. */
 
 import type * as model from '../../../../base/aws/shapes/kms-xks-proxy.ts';
 import type { Usage } from '../../../../base/aws/shapes/xks.ts';
@@ -44,7 +44,7 @@ const keyNamed = (proxy: Stored<ProxyRecord> | undefined, wanted: string): Exter
 };
 
 /**
- * Resolves the external key, and authorises the call as `action` on its KMS key. Only the key policy can
+ * Resolves the external key, and authorizes the call as `action` on its KMS key. Only the key policy can
  * allow the call, because a proxy credential has no identity policies.
  */
 export const onExternalKey =

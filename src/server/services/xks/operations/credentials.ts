@@ -14,7 +14,7 @@ import { operation } from '../xks.ts';
 export const createProxyCredential = operation('CreateProxyCredential', {
   async on(input, call, xks, action) {
     const at = { account: call.account, region: call.region, name: input.Name };
-    // The commit must be based on the same row whose keys were authorised, so the row MUST be read only once.
+    // The commit must be based on the same row whose keys were authorized, so the row MUST be read only once.
     const proxy = await proxyResource.find(xks.rows, at);
     const keys = await Array.fromAsync(proxy?.value.keys ?? [], ({ keyId }) => xks.kms.keys.get(at, keyId));
     return {

@@ -89,7 +89,13 @@ test('the commands of the page work once the operator has allowed the address', 
 });
 
 test('the custody report gives no credit for the proxy, or for a disconnect', async () => {
-  const actors = ['staff', 'service-account', 'operator-as-one', 'thief-of-disk', 'thief-of-backup'];
+  const actors = [
+    'staff',
+    'service-account',
+    'operator-as-one',
+    'attacker-with-disk',
+    'attacker-with-backup',
+  ];
   const { KeyMetadata } = await server.kms.send(new CreateKeyCommand());
   const ordinary = await server.cells(KeyMetadata?.Arn ?? '', actors);
   for (const [command, state] of [

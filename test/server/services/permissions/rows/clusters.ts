@@ -9,7 +9,7 @@ async function create({ server }: Site) {
   const user = new HsmUser(server);
   try {
     const { id: ClusterId, hsm } = await user.active({
-      TagList: [{ Key: 'lockholm:mode', Value: 'unattended' }],
+      TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }],
     });
     await user.deleteHsm(ClusterId, hsm);
     const BackupId = (await user.readyBackups(ClusterId, 1))[0]?.BackupId ?? assert.fail();

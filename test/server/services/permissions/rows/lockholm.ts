@@ -86,14 +86,14 @@ export const lockholmRows: readonly Row[] = [
       send: ({ call }) => call('lockholm:RestoreHsm', { ClusterId, BackupId, AvailabilityZone: ZONES[0] }),
     };
   }),
-  row('lockholm:GiveUpHsm', 'like the deletion of an HSM', async (site) => {
+  row('lockholm:MarkHsmLost', 'like the deletion of an HSM', async (site) => {
     const user = new HsmUser(site.server);
     const { id: ClusterId, hsm: HsmId } = await user.withCsr().finally(() => user.close());
     return {
-      needs: ['lockholm:GiveUpHsm', 'cloudhsm:DeleteHsm'].map((action) =>
+      needs: ['lockholm:MarkHsmLost', 'cloudhsm:DeleteHsm'].map((action) =>
         allow(action, arnOf('cloudhsm', `cluster/${ClusterId}`)),
       ),
-      send: ({ call }) => call('lockholm:GiveUpHsm', { ClusterId, HsmId, Erase: true }),
+      send: ({ call }) => call('lockholm:MarkHsmLost', { ClusterId, HsmId, Erase: true }),
     };
   }),
 ];

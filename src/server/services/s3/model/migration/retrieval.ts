@@ -1,5 +1,5 @@
 /**
- * Authorises the writes of `lockholm backup retrieve`, which restores individual objects from a backup
+ * Authorizes the writes of `lockholm backup retrieve`, which restores individual objects from a backup
  * (docs/internals/decisions/retrieval.md).
  *
  * These writes resemble those of a migration, but have two privileges that a tenant must not be able to

@@ -30,7 +30,7 @@ export interface Replacement {
  * Commits the replacements atomically.
  *
  * @throws A conflict if a row has changed. The caller may then reread the row and retry.
- * @throws SlowDown if the bucket has changed, because the page was authorised against the earlier bucket
+ * @throws SlowDown if the bucket has changed, because the page was authorized against the earlier bucket
  *   policy.
  */
 export async function commitReplacements(

@@ -3,11 +3,11 @@
  * (docs/internals/decisions/rekey.md).
  *
  * The owner of a KMS key can destroy the data under it. Moving a version to another key is therefore
- * authorised like a copy followed by the permanent deletion of the original. Moving it to rotated material of
+ * authorized like a copy followed by the permanent deletion of the original. Moving it to rotated material of
  * the same key does not change who can destroy it, and needs only `s3:RekeyObjects`. Imported material is an
  * exception: it can be deleted at once, so it is treated as another key.
  *
- * An upload in progress is authorised like the version that it will become. The permission to abort the
+ * An upload in progress is authorized like the version that it will become. The permission to abort the
  * upload is not enough: its client would notice an abort, but would complete a moved upload and then rely on
  * the object.
  */
@@ -68,7 +68,7 @@ export interface Rekey {
   readonly s3: S3;
 }
 
-/** Chooses and authorises the destination of each candidate in one RekeyObjects call. */
+/** Chooses and authorizes the destination of each candidate in one RekeyObjects call. */
 export class Planner {
   readonly #rekey: Rekey;
   /** The current material of each KMS key, cached so that KMS is asked only once per call. */
@@ -89,18 +89,18 @@ export class Planner {
     }
     const destination = await this.#destinationOf(candidate);
     if (!candidate.isKeyStolen && (await this.#isAt(candidate, destination))) return undefined;
-    await this.#authorise(candidate, destination);
+    await this.#authorize(candidate, destination);
     return destination;
   }
 
   /**
-   * Repeats the authorisation just before the commit, with the current row and the key material that was
+   * Repeats the authorization just before the commit, with the current row and the key material that was
    * actually used. A lock may have been added, or a key rotated, during the re-encryption. Rejects with
    * Obstacle.
    */
   confirm(candidate: Candidate, { encryption, material }: Destination, wrap: Wrap): Promise<void> {
     const used = material && wrap.by === 'kms' ? { ...material, materialId: wrap.materialId } : material;
-    return this.#authorise(candidate, { encryption, material: used });
+    return this.#authorize(candidate, { encryption, material: used });
   }
 
   /**
@@ -138,7 +138,7 @@ export class Planner {
     return wrap.keyArn === material?.keyArn && wrap.materialId === material.materialId;
   }
 
-  async #authorise(candidate: Candidate, { encryption, material }: Destination): Promise<void> {
+  async #authorize(candidate: Candidate, { encryption, material }: Destination): Promise<void> {
     const { key, version, head } = candidate;
     const tags = head.tags ?? {};
     const facts = { key, version, tags, encryption: encryptionConditions(encryption) };

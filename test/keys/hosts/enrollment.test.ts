@@ -60,7 +60,7 @@ for (const kind of [KEY_HOST, HSM_HOST, VOLUME_HOST]) {
     assert.equal(await redeemCode(address, kind, 'A'.repeat(32)), undefined);
     assert.equal(await redeemCode(address, kind, await createCode(data, Date.now() - HOUR_MS)), undefined);
     const secret = await createCode(data);
-    assert.equal(readdirSync(join(data, 'admissions')).length, 1);
+    assert.equal(readdirSync(join(data, 'enrollments')).length, 1);
     await assert.rejects(
       redeemCode(address, kind === HSM_HOST ? KEY_HOST : HSM_HOST, secret),
       /not compatible/,
@@ -79,7 +79,7 @@ for (const kind of [KEY_HOST, HSM_HOST, VOLUME_HOST]) {
       redeemCode(address, kind, await createCode(data)),
       /closed the connection|ECONNRESET|EPIPE/,
     );
-    assert.equal(readdirSync(join(data, 'admissions')).length, 1);
+    assert.equal(readdirSync(join(data, 'enrollments')).length, 1);
   });
 }
 
@@ -107,7 +107,7 @@ test('an identity cannot name a file outside the folder of codes', async (t) => 
   assert.ok(existsSync(join(data, 'planted')));
 });
 
-test('a cut-off revokes the codes that were not used', async (t) => {
+test('a revocation revokes the codes that were not used', async (t) => {
   const { data, address } = await listen(t, KEY_HOST);
   const secret = await createCode(data);
   await replaceKeyHostKey(join(data, 'key-host-key'), data);

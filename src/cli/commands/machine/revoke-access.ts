@@ -1,6 +1,6 @@
 /**
- * `lockholm machine cut-off`: revokes all servers' access to this key host by replacing its pre-shared key,
- * and reports which keys they used. See docs/deployment/key-host.md#revoke-the-servers-access.
+ * `lockholm machine revoke-access`: revokes all servers' access to this key host by replacing its pre-shared
+ * key, and reports which keys they used. See docs/deployment/key-host.md#revoke-the-servers-access.
  */
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
@@ -8,7 +8,7 @@ import { messageOf } from '../../../base/errors.ts';
 import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { lockDataFolder } from '../../../base/files/data-lock.ts';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
-import type { CutOff } from '../../../server/key-host/operator.ts';
+import type { Revocation } from '../../../server/key-host/operator.ts';
 import { replaceKeyHostKey } from '../../../server/key-host/revoke-access.ts';
 import { UseRecord, useRecordPath } from '../../../server/key-host/use-record.ts';
 import { reportUses, type UseQuestion, type UseReport } from '../../../server/key-host/use-report.ts';
@@ -23,9 +23,9 @@ import { print, printJson } from '../../terminal/output.ts';
 import { parseTime } from '../audit/filter.ts';
 import { showUses } from './uses.ts';
 
-export function registerCutOff(parent: Command, settingsFor: (flags: Flags) => Settings): void {
+export function registerRevokeAccess(parent: Command, settingsFor: (flags: Flags) => Settings): void {
   const command = parent
-    .command('cut-off')
+    .command('revoke-access')
     .summary('Revoke all servers’ access to this key host')
     .description(
       'Revoke all servers’ access to this key host. Run this command on the key host. It stops all use of keys by the servers, replaces their pre-shared key, and shows which keys were used.',
@@ -40,12 +40,12 @@ export function registerCutOff(parent: Command, settingsFor: (flags: Flags) => S
     const settings = settingsFor(givenFlags(self));
     if (settings.keyHost !== null)
       throw new Failure(`This is a server. Run this on its key host, ${settings.keyHost.host}.`, EXIT_USAGE);
-    const ability = settings.as === 'server' ? 'yes' : machineKinds[settings.as].cutOff;
+    const ability = settings.as === 'server' ? 'yes' : machineKinds[settings.as].revokeAccess;
     if (ability !== 'yes')
       throw new Failure(`Only a key host can revoke the access of its servers. ${ability.not}`, EXIT_USAGE);
     const question = { Since: parseSince(since), Key };
-    const result = dryRun ? undefined : await cutOff(settings);
-    if (result && !json) showCutOff(result);
+    const result = dryRun ? undefined : await revokeAccess(settings);
+    if (result && !json) showRevocation(result);
     // An unreadable record of key usage must not make a successful revocation look like a failure.
     const uses = await readUses(settings, question).catch((error: unknown): UseReport => {
       if (result === undefined) throw error;
@@ -67,10 +67,10 @@ function parseSince(text: string | undefined): number | undefined {
  * Replaces the pre-shared key. A running key host does that itself, because its flags may name another key
  * file than these settings do.
  */
-const cutOff = (settings: Settings): Promise<CutOff> =>
-  callKeyHost(settings.data, 'CutOff').catch((error: unknown) => {
+const revokeAccess = (settings: Settings): Promise<Revocation> =>
+  callKeyHost(settings.data, 'RevokeAccess').catch((error: unknown) => {
     if (error instanceof OperatorFailure || !existsSync(settings.keyHostKey)) throw error;
-    return cutOffWhileStopped(settings, error);
+    return revokeWhileStopped(settings, error);
   });
 
 /** Reads the record of key usage from the running key host, or from its files if it is stopped. */
@@ -87,7 +87,7 @@ const readUses = ({ data }: Settings, question: UseQuestion): Promise<UseReport>
  * Replaces the pre-shared key of a stopped key host. The lock on the data folder proves that no key host has
  * the old key in memory, and prevents one from starting with it.
  */
-async function cutOffWhileStopped({ data, keyHostKey }: Settings, unanswered: unknown): Promise<CutOff> {
+async function revokeWhileStopped({ data, keyHostKey }: Settings, unanswered: unknown): Promise<Revocation> {
   refuseDevelopmentFolder(data);
   using _owner = actAsOwner(data);
   const unlock = await lockDataFolder(data, 'lock').catch((cause: unknown) => {
@@ -101,7 +101,7 @@ async function cutOffWhileStopped({ data, keyHostKey }: Settings, unanswered: un
   return { KeyFile: keyHostKey, Connections: [] };
 }
 
-function showCutOff({ Connections }: CutOff): void {
+function showRevocation({ Connections }: Revocation): void {
   for (const { From, Since } of Connections) print(`Disconnected ${From}, which had connected at ${Since}.`);
   print(
     `The pre-shared key is replaced, so no server can use a key now.\n${LIMIT_OF_KEY_HOST}\n\n` +

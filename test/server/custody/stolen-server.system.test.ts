@@ -13,7 +13,7 @@ import { programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startProcess } from '../../support/server.ts';
-import { keepers } from '../rotation/commands.ts';
+import { shareHolders } from '../rotation/commands.ts';
 
 await requirePrograms('bash');
 
@@ -22,11 +22,12 @@ function newSite(closing: AsyncDisposableStack, t: TestContext) {
   const home = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-thief-')));
   closing.defer(() => rmSync(home, { recursive: true, force: true }));
   mkdirSync(join(home, 'stick'));
-  for (const [i, { identity }] of keepers.entries()) writeFileSync(join(home, `KEY_FILE_${i + 1}`), identity);
+  for (const [i, { identity }] of shareHolders.entries())
+    writeFileSync(join(home, `KEY_FILE_${i + 1}`), identity);
   async function shell(...lines: readonly string[]): Promise<string> {
     const script = lines
       .join('\n')
-      .replace(/PUBLIC_KEY_(\d)/g, (_, n) => keepers[n - 1]?.Recipient ?? '')
+      .replace(/PUBLIC_KEY_(\d)/g, (_, n) => shareHolders[n - 1]?.Recipient ?? '')
       .replaceAll('DATA_FOLDER', 'data')
       .replaceAll('REMOVABLE_DISK', 'stick')
       .replaceAll('YOUR_COUNTRY', 'DE');
@@ -50,22 +51,22 @@ test('the steps against a thief give the promised levels, and let no government 
   closing.defer(async () => void (await server.stop()));
   const Subject = JSON.parse(succeeded(await anyCaller(server)('kms:CreateKey', {}))).KeyMetadata.Arn;
   assert.match(
-    await shell('lockholm custody declare --self-hosted yes --law DE --provider nobody'),
+    await shell('lockholm custody declare --self-hosted yes --jurisdiction DE --provider nobody'),
     /in force/,
   );
   const ask = (Who: string) => callOperator(data, 'AskCustody', { Who, Subject });
   const seen = [];
-  let answer = await ask('thief');
+  let answer = await ask('stolen-server');
   while (answer.After !== undefined) {
     const { Level, Next, After, Steps } = answer;
     seen.push([Level, Next]);
     await shell(...Steps.filter((step) => /^[a-z]/.test(step)));
-    answer = await ask('thief');
+    answer = await ask('stolen-server');
     assert.equal(answer.Level, After.Level, Next);
   }
   assert.deepEqual(seen, [
-    ['for-ever', 'Require two people to unseal the server.'],
-    ['for-now', 'Move the credentials file off the machine.'],
+    ['permanently', 'Require two people to unseal the server.'],
+    ['until-revoked', 'Move the credentials file off the machine.'],
   ]);
   assert.deepEqual([answer.Level, (await ask('US government')).Level], ['only-through', 'no']);
   assert.match(
@@ -79,7 +80,7 @@ test('init declares like the command, and offers a seal that needs people', asyn
   const { home, shell } = newSite(closing, t);
   const listen = await freeAddress();
   const printed = await shell(
-    `lockholm init --folder server --law DE --provider nobody --self-hosted yes --seal-needs people \\
+    `lockholm init --folder server --jurisdiction DE --provider nobody --self-hosted yes --seal-needs people \\
       --public-url https://${listen} --admin-listen 127.0.0.1:0 --recovery-folder safe`,
   );
   assert.match(printed, /After every reboot, the server serves nothing until two/);
@@ -87,8 +88,12 @@ test('init declares like the command, and offers a seal that needs people', asyn
   const config = join(home, 'server/lockholm.yaml');
   const server = await startProcess({ data, args: ['--config', config, '--listen', listen] });
   closing.defer(async () => void (await server.stop()));
-  const ask = (Who: string) => callOperator(data, 'AskCustody', { Who, Subject: 'way:customer-key' });
-  assert.deepEqual([(await ask('thief')).Level, (await ask('US government')).Level], ['for-ever', 'no']);
+  const ask = (Who: string) =>
+    callOperator(data, 'AskCustody', { Who, Subject: 'option:customer-managed-key' });
+  assert.deepEqual(
+    [(await ask('stolen-server')).Level, (await ask('US government')).Level],
+    ['permanently', 'no'],
+  );
   assert.doesNotMatch((await ask('German government')).Next, /not declared/);
   const commands = printed
     .split('\n')
@@ -96,9 +101,12 @@ test('init declares like the command, and offers a seal that needs people', asyn
   await shell(`export LOCKHOLM_CONFIG=${config}`, ...commands);
   assert.ok(existsSync(join(home, 'safe/seal.generation-1')));
   assert.equal(
-    (await ask('thief')).Steps.filter((step) => /^Take the recovery folder out/.test(step)).length,
+    (await ask('stolen-server')).Steps.filter((step) => /^Take the recovery folder out/.test(step)).length,
     1,
   );
   renameSync(join(home, 'safe'), join(home, 'stick/safe'));
-  assert.deepEqual([(await ask('thief')).Level, (await ask('US government')).Level], ['only-through', 'no']);
+  assert.deepEqual(
+    [(await ask('stolen-server')).Level, (await ask('US government')).Level],
+    ['only-through', 'no'],
+  );
 });

@@ -20,7 +20,7 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { unseen } from '../../system/chaos/processes.ts';
 import { twoOfThree } from '../rotation/commands.ts';
 import { s3Caller } from '../services/s3/s3-raw.ts';
-import { filesIn, findSecrets, knownSecrets, memoryOf, readDatabase } from './intruder.ts';
+import { filesIn, findSecrets, knownSecrets, memoryOf, readDatabase } from './root-attacker.ts';
 import { until } from './site.ts';
 
 await fileNeedsOneServer('it reads the files and the memory of one server');
@@ -135,10 +135,10 @@ test('with a key host, root finds no secret, and signs only until it is cut off'
     assert.deepEqual(findSecrets(searched, machineOf(server)), ['pre-shared key']);
   });
 
-  await t.test('after the cut-off, neither it nor the server can sign', async () => {
+  await t.test('after the revocation, neither it nor the server can sign', async () => {
     await engine.call('loadDomain', { blob });
     await engine.call('sign', forgery);
-    assert.equal((await lockholm(['machine', 'cut-off', '--data', host.data])).code, 0);
+    assert.equal((await lockholm(['machine', 'revoke-access', '--data', host.data])).code, 0);
     const refused = assert.rejects(engine.call('sign', forgery), { code: 'unavailable' });
     const request = { KeyId: signer.facts.keyId, Message, SigningAlgorithm: 'ECDSA_SHA_256' };
     assert.ok((await anyCaller(server)('kms:Sign', request)).status >= 500);

@@ -1,4 +1,4 @@
-/** The operator's GiveUpHsmHost operation, which marks a permanently unreachable HSM host as lost. */
+/** The operator's MarkHsmHostLost operation, which marks a permanently unreachable HSM host as lost. */
 
 import { flag, listOf, structure, text } from '../../../../base/aws/operator-shapes.ts';
 import { ServiceError } from '../../../../base/errors.ts';
@@ -16,7 +16,7 @@ type Parts = CloudHsm & { readonly machines: MachineConnections };
 /** Marks an unreachable host from the configuration as lost, with the HSMs of all accounts on it. */
 export const markHsmHostLost = (parts: Parts) =>
   operatorOperation({
-    name: 'GiveUpHsmHost',
+    name: 'MarkHsmHostLost',
     input: structure(
       {
         /** Its name or address in the configuration, without the port. */
@@ -41,7 +41,7 @@ export const markHsmHostLost = (parts: Parts) =>
       if (DryRun) return { Effects: effects };
       call.record.resources.push(...accounts.map(rootArn));
       // The machines that are not yet marked as lost.
-      const refusals = machines.filter((id) => !parts.host.givenUp.has(id));
+      const refusals = machines.filter((id) => !parts.host.markedLost.has(id));
       await call.commit(
         joinChanges(
           refusals.map((id) => lostHostTable.insert(LOST_HOSTS + id, { time: call.time })),
@@ -69,7 +69,7 @@ async function findLoss(name: string, { clusters: rows, host, images }: Parts) {
       `No host ${name} that has had HSMs is unreachable. lockholm status shows the address of each HSM.`,
     );
   const isThere = (cluster: ClusterRecord) => (hsm: HsmRecord) =>
-    hsm.givenUp === undefined && machines.includes(locationOf(cluster, hsm).machine ?? '');
+    hsm.markedLost === undefined && machines.includes(locationOf(cluster, hsm).machine ?? '');
   const clusters = all.filter(({ value }) => [...value.hsms, ...(value.lost ?? [])].some(isThere(value)));
   const outcomeOf = (cluster: ClusterRecord): string => {
     if (!cluster.hsms.every(isThere(cluster))) return 'keeps its keys on other machines';

@@ -32,7 +32,7 @@ export const describeVolumeHost = (parts: Parts) =>
     name: 'DescribeVolumeHost',
     input: structure({}),
     output: structure({
-      GivenUp: flag,
+      MarkedLost: flag,
       Effects: listOf(text),
       /** `SavedTime` is the time of the content in the backup. It is absent if the backup has no content. */
       Disks: listOf(structure({ Id: text, AccountId: text, SavedTime: text }, ['SavedTime'])),
@@ -40,7 +40,7 @@ export const describeVolumeHost = (parts: Parts) =>
     readOnly: true,
     audit: [],
     run: async () => ({
-      GivenUp: isMarkedLost(await requireHost(parts)),
+      MarkedLost: isMarkedLost(await requireHost(parts)),
       Effects: EFFECTS,
       Disks: (await capturedTimes(parts.rows)).map(({ id, account, captured }) => ({
         Id: id,
@@ -53,7 +53,7 @@ export const describeVolumeHost = (parts: Parts) =>
 /** Marks the volume host as lost, so that nodes stop waiting for it. The call is idempotent. */
 export const markVolumeHostLost = (parts: Parts) =>
   operatorOperation({
-    name: 'GiveUpVolumeHost',
+    name: 'MarkVolumeHostLost',
     input: structure({}),
     output: structure({}),
     readOnly: false,
