@@ -43,7 +43,6 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'keys/seal/file/',
     'verify/approvals/rules-file.ts',
     'server/orders/checks.ts',
-    'server/settings/hsm-hosts.ts',
     'server/platform/bucket/aws-files.ts',
     'server/platform/bucket/settings.ts',
     'server/platform/database/postgres/address.ts',

@@ -97,10 +97,7 @@ interface Choice {
   readonly baseline?: string;
 }
 
-async function evaluateFacts(
-  text: string,
-  { only = [], except = [], baseline }: Choice = {},
-): Promise<AwsReport> {
+async function evaluate(text: string, { only = [], except = [], baseline }: Choice = {}): Promise<AwsReport> {
   const { head, surveys } = await replay(text);
   const selection = { only: only.map(parseSelector), except: except.map(parseSelector) };
   return buildAwsReport(head, surveys, {
@@ -162,7 +159,7 @@ test('resources are selected by ARN, kind and tag, and a selector that matches n
     [{ only: ['tag:data=sec*'] }, ['snap-1', 'payroll']],
   ] as const)
     assert.deepEqual(
-      (await evaluateFacts(saved, choice)).resources.map(({ name }) => name),
+      (await evaluate(saved, choice)).resources.map(({ name }) => name),
       names,
     );
   writeFileSync(join(cwd, 'now'), saved);
@@ -183,7 +180,7 @@ test('a key can be left out, unless selected data is under it', async () => {
     ['xks', undefined],
     ['imported', 3],
   ] as const) {
-    const report = await evaluateFacts(await save({ payroll, keys: withImport }), {
+    const report = await evaluate(await save({ payroll, keys: withImport }), {
       except: [keyArn('imported')],
     });
     assert.equal(failing(report).imported, code);
@@ -195,14 +192,14 @@ test('unencrypted databases come before an unused key, and no move needs what a 
     'rds:DescribeDBInstances': { DBInstances: [{ DBInstanceIdentifier: 'db', StorageEncrypted: false }] },
   };
   const moves = ({ plan }: AwsReport) => plan.moves.map(({ name, to }) => `${name} ${to}`).join(', ');
-  const report = await evaluateFacts(await save({ payroll: 'xks', keys: withImport, answers }));
+  const report = await evaluate(await save({ payroll: 'xks', keys: withImport, answers }));
   assert.deepEqual(
     report.findings.map(({ kind }) => kind),
     ['unencrypted', 'imported'],
   );
   assert.equal(moves(report), 'logs external, colour external');
   assert.equal(report.plan.monthlyUsd, 1);
-  const china = await evaluateFacts(await save({ answers, partition: 'aws-cn' }));
+  const china = await evaluate(await save({ answers, partition: 'aws-cn' }));
   assert.equal(moves(china), 'logs in-front, payroll in-front');
   // That is the server's own answer about a migrated bucket.
   for (const { becomes } of china.plan.moves) assert.equal(becomes, 'not-known');
@@ -252,21 +249,21 @@ test('a baseline fails only what is new or worse, even if a call of either run i
   const only = ['tag:data=secret'];
   for (const [earlier, later, checks] of regressions) {
     const [baseline, now] = [await save(earlier), await save(later)];
-    assert.deepEqual(failing(await evaluateFacts(now, { baseline: now })), {});
-    assert.deepEqual(Object.keys(failing(await evaluateFacts(now, { baseline, only }))), checks);
+    assert.deepEqual(failing(await evaluate(now, { baseline: now })), {});
+    assert.deepEqual(Object.keys(failing(await evaluate(now, { baseline, only }))), checks);
     for (const [call, text] of withEachRefused(now))
-      assertStillFails(await evaluateFacts(text, { baseline, only }), checks, call);
+      assertStillFails(await evaluate(text, { baseline, only }), checks, call);
     for (const [call, text] of withEachRefused(baseline))
-      assertStillFails(await evaluateFacts(now, { baseline: text, only }), checks, call);
+      assertStillFails(await evaluate(now, { baseline: text, only }), checks, call);
   }
 });
 
 test('a gap counts even if the baseline has it too, and what it hides is not reported as gone', async () => {
   const hidden = await save({ answers: { 'ec2:DescribeSnapshots': () => refuse() } });
-  const codes = failing(await evaluateFacts(hidden, { baseline: hidden }));
+  const codes = failing(await evaluate(hidden, { baseline: hidden }));
   assert.deepEqual([codes.permanently, codes.unencrypted], [4, 4]);
   assert.deepEqual(
-    (await evaluateFacts(hidden, { baseline: await save({ answers: snapshot }) })).baseline?.changes,
+    (await evaluate(hidden, { baseline: await save({ answers: snapshot }) })).baseline?.changes,
     [],
   );
 });
@@ -277,17 +274,17 @@ test('no refused call lets a selection pass, and unreadable tags hide no data', 
     { only: ['tag:data=secret'], except: ['kind:kms-key'] },
     { only: ['kind:s3-bucket'], except: ['tag:data'] },
   ]) {
-    const before = await evaluateFacts(saved, choice);
+    const before = await evaluate(saved, choice);
     for (const [call, text] of withEachRefused(saved)) {
       // A selector that matches nothing fails the run too.
-      const report = await evaluateFacts(text, choice).catch((error) =>
+      const report = await evaluate(text, choice).catch((error) =>
         assert.equal(error.name, 'SelectionError'),
       );
       if (report) assertStillFails(report, Object.keys(failing(before)), call);
     }
   }
   const unread = await save({ answers: { 'tag:GetResources': () => refuse() } });
-  const report = await evaluateFacts(unread, { only: ['tag:data=misspelt'] });
+  const report = await evaluate(unread, { only: ['tag:data=misspelt'] });
   assert.deepEqual([report.resources.length, failing(report).public], [3, 4]);
   assert.match(report.gaps[0]?.reason ?? '', /^tag:GetResources failed/);
 });

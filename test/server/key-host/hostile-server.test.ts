@@ -99,7 +99,7 @@ test('a wrong key, version or address gives one sentence that says what to do', 
     /^The key host \S+ has another pre-shared key: run `lockholm machine code`/,
   );
 
-  for (const kind of [{ ...KEY_HOST, version: 2 }, HSM_HOST]) {
+  for (const kind of [{ ...KEY_HOST, version: KEY_HOST.version + 1 }, HSM_HOST]) {
     const other = new PskListener({ kind, keyOf: () => host.key, accept: () => assert.fail(), log() {} });
     const address = { host: '127.0.0.1', port: await other.listen({ host: '127.0.0.1', port: 0 }) };
     await refusal({ address }, /speaks another protocol: check its address, and run the same version/);

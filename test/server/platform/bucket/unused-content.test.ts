@@ -117,7 +117,7 @@ test('the marker of the format page is read and written exactly', () => {
   const vector = /^\{"format".*$/m.exec(page)?.[0] ?? '';
   assert.equal(parseMarker(vector).owner, '0f8fad5b-d9cb-469f-a165-70867728950e');
   assert.equal(encodeMarker(parseMarker(vector)).toString(), vector);
-  assert.equal(parseMarker(vector.replace('1', '2')).owner, '');
+  assert.equal(parseMarker(vector.replace('2', '3')).owner, '');
 });
 
 test('uploads that begin together share commits of a bounded size, and each waits for its row', async (t) => {

@@ -8,15 +8,15 @@ import type { ProfileOptions } from '../../../client/api-profile.ts';
 import { Failure } from '../../../terminal/failure.ts';
 import { TenantLog } from '../../audit/tenant-log.ts';
 
-export interface Head {
+export interface SavedHead {
   readonly sequence: number;
   readonly hash: string;
 }
 
 /** Returns the heads of the HSM with this identity (the fingerprint of its public key), oldest first. */
-export async function readHeads(options: ProfileOptions, identity: string): Promise<readonly Head[]> {
+export async function readHeads(options: ProfileOptions, identity: string): Promise<readonly SavedHead[]> {
   const log = await TenantLog.open({ ...options, event: 'RecordAuditHead' });
-  const heads: Head[] = [];
+  const heads: SavedHead[] = [];
   for await (const { Record } of log.remaining(new AbortController().signal)) {
     const {
       eventType,
@@ -32,7 +32,7 @@ export async function readHeads(options: ProfileOptions, identity: string): Prom
  * Checks `lines`, which begin with entry `first`, against the heads. Returns the sequence numbers of the last
  * confirmed entry and of the last head. Throws a Failure for a mismatch, or if no head confirms any entry.
  */
-export function compareHeads(lines: readonly string[], first: number, heads: readonly Head[]) {
+export function compareHeads(lines: readonly string[], first: number, heads: readonly SavedHead[]) {
   let confirmed = 0;
   let latest = 0;
   for (const { sequence, hash } of heads) {

@@ -33,7 +33,7 @@ import { openReadSnapshot, type PostgresReadSnapshot } from './read-snapshot.ts'
  * The row that records the latest commit, the position up to which the change feed is pruned, and the schema
  * version.
  */
-interface Head extends CommitMark {
+interface HeadRow extends CommitMark {
   readonly pruned: string;
   readonly schema: number;
 }
@@ -182,7 +182,7 @@ export class PostgresStore implements Store {
    * Like a commit, this also checks the schema, and that the database is the primary and has lost nothing.
    */
   async position() {
-    return this.gate.see(only(await this.database.query<Head>(HEAD, this.#expectedHead()))).position;
+    return this.gate.see(only(await this.database.query<HeadRow>(HEAD, this.#expectedHead()))).position;
   }
 
   /**
@@ -201,7 +201,7 @@ export class PostgresStore implements Store {
     return this.#commits.between(async () => {
       // No cleanup is needed here, because a statement that fails ends its transaction.
       const transaction = await this.database.begin('REPEATABLE READ READ ONLY');
-      const head = only(await transaction.query<Head>(HEAD.text, this.#expectedHead()));
+      const head = only(await transaction.query<HeadRow>(HEAD.text, this.#expectedHead()));
       return openReadSnapshot(transaction, this.gate.see(head));
     });
   }
