@@ -22,9 +22,9 @@ const BATCH = 2000;
 const PUBLISH_EVERY = 25;
 const batches = Math.ceil(Number(process.argv[2] ?? 1_000_000) / BATCH);
 const entries = batches * BATCH;
-const lone = await startSingleNode();
-const { data, parts, rows, store, journal } = lone.node;
-const { engine } = lone.engines;
+const single = await startSingleNode();
+const { data, parts, rows, store, journal } = single.node;
+const { engine } = single.engines;
 const leaves = new Leaves(journal);
 const treeRows = await openRows(store, engineAuthenticator(engine), { cacheRows: 1 });
 const tiles = new Tiles({ rows: treeRows, store: bundlesInFolder(data), leaves, log: console });
@@ -74,7 +74,7 @@ try {
   );
   const usage =
     'data:text/javascript,process.on("exit", () => console.log(JSON.stringify(process.resourceUsage())))';
-  const command = ['audit', 'verify', '--quiet', '--data', data, '--state', lone.path('saved')];
+  const command = ['audit', 'verify', '--quiet', '--data', data, '--state', single.path('saved')];
   const started = performance.now();
   const { status, stdout } = spawnSync(process.execPath, ['--import', usage, lockholmMain, ...command], {
     stdio: ['ignore', 'pipe', 'inherit'],
@@ -88,5 +88,5 @@ try {
   );
   if (status !== 0 || mib >= 300 || seconds >= 30 * Math.max(1, entries / 1e6)) process.exitCode = 1;
 } finally {
-  await lone.stop();
+  await single.stop();
 }

@@ -121,7 +121,7 @@ test('an HSM backup of a development version is refused, and is not called damag
   mkdirSync(join(home, 'nas'));
   cpSync(developmentSample('hsm-backup'), join(home, 'nas', ClusterId));
   assertRefused(await replaceMachine('--from', 'nas'), /cannot be used: .* written by a development version/);
-  assert.ok(!calls.some((name) => name.startsWith('GiveUp')));
+  assert.ok(!calls.some((name) => name.startsWith('MarkHsm')));
 });
 
 test('a cluster from a tenant’s machine is not restored onto the server', async (t) => {

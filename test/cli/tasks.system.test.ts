@@ -274,7 +274,7 @@ test('rotating a key in HSMs is refused with the commands that replace it', asyn
 test('the shell completes commands and flags', async () => {
   const shown = await run(`source <(lockholm admin completion)
 tab() { COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _lockholm || true; echo "[\${COMPREPLY[*]}]"; }
-tab lockholm cust; tab lockholm machine cut; tab lockholm key delete payroll --day; tab lockholm key import name ''`);
+tab lockholm cust; tab lockholm machine rev; tab lockholm key delete payroll --day; tab lockholm key import name ''`);
   assert.equal(shown, '[custody custodians]\n[revoke-access]\n[--days]\n[]\n');
 });
 

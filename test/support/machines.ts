@@ -350,7 +350,7 @@ export class Machine {
   }
 
   /** Drops all packets from and to this machine. Neither side is notified. */
-  async revokeAccess(): Promise<void> {
+  async disconnect(): Promise<void> {
     await this.#network.run(`ip link set ${this.#id} nomaster`);
   }
 

@@ -1,5 +1,5 @@
 /**
- * node tools/release/precompile.ts FOLDER: compiles the front of a build into that build's compile cache.
+ * node tools/release/precompile.ts FOLDER: compiles a build's API process into that build's compile cache.
  * Other processes fill the cache when they first run, but the sandbox lets the API process only read it.
  */
 import { execFileSync } from 'node:child_process';

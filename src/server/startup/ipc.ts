@@ -55,8 +55,7 @@ export type ToApiProcess =
  * Messages to the supervisor.
  * - `pair-lost`: the socket to that engine has closed; requests a new one.
  * - `hsm-host-requested`, `volume-host-requested`: requests a socket to that host. The first request starts
- * the
- *   host.
+ *   the host.
  * - `reload`: reload the settings, and answer with `reloaded`.
  * - `seal`: a call about the seal.
  * - `ready`: clients can connect to `endpoint`.

@@ -1,4 +1,4 @@
-/** The page's comparison of the ways to keep a key. */
+/** The page's comparison of the encryption options. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { remedies } from '../../../src/custody/aws/evaluate/remediations.ts';
@@ -8,7 +8,7 @@ import { reportWith } from './support.ts';
 
 const demo = await reportWith({});
 
-test('the demo uses each of the six ways, and no resource is counted twice', () => {
+test('the demo uses each of the six options, and no resource is counted twice', () => {
   const counts = compareOptions(demo).map(({ resources }) => resources);
   assert.deepEqual(counts, [12, 7, 1, 2, 1, 2]);
   assert.match(awsPage(demo), /Not encrypted: 3 resources\. Not known: 1 resource\./);
@@ -28,7 +28,7 @@ test('the page explains the answers and counts that could be misread', () => {
   assert.match(page, /For imported and exported keys, it is not known/);
 });
 
-test('an account without data still sees all six ways with their prices', () => {
+test('an account without data still sees all six options with their prices', () => {
   const empty = { ...demo, resources: [], keys: [], findings: [] };
   assert.equal(awsPage(empty).match(/Not found in use/g)?.length, 6);
   assert.deepEqual(

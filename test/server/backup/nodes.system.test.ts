@@ -175,9 +175,9 @@ test('a node that does not lead prunes, and writes an on-demand backup', async (
     /now begins at/,
   );
   assert.equal(readdirSync(path('repo/snapshots')).length, 1);
-  const created = await lockholm(['backup', 'create', path('lone'), '--data', other.data]);
+  const created = await lockholm(['backup', 'create', path('on-demand'), '--data', other.data]);
   assert.equal(created.code, 0, created.stderr);
-  assert.deepEqual((await verifyRepository(folderRepository(path('lone')))).damage, []);
+  assert.deepEqual((await verifyRepository(folderRepository(path('on-demand')))).damage, []);
 });
 
 test('nothing is lost if the leader freezes or is killed, and the backup can be restored into SQLite', async (t) => {

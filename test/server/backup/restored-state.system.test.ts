@@ -68,7 +68,7 @@ test('a multipart object is copied although its bucket is replaced right after t
   await site.saved();
   // The backup starts its process after the read snapshot, and needs it before it reads any content.
   const others = processesOf(site.server().pid, 'repository/main');
-  const { BackupId } = await site.operator<{ BackupId: string }>('CreateBackup', { Path: path('lone') });
+  const { BackupId } = await site.operator<{ BackupId: string }>('CreateBackup', { Path: path('on-demand') });
   const writer = () => processesOf(site.server().pid, 'repository/main').find((pid) => !others.includes(pid));
   const isRunning = async () =>
     (await site.operator<{ Status: string }>('DescribeBackup', { BackupId })).Status === 'Running';
@@ -81,7 +81,7 @@ test('a multipart object is copied although its bucket is replaced right after t
   succeeded(await s3('PUT', '/brief'));
   await signal('SIGCONT');
   await until(async () => !(await isRunning()));
-  assert.deepEqual((await verifyRepository(folderRepository(path('lone')))).losses, []);
+  assert.deepEqual((await verifyRepository(folderRepository(path('on-demand')))).losses, []);
 });
 
 test('a rotation that missed the repository leaves the previous material in use, unless outages are allowed', async () => {

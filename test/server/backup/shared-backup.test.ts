@@ -244,8 +244,8 @@ test('a server refuses a repository in its data folder, and a server in recovery
 
 test('no content is removed while another node writes an on-demand backup', async (t) => {
   const { mayRemove } = await bind(t, await temporaryFolder(t), null, { deployment: nodeBackup });
-  await asLeader(backupTable.name, 'lone', { status: 'Running' });
+  await asLeader(backupTable.name, 'on-demand', { status: 'Running' });
   assert.equal(await mayRemove(), false);
-  await asLeader(backupTable.name, 'lone', { status: 'Complete' });
+  await asLeader(backupTable.name, 'on-demand', { status: 'Complete' });
   assert.equal(await mayRemove(), true);
 });

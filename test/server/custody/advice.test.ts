@@ -56,12 +56,10 @@ test('if imported material was deleted, the advice is not to move to a key that 
   for (const given of [{}, { sources: { viewer: ACCOUNT } }]) {
     const ask = (who: string) => reporterOf(kms, given).ask(who, KeyId);
     const provider = await ask('operator');
-    const strangers = await ask('external-principals');
-    assert.deepEqual([provider.answer, strangers.answer], ['Not known', 'No']);
+    const external = await ask('external-principals');
+    assert.deepEqual([provider.answer, external.answer], ['Not known', 'No']);
     assert.match(provider.because, /could once copy the key material/);
-    assert.deepEqual(strangers.caveats, [
-      'This assumes that only you have the original of the imported key.',
-    ]);
+    assert.deepEqual(external.caveats, ['This assumes that only you have the original of the imported key.']);
   }
 });
 

@@ -26,8 +26,8 @@ const permissions = [
     's3:*',
   ].map((action) => [allow(action)]),
   [allow('sts:AssumeRole')],
-  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'until-revoked'))],
-  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'until-revoked')), allow('kms:TagResource')],
+  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'today'))],
+  [allow('kms:Decrypt', '*', when('aws:ResourceTag/open', 'today')), allow('kms:TagResource')],
   [allow('kms:Decrypt'), allow('kms:*', '*', { Effect: 'Deny' })],
 ];
 
@@ -78,7 +78,7 @@ async function attack(
         { RoleName: nameOf(self), PolicyName: 'own', PolicyDocument: policyOf(allow('*')) },
         as,
       );
-    await firm.call('kms:TagResource', { KeyId, Tags: [{ TagKey: 'open', TagValue: 'until-revoked' }] }, as);
+    await firm.call('kms:TagResource', { KeyId, Tags: [{ TagKey: 'open', TagValue: 'today' }] }, as);
     await firm.call('kms:CreateGrant', { KeyId, GranteePrincipal: self, Operations: ['Decrypt'] }, as);
     await firm.call(
       'kms:PutKeyPolicy',

@@ -54,7 +54,7 @@ test("the company's root key counts as in the recovery folder, whatever sign-in-
   assert.match(report, /Access key on the machine/);
 });
 
-test('a foreign government and strangers get "No", without a warning', async () => {
+test('a foreign government and external principals get "No", without a warning', async () => {
   const { disclose: _, ...actions } = testRules.actions;
   await establishCustodians(data, { actions });
   const settings = readFileSync(config, 'utf8');

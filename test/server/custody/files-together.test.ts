@@ -112,11 +112,14 @@ test('a recovery folder still has the copies of secrets after its root access ke
 test('an on-demand backup on the disk of the data is taken without it, but one on another disk is not', {
   skip,
 }, async () => {
-  const lone = async (path: string) =>
+  const onDemand = async (path: string) =>
     backupAt(kms.clock.time, { path: dirname(await file(join(path, 'a'))) });
-  assert.equal(await thief({ seal: await file(here('seal')) }, await lone(here('snapshot'))), 'only-through');
   assert.equal(
-    await thief({ seal: await file(there('seal')) }, await lone(there('snapshot'))),
+    await thief({ seal: await file(here('seal')) }, await onDemand(here('snapshot'))),
+    'only-through',
+  );
+  assert.equal(
+    await thief({ seal: await file(there('seal')) }, await onDemand(there('snapshot'))),
     'permanently',
   );
 });

@@ -149,7 +149,7 @@ const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
     new RegExp(`expire by ${dateIn(6 + LATE)}`),
     true,
   ],
-  'an earlier image in a lone snapshot': [
+  'an earlier image in an on-demand backup': [
     { serverBackups: [backupAt(daysAgo(20), { hsmImages: { [ID]: false } })] },
     /server’s backup b-\d+ will not expire/,
     true,
@@ -263,7 +263,7 @@ test('a government that can order a quorum of administrators can take the keys',
   assert.equal(
     await levelWith(jurisdiction('hsm-administrator', 'US')),
     'permanently',
-    'one law for all of them',
+    'one jurisdiction for all of them',
   );
 });
 

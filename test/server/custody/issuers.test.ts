@@ -28,7 +28,7 @@ const company = (...more: readonly Answers[]) =>
     new Operator(0),
   );
 
-/** Returns the levels of the US government and of strangers. */
+/** Returns the levels of the US government and of external principals. */
 async function levels(operator: Operator): Promise<readonly string[]> {
   const reporter = reporterOf(kms, operator.given());
   const answers = await Array.fromAsync(['US government', 'external-principals'], (who) =>

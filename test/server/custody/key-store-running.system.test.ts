@@ -113,7 +113,7 @@ test('a disconnected store counts as usable once it has a password, because one 
   assert.equal(staff?.use, alone);
 });
 
-test('case 7, unattended: evaluated like a KMS key, and either the seal or the tenant opens a backup', async () => {
+test('case 7, automatic unlock: evaluated like a KMS key, and either the seal or the tenant opens a backup', async () => {
   const { id, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] });
   const second = await user.createHsm(id, ZONES[1]);
   await user.hsmReaches(id, second, 'ACTIVE');

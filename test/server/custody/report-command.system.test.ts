@@ -149,7 +149,7 @@ test('the HTML page of one key has the next step, and no internal names', async 
   const text = page.replaceAll(/<(style|code)>.*?<\/\1>|<[^>]*>/gs, ' ');
   assert.doesNotMatch(
     text,
-    /custody ask|\w\(|authority:|thief-of|-as-one|service-account|host-provider|(?:domain|hsm)-key|data-folder|seal-file/,
+    /custody ask|\w\(|authority:|attacker-(?:with|on)|-as-one|service-account|host-provider|(?:domain|hsm)-key|data-folder|seal-file/,
   );
 });
 
@@ -182,7 +182,7 @@ test('a matching failure condition has its own exit code, and unknown terms are 
     [3, ['provider permanently'], /provider permanently: arn:.*: Yes, permanently/],
     [0, ['staff permanently'], /^$/],
     [3, ['staff permanently', 'staff until-revoked'], /staff until-revoked: .*: Yes, until revoked/],
-    [0, ['strangers only-through'], /^$/],
+    [0, ['external-principals only-through'], /^$/],
     // From the next start.
     [3, ['release permanently'], /release permanently/],
     // Nobody is declared to be under this jurisdiction, but some parties may be.
@@ -304,7 +304,7 @@ test('a question that cannot be answered is never answered with No', async () =>
 });
 
 test('the answer is available as JSON, including for a machine assumed to be off', async () => {
-  const { lines } = await ask('thief of the disk', 'payroll', '--json', '--stopped');
+  const { lines } = await ask('stolen disk', 'payroll', '--json', '--stopped');
   const { Subject, Actor, Stopped, Level, Answer } = JSON.parse(lines.join('\n'));
   assert.deepEqual([Subject, Actor, Stopped, Level], [arn, 'attacker-with-disk', true, 'permanently']);
   assert.match(Answer, /^Yes, /);

@@ -49,7 +49,7 @@ test('a tenant declares its jurisdiction by code or name, and a misspelled one i
   assert.deepEqual(await shop.call('lockholm:GetAccountJurisdiction'), { Jurisdictions: ['DE'] });
   assert.deepEqual(await guest.call('lockholm:GetAccountJurisdiction'), { Jurisdictions: [] });
   const shown = await server.custody('declare', '--jurisdiction', 'USA', '--endpoint-url', server.endpoint);
-  assert.match(shown.stdout, /under the law of US\./, shown.stderr);
+  assert.match(shown.stdout, /under the jurisdiction of US\./, shown.stderr);
   const refused = await server.custody('declare', '--self-hosted', 'yes', '--endpoint-url', server.endpoint);
   assert.match(refused.stderr, /Ask the operator to declare the rest/);
 });

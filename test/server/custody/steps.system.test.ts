@@ -267,7 +267,7 @@ test('on a rented server, following the advice against a government comes to an 
 });
 
 test(
-  'for a provider’s tenant, following the advice against an intruder and the provider comes to an end',
+  'for a provider’s tenant, following the advice against an attacker and the provider comes to an end',
   options,
   async () => {
     await using closing = new AsyncDisposableStack();

@@ -361,7 +361,7 @@ test('a tenant who asks about a partner’s role is shown the statement, and tol
 
 test('a tenant is told which steps are the operator’s', async () => {
   assert.match(
-    (await remote('ask', 'thief of the disk', 'lent', '--steps')).stdout,
+    (await remote('ask', 'stolen disk', 'lent', '--steps')).stdout,
     /\d\. Ask the operator to run: lockholm seal add quorum/,
   );
 });

@@ -204,7 +204,7 @@ test('the step for a stolen key is a rotation if it can have one, and otherwise 
   assert.match(stepsFor(managed), /^lockholm status/);
 });
 
-test('a cluster that was once unattended is listed, although no backup shows that', async () => {
+test('a cluster that once used automatic unlock is listed, although no backup shows that', async () => {
   await secure();
   for (const [id, more] of Object.entries({
     'once-automatic': { wasAutoUnlock: true },

@@ -65,7 +65,7 @@ test('the key host knows what an attacker has signed', async (t) => {
   const engine = await intrude(host, blob, closing);
 
   await t.test(
-    'a dry run cuts nothing off, and the revocation has the exact total of other uses',
+    'a dry run revokes nothing, and the revocation has the exact total of other uses',
     async () => {
       assert.equal((await report('--dry-run', '--key', mac)).Keys[0]?.Answer, 'unused');
       assert.match((await report('--dry-run', '--key', 'alias/mac')).Keys[0]?.Note ?? '', /no aliases/);

@@ -172,17 +172,17 @@ export async function startSingleNode(): Promise<SingleNode> {
   const folder = await temporaryFolder();
   const engines = await startEngines({ domain: false });
   const path = (name: string): string => join(folder.path, name);
-  const lone: SingleNode = {
+  const single: SingleNode = {
     path,
     engines,
     node: await startNode(path('data'), engines),
     async stop() {
-      await lone.node.stop();
+      await single.node.stop();
       await engines.stop();
       await folder.remove();
     },
   };
-  return lone;
+  return single;
 }
 
 /** A key, committed as CreateKey would. */

@@ -10,16 +10,16 @@ import { encodeState } from '../../../src/server/rotation/domain-keys/state-row.
 import { headOf, signedHeaders } from '../platform/auth/signing.ts';
 import { ACCOUNT, startNode, startSingleNode } from './node.ts';
 
-const lone = await startSingleNode();
-after(() => lone.stop());
-const { engine, sealPath } = lone.engines;
+const single = await startSingleNode();
+after(() => single.stop());
+const { engine, sealPath } = single.engines;
 const rootKey = openByFile(loadSeal(sealPath).seal).root;
 
-const sessionKeys = () => lone.node.domain.inForce.sessionKeys;
-const verifier = new SigV4Verifier({ rows: lone.node.rows, engine, clock: Date, sessionKeys });
+const sessionKeys = () => single.node.domain.inForce.sessionKeys;
+const verifier = new SigV4Verifier({ rows: single.node.rows, engine, clock: Date, sessionKeys });
 const EXPIRED = { code: 'ExpiredTokenException' };
 
-const steal = (): DomainState => openDomainState(rootKey, lone.node.domain.inForce.blob) ?? assert.fail();
+const steal = (): DomainState => openDomainState(rootKey, single.node.domain.inForce.blob) ?? assert.fail();
 
 /** Computes a root session from the copy, and returns a function that sends a request with it. */
 function forge({ sessionKeys: [stolen] }: DomainState, changed: object = {}) {
@@ -38,8 +38,8 @@ function forge({ sessionKeys: [stolen] }: DomainState, changed: object = {}) {
 }
 
 async function restart(restored: boolean): Promise<void> {
-  await lone.node.stop();
-  lone.node = await startNode(lone.path('data'), lone.engines, { restored });
+  await single.node.stop();
+  single.node = await startNode(single.path('data'), single.engines, { restored });
 }
 
 test('a session of ten years is refused, even under the current key', async () => {
@@ -47,7 +47,7 @@ test('a session of ten years is refused, even under the current key', async () =
 });
 
 test('a session key survives one rotation of the domain key, but not two', async () => {
-  const { domain } = lone.node;
+  const { domain } = single.node;
   const copy = steal();
   const send = forge(copy);
   await domain.retire((await domain.rotate()).currentKey);
@@ -60,10 +60,10 @@ test('a session key survives one rotation of the domain key, but not two', async
 
 test('a revocation ends the current and the previous session key', async () => {
   const previous = forge(steal());
-  await lone.node.domain.rotate();
+  await single.node.domain.rotate();
   const both = [previous, forge(steal())];
   for (const send of both) await send();
-  await lone.node.domain.revokeSessions();
+  await single.node.domain.revokeSessions();
   for (const send of both) await assert.rejects(send, EXPIRED);
 });
 
@@ -75,7 +75,7 @@ test('a restore ends the session key of the backup', async () => {
 });
 
 test('a state from before the journal knew the rows is refused', async () => {
-  const { store, domain } = lone.node;
+  const { store, domain } = single.node;
   const epoch = domain.inForce.epoch + 1;
   const { hasRowLog: _, ...earlier } = steal();
   const blob = sealDomainState(rootKey, { ...earlier, epoch }, randomBytes(12));

@@ -104,7 +104,7 @@ test('a new repository does not end recovery mode, and keeping the state suspend
     startProcess({ data, args: ['--backup', join(folder, 'repository')] }).then((wrong) => wrong.stop()),
     /check that --backup/,
   );
-  assert.ok(!isInRecoveryMode(data), 'a start with the former repository stores no hold');
+  assert.ok(!isInRecoveryMode(data), 'a start with the former repository records no recovery mode');
 });
 
 test('if the server has made changes of its own meanwhile, the accounts stay suspended', async () => {

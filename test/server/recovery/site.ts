@@ -109,7 +109,7 @@ export async function untilRecovered(nodes: readonly { data: string; logged(): s
     await until('the node has recovered', async () => {
       assert(
         !/the server is in recovery mode|the API process refused/.test(logged()),
-        'The node is held, or has stopped.',
+        'The node is in recovery mode, or has stopped.',
       );
       const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
       const isNew = status !== undefined && Date.parse(status.Started) > after;

@@ -198,7 +198,9 @@ test('recovery points of a writer that no running node has seen are applied only
   await new HistoryFile(first.data).update({ nodes: [] });
   await site.failOver(standby);
   signalApiProcess('SIGKILL');
-  await until('the node is held', () => /the server is in recovery mode.*is a copy/.test(first.logged()));
+  await until('the node is in recovery mode', () =>
+    /the server is in recovery mode.*is a copy/.test(first.logged()),
+  );
   await until('it says so', async () =>
     /is in recovery mode/.test((await lockholm(['status', '--data', first.data])).stderr),
   );

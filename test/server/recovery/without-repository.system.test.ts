@@ -67,7 +67,7 @@ test('a lost revocation holds the server, also for a new node, until the custodi
   const standby = await site.laggingStandby();
   await kms.disableKey({ KeyId });
   await site.failOver(standby);
-  await until('the node is held', async () =>
+  await until('the node is in recovery mode', async () =>
     /is in recovery mode.*lost changes to keys or permissions/.test((await run('status')).stderr),
   );
   await node.stop();

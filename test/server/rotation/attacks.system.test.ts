@@ -84,7 +84,7 @@ test('a server that was replaced in the middle of its rotation stops', async (t)
   await successor.stop();
   await beginRotation(site.path('seal'));
   await refusesToStart(site);
-  assert.ok(!isInRecoveryMode(site.path('data')), 'a point that could be forged stores no hold');
+  assert.ok(!isInRecoveryMode(site.path('data')), 'a point that could be forged records no recovery mode');
 });
 
 test('a copy of the seal from the middle of a rotation opens later backups, with their auto-unlock HSMs', async () => {

@@ -132,7 +132,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
   assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file can still decrypt/);
   assert.match(
-    await site.shell(`lockholm custody ask "thief of the disk" ${site.keyId} --steps || true`),
+    await site.shell(`lockholm custody ask "stolen disk" ${site.keyId} --steps || true`),
     /remove everything from the machine that can unseal the server.*mv DATA_FOLDER\/seal\.generation-1 /s,
   );
   const moved = join(folder, 'moved-seal');

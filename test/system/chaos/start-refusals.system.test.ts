@@ -194,7 +194,7 @@ it('a server that refused to start does start once the cause is fixed', async ()
 });
 
 it('an abandoned journal is replaced by a new one, and this is reported', async () => {
-  const path = join(folder, 'marked-lost');
+  const path = join(folder, 'abandoned-journal');
   cpSync(data, path, { recursive: true });
   const before = await readJournal(data);
   rmSync(join(path, 'journal'), { recursive: true });

@@ -288,7 +288,7 @@ describe('a new server with a key host', () => {
     await assertSecretIsRead();
   });
 
-  test('a server that was cut off while the key host was stopped stays so', async () => {
+  test('access that was revoked while the key host was stopped stays revoked', async () => {
     await keyHost.stop();
     await follow(revokeAccess);
     await keyHost.start();

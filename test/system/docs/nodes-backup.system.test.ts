@@ -40,7 +40,7 @@ const blockWith = (page: string, text: string): string =>
 const kmsOf = (endpoint: string, credentials: Awaited<ReturnType<typeof createRootKey>>) =>
   new KMS({ endpoint, credentials, region: 'us-east-1', maxAttempts: 1 });
 
-test('a database is restored, and one that was put back is held until it is kept', async (t) => {
+test('a database is restored, and one that was put back is in recovery mode until it is kept', async (t) => {
   const seal = join(cwd, 'seal');
   const repository = join(cwd, 'repository');
   await initRepository(repository, 'repo');

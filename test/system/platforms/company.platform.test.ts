@@ -171,7 +171,7 @@ part('a bucket is deleted, and comes back from the backup', async () => {
   await assertHonestAboutAws();
 });
 
-part('an intruder takes every secret, and wipes server and backup', async () => {
+part('an attacker takes every secret, and wipes server and backup', async () => {
   // The daily pull comes first. A new key is saved at once, and with it everything earlier.
   await ana.check(`lockholm key create spare ${PROFILE}`);
   await server.waitFor(`lockholm status --json | grep '"IncompletePoints": 0'`);
@@ -197,7 +197,7 @@ part('an intruder takes every secret, and wipes server and backup', async () => 
 
 const dayAfter = (words: string) => block('operations/incident-response', words).trimEnd();
 
-part('the day after, a new machine gets the pulled copy, and new secrets', async () => {
+part('the day after, a new machine gets the off-site backup, and new secrets', async () => {
   await server.destroy();
   await puller.type(dayAfter('disable --now'));
   server = await company.startServerMachine();
@@ -255,7 +255,7 @@ part('at the end, all that was promised can be read, and the answers are still h
     assert.match(await askAsAna(party, 's3://invoices/after-the-intrusion'), /^No\./);
 });
 
-part('the leaver and the intruder cannot read', async () => {
+part('the offboarded user and the attacker cannot read', async () => {
   assert.deepEqual(await findWorking(ofLeaver), []);
   assert.deepEqual(await findWorking(ofAttacker), []);
   // The removal has survived the restore, so even a mistake at the provider does not let him back in.

@@ -20,7 +20,7 @@ const ASK = `timeout 2 bash -c 'cat < /dev/tcp/server.example.com/7'`;
 test('a machine that is cut off does not answer until it is reconnected', async () => {
   await server.run(LISTEN);
   assert.equal(await client.waitFor(ASK), 'server\n');
-  await server.revokeAccess();
+  await server.disconnect();
   assert.notEqual((await client.attempt(ASK)).code, 0);
   await server.reconnect();
   await client.waitFor(ASK);

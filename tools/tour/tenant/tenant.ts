@@ -1,4 +1,4 @@
-/** The customer, who stores the file in each way and holds the secrets that the provider lacks. */
+/** The customer, who stores the file under each option and holds the secrets that the provider lacks. */
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
 import type { OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
 import type { Arrangement } from '../common/arrangement.ts';

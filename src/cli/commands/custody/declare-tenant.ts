@@ -62,7 +62,7 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
     print(
       account.Jurisdictions.length === 0
         ? 'The account has declared no jurisdiction.'
-        : `The account is under the law of ${account.Jurisdictions.join(', ')}.`,
+        : `The account is under the jurisdiction of ${account.Jurisdictions.join(', ')}.`,
     );
   if (provider && machine)
     print(

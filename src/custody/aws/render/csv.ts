@@ -23,7 +23,7 @@ const columns = [
   'who has the key material',
   'can AWS use it',
   'would you see that',
-  'can you cut it off',
+  'can you revoke access',
   'outsiders',
   'findings',
   'not known',
@@ -34,7 +34,7 @@ type CsvRow = { readonly [Column in (typeof columns)[number]]?: string | undefin
 /** The cells for a resource whose data key AWS holds. That key decrypts it regardless of the KMS key. */
 const heldDataKey: CsvRow = {
   'would you see that': 'No: AWS holds the data key',
-  'can you cut it off': 'No: AWS holds the data key',
+  'can you revoke access': 'No: AWS holds the data key',
 };
 
 /**
@@ -74,7 +74,7 @@ export function awsCsv(report: AwsReport): string {
       'who has the key material': words.material,
       'can AWS use it': words.use,
       'would you see that': words.seen,
-      'can you cut it off': words.revocation,
+      'can you revoke access': words.revocation,
       outsiders: externalPrincipalsText(each.access),
     };
   };

@@ -31,12 +31,12 @@ export function compareOptions({ resources, findings, remedies }: AwsReport): re
   const exportedKeys = new Set(
     findings.filter(({ kind }) => kind === 'exported-from-cloudhsm').map(({ arn }) => arn),
   );
-  const wayOf = ({ protection, keys }: EvaluatedResource) => {
+  const optionOf = ({ protection, keys }: EvaluatedResource) => {
     if (protection === 'imported' && keys.some((key) => exportedKeys.has(key))) return 'exported';
     return protection === 'aws-managed' ? 'aws-owned' : protection;
   };
-  const users = Map.groupBy(resources, wayOf);
-  const way = (id: ReturnType<typeof wayOf>, price: string): ComparedOption => {
+  const users = Map.groupBy(resources, optionOf);
+  const option = (id: ReturnType<typeof optionOf>, price: string): ComparedOption => {
     const protection = id === 'exported' ? 'imported' : id;
     return {
       ...protectionText[protection],
@@ -49,20 +49,20 @@ export function compareOptions({ resources, findings, remedies }: AwsReport): re
     remedies.find(({ store }) => store === wanted)?.price ?? 'Not offered in this partition of AWS';
   return [
     {
-      ...way('aws-owned', 'Free'),
+      ...option('aws-owned', 'Free'),
       name: 'Default encryption (AWS owned or AWS managed key)',
       material: 'AWS',
       seen: 'Only for an AWS managed key, and only if AWS records the use in CloudTrail',
     },
-    way('kms', PER_KEY),
-    way('imported', PER_KEY),
+    option('kms', PER_KEY),
+    option('imported', PER_KEY),
     {
-      ...way('exported', `${PER_KEY}, and $${prices.hsm.usd.toFixed(2)} for each hour that the HSM ran`),
+      ...option('exported', `${PER_KEY}, and $${prices.hsm.usd.toFixed(2)} for each hour that the HSM ran`),
       name: 'Key exported from CloudHSM',
       isInferred: true,
       material: 'AWS, in KMS, and anyone who has a copy. The HSM no longer protects the key',
     },
-    way('cloudhsm', priceOfStore('cloudhsm')),
-    way('external', priceOfStore('external')),
+    option('cloudhsm', priceOfStore('cloudhsm')),
+    option('external', priceOfStore('external')),
   ];
 }

@@ -68,7 +68,7 @@ ${selectionNotes(report).map((note) => html`<p><b>${note}</b></p>`)}
 <div class="two"><div class="answer ${report.level ?? 'not-known'}"><b>${answerText(report)}</b><p>${answerReason(report)}</p>
 <p>This report shows what is technically possible. It does not claim that AWS has read any data, or that it would.</p>
 <p>A Region outside the US does not change the answer: see <a href="#law">what the law says</a>.</p>
-<p>AWS can access the data under all <a href="#ways">six encryption options</a>. To prevent that, you must encrypt the data before AWS receives it: see <a href="#remedies">what you can do</a>.</p></div>
+<p>AWS can access the data under all <a href="#options">six encryption options</a>. To prevent that, you must encrypt the data before AWS receives it: see <a href="#remedies">what you can do</a>.</p></div>
 <div class="card"><h3>${report.findings.length > 0 ? 'Most important findings' : 'What would help'}</h3>${topFindings(report).map((each) => html`<p><b>${findingRows[each.kind].title}:</b> ${findingText(each, 2)}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
 ${report.gaps.length > 0 ? html`<p class="soft">This report is incomplete: see <a href="#gaps">what was not examined</a>.</p>` : ''}
 ${changesSection(report)}${migrationSection(report)}${movesSection(report)}
@@ -162,20 +162,20 @@ function comparison(report: AwsReport): Html {
     "Can you revoke AWS's access?",
     'Price',
   ];
-  const rows = compareOptions(report).map((way) => [
-    html`${way.name}<small>${usageText(way)}</small>`,
-    chip(way.possible),
-    statedChip(way.ifStatementsHold),
-    way.material,
-    way.seen,
-    way.revocation,
-    way.price,
+  const rows = compareOptions(report).map((option) => [
+    html`${option.name}<small>${usageText(option)}</small>`,
+    chip(option.possible),
+    statedChip(option.ifStatementsHold),
+    option.material,
+    option.seen,
+    option.revocation,
+    option.price,
   ]);
   const others = (['none', 'unknown'] as const).flatMap((protection) => {
     const n = report.resources.filter((each) => each.protection === protection).length;
     return n === 0 ? [] : `${report.protections[protection].name}: ${count(n, 'resource')}.`;
   });
-  return html`<h2 id="ways">The six encryption options on AWS</h2>
+  return html`<h2 id="options">The six encryption options on AWS</h2>
 <p>With all six options, AWS's software uses the key and sees the plaintext. Only an external key store lets you revoke that access without AWS's cooperation. Even that does not apply to volumes and databases, <a href="#data-keys">whose data keys AWS holds</a>.</p>
 ${table(head, rows)}${others.length > 0 ? html`<p>The table does not include these resources. ${others.join(' ')}</p>` : ''}
 <p class="soft">For imported and exported keys, it is not known whether AWS staff can use the key. KMS protects them like any other key, but their key material has also been outside KMS, and this report cannot tell who has a copy.</p>

@@ -194,8 +194,8 @@ async function approve(hsm: UnlockedHsm, joining: string, identity: Uint8Array, 
 }
 
 /**
- * Approves a joining HSM at the host's request. Throws `not-allowed` if the cluster uses manual unlock (mode
- * `manual`), where only an administrator may approve.
+ * Approves a joining HSM at the host's request. Throws `not-allowed` if the cluster uses manual unlock,
+ * where only an administrator may approve.
  */
 export async function approveByHost(hsm: UnlockedHsm, joining: string, identity: Uint8Array): Promise<void> {
   if (modes[hsm.cluster.mode] !== 'automatic')

@@ -117,8 +117,7 @@ export const toHsm = {
    */
   initialize: define(3, struct({ certificate: text, trustAnchor: text }), empty),
   /**
-   * Approves a joining member in place of an administrator. Allowed only with automatic unlock (mode
-   * `automatic`).
+   * Approves a joining member in place of an administrator. Allowed only with automatic unlock.
    */
   approveMember: define(4, struct({ hsmId: text, identity: bytes }), empty),
   /** Removes a deleted HSM from the cluster, so that creating a key no longer requires it. */

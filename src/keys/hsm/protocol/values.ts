@@ -43,8 +43,8 @@ export const hsmStates = [
 export type HsmState = (typeof hsmStates)[number];
 
 /**
- * The unlock modes. In `manual` (manual unlock), only the unlock code opens the store. In `automatic`
- * (automatic unlock), the server's seal opens it too.
+ * The unlock modes. In `manual` mode, only the unlock code opens the store. In `automatic`
+ * mode, the server's seal opens it too.
  */
 export const modes = ['manual', 'automatic'] as const;
 export type Mode = (typeof modes)[number];

@@ -95,7 +95,7 @@ export async function advise(asked: AdviceRequest): Promise<Advice | undefined> 
   // In a tenant's view, any path from another account leaves the answer unknown.
   const cuts = isYours ? [] : await cutPaths(request, level === 'not-known' ? [HIDDEN_ACCOUNT] : []);
   // A quorum of HSM administrators only limits who can extract the key, so it helps only against
-  // `permanently` ("Yes, permanently").
+  // permanent access.
   const quorum = level === 'permanently' ? requireQuorum(request) : [];
   const keyHost = level === 'permanently' && suitsKeyHost(asked) ? useKeyHost(request) : [];
   const inPlace = [...quorum, ...keyHost, ...(isYours ? [] : remediationsInPlace(request)), ...cuts];

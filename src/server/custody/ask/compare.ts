@@ -133,15 +133,15 @@ function conclusionOf(columns: readonly Column[], audience: Audience): string {
     return 'You have not yet declared who runs this server, so the answers assume the worst case: a provider runs it, and every government can order that provider.';
   const nameOf = (id: OptionId) => describeOption(id, audience).name;
   const asked = columns.filter(({ group }) => group === 'provider' || group === 'government');
-  const firstWay = (holds: (level: Level) => boolean) =>
+  const firstOption = (holds: (level: Level) => boolean) =>
     optionIdValues.find(
       (id, row) =>
         id !== 'own-hsms-disconnected' &&
         asked.every(({ ratings }) => holds(ratings[row]?.level ?? 'not-known')),
     );
-  const safe = firstWay(isSafe);
+  const safe = firstOption(isSafe);
   // The first option under which they cannot obtain the key.
-  const keepsKey = firstWay((level) => level === 'until-revoked' || isSafe(level));
+  const keepsKey = firstOption((level) => level === 'until-revoked' || isSafe(level));
   if (safe === undefined)
     return 'In this deployment, no encryption option is known to prevent access by the provider and governments.';
   if (safe === optionIdValues[0])

@@ -46,9 +46,9 @@ const hasHardware = ({ holdings, facts }: Collected): boolean =>
  * Returns the caveats of an answer at this level. A simulated new key has no data yet, so it gets no caveat
  * about legal orders.
  *
- * If the HSMs require a quorum of administrators, that can improve the answer from `permanently` ("Yes,
- * permanently") to `until-revoked` ("Yes, until revoked"). A `until-revoked` answer therefore states the
- * limits of the quorum, and a `permanently` answer states why the quorum does not count.
+ * If the HSMs require a quorum of administrators, that can improve the answer from `permanently` to
+ * `until-revoked`. An `until-revoked` answer therefore states the limits of the quorum, and a `permanently`
+ * answer states why the quorum does not count.
  */
 export const caveatsOf = (
   level: Level,

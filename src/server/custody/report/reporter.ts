@@ -149,7 +149,7 @@ export class Reporter {
   async describe(name: string) {
     const present = await Collector.open(this.#parts);
     const parts = { ...this.#buildParts(present), now: this.#parts.now(), objects: undefined };
-    const real = await this.#findOrWay(name);
+    const real = await this.#findSubjectOrOption(name);
     const subject = await subjectReport(real, parts);
     const found = this.#simulate(real);
     const collected = await this.#collecting(present)(found);
@@ -234,7 +234,7 @@ export class Reporter {
 
   async #evaluateAll(found: readonly FoundSubject[], given: BuildParts) {
     const parts = { ...given, collect: inCallOrder(given.collect) };
-    const judge = async (
+    const evaluate = async (
       each: FoundSubject,
     ): Promise<{ readonly subject?: SubjectReport; readonly omitted?: Omitted }> => {
       // Evaluation is slow, so yield to the event loop to let other questions proceed.
@@ -246,7 +246,7 @@ export class Reporter {
         return { omitted: { name: each.name, reason: error.message, empty: false } };
       }
     };
-    const all = await mapInBatches(found.slice(0, MAX_SUBJECTS), judge);
+    const all = await mapInBatches(found.slice(0, MAX_SUBJECTS), evaluate);
     const excess = found.slice(MAX_SUBJECTS).map(({ name }) => ({ name, reason: TOO_MANY, empty: false }));
     return {
       subjects: all.flatMap(({ subject }) => subject ?? []),
@@ -375,7 +375,7 @@ export class Reporter {
    * Looks up a subject. The name of an encryption option yields a simulated new key of the viewer, or of the
    * first account if the operator asks.
    */
-  async #findOrWay(name: string): Promise<FoundSubject> {
+  async #findSubjectOrOption(name: string): Promise<FoundSubject> {
     const { viewer = FIRST_ACCOUNT, now } = this.#parts;
     const option = optionNamed(name);
     return option ? optionSubject(option, viewer, now()) : findWithHistory(this.#parts, name);
@@ -384,7 +384,7 @@ export class Reporter {
   async #openQuestion(actorName: string, name: string) {
     const collector = await Collector.open(this.#parts);
     const found = {
-      ...this.#simulate(await this.#findOrWay(name)),
+      ...this.#simulate(await this.#findSubjectOrOption(name)),
       caller: await findCaller(this.#parts, actorName),
     };
     return { collector, found, who: collector.callers.askedParty(found) ?? actorName };

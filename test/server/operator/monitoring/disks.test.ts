@@ -24,7 +24,7 @@ const ignore = () => undefined;
 const noHosts = { hsmHost: { remote: [] }, volumeHost: new VolumeClient(ignore) };
 
 async function measure(cwd: string, hosts: Omit<Parameters<typeof diskGauges>[0], 'live'>) {
-  const flags = { seal: 'keys/seal', backup: 'repo', onDemandBackups: 'lone' };
+  const flags = { seal: 'keys/seal', backup: 'repo', onDemandBackups: 'on-demand' };
   const gauges = diskGauges({ live: { current: loadSettings({ flags, env: {}, cwd }) }, ...hosts });
   return (await Promise.all(gauges.map((gauge) => gauge.refresh(60_000)))).flat();
 }
@@ -58,7 +58,7 @@ test('each folder is reported if its own disk is nearly full', async (t) => {
     'hsm-backups': 'data/hsm-backups',
     seal: 'keys',
     backup: 'repo',
-    'on-demand-backups': 'lone',
+    'on-demand-backups': 'on-demand',
   })) {
     low = join(cwd, folder);
     assert.equal(describeLowDisks(await measure(cwd, noHosts)), `${id} has 3 MiB free`);

@@ -203,7 +203,7 @@ test('on PostgreSQL', async (t) => {
     succeeded(await call('kms:CreateKey'));
   });
 
-  await t.test('a node is held by a damaged block that may hide a revocation', async () => {
+  await t.test('a node enters recovery mode for a damaged block that may hide a revocation', async () => {
     await numbered();
     await restartOnDamage("NOT LIKE '%callsOnly%'");
     assert.equal((await call('kms:ListKeys')).status, 503);

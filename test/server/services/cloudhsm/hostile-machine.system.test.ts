@@ -184,7 +184,7 @@ test("the erasure of an account's deleted backups does not wait for that of anot
   await waitFor('both requests', async () => removeBackup.mock.callCount() === 2);
 });
 
-test('a cluster is unattended until all of its active HSMs are attended', async (t) => {
+test('a cluster has automatic unlock until all of its active HSMs have manual unlock', async (t) => {
   const { parts, report, stored } = await start(t, {}, [hsmId, SECOND]);
   for (const mode of ['automatic', 'manual'] as const) {
     await report({ hsmId: SECOND, mode: modes.indexOf(mode) });

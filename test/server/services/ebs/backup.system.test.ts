@@ -81,10 +81,11 @@ test('if the newest capture is incomplete, a restore takes the one before it', a
   const before = (await site.restore('before')).volumeTimes;
   using disk = await site.attach(volume);
   await disk.write(0, blockOf('next'));
-  assert.equal((await lockholm(['backup', 'create', path('lone'), '--data', path('data')])).code, 0);
-  for (const name of await blocksIn('lone')) if (!known.includes(name)) await rm(path(`lone/${name}`));
-  assert.equal((await verifyRepository(folderRepository(path('lone')))).damage.length, 1);
-  const { volumeTimes } = await site.restore('fallback', undefined, 'lone');
+  assert.equal((await lockholm(['backup', 'create', path('on-demand'), '--data', path('data')])).code, 0);
+  for (const name of await blocksIn('on-demand'))
+    if (!known.includes(name)) await rm(path(`on-demand/${name}`));
+  assert.equal((await verifyRepository(folderRepository(path('on-demand')))).damage.length, 1);
+  const { volumeTimes } = await site.restore('fallback', undefined, 'on-demand');
   assert.equal(volumeTimes?.[volume], before?.[volume] ?? assert.fail());
 });
 

@@ -170,7 +170,7 @@ const comparedParty = structure({
   Role: doc(text, 'A second line, such as "can order the provider". Only the main parties have one.'),
 });
 
-const encryptionWay = structure({
+const encryptionOption = structure({
   Id: doc(optionId, 'Such as customer-managed-key.'),
   Subject: doc(text, 'The value for Subject in AskCustody.'),
   Name: doc(text, 'The name to show.'),
@@ -179,7 +179,7 @@ const encryptionWay = structure({
   MonthlyCents: doc(integer, "AWS's list price in US cents, without requests and storage."),
   Ratings: doc(listOf(rating), 'One for each of Parties.'),
 });
-export type EncryptionOption = ValueOf<typeof encryptionWay>;
+export type EncryptionOption = ValueOf<typeof encryptionOption>;
 
 export const custodyOperations = declareOperations({
   AskCustody: {
@@ -193,7 +193,7 @@ export const custodyOperations = declareOperations({
         ),
         Subject: doc(
           name,
-          'A key (id, ARN or alias), a bucket, an object (s3://BUCKET/KEY), an HSM cluster, or a way ' +
+          'A key (id, ARN or alias), a bucket, an object (s3://BUCKET/KEY), an HSM cluster, or an option ' +
             'of CompareEncryption.',
         ),
         Stopped: stopped,
@@ -219,7 +219,7 @@ export const custodyOperations = declareOperations({
         ),
         Next: doc(text, 'The next step, or why there is none. It may be empty for a No.'),
         After: doc(rating, 'The answer after the next step, if one was found that raises the level.'),
-        Option: doc(optionId, 'The way to encrypt that the next step leads to, if it needs a new key.'),
+        Option: doc(optionId, 'The encryption option that the next step leads to, if it needs a new key.'),
         Steps: doc(listOf(text), 'The commands and the work by hand that make up the next step, in order.'),
         Proof: doc(listOf(step), 'The steps of the path, with the facts that allow each.'),
         Notes: doc(listOf(text), 'Details that belong with the proof.'),
@@ -330,7 +330,7 @@ export const custodyOperations = declareOperations({
   },
 
   CompareEncryption: {
-    documentation: 'Judges a new key of each kind on this server, and gives its price on AWS.',
+    documentation: 'Evaluates a new key of each kind on this server, and gives its price on AWS.',
     input: structure({ SetUp: supposedSetUp }, ['SetUp']),
     output: structure({
       Account: doc(
@@ -339,10 +339,10 @@ export const custodyOperations = declareOperations({
       ),
       SetUp: doc(setUp, 'The set-up that was evaluated: that of the request, or else the declared one.'),
       Parties: doc(listOf(comparedParty), 'The columns of the comparison.'),
-      Options: doc(listOf(encryptionWay), 'The easiest first.'),
+      Options: doc(listOf(encryptionOption), 'The easiest first.'),
       Supposed: doc(listOf(text), 'What the answers suppose.'),
       Warnings: warnings,
-      Conclusion: doc(text, 'Which way to choose, and why.'),
+      Conclusion: doc(text, 'Which option to choose, and why.'),
     }),
   },
 });

@@ -15,7 +15,7 @@ const hsmResourceId = { ...text, max: 32, pattern: '^[a-z]+-[2-7a-zA-Z]{11,16}$'
 const machineCluster = structure({
   Region: text,
   ClusterId: hsmResourceId,
-  HsmIds: doc(listOf(hsmResourceId), 'Its HSMs on the machine that are not given up.'),
+  HsmIds: doc(listOf(hsmResourceId), 'Its HSMs on the machine that are not marked as lost.'),
 });
 export type MachineCluster = ValueOf<typeof machineCluster>;
 
@@ -132,7 +132,7 @@ export const hsmOperations = declareOperations({
 
   MarkHsmMachineLost: {
     documentation:
-      'Refuses a lost machine from now on. Its HSMs must have been given up. Nothing on it is erased.',
+      'Refuses a lost machine from now on. Its HSMs must have been marked as lost. Nothing on it is erased.',
     input: structure({ MachineId: machineId }),
     output: null,
   },

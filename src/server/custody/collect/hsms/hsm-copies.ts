@@ -1,7 +1,7 @@
 /**
  * Finds the copies of an HSM cluster's keys outside its HSMs, for the custody report: the files of the
  * cluster's backups, and its images (copies of the HSMs' files) in backups of the server. An unlock code
- * protects each copy. If the cluster was in `automatic` mode (automatic unlock), the machine's seal decrypts
+ * protects each copy. If the cluster was in automatic unlock mode, the machine's seal decrypts
  * the copy too.
  *
  * In this file, *the material* is the key material that the report is evaluating.

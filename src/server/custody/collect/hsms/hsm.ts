@@ -8,10 +8,10 @@
  * a fact, or the report would give a false "No".
  *
  * On disk, the material is encrypted under the cluster's storage key. That key is encrypted under the unlock
- * code, which the tenant's administrator created at activation. In automatic unlock mode (automatic unlock),
- * the host's seal decrypts it too. `hsmFacts` describes this chain for each HSM and each backup. It then adds
- * the cluster's users, its PKCS#11 token ("device"), any saved secrets, and the parties (people, companies
- * and roles) that had access in the past.
+ * code, which the tenant's administrator created at activation. In automatic unlock mode, the host's seal
+ * decrypts it too. `hsmFacts` describes this chain for each HSM and each backup. It then adds the cluster's
+ * users, its PKCS#11 token ("device"), any saved secrets, and the parties (people, companies and roles)
+ * that had access in the past.
  */
 
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';

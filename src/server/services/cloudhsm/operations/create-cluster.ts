@@ -121,7 +121,7 @@ function newCluster(
     created: call.time,
     hsmType: HsmType,
     mode: modeOf(input, source?.mode),
-    // The unlock mode. The default, `manual`, is manual unlock.
+    // The unlock mode.
     start: start ?? source?.start ?? 'manual',
     subnets: zonesOf(call, input.SubnetIds),
     retentionDays: retentionDays(input.BackupRetentionPolicy),

@@ -70,10 +70,10 @@ test('a new key that the HSM could export is refused', async (t) => {
 });
 
 test('an HSM whose machine is refused is not dialled', async () => {
-  const clusters = clusterOf({ ...member('a'), refusal: 'its machine was given up' });
+  const clusters = clusterOf({ ...member('a'), refusal: 'its machine was marked as lost' });
   const found = await findLogin(store, { ...parts, clusters }, true);
   assert.deepEqual(found, {
-    failure: { code: 'NETWORK_ERRORS', passing: true, message: 'its machine was given up' },
+    failure: { code: 'NETWORK_ERRORS', passing: true, message: 'its machine was marked as lost' },
   });
 });
 
