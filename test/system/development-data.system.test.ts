@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { databasePath } from '../../src/base/files/data-files.ts';
@@ -97,6 +97,28 @@ test('a configuration file that this version cannot read does not hide the refus
 test('the folder of a node is refused, also as the folder of the HSMs’ files', async () => {
   await refusedAtOnce(`${SERVE} --data ${sample('node')}`);
   await refusedAtOnce(`${SERVE} --hsm-files ${sample('node')}`);
+});
+
+test('init refuses the folder of the HSMs’ files, also if only its data folder was moved away', async () => {
+  const data = join(newFolder(), 'data');
+  const home = `${data}-hsm-files`;
+  fs.mkdirSync(join(home, 'hsm'), { recursive: true, mode: 0o700 });
+  fs.copyFileSync(sample('data/VERSION'), join(home, 'VERSION'));
+  const before = contentsOf(dirname(data));
+  for (const flag of [`--data ${data}`, `--hsm-files ${home}`])
+    await refusedAtOnce(`${INIT} --backup backup ${flag}`);
+  assert.deepEqual(contentsOf(dirname(data)), before);
+});
+
+test('init refuses the seal of another node, even while the database is unreachable', async () => {
+  const node = newFolder();
+  const settings = `store: postgres://lockholm@127.0.0.1:1/lockholm\nseal: ${join(node, 'keys/seal')}\n`;
+  fs.writeFileSync(join(node, 'lockholm.yaml'), settings, { mode: 0o600 });
+  fs.mkdirSync(join(node, 'keys'), { mode: 0o700 });
+  fs.copyFileSync(sample('seal'), join(node, 'keys/seal'));
+  const before = contentsOf(node);
+  await refusedAtOnce(`init --another-node --folder ${node}`);
+  assert.deepEqual(contentsOf(node), before);
 });
 
 test('a database is refused in a folder of this version, even if its schema is only in its log', () => {

@@ -1,7 +1,8 @@
 /** Makes `lockholm init` refuse the data of a development version, before it writes the first file. */
 
 import { join } from 'node:path';
-import { refuseDevelopmentSeal } from '../../keys/seal/development-seal.ts';
+import { refuseDevelopmentHsmHome } from '../../keys/hsm-host/home.ts';
+import { refuseSealOfOtherVersion } from '../../keys/seal/other-version.ts';
 import { refuseDevelopmentBackup } from '../../server/backup/development-backup.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import { StoreError } from '../../server/platform/database/contract.ts';
@@ -12,13 +13,14 @@ import type { Settings } from '../../server/settings/settings.ts';
 import { SEAL_COPY } from './recovery-folder.ts';
 
 /**
- * Rejects if a development version wrote the data folder, the database, the backup or the object storage that
- * the settings name. It only reads. Whatever cannot be reached passes, because the step that needs it reports
- * the cause.
+ * Rejects if a development version wrote the data folder, the folder of the HSMs' files, the database, the
+ * backup or the object storage that the settings name. It only reads. Whatever cannot be reached passes,
+ * because the step that needs it reports the cause.
  */
 export async function refuseDevelopmentData(settings: Settings): Promise<void> {
   const { data, store, backup } = settings;
   refuseDevelopmentServer(data);
+  refuseDevelopmentHsmHome(settings);
   if (backup !== null) await refuseDevelopmentBackup(backupBucket(settings) ?? backup);
   if (store !== null) await refuseDevelopmentDatabase(store, settings);
   if (settings.objects !== null) await refuseDevelopmentObjects(settings);
@@ -48,9 +50,9 @@ async function refuseDevelopmentObjects(settings: Settings): Promise<void> {
 }
 
 /**
- * Throws SealError if the copy of the seal shows that a development version wrote the recovery folder. Call
+ * Throws SealError if the copy of the seal shows that another version wrote the recovery folder. Call
  * it before the folder's settings are read, because this version may not know all of them.
  */
 export function refuseDevelopmentRecoveryFolder(folder: string): void {
-  refuseDevelopmentSeal(join(folder, SEAL_COPY));
+  refuseSealOfOtherVersion(join(folder, SEAL_COPY));
 }

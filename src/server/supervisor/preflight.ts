@@ -9,19 +9,15 @@ import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
 import { basename, dirname } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { databasePath, journalPath, nodePath } from '../../base/files/data-files.ts';
-import {
-  checkFolderAccess,
-  DataFolderError,
-  hasMarkerFile,
-  refuseDevelopmentFolder,
-} from '../../base/files/data-folder.ts';
+import { checkFolderAccess, DataFolderError, hasMarkerFile } from '../../base/files/data-folder.ts';
 import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
 import { quoteForShell } from '../../base/text/printable.ts';
 import { KEY_HOST, readPresharedKey } from '../../keys/hosts/preshared-key.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
-import { findHsmHome } from '../../keys/hsm-host/home.ts';
+import { refuseDevelopmentHsmHome } from '../../keys/hsm-host/home.ts';
 import { requireSealFolder } from '../../keys/seal/create.ts';
-import { loadSeal, refuseSealOfOtherVersion } from '../../keys/seal/file/file.ts';
+import { loadSeal } from '../../keys/seal/file/file.ts';
+import { refuseSealOfOtherVersion } from '../../keys/seal/other-version.ts';
 import { requireUnusedSeal } from '../../keys/seal/owner.ts';
 import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
 import { isReplacing } from '../backup/replace-data.ts';
@@ -65,7 +61,7 @@ export async function checkEveryStart(
  * also has the seal, as that of a trial server does, the message says how to start afresh.
  */
 function refuseDevelopmentData(settings: Settings): void {
-  const { data, seal, store, hsmFiles } = settings;
+  const { data, seal, store } = settings;
   try {
     refuseDevelopmentServer(data);
   } catch (cause) {
@@ -78,9 +74,7 @@ function refuseDevelopmentData(settings: Settings): void {
       { cause },
     );
   }
-  // A start moves the HSMs' files from their present folder to the configured one.
-  for (const folder of [findHsmHome(settings), hsmFiles])
-    if (folder !== null) refuseDevelopmentFolder(folder);
+  refuseDevelopmentHsmHome(settings);
 }
 
 async function checkKeyHostFiles({ seal, keyHostKey }: Settings): Promise<void> {

@@ -132,18 +132,6 @@ export function loadSeal(path: string): LoadedSeal {
   }
 }
 
-/**
- * Throws SealError if another version of Lockholm wrote the seal, so that a command can refuse it before it
- * writes anything. Other problems are left to the code that uses the seal.
- */
-export function refuseSealOfOtherVersion(path: string): void {
-  try {
-    loadSeal(path);
-  } catch (error) {
-    if (error instanceof SealError && (error.code === 'development' || error.code === 'newer')) throw error;
-  }
-}
-
 function parse(text: Buffer, path: string): SealDocument {
   if (text.toString('ascii', 0, 1) === '{') {
     const seal = parseDocument(text.toString());
