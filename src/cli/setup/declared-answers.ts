@@ -210,7 +210,7 @@ const issuer: Topic = (answer, { known, facts }) => {
   const name = issuerNamed(url) ?? issuerNamed(`https://${url}`) ?? url;
   if (given !== OURSELVES && [OURSELVES, OPERATOR, OWN_HARDWARE].includes(given.toLowerCase()))
     throw usage(
-      `--issuer takes who runs it: a company, or ${OURSELVES}. For its jurisdiction, add --jurisdiction ${url}=JURISDICTION.`,
+      `--issuer takes who runs it: a company, or ${OURSELVES}. For its jurisdiction, add --jurisdiction ${url}=COUNTRY.`,
     );
   const company = companyBehind(name);
   if (given === OURSELVES && company !== undefined)
@@ -250,9 +250,7 @@ const underJurisdictions = (
  * parties, such as the operator's side. A member's own jurisdiction overrides that of its group.
  */
 const jurisdiction: Topic = (answer, { known, facts }) => {
-  const [given, jurisdictions] = answer.includes('=')
-    ? pairOf(answer, 'NAME=JURISDICTION')
-    : [OPERATOR, answer];
+  const [given, jurisdictions] = answer.includes('=') ? pairOf(answer, 'NAME=COUNTRY') : [OPERATOR, answer];
   return underJurisdictions([known.party(given, facts)], jurisdictionsIn(jurisdictions));
 };
 

@@ -130,7 +130,7 @@ export function selectCommands(layout: Layout): readonly string[] {
  * administrator is assumed to have kept the host's secrets.
  */
 export const declareMachine = (host: string): string =>
-  '# If other people administer that machine, add --root NAMES. If it is rented: --provider NAME --provider-jurisdiction JURISDICTION\n' +
+  '# If other people administer that machine, add --root NAMES. If it is rented: --provider NAME --provider-jurisdiction COUNTRY\n' +
   `  lockholm custody declare --machine ${quoteForShell(host)} --provider ${OWN_HARDWARE}`;
 
 /** Prints the commands that complete the setup of a server. */

@@ -28,7 +28,7 @@ const asked = async (arn: string, given: Given) => {
 async function declaredBy(command: string): Promise<readonly Declared[]> {
   const folder = await temporaryFolder();
   const config = join(folder.path, 'lockholm.yaml');
-  const words = command.replace('=JURISDICTION', '=DE').replaceAll("'", '').split(' ').slice(1);
+  const words = command.replace('=COUNTRY', '=DE').replaceAll("'", '').split(' ').slice(1);
   const { code, stderr } = await inThisProcess(registerCustody, [...words, '--config', config], {});
   assert.equal(code, 0, `${command}: ${stderr}`);
   const { facts } = loadSettings({ flags: { config }, env: {}, cwd: folder.path });
@@ -88,7 +88,7 @@ test("the operator's jurisdiction is not asked for again because of an unnamed f
   const jurisdictions = { about: 'who is under which jurisdiction', assumed: '', declare: '' };
   assert.deepEqual(missingOptions([{ ...jurisdictions, names: ['root'] }]), []);
   assert.deepEqual(missingOptions([{ ...jurisdictions, names: ['root', 'staff'] }]), [
-    '--jurisdiction JURISDICTION',
+    '--jurisdiction COUNTRY',
   ]);
 });
 

@@ -121,9 +121,7 @@ function run(operator: Operator, options: string, reported: readonly string[]): 
     options.matchAll(/--(\S+) (?:'([^']*)'|(\S+))/g),
     ([, flag = '', quoted, plain]) => [
       flag.replace(/-(.)/g, (_, letter) => letter.toUpperCase()),
-      (quoted ?? plain ?? '')
-        .replace(/\b(?:JURISDICTION|YOUR_COUNTRY|COUNTRY)$/, 'DE')
-        .replace(/\bNAME\b/, 'Eve'),
+      (quoted ?? plain ?? '').replace(/\b(?:YOUR_COUNTRY|COUNTRY)$/, 'DE').replace(/\bNAME\b/, 'Eve'),
     ],
   );
   const { machine: host = HOST, ...answers } = Object.fromEntries(given);
@@ -213,7 +211,7 @@ test('custodians and the holders of a quorum have the operator’s jurisdiction,
   const { level, caveats } = await askCompany('US government', 'plain', heldBy('quorum-1'), atHome);
   assert.deepEqual([level, caveats], ['no', []]);
   const { next, assumed } = await askCompany('US government', 'plain', heldBy('command'), atHome);
-  assert.deepEqual(commandsIn(`${next} ${assumed}`), [' --jurisdiction slot-holders=JURISDICTION']);
+  assert.deepEqual(commandsIn(`${next} ${assumed}`), [' --jurisdiction slot-holders=COUNTRY']);
   const abroad = { jurisdiction: ['ana=US', 'ben=US'] };
   assert.equal((await askCompany('US government', 'plain', {}, abroad)).level, 'until-revoked');
 });

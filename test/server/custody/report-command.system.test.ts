@@ -87,8 +87,8 @@ test('the text report of one subject fits one screen of 80 columns', async () =>
       /^ {2}The provider +Yes, permanently +can obtain the key undetected$/m,
       /^ {2}A government in the EU /m,
       /^ {2}External principals +No /m,
-      /^The report makes assumptions about: .*^To declare more: lockholm custody declare --jurisdiction JURISDICTION --provider NAME$/ms,
-      /^JURISDICTION is the operator’s jurisdiction, such as DE\. NAME is the hosting provider\.$/m,
+      /^The report makes assumptions about: .*^To declare more: lockholm custody declare --jurisdiction COUNTRY --provider NAME$/ms,
+      /^COUNTRY is the operator’s country, such as DE\. NAME is the hosting provider\.$/m,
     ])
       assert.match(shown, wanted);
   // The letters of the JSON are in no text for people.

@@ -59,7 +59,7 @@ const defineCommand = (custody: Command) =>
         )
         .option(
           '--jurisdiction <jurisdictions>',
-          'your jurisdiction, such as DE; or NAME=JURISDICTION for another person or company',
+          'your jurisdiction, such as DE; or NAME=COUNTRY for another person or company',
           repeated,
         )
         .option('--provider <name>', `the hosting provider of the machine, or ${OWN_HARDWARE} if you own it`)

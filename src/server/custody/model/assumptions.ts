@@ -25,10 +25,7 @@ export interface Assumption {
   readonly declare: string;
 }
 
-export type DeclareOption =
-  | '--jurisdiction JURISDICTION'
-  | '--provider NAME'
-  | '--jurisdiction owner=JURISDICTION';
+export type DeclareOption = '--jurisdiction COUNTRY' | '--provider NAME' | '--jurisdiction owner=COUNTRY';
 
 interface Topic extends Omit<Assumption, 'names' | 'declare'> {
   readonly names: (facts: readonly Fact[]) => readonly string[];
@@ -60,9 +57,9 @@ export function missingOptions(all: readonly Assumption[]): readonly DeclareOpti
   const options = [
     // Skip `root`. Once administrators are named, the placeholder `root` stands for their predecessors, to
     // whom a new jurisdiction does not apply.
-    ['--jurisdiction JURISDICTION', SERVER_ROLES.filter((role) => role !== 'root')],
+    ['--jurisdiction COUNTRY', SERVER_ROLES.filter((role) => role !== 'root')],
     ['--provider NAME', ['host-provider']],
-    ['--jurisdiction owner=JURISDICTION', tenantKinds],
+    ['--jurisdiction owner=COUNTRY', tenantKinds],
   ] as const;
   return options.flatMap(([option, parties]) =>
     parties.some((party) => withoutJurisdiction.includes(party)) ? option : [],
@@ -74,7 +71,7 @@ export const declareCommand = (...options: readonly string[]): string =>
   ['lockholm custody declare', ...options.map(quoteForShell)].join(' ');
 /** Returns the command that declares a party's jurisdiction. */
 export const declareJurisdiction = (party: string): string =>
-  declareCommand('--jurisdiction', `${party}=JURISDICTION`);
+  declareCommand('--jurisdiction', `${party}=COUNTRY`);
 /** Returns the command that declares who runs an OIDC issuer. */
 export const declareIssuer = (issuer: string): string => declareCommand('--issuer', `https://${issuer}=NAME`);
 /** Returns the command that declares the only outside holder of a material. */

@@ -187,8 +187,7 @@ function aboutJurisdictions({
   );
   return [...new Set(withoutJurisdiction.map(groupOf))].map((party) => ({
     assumption: `every jurisdiction applies to ${party === OWNER ? 'you' : party === OPERATOR ? 'the operator' : partyText(party)}`,
-    command:
-      party === OPERATOR ? declareCommand('--jurisdiction', 'JURISDICTION') : declareJurisdiction(party),
+    command: party === OPERATOR ? declareCommand('--jurisdiction', 'COUNTRY') : declareJurisdiction(party),
     favourable: [{ fact: 'jurisdiction', party, jurisdiction: jurisdictionBeyond(government) }],
     isAboutParty: true,
   }));

@@ -127,10 +127,9 @@ const howToDeclare = (options: readonly DeclareOption[]): readonly string[] =>
     : ['For the commands that declare the rest: lockholm custody report --details'];
 
 const optionMeanings: Readonly<Record<DeclareOption, string>> = {
-  '--jurisdiction JURISDICTION': 'JURISDICTION is the operator’s jurisdiction, such as DE.',
+  '--jurisdiction COUNTRY': 'COUNTRY is the operator’s country, such as DE.',
   '--provider NAME': 'NAME is the hosting provider.',
-  '--jurisdiction owner=JURISDICTION':
-    'For the owner of the data, give its own jurisdiction, such as owner=FR.',
+  '--jurisdiction owner=COUNTRY': 'For the owner of the data, give its own jurisdiction, such as owner=FR.',
 };
 
 /** Summarises the assumptions in one sentence, followed by the command that replaces them. */
@@ -141,7 +140,7 @@ export const assumedText = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = 
         `The report makes assumptions about: ${namesOf(unknown.map(({ about }) => topicText(about)))}.`,
         ...(isForTenant
           ? [
-              'Declare your own jurisdiction with lockholm custody declare --profile NAME --jurisdiction JURISDICTION, and ask the operator for the rest.',
+              'Declare your own jurisdiction with lockholm custody declare --profile NAME --jurisdiction COUNTRY, and ask the operator for the rest.',
             ]
           : howToDeclare(missingOptions(unknown).slice(0, 2))),
       ];
@@ -156,7 +155,7 @@ export const simulation = ({ host, stopped }: Pick<Report, 'host' | 'stopped'>):
 
 export const UNDECLARED = 'To get a more exact answer, declare';
 export const HOW_TO_DECLARE =
-  'The operator runs these commands, with real names in place of NAME and JURISDICTION.';
+  'The operator runs these commands, with real names in place of NAME and COUNTRY.';
 
 /** Describes each earlier set of declarations, with the period in which it applied. */
 export const formerDeclarationLines = (
