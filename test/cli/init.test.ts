@@ -121,7 +121,7 @@ for (const [flags, code, message] of [
 
 test('on-demand backups get a folder beside the backup, but not under custodians or for a bucket', async () => {
   const folderOf = async (flags: Record<string, string>) => (await planOf(flags)).settings.onDemandBackups;
-  assert.equal(await folderOf({ backup: at('backup/repository') }), at('backup/repository-snapshots'));
+  assert.equal(await folderOf({ backup: at('backup/repository') }), at('backup/repository-on-demand'));
   assert.equal(await folderOf({ backup: at('backup') }), null, 'beside a whole disk is another disk');
   assert.equal(await folderOf({ 'on-demand-backups': at('stick/own') }), at('stick/own'));
   const custodians = ['ana', 'ben', 'cho'].map((name) => at(`${name}.pub`)).join();

@@ -94,6 +94,19 @@ test('a configuration file that this version cannot read does not hide the refus
   }
 });
 
+test('the steps to start afresh also move the declarations of a trial server away', async () => {
+  const cwd = newFolder();
+  fs.cpSync(sample('data'), join(cwd, 'data'), { recursive: true });
+  fs.copyFileSync(sample('seal'), join(cwd, 'data/seal'));
+  fs.writeFileSync(join(cwd, 'lockholm.yaml'), 'facts: [{ fact: law, party: operator, law: DE }]\n');
+  const before = contentsOf(join(cwd, 'data'));
+  const steps = (await refused(SERVE, cwd)).match(/^ {2}mv .*/gm) ?? [];
+  await runShell(steps.join('\n'), { cwd, env: programEnvironment });
+  const check = await lockholm(['serve', '--check'], { cwd, env: { HOME: cwd } });
+  assert.equal(check.code, 0, check.stderr);
+  assert.deepEqual(contentsOf(join(cwd, 'data-development')), before);
+});
+
 test('the folder of a node is refused, also as the folder of the HSMs’ files', async () => {
   await refusedAtOnce(`${SERVE} --data ${sample('node')}`);
   await refusedAtOnce(`${SERVE} --hsm-files ${sample('node')}`);

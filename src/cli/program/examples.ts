@@ -84,7 +84,7 @@ backup drill --seal /media/safe/lockholm/seal
 # Restore a deleted object.
 backup retrieve s3://invoices/2026/11.pdf --at 2026-11-24T15:45:00Z --profile ana
 backup init /mnt/backups/lockholm
-backup create /mnt/backups/lockholm-snapshots/before-upgrade
+backup create /mnt/backups/lockholm-on-demand/before-upgrade
 backup list
 backup verify /mnt/backups/lockholm
 backup hand-over

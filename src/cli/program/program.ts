@@ -88,12 +88,12 @@ const hasOption = (command: CommandUnknownOpts, name: string): boolean =>
 
 /**
  * Defaults `--config` to the file that `lockholm init` installed, unless the command names another data
- * folder. Commands that start a server are exempt, because a server that is started for a test would
+ * folder. `serve` is exempt, because a server that is started for a test would
  * otherwise use the production server's seal and backup.
  */
 function useInstalledSettings(command: CommandUnknownOpts, find: FindData): void {
   const flags = givenFlags(command);
-  const isStart = ['serve', 'host'].includes(command.name()) && flags.check === undefined;
+  const isStart = command.name() === 'serve' && flags.check === undefined;
   if (isStart || !hasOption(command, 'config') || findSettingsFile(flags.config) !== undefined) return;
   const config = process.env.LOCKHOLM_DATA ? undefined : findInstalledFile();
   if (config !== undefined && (flags.data === undefined || resolve(flags.data) === find({ config })))

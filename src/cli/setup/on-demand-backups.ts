@@ -8,7 +8,7 @@ import { existingPart, shareDisk } from '../../base/files/disks.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 
-const besideBackup = (backup: string): string => `${backup}-snapshots`;
+const besideBackup = (backup: string): string => `${backup}-on-demand`;
 
 /**
  * Returns a folder beside the backup repository. Returns undefined if the repository is in a bucket, or if

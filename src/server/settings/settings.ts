@@ -4,11 +4,13 @@
  * data, because the API process gets it as JSON.
  */
 
-import { resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { backupSettingProblems } from './backup.ts';
 import { consoleProblems, widestHost } from './console.ts';
+import { withFreshStartSteps } from './fresh-start.ts';
 import { hsmHostProblems } from './hsm-hosts.ts';
 import { issuerFileProblems } from './issuer-files.ts';
 import { keyHostProblems } from './key-host.ts';
@@ -40,16 +42,30 @@ export type { Settings, WrittenRow } from './table.ts';
 
 /**
  * Merges flags, environment, file and defaults into frozen settings. Throws SettingsError listing the
- * problems, or DataFolderError if the settings are invalid and belong to the data of a development version.
+ * problems, or another error if the settings are invalid and belong to the data of a development version.
  */
 export function loadSettings(sources: SettingSources): Settings {
   try {
     return mergeSettings(sources);
   } catch (error) {
-    // Correcting such a file would not help, and the development version could then no longer read it.
-    const data = error instanceof SettingsError ? configuredDataFolder(sources) : undefined;
-    if (data !== undefined) refuseDevelopmentFolder(data);
+    if (error instanceof SettingsError) refuseDevelopmentConfiguration(sources);
     throw error;
+  }
+}
+
+/**
+ * Throws if the configuration file belongs to the data of a development version. Correcting such a file would
+ * not help, and the development version could then no longer read it.
+ */
+function refuseDevelopmentConfiguration(sources: SettingSources): void {
+  const data = configuredDataFolder(sources);
+  if (data === undefined) return;
+  try {
+    refuseDevelopmentFolder(data);
+  } catch (cause) {
+    const isTrialServer = existsSync(join(data, 'seal'));
+    const config = sources.flags.config ?? sources.env[CONFIG_VARIABLE];
+    throw isTrialServer ? withFreshStartSteps(cause, data, config) : cause;
   }
 }
 

@@ -11,7 +11,6 @@ import { messageOf } from '../../base/errors.ts';
 import { databasePath, journalPath, nodePath } from '../../base/files/data-files.ts';
 import { checkFolderAccess, DataFolderError, hasMarkerFile } from '../../base/files/data-folder.ts';
 import { findTemporaryFolder } from '../../base/files/temporary-folder.ts';
-import { quoteForShell } from '../../base/text/printable.ts';
 import { KEY_HOST, readPresharedKey } from '../../keys/hosts/preshared-key.ts';
 import { hsmsPath } from '../../keys/hsm-host/files.ts';
 import { refuseDevelopmentHsmHome } from '../../keys/hsm-host/home.ts';
@@ -25,6 +24,7 @@ import { folderReader } from '../backup/repository/folder-reader.ts';
 import { readIdentity } from '../backup/repository/identity.ts';
 import { isBucketUrl } from '../platform/bucket/settings.ts';
 import { refuseDevelopmentServer } from '../platform/database/development-folder.ts';
+import { withFreshStartSteps } from '../settings/fresh-start.ts';
 import { remoteHsmHosts } from '../settings/hsm-hosts.ts';
 import type { Settings } from '../settings/settings.ts';
 import { explainListenError, listenOn } from '../startup/endpoint.ts';
@@ -65,14 +65,7 @@ function refuseDevelopmentData(settings: Settings): void {
   try {
     refuseDevelopmentServer(data);
   } catch (cause) {
-    if (store !== null || dirname(seal) !== data) throw cause;
-    let kept = `${data}-development`;
-    for (let number = 2; existsSync(kept); number++) kept = `${data}-development-${number}`;
-    throw new Error(
-      `${messageOf(cause)}.\nTo start afresh, name a new folder with --data, or move this one away and repeat the command:\n` +
-        `  mv ${quoteForShell(data)} ${quoteForShell(kept)}`,
-      { cause },
-    );
+    throw store === null && dirname(seal) === data ? withFreshStartSteps(cause, data) : cause;
   }
   refuseDevelopmentHsmHome(settings);
 }

@@ -93,8 +93,8 @@ before(async () => {
   await put(s3, 'overwritten', 100);
   await putMultipart(s3, 'old/multipart');
   await s3.putObject({ Bucket, Key: 'deleted', Body: 'text' });
-  await run(`backup create ${join(home, 'backup-snapshots/first')}`);
-  cpSync(join(home, 'backup-snapshots/first'), at('before-rotation'), { recursive: true });
+  await run(`backup create ${join(home, 'backup-on-demand/first')}`);
+  cpSync(join(home, 'backup-on-demand/first'), at('before-rotation'), { recursive: true });
 
   await run('seal rotate --yes');
   await encryptWithNewKey('new.bin', true);
