@@ -173,10 +173,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
     /lockholm_seal_slots\{kind="quorum"\} 1/,
   );
   const journal = await site.shell('lockholm audit tail --json');
-  assert.match(
-    journal,
-    /"SealOpened".*"custodians":\["ana","cho"\]|"custodians":\["ana","cho"\].*"SealOpened"/,
-  );
+  assert.match(journal, /"SealOpened".*"holders":\["ana","cho"\]|"holders":\["ana","cho"\].*"SealOpened"/);
   assert.doesNotMatch(journal, /lockholm-share/);
 });
 
