@@ -13,7 +13,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { callOperator } from '../src/cli/client/operator-client.ts';
-import { initRepository } from '../src/server/backup/repository/folder.ts';
+import { initRepository } from '../src/server/durability/backup/repository/folder.ts';
 import { s3Caller } from '../test/server/services/s3/s3-raw.ts';
 import { succeeded } from '../test/support/any-service.ts';
 import { startProcess } from '../test/support/server.ts';

@@ -6,7 +6,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { NO_PROXIES } from '../src/base/net/proxy.ts';
-import { HistoryFile } from '../src/server/history/history-file.ts';
+import { HistoryFile } from '../src/server/log-tree/history/history-file.ts';
 import { bundlesInFolder } from '../src/server/log-tree/tree/bundle-store.ts';
 import { Leaves } from '../src/server/log-tree/tree/leaves.ts';
 import { readRecord } from '../src/server/log-tree/tree/stored-tree.ts';

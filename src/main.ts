@@ -48,7 +48,7 @@ function serverSettingsFor(flags: Flags): Settings {
 const readSettings = (flags: Flags): Settings =>
   asUsageError(() => loadSettings({ flags, env, cwd: process.cwd() }));
 const startProblems = async (settings: Settings): Promise<readonly string[]> =>
-  (await import('./server/supervisor/check.ts')).findStartProblems(settings);
+  (await import('./server/processes/supervisor/check.ts')).findStartProblems(settings);
 /** Whether a setting can be given as a command-line flag. `row` is the setting's definition. */
 const isFlag = (row: WrittenRow): row is WrittenRow & ServeFlag => row.takes !== undefined;
 const flags = writtenRows.filter(isFlag);
@@ -58,7 +58,7 @@ const backupSettings: BackupSettings = {
   seal: (given) => settingsFor(given).seal,
   hasKeyHost: (given) => settingsFor(given).keyHost !== null,
   requireSealOpens: async (given, point, findShares) =>
-    (await import('./server/key-host/commands.ts')).checkSealOpens(
+    (await import('./server/processes/key-host/commands.ts')).checkSealOpens(
       serverSettingsFor(given),
       point,
       findShares,
@@ -68,12 +68,12 @@ const backupSettings: BackupSettings = {
     assertDefined(backupBucket(withCommandProxies(settingsFor({ ...given, backup }))), 'bucket'),
   proxies: (given) => proxiesIn(withCommandProxies(settingsFor(given))),
   key: async (given, findShares) =>
-    (await import('./server/key-host/commands.ts')).fetchBackupKey(settingsFor(given), findShares),
+    (await import('./server/processes/key-host/commands.ts')).fetchBackupKey(settingsFor(given), findShares),
 };
 
 const keyHost: KeyHostParts = {
   async start(given) {
-    const { serveKeys } = await import('./server/key-host/serve.ts');
+    const { serveKeys } = await import('./server/processes/key-host/serve.ts');
     return serveKeys(serverSettingsFor(given), () => serverSettingsFor(given));
   },
 };
@@ -81,13 +81,16 @@ const keyHost: KeyHostParts = {
 // configuration file only if the user names it.
 const hsmHost: HsmHostParts = {
   inspect: async (given) =>
-    (await import('./server/supervisor/serve-hsms.ts')).inspectBeforeStart(readSettings(given)),
+    (await import('./server/processes/supervisor/serve-hsms.ts')).inspectBeforeStart(readSettings(given)),
   start: async (given, backupTarget) =>
-    (await import('./server/supervisor/serve-hsms.ts')).serveHsms(readSettings(given), backupTarget),
+    (await import('./server/processes/supervisor/serve-hsms.ts')).serveHsms(
+      readSettings(given),
+      backupTarget,
+    ),
 };
 const volumeHost: VolumeHostParts = {
   start: async (given) =>
-    (await import('./server/supervisor/serve-volumes.ts')).serveVolumes(readSettings(given)),
+    (await import('./server/processes/supervisor/serve-volumes.ts')).serveVolumes(readSettings(given)),
 };
 
 type Runner = (given: Flags, settings: Settings) => Promise<void>;
@@ -115,7 +118,7 @@ const commands = new Map<string, Register>([
         async check(given) {
           const settings = serverSettingsFor(given);
           if (settings.as === 'server') return startProblems(settings);
-          return (await import('./server/supervisor/check.ts')).findHostProblems(settings);
+          return (await import('./server/processes/supervisor/check.ts')).findHostProblems(settings);
         },
         findMachine(given) {
           const settings = serverSettingsFor(given);
@@ -124,16 +127,16 @@ const commands = new Map<string, Register>([
           return as === 'server' ? undefined : () => runners[as]({ ...given, config }, settings);
         },
         async start(given) {
-          const { serve } = await import('./server/supervisor/serve.ts');
+          const { serve } = await import('./server/processes/supervisor/serve.ts');
           const settings = serverSettingsFor(given);
           const file = () => findSettingsFile(given.config);
           const openKeys =
             settings.keyHost === null
-              ? (await import('./server/supervisor/local-keys.ts')).openLocalKeys
-              : (await import('./server/key-host/client.ts')).openKeyHost;
+              ? (await import('./server/processes/supervisor/local-keys.ts')).openLocalKeys
+              : (await import('./server/processes/key-host/client.ts')).openKeyHost;
           if (settings.data !== IN_MEMORY)
             return serve(settings, () => serverSettingsFor(given), file, openKeys);
-          const { inTemporaryFolder } = await import('./server/supervisor/temporary-data.ts');
+          const { inTemporaryFolder } = await import('./server/processes/supervisor/temporary-data.ts');
           return inTemporaryFolder((data) => {
             const read = () => serverSettingsFor({ ...given, data });
             return serve(read(), read, file, openKeys);
@@ -151,7 +154,7 @@ const commands = new Map<string, Register>([
         settings: settingsFor,
         startProblems,
         describeSeal: async (settings) =>
-          (await import('./server/key-host/commands.ts')).readSealState(settings),
+          (await import('./server/processes/key-host/commands.ts')).readSealState(settings),
       }),
   ],
   ['login', async (program) => (await import('./cli/commands/login/index.ts')).registerLogin(program)],
@@ -195,9 +198,9 @@ const commands = new Map<string, Register>([
         program,
         backupSettings,
         async (given, options) =>
-          (await import('./server/drill/run.ts')).runDrill(serverSettingsFor(given), options),
+          (await import('./server/processes/drill/run.ts')).runDrill(serverSettingsFor(given), options),
         (given) => async (options, closing) =>
-          (await import('./server/drill/retrieval.ts')).openRetrieval(
+          (await import('./server/processes/drill/retrieval.ts')).openRetrieval(
             serverSettingsFor(given),
             options,
             closing,

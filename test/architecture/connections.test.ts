@@ -67,7 +67,7 @@ test('the server takes no proxy from the environment, except in the drill, which
     sourceFiles()
       .filter((path) => /^src\/(?:server|keys)\//.test(path))
       .filter((path) => /\b(?:commandRoute|environmentProxies|withCommandProxies)\b/.test(read(path))),
-    ['src/server/drill/copy.ts'],
+    ['src/server/processes/drill/copy.ts'],
   );
 });
 

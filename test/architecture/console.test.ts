@@ -11,7 +11,7 @@ test('the console imports its own shipped dependencies, and from the server only
   const shipped = Object.keys(JSON.parse(read('console/package.json')).dependencies);
   const isAllowed = (from: string, name: string): boolean =>
     name.startsWith('.')
-      ? /^(?:console\/src\/|src\/(?:base|custody)\/|src\/server\/console\/config\.ts$)/.test(
+      ? /^(?:console\/src\/|src\/(?:base|custody)\/|src\/server\/processes\/api-process\/console\/config\.ts$)/.test(
           posix.join(from, '..', name),
         )
       : shipped.some((each) => `${name}/`.startsWith(`${each}/`));

@@ -77,7 +77,7 @@ const rules: readonly Rule[] = [
       'server/platform/service/issuer-route.ts',
       'server/services/kms/attestation/recipients.ts',
       'server/settings/',
-      'server/sign-in/discovery.ts',
+      'server/processes/api-process/sign-in/discovery.ts',
     ],
     catches: ['new X509Certificate(pem)', 'createPublicKey({ key: der })', 'createPublicKey(pem)'],
   },
@@ -92,7 +92,7 @@ const rules: readonly Rule[] = [
       'keys/pkcs11/xaes.ts',
       'base/net/handshake-filter.ts',
       'keys/volume-host/store/cipher.ts',
-      'server/backup/repository/cipher.ts',
+      'server/durability/backup/repository/cipher.ts',
       'server/platform/database/engine-authenticator.ts',
     ],
     catches: ['createSecretKey(bytes)'],
@@ -144,7 +144,7 @@ const rules: readonly Rule[] = [
     allowed: [
       'base/processes/launch.ts',
       'base/processes/ruleset.ts',
-      'server/supervisor/api-process-sandbox.ts',
+      'server/processes/supervisor/api-process-sandbox.ts',
       'cli/setup/preflight.ts',
     ],
     catches: ['spawn(process.execPath, args)', 'return [process.execPath, main]', 'fork(program)'],
@@ -172,8 +172,8 @@ const rules: readonly Rule[] = [
     pattern: /\b(?:spawn|spawnSync|execFile|execFileSync|execSync|fork)\(/,
     allowed: [
       'base/processes/',
-      'server/supervisor/',
-      'server/drill/',
+      'server/processes/supervisor/',
+      'server/processes/drill/',
       'keys/seal/',
       'keys/hsm-host/',
       'keys/volume-host/host-process.ts',
@@ -235,8 +235,8 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
       [
         'base/processes/',
         'base/aws/profiles/session.ts',
-        'server/supervisor/',
-        'server/drill/',
+        'server/processes/supervisor/',
+        'server/processes/drill/',
         'keys/seal/',
         'keys/hsm-host/',
         'keys/volume-host/host-process.ts',
@@ -245,7 +245,11 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
     ],
     [
       'node:sqlite',
-      ['base/files/exclusive-file.ts', 'server/platform/database/sqlite/', 'server/key-host/use-record.ts'],
+      [
+        'base/files/exclusive-file.ts',
+        'server/platform/database/sqlite/',
+        'server/processes/key-host/use-record.ts',
+      ],
     ],
     [
       'node:worker_threads',

@@ -103,7 +103,7 @@ test('directories that import each other are found, even if no files do', () => 
 test('commands start without loading a service', () => {
   const loaded = new Set(
     sourceFiles().filter((path) =>
-      /^src\/(?:cli\/(?!commands\/init|setup)|main|server\/supervisor\/serve)/.test(path),
+      /^src\/(?:cli\/(?!commands\/init|setup)|main|server\/processes\/supervisor\/serve)/.test(path),
     ),
   );
   for (const path of loaded)
@@ -144,7 +144,7 @@ test('an import against the layout is refused', () => {
     ['verify/x.ts', 'server/platform/audit/contract.ts'],
     ['verify/x.ts', 'cli/terminal/failure.ts'],
     ['custody/x.ts', 'server/custody/collect/keys.ts'],
-    ['server/supervisor/x.ts', 'cli/commands/serve.ts'],
+    ['server/processes/supervisor/x.ts', 'cli/commands/serve.ts'],
     ['server/services/kms/keys.ts', 'keys/engine/tokens.ts'],
     ['server/services/kms/keys.ts', 'keys/seal/file/file.ts'],
     ['server/services/kms/keys.ts', 'keys/algorithms/key-wrap.ts'],
@@ -173,11 +173,11 @@ test('an import along the layout is allowed', () => {
     ['server/services/kms/keys.ts', 'keys/engine/protocol/messages.ts'],
     ['server/services/kms/keys.ts', 'server/services/kms/rules/key-states.ts'],
     ['server/services/kms/backend.ts', 'keys/hsm/client/connection.ts'],
-    ['server/supervisor/supervisor.ts', 'keys/seal/file/file.ts'],
+    ['server/processes/supervisor/supervisor.ts', 'keys/seal/file/file.ts'],
     ['keys/engine/dispatch.ts', 'keys/engine/tokens.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/protocol/binding.ts'],
     ['custody/aws/x.ts', 'policy/decide.ts'],
-    ['main.ts', 'server/supervisor/serve.ts'],
+    ['main.ts', 'server/processes/supervisor/serve.ts'],
   ] as const;
   for (const [from, to] of allowed) assert.equal(importOf(from, to), undefined, `${from} ${to}`);
 });

@@ -91,11 +91,15 @@ const SELECTIONS = [
   ['src/verify/new.ts', 'system/fixtures/current', 'system/docs/iam'],
   ['src/policy/new.ts', 'server/services/s3/policy-keys', 'server/services/s3/kill'],
   ['src/keys/pkcs11/new.ts', 'server/rotation/device', 'system/docs/iam'],
-  ['src/cli/commands/recover/index.ts', 'server/recovery/with-repository', 'server/services/s3/kill'],
+  [
+    'src/cli/commands/recover/index.ts',
+    'server/durability/recovery/with-repository',
+    'server/services/s3/kill',
+  ],
   ['src/cli/setup/plan.ts', 'system/docs/kubernetes-secrets', 'server/services/s3/kill'],
   ['src/cli/hsm-client/connect.ts', 'system/docs/hsm', 'server/services/s3/kill'],
   ['src/cli/client/approval-signing.ts', 'system/docs/custodians', 'server/services/s3/kill'],
-  ['src/server/history/gaps.ts', 'server/recovery/gate', 'server/services/s3/kill'],
+  ['src/server/log-tree/history/gaps.ts', 'server/durability/recovery/gate', 'server/services/s3/kill'],
   ['docs/storage/ebs-volumes.md', 'server/services/ec2/connect', 'system/docs/iam'],
   ['README.md', 'system/docs/readme', 'system/docs/iam'],
   ['test/support/console.ts', 'console/keys', 'system/docs/iam'],
@@ -113,7 +117,11 @@ test('a service selects less than a quarter of the system tests', () => {
 });
 
 test('shared code and dependencies select all system tests, and no change selects none', () => {
-  for (const path of ['src/base/ids.ts', 'src/server/api-process/api-process.ts', 'package-lock.json'])
+  for (const path of [
+    'src/base/ids.ts',
+    'src/server/processes/api-process/api-process.ts',
+    'package-lock.json',
+  ])
     assert.deepEqual(selectedBy(path), systemTests);
   assert.deepEqual(selectedBy(), []);
 });

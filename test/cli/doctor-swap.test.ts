@@ -8,8 +8,8 @@ import { mountOf } from '../../src/base/files/disks.ts';
 import { examine } from '../../src/cli/commands/doctor/check.ts';
 import { checkSwap } from '../../src/cli/commands/doctor/swap.ts';
 import { machineKinds } from '../../src/server/platform/machines/kinds.ts';
+import { machineState, serveMachineSocket } from '../../src/server/processes/supervisor/machine-socket.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
-import { machineState, serveMachineSocket } from '../../src/server/supervisor/machine-socket.ts';
 
 type Files = Readonly<Record<string, string>>;
 

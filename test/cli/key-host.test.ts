@@ -17,7 +17,7 @@ import { closeSeal, encodeDocument } from '../../src/keys/seal/file/document.ts'
 import { loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
 import { newSealKeys } from '../../src/keys/seal/file/root-keys.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
-import { startHost } from '../server/key-host/site.ts';
+import { startHost } from '../server/processes/key-host/site.ts';
 import { lockholm } from '../support/command-line.ts';
 import { assertRefused, scriptServer } from './scripted-server.ts';
 

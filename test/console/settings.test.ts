@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HttpHead } from '../../src/base/net/http-head.ts';
-import { pointToConsole } from '../../src/server/console/listener.ts';
+import { pointToConsole } from '../../src/server/processes/api-process/console/listener.ts';
 import { widestHost } from '../../src/server/settings/console.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
 

@@ -42,7 +42,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'server/custody/rate/fail-if.ts',
     'keys/seal/file/',
     'verify/approvals/rules-file.ts',
-    'server/orders/checks.ts',
+    'server/operator/orders/checks.ts',
     'server/platform/bucket/aws-files.ts',
     'server/platform/bucket/settings.ts',
     'server/platform/database/postgres/address.ts',

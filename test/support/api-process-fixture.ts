@@ -8,7 +8,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { EngineClient } from '../../src/keys/engine/protocol/client.ts';
-import { exitWithParent, FATAL_EXIT, listenToSupervisor } from '../../src/server/startup/ipc.ts';
+import { exitWithParent, FATAL_EXIT, listenToSupervisor } from '../../src/server/processes/startup/ipc.ts';
 
 const [, , folder = '', mode] = process.argv;
 exitWithParent();

@@ -24,7 +24,7 @@ import { startProcess } from '../support/server.ts';
 import { downloadBucket, unpack, uploadBucket } from './fixtures/archive.ts';
 import { prefixUrl, runPostgresClient } from './fixtures/machines.ts';
 
-// Subjects: src/base/files/ src/server/backup/ src/server/platform/database/ src/server/supervisor/
+// Subjects: src/base/files/ src/server/durability/backup/ src/server/platform/database/ src/server/processes/supervisor/
 // Subjects: src/cli/setup/ src/cli/commands/init/ packaging/lockholm-pull.sh test/vectors/development/
 await fileNeedsOneServer('starts its own servers on the samples');
 await requirePrograms('postgres', 'bash', 'rsync');

@@ -113,7 +113,7 @@ test('a kill while the tree is extended raises no alarm', async () => {
   const before = await checkpoint(server);
   for (const _ of [1, 2]) {
     await encrypt(server, credentials, 100);
-    const [apiProcess = 0] = processesOf(server.pid, 'server/api-process/main');
+    const [apiProcess = 0] = processesOf(server.pid, 'server/processes/api-process/main');
     // The node saves the head after it has extended the tree, and before it stores the checkpoint.
     const watcher = watch(
       server.data,

@@ -15,7 +15,7 @@ if (!dir) throw new Error('Give a folder for the bundles.');
 const addToApiProcess: Plugin = {
   name: 'add-to-api-process',
   transform: {
-    filter: { id: /src\/server\/api-process\/main\.ts$/ },
+    filter: { id: /src\/server\/processes\/api-process\/main\.ts$/ },
     handler: (code) => ({ map: null, code: `${code}\nimport ${JSON.stringify(apiProcessModule)};` }),
   },
 };
@@ -75,7 +75,7 @@ const bundle = async (
 const sandboxed = ['keys/engine/main', 'keys/hsm/main'];
 /** These programs have most of their code in common. */
 const apiProcess = [
-  'server/api-process/main',
+  'server/processes/api-process/main',
   'server/custody/thread/worker',
   'server/operator/init/check-main',
 ];

@@ -10,7 +10,7 @@ const LONG_STAGES = ['two nodes'];
 
 const LONG_FILES = [
   'test/console/tour.system.test.ts',
-  'test/server/backup/volume-host.system.test.ts',
+  'test/server/durability/backup/volume-host.system.test.ts',
   'test/server/custody/set-ups.system.test.ts',
   'test/server/platform/bucket/objects.system.test.ts',
   'test/system/docs/install.system.test.ts',

@@ -97,7 +97,11 @@ export const stages: readonly Stage[] = [
   {
     // The tests of the APIs with the most shared state run again, against two nodes on PostgreSQL.
     name: 'two nodes',
-    selects: after('src/server/platform/database/', 'src/server/api-process/node', 'tools/test/nodes.ts'),
+    selects: after(
+      'src/server/platform/database/',
+      'src/server/processes/api-process/node',
+      'tools/test/nodes.ts',
+    ),
     command: ['tools/test/nodes.ts'],
     env: { RACE_ROUNDS: '5' },
     files: () => [

@@ -1,7 +1,7 @@
 /** Calls the operator socket of a key host, HSM host or volume host. */
-import type { KeyHostState, Revocation } from '../../server/key-host/operator.ts';
-import type { UseQuestion, UseReport } from '../../server/key-host/use-report.ts';
-import type { DescribedMachine } from '../../server/supervisor/machine-socket.ts';
+import type { KeyHostState, Revocation } from '../../server/processes/key-host/operator.ts';
+import type { UseQuestion, UseReport } from '../../server/processes/key-host/use-report.ts';
+import type { DescribedMachine } from '../../server/processes/supervisor/machine-socket.ts';
 import { callUnchecked } from './operator-client.ts';
 
 /** The result of each operation of a key host. */

@@ -9,7 +9,7 @@ import { gitCloneShellSetup } from '../../base/processes/clone-exports.ts';
 import { childEnvironment } from '../../base/processes/environment.ts';
 import { hardened } from '../../base/processes/hardening.ts';
 import { programFile } from '../../base/program-file.ts';
-import type { RunningServer, ServerSummary } from '../../server/supervisor/running-server.ts';
+import type { RunningServer, ServerSummary } from '../../server/processes/supervisor/running-server.ts';
 import { OLD_CLIENTS, SINGLE_PROGRAMS_ONLY } from '../client/old-clients.ts';
 import { findSettingsFile } from '../installation/settings-file.ts';
 import { type Flags, givenFlags } from '../program/program.ts';

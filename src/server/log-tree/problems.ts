@@ -6,13 +6,13 @@
 import type { Clock } from '../../base/clock.ts';
 import { DAY_MS } from '../../base/clock.ts';
 import { countedEntries } from '../../base/text/counted.ts';
-import { type Gap, listGaps } from '../history/gaps.ts';
 import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import { witnessName } from '../platform/audit/log-tree.ts';
 import type { Audit } from '../platform/audit/open-audit.ts';
 import type { ApiProcessRows } from '../platform/database/rows-contract.ts';
 import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
+import { type Gap, listGaps } from './history/gaps.ts';
 import type { serveAuditLogReads } from './journal-token.ts';
 import { findTampering } from './tampering.ts';
 import type { ServerTree, TreeStatus } from './tree/tree.ts';

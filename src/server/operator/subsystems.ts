@@ -3,16 +3,16 @@
  * declares its own database tables, jobs, operator operations and health problems.
  */
 
-import { backupSubsystem } from '../backup/index.ts';
+import { backupSubsystem } from '../durability/backup/index.ts';
+import { scrubSubsystem } from '../durability/scrub/index.ts';
 import { logSubsystem } from '../log-tree/index.ts';
-import { ordersSubsystem } from '../orders/index.ts';
 import type { Table, Tables } from '../platform/database/table.ts';
 import type { RunningSubsystem } from '../platform/service/subsystem.ts';
 import { sealSubsystem } from '../rotation/index.ts';
-import { scrubSubsystem } from '../scrub/index.ts';
 import { services } from '../services/index.ts';
 import { operatorSubsystem } from './index.ts';
 import { listProblems } from './monitoring/monitor.ts';
+import { ordersSubsystem } from './orders/index.ts';
 
 export const subsystems = {
   seal: sealSubsystem,

@@ -4,7 +4,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { test } from 'node:test';
-import { repositoryProcess } from '../../../src/server/backup/repository/access.ts';
+import { repositoryProcess } from '../../../src/server/durability/backup/repository/access.ts';
 import { temporaryFolder } from '../../server/platform/audit/sample.ts';
 
 test('a process is not silent while it loads its program, unless that takes very long', async (t) => {

@@ -16,8 +16,8 @@ import { readBackupTarget, writeBackupTarget } from '../../../src/keys/hsm-host/
 import type { HostedHsm } from '../../../src/keys/hsm-host/hosted-hsm.ts';
 import type { HsmHosts } from '../../../src/keys/hsm-host/hosts.ts';
 import { Images } from '../../../src/keys/hsm-host/images.ts';
-import { imageRepository } from '../../../src/server/backup/image-repository.ts';
-import type { Backup } from '../../../src/server/backup/write/backup.ts';
+import { imageRepository } from '../../../src/server/durability/backup/image-repository.ts';
+import type { Backup } from '../../../src/server/durability/backup/write/backup.ts';
 import type { StoredImage } from '../../../src/server/services/cloudhsm/images/image.ts';
 import { RemoteImages } from '../../../src/server/services/cloudhsm/images/remote-images.ts';
 import { SpareImages } from '../../../src/server/services/cloudhsm/images/spare-images.ts';

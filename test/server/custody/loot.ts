@@ -3,8 +3,8 @@ import { cp, mkdtemp, readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
-import { bucketRepository } from '../../../src/server/backup/repository/bucket.ts';
-import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
+import { bucketRepository } from '../../../src/server/durability/backup/repository/bucket.ts';
+import { restoreBackup } from '../../../src/server/durability/backup/restore/restore.ts';
 import { allTables } from '../../../src/server/operator/subsystems.ts';
 import { BucketClient } from '../../../src/server/platform/bucket/client.ts';
 import type { BucketSettings } from '../../../src/server/platform/bucket/settings.ts';
@@ -13,7 +13,7 @@ import { anyCaller } from '../../support/any-service.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { startProcess, type TestServer } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
-import { cipherOf } from '../backup/site.ts';
+import { cipherOf } from '../durability/backup/site.ts';
 
 export interface Loot {
   readonly folders: readonly string[];

@@ -6,23 +6,23 @@ import { DAY_MS } from '../../../src/base/clock.ts';
 import { DeclarationsFile } from '../../../src/cli/installation/declarations-file.ts';
 import { type Answers, declareAnswers } from '../../../src/cli/setup/declared-answers.ts';
 import { DeclaredNames } from '../../../src/cli/setup/declared-names.ts';
+import { backupExists } from '../../../src/server/custody/collect/copies/backups.ts';
+import { changedDeclaration, type Declared } from '../../../src/server/custody/records/declarations.ts';
+import { findOffSiteBackup } from '../../../src/server/custody/records/off-site-backup.ts';
 import {
   type BackupRecord,
   updateBackup,
   withoutPointsBefore,
   withPoint,
-} from '../../../src/server/backup/record.ts';
-import { oldestTimeIn } from '../../../src/server/backup/repository/off-site-runs.ts';
-import { putFile, startName } from '../../../src/server/backup/repository/repository.ts';
-import { verifyRepository } from '../../../src/server/backup/verify.ts';
-import { backupExists } from '../../../src/server/custody/collect/copies/backups.ts';
-import { changedDeclaration, type Declared } from '../../../src/server/custody/records/declarations.ts';
-import { findOffSiteBackup } from '../../../src/server/custody/records/off-site-backup.ts';
+} from '../../../src/server/durability/backup/record.ts';
+import { oldestTimeIn } from '../../../src/server/durability/backup/repository/off-site-runs.ts';
+import { putFile, startName } from '../../../src/server/durability/backup/repository/repository.ts';
+import { verifyRepository } from '../../../src/server/durability/backup/verify.ts';
 import { knownBackups } from '../../../src/server/operator/custody/machine.ts';
 import { declaredFacts } from '../../../src/server/settings/facts.ts';
 import { both } from '../../custody/verdicts.ts';
 import { startKms } from '../../support/kms.ts';
-import { folderByHand } from '../backup/made-by-hand.ts';
+import { folderByHand } from '../durability/backup/made-by-hand.ts';
 import { backupAt, commandOnly, HOST, reporterOf, withCredential } from './collected.ts';
 import { reportedCells } from './running.ts';
 

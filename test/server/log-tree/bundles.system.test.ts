@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { databasePath } from '../../../src/base/files/data-files.ts';
 import { TreeEdge } from '../../../src/base/tlog/tiles.ts';
-import { restoreBackup } from '../../../src/server/backup/restore/restore.ts';
+import { restoreBackup } from '../../../src/server/durability/backup/restore/restore.ts';
 import { BUNDLE_BYTES, BUNDLE_LEAVES } from '../../../src/server/log-tree/tree/bundle.ts';
 import {
   type BundleStore,
@@ -28,7 +28,7 @@ import { joinChanges, untypedTable } from '../../../src/server/platform/database
 import { startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { readVectors } from '../../support/vectors.ts';
-import { setUp } from '../backup/fixture.ts';
+import { setUp } from '../durability/backup/fixture.ts';
 import { authenticator, emptyDatabase } from '../platform/audit/postgres.ts';
 
 await requirePrograms('postgres');

@@ -7,7 +7,7 @@ import { after, type TestContext } from 'node:test';
 import { journalPath } from '../../../src/base/files/data-files.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { registerAudit } from '../../../src/cli/commands/audit/index.ts';
-import { HistoryFile } from '../../../src/server/history/history-file.ts';
+import { HistoryFile } from '../../../src/server/log-tree/history/history-file.ts';
 import { bundlesInFolder } from '../../../src/server/log-tree/tree/bundle-store.ts';
 import { Leaves } from '../../../src/server/log-tree/tree/leaves.ts';
 import type { TreeParts } from '../../../src/server/log-tree/tree/parts.ts';

@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { signatureLine, verifierKey } from '../../../src/base/tlog/note.ts';
 import { checkpointLines } from '../../../src/cli/commands/audit/checkpoint.ts';
 import { describeLog } from '../../../src/server/custody/model/checkpoint.ts';
-import { HistoryFile } from '../../../src/server/history/history-file.ts';
+import { HistoryFile } from '../../../src/server/log-tree/history/history-file.ts';
 import { describeCheckpoint } from '../../../src/server/log-tree/operations/tree.ts';
 import type { TreeParts } from '../../../src/server/log-tree/tree/parts.ts';
 import { Leadership } from '../../../src/server/platform/database/leader.ts';

@@ -8,7 +8,7 @@ import { test } from 'node:test';
 import { historyPath, TILES_FOLDER } from '../../../src/base/files/data-files.ts';
 import { isStatementSigned, openCheckpoint } from '../../../src/base/tlog/checkpoint.ts';
 import { parseVerifierKey, verifierKey } from '../../../src/base/tlog/note.ts';
-import { HistoryFile } from '../../../src/server/history/history-file.ts';
+import { HistoryFile } from '../../../src/server/log-tree/history/history-file.ts';
 import { beginNewLog } from '../../../src/server/log-tree/identity.ts';
 import { BUNDLE_LEAVES } from '../../../src/server/log-tree/tree/bundle.ts';
 import type { JournalEntry } from '../../../src/server/platform/audit/contract.ts';

@@ -13,7 +13,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { HOME_REGION } from '../../../src/base/ids.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { verifierKey } from '../../../src/base/tlog/note.ts';
-import { HistoryFile } from '../../../src/server/history/history-file.ts';
+import { HistoryFile } from '../../../src/server/log-tree/history/history-file.ts';
 import { beginNewLog, getIdentity } from '../../../src/server/log-tree/identity.ts';
 import { BUNDLE_LEAVES } from '../../../src/server/log-tree/tree/bundle.ts';
 import { bundlesInFolder } from '../../../src/server/log-tree/tree/bundle-store.ts';

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
 import { routesOf, serveApiProcess } from '../../../src/keys/engine/api-process-connection.ts';
-import { connectEngines, EnginePairs } from '../../../src/server/api-process/engines.ts';
 import { EngineWatch } from '../../../src/server/operator/engine-watch.ts';
+import { connectEngines, EnginePairs } from '../../../src/server/processes/api-process/engines.ts';
 
 test('a server is not ready while engines are down or unresponsive', () => {
   const watch = new EngineWatch();

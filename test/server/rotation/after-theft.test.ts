@@ -5,14 +5,14 @@ import { type TestContext, test } from 'node:test';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import type { SecureAccountResponse } from '../../../src/base/aws/shapes/lockholm.ts';
 import { signInTrust } from '../../../src/base/aws/sign-in-trust.ts';
-import { describeRecovery } from '../../../src/server/backup/operations/describe-recovery.ts';
+import { describeRecovery } from '../../../src/server/durability/backup/operations/describe-recovery.ts';
 import {
   planResumption,
   RESTORE_ROW,
   type RestoreRecord,
   restoreTable,
   Suspension,
-} from '../../../src/server/backup/restore/suspension.ts';
+} from '../../../src/server/durability/backup/restore/suspension.ts';
 import { announceRootRecipient } from '../../../src/server/operator/accounts/announce-root-recipient.ts';
 import { accessKeyTable } from '../../../src/server/platform/auth/access-keys.ts';
 import { accountTable } from '../../../src/server/platform/auth/accounts.ts';
@@ -35,7 +35,7 @@ import { newCall } from '../../support/calls.ts';
 import { ACCOUNT, root } from '../../support/kms.ts';
 import { localEngine } from '../../support/local-engine.ts';
 import { damageRow, overwriteRow } from '../../support/rows.ts';
-import { ignore } from '../backup/in-memory.ts';
+import { ignore } from '../durability/backup/in-memory.ts';
 import { temporaryDatabase, temporaryRows } from '../platform/database/temporary.ts';
 
 const account = ACCOUNT;

@@ -15,7 +15,7 @@ import { BucketKey } from '../../../src/server/services/s3/envelope/bucket-key.t
 import { bucketTable, objectTable, s3RootTable } from '../../../src/server/services/s3/index.ts';
 import { element, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
-import { until } from '../backup/site.ts';
+import { until } from '../durability/backup/site.ts';
 import { startVolumeSite } from '../services/ebs/site.ts';
 import { awaitRotation } from './commands.ts';
 

@@ -22,7 +22,7 @@ import { approvedRequest, establishCustodians, runFile } from '../../support/cus
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { rounds } from '../../support/random.ts';
 import { allowOnDemandBackups } from '../../support/server.ts';
-import { startSite, until } from '../backup/site.ts';
+import { startSite, until } from '../durability/backup/site.ts';
 import { awaitRotation, sealWhen } from './commands.ts';
 
 allowOnDemandBackups();

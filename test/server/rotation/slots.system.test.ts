@@ -32,7 +32,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { createToken, tokenPrograms } from '../../support/tokens.ts';
 import { root } from '../../system/clients/environment.ts';
-import { until } from '../backup/site.ts';
+import { until } from '../durability/backup/site.ts';
 import { sealWhen, sendShares, shareHolders, shareOf, twoOfThree } from './commands.ts';
 
 await requirePrograms('age', 'bash', 'python-clients', 'swtpm', 'tpm2_hmac', ...tokenPrograms);

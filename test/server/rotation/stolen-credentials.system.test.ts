@@ -7,17 +7,17 @@ import { after, test } from 'node:test';
 import { databasePath } from '../../../src/base/files/data-files.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import { folderRepository, initRepository } from '../../../src/server/backup/repository/folder.ts';
-import { predatesTheft } from '../../../src/server/backup/restore/later-theft.ts';
+import { folderRepository, initRepository } from '../../../src/server/durability/backup/repository/folder.ts';
+import { predatesTheft } from '../../../src/server/durability/backup/restore/later-theft.ts';
 import { credentialsSection } from '../../../src/server/operator/accounts/aws-files.ts';
 import { credentialsIn, element, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
-import { startSite } from '../backup/site.ts';
+import { startSite } from '../durability/backup/site.ts';
 import { awaitRotation } from './commands.ts';
 
-// Subjects: src/server/services/lockholm/theft/ src/server/backup/restore/ src/server/backup/operations/
+// Subjects: src/server/services/lockholm/theft/ src/server/durability/backup/restore/ src/server/durability/backup/operations/
 
 await fileNeedsOneServer('rotates the seal');
 const site = await startSite(['--listen', await freeAddress()]);

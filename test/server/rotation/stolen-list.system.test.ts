@@ -9,8 +9,8 @@ import { HsmUser, ZONES } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { kmsClient } from '../../system/clients/environment.ts';
-import { startSite } from '../backup/site.ts';
 import { keyInStore } from '../custody/key-in-store.ts';
+import { startSite } from '../durability/backup/site.ts';
 import { awaitRotation } from './commands.ts';
 
 await fileNeedsOneServer('restarts the server');

@@ -32,7 +32,7 @@ import { runPythonSuite } from './python-suite.ts';
 // Subjects: test/system/clients/key_store_life.py
 await requirePrograms('python-clients');
 
-const API_PROCESS = 'server/api-process/main';
+const API_PROCESS = 'server/processes/api-process/main';
 const given = (n: number): string => `kmsuser-password-${n}`;
 
 let folder = '';

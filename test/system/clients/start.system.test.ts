@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { CreateKeyCommand, KMSClient, ListKeysCommand } from '@aws-sdk/client-kms';
 import { start } from 'lockholm';
-import { until } from '../../server/backup/site.ts';
+import { until } from '../../server/durability/backup/site.ts';
 
 // Subjects: lib/ src/server/operator/dev/ src/server/operator/init/
 

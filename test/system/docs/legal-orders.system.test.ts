@@ -20,7 +20,7 @@ import { programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 
-// Subjects: src/server/orders/ src/cli/commands/orders
+// Subjects: src/server/operator/orders/ src/cli/commands/orders
 await requirePrograms('bash', 'age', 'tar', 'ssh-keygen');
 
 async function appoint(data: string, cwd: string): Promise<void> {

@@ -14,7 +14,7 @@ import { type Machine, startMachine } from './machine.ts';
 import * as nodes from './node-events.ts';
 import * as server from './server-events.ts';
 
-// Subjects: src/server/api-process/ src/server/supervisor/ src/server/platform/database/
+// Subjects: src/server/processes/api-process/ src/server/processes/supervisor/ src/server/platform/database/
 // src/server/platform/audit/ Subjects: src/server/platform/jobs/ packaging/haproxy.cfg
 await requirePrograms('postgres', 'haproxy', 'unshare', 'e2fsck', 'perl');
 const ROUNDS = Number(process.env.EVENT_ROUNDS ?? 1);

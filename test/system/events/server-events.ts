@@ -32,7 +32,7 @@ export const restart = underLoad<Machine>(async ({ node }) => {
 
 export const killEachProcess = underLoad<Machine>(async (machine, load) => {
   const { pid } = machine.node.server;
-  for (const program of ['engine/main', 'server/api-process/main']) {
+  for (const program of ['engine/main', 'server/processes/api-process/main']) {
     for (const victim of processesOf(pid, program)) {
       kill(victim);
       assert.deepEqual(await survivors([victim], 60_000), []);

@@ -17,7 +17,7 @@ import { createFetch } from '../../../base/net/fetch.ts';
 import { commandRoute } from '../../../base/net/outgoing.ts';
 import { retry } from '../../../base/scheduling/retry.ts';
 import { findOperatorSocket } from '../../../server/operator/socket.ts';
-import { localEndpoint } from '../../../server/startup/endpoint.ts';
+import { localEndpoint } from '../../../server/processes/startup/endpoint.ts';
 import {
   addProfileOptions,
   type CaFile,

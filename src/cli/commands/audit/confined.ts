@@ -10,12 +10,12 @@ import { dirname } from 'node:path';
 import { type Need, spawnConfined } from '../../../base/processes/confinement.ts';
 import { programFile } from '../../../base/program-file.ts';
 import { prepareSocketFolder } from '../../../server/operator/socket.ts';
-import { loadSettings } from '../../../server/settings/settings.ts';
 import {
   apiProcessPlan,
   isSandboxed,
   volumeHostPlan,
-} from '../../../server/supervisor/api-process-sandbox.ts';
+} from '../../../server/processes/supervisor/api-process-sandbox.ts';
+import { loadSettings } from '../../../server/settings/settings.ts';
 import { asUsageError, findSettingsFile } from '../../installation/settings-file.ts';
 import { createPrivateFolder } from '../../installation/user-state.ts';
 import type { ServerOptions } from '../../program/program.ts';

@@ -8,7 +8,7 @@
 
 import { journalPath, journalTokenPath } from '../../../base/files/data-files.ts';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
-import { findRestoredLog, readRestoredLog } from '../../../server/backup/restore/restored-log.ts';
+import { findRestoredLog, readRestoredLog } from '../../../server/durability/backup/restore/restored-log.ts';
 import type { JournalPage, JournalQuery } from '../../../server/log-tree/operations/read-journal.ts';
 import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
 import { JournalFiles, type ReadOptions } from '../../../server/platform/audit/journal/read-files.ts';

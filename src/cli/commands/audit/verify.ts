@@ -13,7 +13,7 @@ import { openCheckpoint } from '../../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../../base/tlog/error.ts';
 import { parseVerifierKey, type VerifierKey, verifierKey } from '../../../base/tlog/note.ts';
 import { TileTree } from '../../../base/tlog/tiles.ts';
-import { HistoryFile } from '../../../server/history/history-file.ts';
+import { HistoryFile } from '../../../server/log-tree/history/history-file.ts';
 import { requireExtendsSeen } from '../../../server/log-tree/tree/stored-tree.ts';
 import { JournalError } from '../../../server/platform/audit/contract.ts';
 import { headOf } from '../../../server/platform/audit/tree-rows.ts';

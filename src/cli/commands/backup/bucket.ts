@@ -12,14 +12,14 @@ import {
   type SealState,
   SHARES_TO_KEY_HOST,
 } from '../../../keys/seal/state.ts';
-import type { ObjectStore } from '../../../server/backup/repository/bucket.ts';
-import { RepositoryCipher } from '../../../server/backup/repository/cipher.ts';
-import { folderReader } from '../../../server/backup/repository/folder-reader.ts';
+import type { ObjectStore } from '../../../server/durability/backup/repository/bucket.ts';
+import { RepositoryCipher } from '../../../server/durability/backup/repository/cipher.ts';
+import { folderReader } from '../../../server/durability/backup/repository/folder-reader.ts';
 import {
   refuseDevelopmentBucket,
   refuseDevelopmentRepository,
-} from '../../../server/backup/repository/identity.ts';
-import { openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
+} from '../../../server/durability/backup/repository/identity.ts';
+import { openCopyOfBucket } from '../../../server/durability/backup/repository/off-site-runs.ts';
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { type BucketSettings, isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { readText } from '../../client/approval-files.ts';

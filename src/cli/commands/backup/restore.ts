@@ -1,7 +1,7 @@
 /**
  * `lockholm backup restore`: restores a backup into a new data folder or an empty PostgreSQL database, and
  * prints the commands that start and promote the restored server. The restore itself is in
- * server/backup/restore/.
+ * server/durability/backup/restore/.
  */
 import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
@@ -10,9 +10,9 @@ import { InvalidArgumentError } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { SealedRecoveryPoint } from '../../../keys/seal/state.ts';
-import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
-import { isOffSiteRun } from '../../../server/backup/repository/off-site-runs.ts';
-import type { PendingRestore } from '../../../server/backup/restore/pending-restore.ts';
+import { bucketRepository } from '../../../server/durability/backup/repository/bucket.ts';
+import { isOffSiteRun } from '../../../server/durability/backup/repository/off-site-runs.ts';
+import type { PendingRestore } from '../../../server/durability/backup/restore/pending-restore.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { connectToStore } from '../../../server/platform/database/postgres/connect.ts';
 import { addStoreOptions } from '../../client/database.ts';
@@ -90,7 +90,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     const seal = settings.hasKeyHost(settingFlags(self)) ? undefined : settings.seal(settingFlags(self));
     const repository = client && bucketRepository(client, await openCipher(self, settings));
     // These modules are imported late because they load the services, which other commands do not need.
-    const { restoreBackup } = await import('../../../server/backup/restore/restore.ts');
+    const { restoreBackup } = await import('../../../server/durability/backup/restore/restore.ts');
     const { allTables: tables } = await import('../../../server/operator/subsystems.ts');
     const line = progressLine();
     let shown = 0;

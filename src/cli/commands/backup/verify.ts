@@ -5,12 +5,12 @@
 import type { Command } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
-import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
-import { folderRepository } from '../../../server/backup/repository/folder.ts';
-import { isOffSiteRun, oldestTimeIn } from '../../../server/backup/repository/off-site-runs.ts';
-import type { VerifyResult } from '../../../server/backup/verify.ts';
-import { verifyRepository, withProgress } from '../../../server/backup/verify.ts';
-import { verifyBucket, verifyCiphertext } from '../../../server/backup/verify-bucket.ts';
+import { bucketRepository } from '../../../server/durability/backup/repository/bucket.ts';
+import { folderRepository } from '../../../server/durability/backup/repository/folder.ts';
+import { isOffSiteRun, oldestTimeIn } from '../../../server/durability/backup/repository/off-site-runs.ts';
+import type { VerifyResult } from '../../../server/durability/backup/verify.ts';
+import { verifyRepository, withProgress } from '../../../server/durability/backup/verify.ts';
+import { verifyBucket, verifyCiphertext } from '../../../server/durability/backup/verify-bucket.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import { printFacts, printJson, printNotice } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';

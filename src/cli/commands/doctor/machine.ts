@@ -12,8 +12,8 @@ import { readBackupTarget } from '../../../keys/hsm-host/backup-target.ts';
 import { waitingFor } from '../../../keys/seal/state.ts';
 import { type MachineCheck, machineKinds } from '../../../server/platform/machines/kinds.ts';
 import type { KindName } from '../../../server/platform/machines/names.ts';
-import { findFolderUser } from '../../../server/supervisor/claim-folder.ts';
-import { refuseDevelopmentHost } from '../../../server/supervisor/development-host.ts';
+import { findFolderUser } from '../../../server/processes/supervisor/claim-folder.ts';
+import { refuseDevelopmentHost } from '../../../server/processes/supervisor/development-host.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import type { ProfileOptions } from '../../client/api-profile.ts';
 import { commandLine } from '../../client/command-line.ts';
@@ -144,7 +144,7 @@ const account: Check = async (doctorContext) => {
   const { data, servers } = doctorContext.settings;
   const profile = servers.profile ?? undefined;
   const list = commandLine({ profile }, 'machine', 'list');
-  const { inspectHostFolder } = await import('../../../server/supervisor/serve-hsms.ts');
+  const { inspectHostFolder } = await import('../../../server/processes/supervisor/serve-hsms.ts');
   const { hostId } = await inspectHostFolder(data);
   try {
     const api = await ApiClient.open({ data, profile });

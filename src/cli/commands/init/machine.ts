@@ -13,7 +13,7 @@ import { join, resolve } from 'node:path';
 import { shareDisk } from '../../../base/files/disks.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import type { KindName } from '../../../server/platform/machines/names.ts';
-import { refuseDevelopmentHost } from '../../../server/supervisor/development-host.ts';
+import { refuseDevelopmentHost } from '../../../server/processes/supervisor/development-host.ts';
 import { type Layout, layoutFor } from '../../installation/layout.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
 import { listOf } from '../../setup/declared-answers.ts';

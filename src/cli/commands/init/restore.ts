@@ -15,16 +15,19 @@ import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
 import { SealError } from '../../../keys/seal/file/error.ts';
 import { type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
-import { BackupError } from '../../../server/backup/errors.ts';
-import { bucketRepository, type ObjectStore } from '../../../server/backup/repository/bucket.ts';
-import { RepositoryCipher } from '../../../server/backup/repository/cipher.ts';
-import { openCopyOfBucket } from '../../../server/backup/repository/off-site-runs.ts';
-import type { Repository } from '../../../server/backup/repository/repository.ts';
-import { type PendingRestore, readPendingRestore } from '../../../server/backup/restore/pending-restore.ts';
-import { restoreBackup } from '../../../server/backup/restore/restore.ts';
-import { checkSealOpens, fetchBackupKey } from '../../../server/key-host/commands.ts';
+import { BackupError } from '../../../server/durability/backup/errors.ts';
+import { bucketRepository, type ObjectStore } from '../../../server/durability/backup/repository/bucket.ts';
+import { RepositoryCipher } from '../../../server/durability/backup/repository/cipher.ts';
+import { openCopyOfBucket } from '../../../server/durability/backup/repository/off-site-runs.ts';
+import type { Repository } from '../../../server/durability/backup/repository/repository.ts';
+import {
+  type PendingRestore,
+  readPendingRestore,
+} from '../../../server/durability/backup/restore/pending-restore.ts';
+import { restoreBackup } from '../../../server/durability/backup/restore/restore.ts';
 import { allTables } from '../../../server/operator/subsystems.ts';
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
+import { checkSealOpens, fetchBackupKey } from '../../../server/processes/key-host/commands.ts';
 import { contentBucketOf } from '../../../server/services/s3/index.ts';
 import { backupBucket } from '../../../server/settings/backup.ts';
 import type { Settings } from '../../../server/settings/settings.ts';

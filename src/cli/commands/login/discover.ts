@@ -19,7 +19,7 @@ import {
   type Roles,
   refusalSchema,
   rolesSchema,
-} from '../../../server/sign-in/documents.ts';
+} from '../../../server/processes/api-process/sign-in/documents.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { type Provider, type Server, trustedCa } from './state.ts';
 

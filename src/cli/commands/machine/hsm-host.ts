@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { parseDocument } from 'yaml';
 import type { BackupTarget } from '../../../keys/hsm-host/backup-target.ts';
+import type { HostFolder, ServedHsms } from '../../../server/processes/supervisor/served-hsms.ts';
 import type { Settings } from '../../../server/settings/settings.ts';
-import type { HostFolder, ServedHsms } from '../../../server/supervisor/served-hsms.ts';
 import type { Flags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';

@@ -8,11 +8,15 @@ import { messageOf } from '../../../base/errors.ts';
 import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { lockDataFolder } from '../../../base/files/data-lock.ts';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
-import type { Revocation } from '../../../server/key-host/operator.ts';
-import { replaceKeyHostKey } from '../../../server/key-host/revoke-access.ts';
-import { UseRecord, useRecordPath } from '../../../server/key-host/use-record.ts';
-import { reportUses, type UseQuestion, type UseReport } from '../../../server/key-host/use-report.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
+import type { Revocation } from '../../../server/processes/key-host/operator.ts';
+import { replaceKeyHostKey } from '../../../server/processes/key-host/revoke-access.ts';
+import { UseRecord, useRecordPath } from '../../../server/processes/key-host/use-record.ts';
+import {
+  reportUses,
+  type UseQuestion,
+  type UseReport,
+} from '../../../server/processes/key-host/use-report.ts';
 import type { Settings } from '../../../server/settings/settings.ts';
 import { callKeyHost } from '../../client/key-host-client.ts';
 import { OperatorFailure } from '../../client/operator-client.ts';

@@ -4,7 +4,7 @@ import {
   MAX_LINES,
   type UseQuestion,
   type UseReport,
-} from '../../../server/key-host/use-report.ts';
+} from '../../../server/processes/key-host/use-report.ts';
 import { print, printTable } from '../../terminal/output.ts';
 
 const MAX_ROWS = 40;

@@ -2,7 +2,10 @@
 
 import type { Command } from 'commander';
 import { asWord } from '../../../base/text/printable.ts';
-import type { ItemDescription, OrderDescription } from '../../../server/orders/operations/describe-orders.ts';
+import type {
+  ItemDescription,
+  OrderDescription,
+} from '../../../server/operator/orders/operations/describe-orders.ts';
 import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
 import { parseOrderArgument } from '../../client/id-arguments.ts';
 import { callOperator } from '../../client/operator-client.ts';

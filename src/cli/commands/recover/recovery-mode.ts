@@ -24,12 +24,15 @@ import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { printable } from '../../../base/text/printable.ts';
-import { isReplacing, readyPath, recoveringPath } from '../../../server/backup/replace-data.ts';
-import { bucketRepository } from '../../../server/backup/repository/bucket.ts';
-import { acceptRolledBackData, isInRecoveryMode } from '../../../server/backup/stored-recovery-mode.ts';
+import { isReplacing, readyPath, recoveringPath } from '../../../server/durability/backup/replace-data.ts';
+import { bucketRepository } from '../../../server/durability/backup/repository/bucket.ts';
+import {
+  acceptRolledBackData,
+  isInRecoveryMode,
+} from '../../../server/durability/backup/stored-recovery-mode.ts';
+import type { RecoveryChoice, RecoveryMode } from '../../../server/durability/recovery/recovery-mode.ts';
 import { isRowsChanged } from '../../../server/platform/audit/fresh-rows/entries.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
-import type { RecoveryChoice, RecoveryMode } from '../../../server/recovery/recovery-mode.ts';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
@@ -142,7 +145,7 @@ async function restoreBeside(
   const client = isBucketUrl(backup) ? openClient(backup, command, settings) : undefined;
   const repository = client && bucketRepository(client, await openCipher(command, settings));
   // Import these modules late, because they load the services, which other commands do not need.
-  const { restoreBackup } = await import('../../../server/backup/restore/restore.ts');
+  const { restoreBackup } = await import('../../../server/durability/backup/restore/restore.ts');
   const { allTables: tables } = await import('../../../server/operator/subsystems.ts');
   using _owner = actAsOwner(data);
   const folder = recoveringPath(data);

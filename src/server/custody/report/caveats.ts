@@ -87,7 +87,7 @@ export const keyHostCaveats = (standing: Standing): readonly string[] =>
 /**
  * Returns the maximum number of days by which notice of a legal order can be delayed. This maximum also
  * covers delays that began under earlier rules, because the rules cannot be changed to forbid a delay that is
- * in progress (`checkPendingDelays` in server/orders/checks.ts).
+ * in progress (`checkPendingDelays` in server/operator/orders/checks.ts).
  */
 export const noticeDelayDays = ({ actions, maxNoticeDelayDays }: Rules): number =>
   actions.disclose === undefined ? 0 : maxNoticeDelayDays;

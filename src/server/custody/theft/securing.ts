@@ -5,7 +5,7 @@
 
 import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { RESTORE_ROW, restoreTable, suspendingRestore } from '../../backup/restore/suspension.ts';
+import { RESTORE_ROW, restoreTable, suspendingRestore } from '../../durability/backup/restore/suspension.ts';
 import {
   issueRootKeyCommand,
   secureWithIssuedKeyCommands,

@@ -1,10 +1,10 @@
 import type { Proxies } from '../../../base/net/proxy.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { Witness } from '../../../verify/log/witnesses.ts';
-import type { HistoryFile } from '../../history/history-file.ts';
 import type { ServerJournal } from '../../platform/audit/contract.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { EventParts } from '../../platform/service/server-event.ts';
+import type { HistoryFile } from '../history/history-file.ts';
 import type { Leaves } from './leaves.ts';
 import type { Tiles } from './tiles.ts';
 

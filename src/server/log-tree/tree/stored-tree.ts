@@ -11,9 +11,9 @@ import { TlogError } from '../../../base/tlog/error.ts';
 import type { TreeHead } from '../../../base/tlog/merkle.ts';
 import { parseNote } from '../../../base/tlog/note.ts';
 import type { TileTree } from '../../../base/tlog/tiles.ts';
-import type { SignedHead } from '../../history/history-file.ts';
 import { firstNeeded, headOf, TREE_ROW, type TreeRecord, treeTable } from '../../platform/audit/tree-rows.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
+import type { SignedHead } from '../history/history-file.ts';
 import { ensureIdentity, KEPT_LOGS } from '../identity.ts';
 import type { TreeParts } from './parts.ts';
 

@@ -9,7 +9,7 @@ import { accountId, isoTime, structure, text } from '../../../base/aws/operator-
 import { DAY_MS } from '../../../base/clock.ts';
 import { validationError } from '../../../base/errors.ts';
 import { assertDefined, parseAccountId, rootArn } from '../../../base/ids.ts';
-import { RESTORE_ROW, restoreTable, suspendingRestore } from '../../backup/restore/suspension.ts';
+import { RESTORE_ROW, restoreTable, suspendingRestore } from '../../durability/backup/restore/suspension.ts';
 import { type Account, accountTable } from '../../platform/auth/accounts.ts';
 import { accessKeysOf } from '../../platform/auth/damaged-owners.ts';
 import { getTheft, isSecured } from '../../platform/auth/theft.ts';

@@ -17,12 +17,17 @@ import { processUser } from '../../../base/processes/process-user.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { OFF_SITE_BACKUP, REPLACED_DATA } from '../../../custody/names.ts';
 import { hasPlaintextKeyIn, openingSlots, otherSeals, type SealState } from '../../../keys/seal/state.ts';
-import { type BackupFacts, type BackupRecord, listBackups, type RemoteImages } from '../../backup/record.ts';
-import { RESTORE_ROW, restoreTable } from '../../backup/restore/suspension.ts';
 import type { KnownBackup, Machine } from '../../custody/collect/sources.ts';
 import { declarationsIn } from '../../custody/records/declarations.ts';
 import { findOffSiteBackup } from '../../custody/records/off-site-backup.ts';
 import { moveOffMachine, ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../custody/text/seal-steps.ts';
+import {
+  type BackupFacts,
+  type BackupRecord,
+  listBackups,
+  type RemoteImages,
+} from '../../durability/backup/record.ts';
+import { RESTORE_ROW, restoreTable } from '../../durability/backup/restore/suspension.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll, scanAllPastDamage } from '../../platform/database/scan-all.ts';

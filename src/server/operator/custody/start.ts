@@ -4,7 +4,6 @@
  */
 
 import { modes } from '../../../keys/hsm/protocol/values.ts';
-import { replacedWarnings } from '../../backup/replace-data.ts';
 import type { SharedApi } from '../../custody/api.ts';
 import { machineCustody } from '../../custody/collect/machines/kinds.ts';
 import { withNodes } from '../../custody/collect/machines/node-hosts.ts';
@@ -12,7 +11,8 @@ import { declarationsIn, suppliedIssuersOf } from '../../custody/records/declara
 import { readKeyHosts } from '../../custody/records/key-hosts.ts';
 import { CustodyThread } from '../../custody/thread/client.ts';
 import type { ApiProcessSources } from '../../custody/thread/messages.ts';
-import { gapWarnings } from '../../history/gaps.ts';
+import { replacedWarnings } from '../../durability/backup/replace-data.ts';
+import { gapWarnings } from '../../log-tree/history/gaps.ts';
 import { newLogWarnings } from '../../log-tree/identity.ts';
 import { rowWarnings } from '../../log-tree/operations/refused-rows.ts';
 import type { ServerTree } from '../../log-tree/tree/tree.ts';

@@ -7,7 +7,7 @@ import { loadRules } from '../../../../src/server/operator/custodians/gate.ts';
 import { approveSettings } from '../../../../src/server/operator/custodians/operations/approve-settings.ts';
 import { putRules } from '../../../../src/server/operator/custodians/operations/put-rules.ts';
 import { openCustodians } from '../../../../src/server/operator/custodians/start.ts';
-import { orderTable } from '../../../../src/server/orders/records.ts';
+import { orderTable } from '../../../../src/server/operator/orders/records.ts';
 import type { ApiProcessRows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { rulesTable } from '../../../../src/server/platform/service/custodians/rules.ts';
 import type { OperatorOperation } from '../../../../src/server/platform/service/operator/operation.ts';

@@ -11,7 +11,7 @@ import { fileNeedsOneServer } from '../../../support/one-server.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { startServer } from '../../../support/server.ts';
 
-// Subjects: src/base/net/ src/server/startup/
+// Subjects: src/base/net/ src/server/processes/startup/
 await fileNeedsOneServer('it chooses the address on which the server listens');
 await requirePrograms('cc');
 

@@ -75,7 +75,7 @@ async function requireNoAlarm(server: TestServer): Promise<void> {
 test("retention, after which a tenant's check fails only if it had not seen the entries", async (t) => {
   const data = join(folder.path, 'expiring');
   const args = ['--journal-segment-size', '64KiB'];
-  const NODE_OPTIONS = `--import ${import.meta.resolve('../../orders/clock-ahead.ts')}`;
+  const NODE_OPTIONS = `--import ${import.meta.resolve('../../operator/orders/clock-ahead.ts')}`;
   let server = await startProcess({ data, args });
   t.after(() => server.stop());
   const credentials = await createRootKey(data);

@@ -2,8 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Gmac } from '../../../../src/base/crypto/gcm.ts';
-import { guardRemovals, type UnguardedAccess } from '../../../../src/server/backup/repository/removals.ts';
-import { BucketContent } from '../../../../src/server/backup/write/bucket-content.ts';
+import {
+  guardRemovals,
+  type UnguardedAccess,
+} from '../../../../src/server/durability/backup/repository/removals.ts';
+import { BucketContent } from '../../../../src/server/durability/backup/write/bucket-content.ts';
 import { manifestOffset } from '../../../../src/server/services/s3/envelope/layout.ts';
 import { innerSize } from '../../../../src/server/services/s3/envelope/two-layers.ts';
 import { contentFile } from '../../../../src/server/services/s3/model/rows.ts';

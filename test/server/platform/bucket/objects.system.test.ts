@@ -28,7 +28,7 @@ import { startFaultyProxy, usualFaults } from '../../../support/faulty-proxy.ts'
 import { requirePrograms } from '../../../support/programs.ts';
 import { startServer } from '../../../support/server.ts';
 import { readCredentials } from '../../../system/clients/environment.ts';
-import { scrub } from '../../scrub/estate.ts';
+import { scrub } from '../../durability/scrub/estate.ts';
 import { type S3Options, s3Caller } from '../../services/s3/s3-raw.ts';
 
 await requirePrograms('weed', 'restic', 'rclone');

@@ -15,7 +15,7 @@ import { lockholm } from '../../../support/command-line.ts';
 import { establishCustodians, runApproved } from '../../../support/custodians.ts';
 import { startFaultyProxy } from '../../../support/faulty-proxy.ts';
 import { requirePrograms } from '../../../support/programs.ts';
-import { startSite, until } from '../../backup/site.ts';
+import { startSite, until } from '../../durability/backup/site.ts';
 import { awaitRotation } from '../../rotation/commands.ts';
 
 await requirePrograms('age', 'tar');

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
-import { backupTable } from '../../../../src/server/backup/record.ts';
 import { eraseAndRecord, listErasures } from '../../../../src/server/custody/records/erasures.ts';
+import { backupTable } from '../../../../src/server/durability/backup/record.ts';
 import { copiedHsmBackups } from '../../../../src/server/operator/custody/machine.ts';
 import { findStolenAccessKeys } from '../../../../src/server/platform/auth/theft.ts';
 import type { TableName } from '../../../../src/server/platform/database/contract.ts';

@@ -14,7 +14,7 @@ import { killProcesses } from '../../../support/processes.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { folderOnly, startServer } from '../../../support/server.ts';
 import { findPage, overwrite, ROW_INDEX } from '../../../support/sqlite-pages.ts';
-import { until } from '../../backup/site.ts';
+import { until } from '../../durability/backup/site.ts';
 import { s3Caller } from '../../services/s3/s3-raw.ts';
 
 await fileNeedsOneServer('injects faults into the SQLite database');
@@ -48,7 +48,7 @@ for (let i = 10; i < 40; i++) assert.ok(await put(`${i}`));
 async function crash(meanwhile: () => void, env = {}): Promise<void> {
   // An API process that outlived its supervisor would close the database.
   process.kill(server.pid, 'SIGSTOP');
-  killProcesses(server.pid, 'server/api-process/main');
+  killProcesses(server.pid, 'server/processes/api-process/main');
   await server.kill();
   meanwhile();
   server = await startServer({ ...options, data, env });

@@ -8,6 +8,7 @@ import { dirname, join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
+import { openGateAndClearReports } from '../../../../src/server/durability/recovery/reconciler.ts';
 import { commitsForHosts } from '../../../../src/server/log-tree/host-commits.ts';
 import { PostgresJournalStore } from '../../../../src/server/platform/audit/journal/postgres-store.ts';
 import type { ReadSnapshot } from '../../../../src/server/platform/database/contract.ts';
@@ -20,7 +21,6 @@ import {
   type PostgresStore,
 } from '../../../../src/server/platform/database/postgres/store.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import { openGateAndClearReports } from '../../../../src/server/recovery/reconciler.ts';
 import { waitFor } from '../../../support/cloudhsm.ts';
 import { pauseAt } from '../../../support/faults.ts';
 import { reservePorts } from '../../../support/free-address.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
 import { after, test } from 'node:test';
 import { freeSpace } from '../../../../src/base/files/disk-space.ts';
-import { SharedBacklog } from '../../../../src/server/backup/nodes/shared-backlog.ts';
+import { SharedBacklog } from '../../../../src/server/durability/backup/nodes/shared-backlog.ts';
 import { noAmounts } from '../../../../src/server/platform/database/charges.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
 import { Database, prepare } from '../../../../src/server/platform/database/postgres/database.ts';
@@ -11,7 +11,7 @@ import { DatabaseSpace } from '../../../../src/server/platform/database/postgres
 import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';
 import { sql, startPostgres } from '../../../support/postgres.ts';
 import { requirePrograms } from '../../../support/programs.ts';
-import { backlogSuite } from '../../backup/backlog-suite.ts';
+import { backlogSuite } from '../../durability/backup/backlog-suite.ts';
 import { conditionsSuite } from './conditions-suite.ts';
 import type { OpenStore } from './fixtures.ts';
 import { ledgerSuite } from './ledger-suite.ts';

@@ -9,8 +9,8 @@ import { openDatabase } from '../../../../src/server/platform/database/sqlite/da
 import { newestSchema, pragma, schemaOf } from '../../../../src/server/platform/database/sqlite/migrate.ts';
 import { PADDING_BYTES, PAGE_SIZE } from '../../../../src/server/platform/database/sqlite/padding.ts';
 import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
+import { findStartProblems } from '../../../../src/server/processes/supervisor/check.ts';
 import { loadSettings } from '../../../../src/server/settings/settings.ts';
-import { findStartProblems } from '../../../../src/server/supervisor/check.ts';
 import { failingWith, replaceBuiltin } from '../../../support/replace-builtin.ts';
 import { temporaryFolder } from './temporary.ts';
 

@@ -158,7 +158,7 @@ describe('on one server', () => {
     const cluster = Clusters.find(({ Hsms = [] }) => Hsms.length > 0);
     const [active] = cluster?.Hsms ?? [];
     const bob = await user.login(cluster?.ClusterId ?? '', active?.HsmId ?? '', BOB);
-    killProcesses(server.pid, 'server/api-process/main');
+    killProcesses(server.pid, 'server/processes/api-process/main');
     assert.equal((await bob.call('findKeys', { label: '', after: '', limit: 9 })).keys.length > 0, true);
     // The port is another one, because the server chose a free one.
     await waitFor('an answer', async () => {

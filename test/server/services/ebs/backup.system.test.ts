@@ -5,22 +5,22 @@ import { hash } from 'node:crypto';
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { BLOCK_SIZE } from '../../../../src/keys/volume-host/layout.ts';
-import { folderRepository } from '../../../../src/server/backup/repository/folder.ts';
-import { copyName } from '../../../../src/server/backup/repository/repository.ts';
-import { verifyRepository } from '../../../../src/server/backup/verify.ts';
-import { blockPath } from '../../../../src/server/backup/volumes/capture.ts';
 import { backupFiles, dataFolderFiles } from '../../../../src/server/custody/records/inventory.ts';
+import { folderRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
+import { copyName } from '../../../../src/server/durability/backup/repository/repository.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { blockPath } from '../../../../src/server/durability/backup/volumes/capture.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { blockOf } from '../../../support/ebs.ts';
 import { fileNeedsOneServer } from '../../../support/one-server.ts';
 import { allowOnDemandBackups } from '../../../support/server.ts';
-import { filesIn, until } from '../../backup/site.ts';
+import { filesIn, until } from '../../durability/backup/site.ts';
 import { startVolumeSite } from './site.ts';
 
 allowOnDemandBackups();
 
 await fileNeedsOneServer(
-  'restores data folders; test/server/backup/volume-host.system.test.ts restores nodes',
+  'restores data folders; test/server/durability/backup/volume-host.system.test.ts restores nodes',
 );
 const site = await startVolumeSite();
 after(() => site[Symbol.asyncDispose]());

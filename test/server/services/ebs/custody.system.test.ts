@@ -4,14 +4,14 @@ import { mkdtemp, open as openFile, rm } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { Decrypter, generateIdentity, identityToRecipient } from 'age-encryption';
 import { orderArchivePath } from '../../../../src/base/files/data-files.ts';
-import { initRepository } from '../../../../src/server/backup/repository/folder.ts';
+import { initRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
 import { element, policyOf, succeeded } from '../../../support/any-service.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { establishCustodians, runApproved } from '../../../support/custodians.ts';
 import { ebsClient } from '../../../support/ebs.ts';
 import { fileNeedsOneServer } from '../../../support/one-server.ts';
 import { killProcesses } from '../../../support/processes.ts';
-import { until } from '../../backup/site.ts';
+import { until } from '../../durability/backup/site.ts';
 import { OTHER, startVolumeSite } from './site.ts';
 
 await fileNeedsOneServer('judges the volumes in the data folder and in its backup');

@@ -10,7 +10,7 @@ import { needsOneServer } from '../../../support/one-server.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { eventBytes } from '../../../system/chaos/files.ts';
 import { clientEnvironment, root } from '../../../system/clients/environment.ts';
-import { filesIn } from '../../backup/site.ts';
+import { filesIn } from '../../durability/backup/site.ts';
 import { OTHER, startVolumeSite } from './site.ts';
 
 await requirePrograms('python-clients', 'openssl');

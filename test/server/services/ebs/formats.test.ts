@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { encodeEntry, Manifest } from '../../../../src/server/backup/volumes/capture.ts';
+import { encodeEntry, Manifest } from '../../../../src/server/durability/backup/volumes/capture.ts';
 import { maskChecksum } from '../../../../src/server/services/ebs/uploads.ts';
 
 const page = readFileSync(

@@ -3,7 +3,7 @@
 import { credentialsIn, element, policyOf, succeeded } from '../../../support/any-service.ts';
 import { ebsClient } from '../../../support/ebs.ts';
 import { NbdClient } from '../../../support/nbd-client.ts';
-import { startSite, until } from '../../backup/site.ts';
+import { startSite, until } from '../../durability/backup/site.ts';
 import type { S3Options } from '../s3/s3-raw.ts';
 
 export const OTHER = '111122223333';

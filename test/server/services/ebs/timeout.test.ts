@@ -4,7 +4,7 @@ import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import type { JobContext } from '../../../../src/server/platform/jobs/job-runner.ts';
 import { blockRowId, blockTable, uploadJobs } from '../../../../src/server/services/ebs/uploads.ts';
 import { type SnapshotRecord, snapshotTable } from '../../../../src/server/services/ec2/index.ts';
-import { setUp } from '../../backup/fixture.ts';
+import { setUp } from '../../durability/backup/fixture.ts';
 
 test('an upload fails only when its timeout has passed since its last block', async (t) => {
   const rows = await openRows((await setUp(t)).store, {

@@ -14,7 +14,7 @@ import { blockOf, putInput } from '../../../support/ebs.ts';
 import { isTlsRefusal, NbdClient } from '../../../support/nbd-client.ts';
 import { needsOneServer } from '../../../support/one-server.ts';
 import { listPoolFiles } from '../../../support/volume-host.ts';
-import { until } from '../../backup/site.ts';
+import { until } from '../../durability/backup/site.ts';
 import { OTHER } from '../ebs/site.ts';
 import {
   allowed,

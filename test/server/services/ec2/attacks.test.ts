@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
 import { VolumeError } from '../../../../src/keys/volume-host/errors.ts';
-import { Captures } from '../../../../src/server/backup/volumes/captures.ts';
+import { Captures } from '../../../../src/server/durability/backup/volumes/captures.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import type { Rows } from '../../../../src/server/platform/database/rows-contract.ts';
 import { joinChanges, settingTable } from '../../../../src/server/platform/database/table.ts';
@@ -31,7 +31,7 @@ import {
 import { newCall, silentLog, soleTerm, US_EAST } from '../../../support/calls.ts';
 import { blockOf, putInput } from '../../../support/ebs.ts';
 import { damageRow } from '../../../support/rows.ts';
-import { setUp } from '../../backup/fixture.ts';
+import { setUp } from '../../durability/backup/fixture.ts';
 import { HmacAuthenticator } from '../../platform/database/hmac-authenticator.ts';
 
 const clock = { now: () => 1 };

@@ -7,7 +7,7 @@ import { policyOf, succeeded } from '../../../support/any-service.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { clientEnvironment } from '../../../system/clients/environment.ts';
-import { filesIn, until } from '../../backup/site.ts';
+import { filesIn, until } from '../../durability/backup/site.ts';
 import { OTHER, startVolumeSite } from '../ebs/site.ts';
 import { type BotoCaller, startBoto } from './boto.ts';
 

@@ -17,7 +17,7 @@ import { needsOneServer } from '../../../support/one-server.ts';
 import { killProcesses } from '../../../support/processes.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { clientEnvironment } from '../../../system/clients/environment.ts';
-import { filesIn, until } from '../../backup/site.ts';
+import { filesIn, until } from '../../durability/backup/site.ts';
 import { startVolumeSite } from '../ebs/site.ts';
 
 await requirePrograms('python-clients', 'bash', 'openssl', 'qemu-img', 'nbdcopy', 'fio', 'e2fsck');

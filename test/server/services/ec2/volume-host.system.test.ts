@@ -36,7 +36,7 @@ import { sql, startPostgres } from '../../../support/postgres.ts';
 import { postgresFolder, requirePrograms } from '../../../support/programs.ts';
 import { allowOnDemandBackups, type TestServer } from '../../../support/server.ts';
 import { listPoolFiles, startVolumeHost } from '../../../support/volume-host.ts';
-import { until } from '../../backup/site.ts';
+import { until } from '../../durability/backup/site.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 
 allowOnDemandBackups();

@@ -4,7 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import { LruCache, MIB } from '../../../../src/base/lru-cache.ts';
-import { BulkSpace } from '../../../../src/server/backup/write/bulk-space.ts';
+import { BulkSpace } from '../../../../src/server/durability/backup/write/bulk-space.ts';
 import { ServerNames } from '../../../../src/server/platform/api/bucket-host.ts';
 import { writeXml } from '../../../../src/server/platform/api/rest-xml/xml.ts';
 import { DataKeys } from '../../../../src/server/platform/service/data-keys.ts';

@@ -6,7 +6,6 @@ import { type TestContext, test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { assertDefined } from '../../../../src/base/ids.ts';
-import { startCounting } from '../../../../src/server/api-process/recounts.ts';
 import {
   contentsOf,
   countObjects,
@@ -16,6 +15,7 @@ import { UnknownContentError } from '../../../../src/server/custody/collect/copi
 import { eraseAndRecord, lastStored, listErasures } from '../../../../src/server/custody/records/erasures.ts';
 import { recount } from '../../../../src/server/platform/database/recount.ts';
 import { joinChanges } from '../../../../src/server/platform/database/table.ts';
+import { startCounting } from '../../../../src/server/processes/api-process/recounts.ts';
 import { kmsService } from '../../../../src/server/services/kms/index.ts';
 import { s3Service } from '../../../../src/server/services/s3/index.ts';
 import { runLifecycles } from '../../../../src/server/services/s3/model/lifecycle/lifecycle-runner.ts';

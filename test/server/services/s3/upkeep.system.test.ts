@@ -10,7 +10,7 @@ import type { StorageUsage } from '../../../../src/server/operator/accounts/get-
 import { lockholm } from '../../../support/command-line.ts';
 import { needsOneServer } from '../../../support/one-server.ts';
 import { folderOnly, startServer, type TestServer } from '../../../support/server.ts';
-import { scrub } from '../../scrub/estate.ts';
+import { scrub } from '../../durability/scrub/estate.ts';
 import { expectPut, type S3Call, s3Caller } from './s3-raw.ts';
 
 const KIB = 1024;

@@ -11,7 +11,14 @@ import { startOidcIssuer } from '../../../support/oidc-issuer.ts';
 import { fileNeedsOneServer } from '../../../support/one-server.ts';
 import { startServer } from '../../../support/server.ts';
 import { temporaryFolder } from '../../../support/temporary-folder.ts';
-import { flipped, followRecover, openDatabase, rowsIn, scrub, writeRow } from '../../scrub/estate.ts';
+import {
+  flipped,
+  followRecover,
+  openDatabase,
+  rowsIn,
+  scrub,
+  writeRow,
+} from '../../durability/scrub/estate.ts';
 import { ARN } from '../iam/calls.ts';
 
 await fileNeedsOneServer('edits the database of one server');

@@ -1,5 +1,5 @@
 /** The types that the parts of `lockholm backup retrieve` share. */
-import type { RetrievalCopy, RetrievalOptions } from '../../../../server/drill/contract.ts';
+import type { RetrievalCopy, RetrievalOptions } from '../../../../server/processes/drill/contract.ts';
 import type { OpenJob } from '../../migrate/objects/connection.ts';
 
 export type ObjectSelection = Pick<RetrievalOptions, 'bucket' | 'path'>;

@@ -15,7 +15,7 @@ import { addressText } from '../../../../keys/hsm/client/address.ts';
 import { isOwnAddress } from '../../../../keys/hsm-host/own-address.ts';
 import { tenantMachineId } from '../../../../keys/hsm-host/tenant-machine-id.ts';
 import { machineKinds } from '../../../../server/platform/machines/kinds.ts';
-import type { HostFolder, RunningHost } from '../../../../server/supervisor/served-hsms.ts';
+import type { HostFolder, RunningHost } from '../../../../server/processes/supervisor/served-hsms.ts';
 import { ApiClient, ApiFailure } from '../../../client/api-client.ts';
 import { commandLine } from '../../../client/command-line.ts';
 import { ignoreError } from '../../../client/task.ts';

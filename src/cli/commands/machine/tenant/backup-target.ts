@@ -10,7 +10,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { shareDisk } from '../../../../base/files/disks.ts';
 import type { BackupTarget } from '../../../../keys/hsm-host/backup-target.ts';
-import type { HostFolder } from '../../../../server/supervisor/served-hsms.ts';
+import type { HostFolder } from '../../../../server/processes/supervisor/served-hsms.ts';
 import {
   createRecoveryKey,
   defaultSecretsFolder,

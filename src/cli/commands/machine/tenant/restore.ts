@@ -10,7 +10,7 @@ import * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { replaceFileDurably } from '../../../../base/files/durable-file.ts';
 import { hsmBackupsPath } from '../../../../keys/hsm-host/files.ts';
 import { isOwnAddress } from '../../../../keys/hsm-host/own-address.ts';
-import type { HostFolder } from '../../../../server/supervisor/served-hsms.ts';
+import type { HostFolder } from '../../../../server/processes/supervisor/served-hsms.ts';
 import { ApiClient } from '../../../client/api-client.ts';
 import { commandLine } from '../../../client/command-line.ts';
 import { showStep } from '../../../client/task.ts';

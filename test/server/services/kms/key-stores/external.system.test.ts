@@ -16,8 +16,8 @@ import { needsOneServer } from '../../../../support/one-server.ts';
 import { allowOnDemandBackups, startServer } from '../../../../support/server.ts';
 import { temporaryFolder } from '../../../../support/temporary-folder.ts';
 import { certificateFor, FakeProxy } from '../../../../support/xks-proxy.ts';
-import { until } from '../../../backup/site.ts';
 import { commandOnly, type RunningServer, startRunning } from '../../../custody/running.ts';
+import { until } from '../../../durability/backup/site.ts';
 
 allowOnDemandBackups();
 

@@ -1,0 +1,52 @@
+/**
+ * Registers the backup subsystem with the server: its tables, its health problems, and its operator
+ * operations. README.md describes the design, and docs/operations/backup-and-restore.md the usage.
+ */
+
+import type { Subsystem } from '../../platform/service/subsystem.ts';
+import { backedUpPoolTable } from '../../services/ec2/index.ts';
+import { progressTable, unsavedKeyTable } from './nodes/records.ts';
+import { createBackup } from './operations/create-backup.ts';
+import { deleteBackup } from './operations/delete-backup.ts';
+import { describeBackup } from './operations/describe-backup.ts';
+import { describeRecovery } from './operations/describe-recovery.ts';
+import { beginHandOver, cancelHandOver, describeHandOver } from './operations/hand-over.ts';
+import { listBackups } from './operations/list-backups.ts';
+import { describeVolumeHost, markVolumeHostLost } from './operations/mark-volume-host-lost.ts';
+import { promoteServer } from './operations/promote-server.ts';
+import { pruneBackup } from './operations/prune-backup.ts';
+import { resumeAccount } from './operations/resume-account.ts';
+import { retrieveObjects } from './operations/retrieve-objects.ts';
+import type { WatchedBackup } from './problems.ts';
+import { backupProblems } from './problems.ts';
+import { backupTable } from './record.ts';
+import { captureTable } from './volumes/capture.ts';
+
+const operatorOperations = (parts: WatchedBackup) =>
+  [
+    createBackup,
+    describeBackup,
+    describeRecovery,
+    listBackups,
+    deleteBackup,
+    pruneBackup,
+    promoteServer,
+    resumeAccount,
+    retrieveObjects,
+    beginHandOver,
+    describeHandOver,
+    cancelHandOver,
+    describeVolumeHost,
+    markVolumeHostLost,
+  ].map((operation) => operation(parts));
+
+declare module '../../platform/service/operator/api.ts' {
+  interface OperatorApi extends ApiOf<typeof operatorOperations> {}
+}
+
+export const backupSubsystem: Subsystem<WatchedBackup> = {
+  tables: [backupTable, captureTable, backedUpPoolTable, progressTable, unsavedKeyTable],
+  problems: backupProblems,
+  jobs: () => ({}),
+  operatorOperations,
+};

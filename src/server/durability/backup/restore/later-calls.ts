@@ -1,0 +1,67 @@
+/**
+ * Describes the calls that a rollback (a restore to an earlier time) undoes, so that the operator can repeat
+ * the revocations among them.
+ */
+
+import { OPERATOR_ACCOUNT } from '../../../../base/ids.ts';
+import type { JsonObject } from '../../../../base/text/json.ts';
+import { type Envelope, parseBody, parseEnvelope } from '../../../../verify/log/entry.ts';
+import type { EncodedEvent } from '../../../platform/audit/contract.ts';
+
+/** One line of `later-calls.jsonl`. */
+export interface LaterCall extends Pick<Envelope, 'account' | 'time' | 'name' | 'resources'> {
+  readonly parameters?: JsonObject | undefined;
+}
+
+/** The calls on objects. They are only counted, because listing them would bury the revocations. */
+const CONTENT_CALLS: ReadonlySet<string> = new Set([
+  'AbortMultipartUpload',
+  'AdoptCiphertext',
+  'CompleteMultipartUpload',
+  'CopyObject',
+  'CreateMultipartUpload',
+  'DeleteObject',
+  'DeleteObjects',
+  'ExpireObjects',
+  'PostObject',
+  'PutMigrationRecord',
+  'PutObject',
+  'RekeyObjects',
+  'UploadPart',
+  'UploadPartCopy',
+]);
+
+/**
+ * Converts an audit event to a `LaterCall`. Returns undefined for reads, failed calls, and the server's
+ * events about itself.
+ */
+export function toLaterCall(event: Pick<EncodedEvent, 'envelope' | 'body'>): LaterCall | undefined {
+  const { readOnly, errorCode, account, time, name, resources } = parseEnvelope(event);
+  if (readOnly || errorCode !== undefined) return undefined;
+  const body = parseBody(event);
+  if (account === OPERATOR_ACCOUNT && body?.userIdentity.type === 'AWSService') return undefined;
+  // The envelope (the part of an event without personal data) names only KMS keys. Users, roles and buckets
+  // are in the body.
+  return {
+    account,
+    time,
+    name,
+    resources: body?.resources ?? resources,
+    parameters: body?.requestParameters,
+  };
+}
+
+/**
+ * Yields a line for each call of the account or the operator, and then the totals for objects. Lines are not
+ * escaped.
+ */
+export async function* describeLaterCalls(lines: AsyncIterable<string>, id: string): AsyncGenerator<string> {
+  const counts = new Map<string, number>();
+  for await (const line of lines) {
+    const { account, time, name, resources, parameters } = JSON.parse(line) as LaterCall;
+    if (account !== id && account !== OPERATOR_ACCOUNT) continue;
+    if (CONTENT_CALLS.has(name)) counts.set(name, (counts.get(name) ?? 0) + 1);
+    else yield [time, name, ...resources, ...(parameters ? [JSON.stringify(parameters)] : [])].join(' ');
+  }
+  if (counts.size > 0) yield `Objects: ${[...counts].map(([name, count]) => `${count} ${name}`).join(', ')}`;
+}

@@ -1,0 +1,212 @@
+/**
+ * Suspends the accounts of a restored server.
+ *
+ * A backup may predate revocations, so every account is suspended until the operator resumes it. Until the
+ * operator promotes the server to production, it counts as a restore drill and touches nothing outside its
+ * folder.
+ *
+ * An account whose database row is damaged, or contradicts the audit log, may have been suspended, so it
+ * counts as suspended too. If a compromise is recorded, an account stays suspended until its owner has
+ * secured it.
+ */
+
+import type { Call, Caller } from '../../../../base/aws/call.ts';
+import { accessDenied } from '../../../../base/errors.ts';
+import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
+import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
+import { type Account, accountTable } from '../../../platform/auth/accounts.ts';
+import type { Authorizer } from '../../../platform/auth/authorizer.ts';
+import { findUnsecuredAccounts, getTheft, stolenBefore } from '../../../platform/auth/theft.ts';
+import { isDamaged } from '../../../platform/database/damage.ts';
+import {
+  RowError,
+  type Rows,
+  type RowsChange,
+  type Stored,
+} from '../../../platform/database/rows-contract.ts';
+import { scanAllPastDamage } from '../../../platform/database/scan-all.ts';
+import { joinChanges, settingTable } from '../../../platform/database/table.ts';
+import type { PendingRestore } from './pending-restore.ts';
+
+export interface RestoreRecord
+  extends Pick<PendingRestore, 'id' | 'time' | 'newestPoint' | 'isRecovery' | 'isCopy' | 'predatesTheft'> {
+  /** The time of the first start, in milliseconds since the epoch. */
+  readonly started: number;
+  /** Restored access keys that look newer than `started`, because a clock was wrong. */
+  readonly postdatedKeys: readonly string[];
+  /**
+   * The suspended accounts whose own rows could not be marked, because the rows were damaged at the first
+   * start. Each has the id of the restore that suspended it.
+   */
+  readonly unmarkedAccounts?: Readonly<Record<string, string>>;
+  readonly promoted: 'no' | 'up-to-date' | 'rolled-back';
+}
+
+export const restoreTable = settingTable.as<RestoreRecord>();
+export const RESTORE_ROW = 'restore';
+
+/** Like `Suspension.isDrill`, but reads the row now. */
+export const isRestoredCopy = async (rows: Rows): Promise<boolean> =>
+  (await rows.get(restoreTable, RESTORE_ROW))?.value.promoted === 'no';
+
+/** Returns the id of the restore that keeps an account suspended, if one does. */
+export const suspendingRestore = (account: Account, restore: RestoreRecord | undefined): string | undefined =>
+  account.suspendedBy ?? restore?.unmarkedAccounts?.[account.id];
+
+export interface Resumption {
+  /** Ends the suspension of every account that is not in `unsecured`. */
+  readonly change: RowsChange;
+  /** The ids of the accounts that stay suspended, because their stolen credentials would work again. */
+  readonly unsecured: ReadonlySet<string>;
+}
+
+/** Prepares to resume suspended accounts. This is the only way to end a suspension. */
+export async function planResumption(
+  rows: Rows,
+  accounts: readonly Stored<Account>[],
+  restore: Stored<RestoreRecord>,
+): Promise<Resumption> {
+  const { ids: unsecured, unchanged } = await findUnsecuredAccounts(
+    rows,
+    accounts.map(({ value }) => value),
+  );
+  const secured = accounts.filter(({ id }) => !unsecured.has(id));
+  return {
+    change: secured.length === 0 ? {} : joinChanges(endSuspension(secured, restore), unchanged),
+    unsecured,
+  };
+}
+
+function endSuspension(accounts: readonly Stored<Account>[], restore: Stored<RestoreRecord>): RowsChange {
+  const unmarked = Object.entries(restore.value.unmarkedAccounts ?? {});
+  const kept = unmarked.filter(([id]) => !accounts.some((account) => account.id === id));
+  return joinChanges(
+    accounts.map((account) => {
+      const { suspendedBy: _, ...value } = account.value;
+      return accountTable.update(account, value);
+    }),
+    kept.length < unmarked.length
+      ? restoreTable.update(restore, { ...restore.value, unmarkedAccounts: Object.fromEntries(kept) })
+      : {},
+  );
+}
+
+/** Caches which accounts are suspended, and refuses the calls that act in them. */
+export class Suspension {
+  readonly #rows: Rows;
+  readonly #loads = new TaskQueue();
+  #restore: Stored<RestoreRecord> | undefined;
+  #accounts: ReadonlyMap<string, Stored<Account>> = new Map();
+  #damaged: ReadonlySet<string> = new Set();
+  /** Before the first load every account counts as suspended. */
+  #isLoaded = false;
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  /** Reads the state. It MUST be called after each change. */
+  load(): Promise<void> {
+    return this.#loads.run(async () => {
+      const restore = await this.#rows.get(restoreTable, RESTORE_ROW);
+      const all = await Array.fromAsync(scanAllPastDamage(this.#rows, accountTable, ''));
+      const suspended = new Map<string, Stored<Account>>();
+      for (const row of all) {
+        if (isDamaged(row)) continue;
+        const suspendedBy = suspendingRestore(row.value, restore?.value);
+        if (suspendedBy !== undefined)
+          suspended.set(row.id, { ...row, value: { ...row.value, suspendedBy } });
+      }
+      this.#accounts = suspended;
+      this.#damaged = new Set(all.filter(isDamaged).map(({ id }) => id));
+      this.#restore = restore;
+      this.#isLoaded = true;
+    });
+  }
+
+  /** Ends the suspension of the accounts whose rows have been repaired, unless a restore suspended them. */
+  readonly recheckDamaged = async (): Promise<void> => {
+    if (this.#damaged.size > 0) await this.load();
+  };
+
+  /** The last restore, if there was one. */
+  get restore(): Stored<RestoreRecord> | undefined {
+    return this.#restore;
+  }
+
+  /** The suspended accounts, as of the last load. */
+  get accounts(): readonly Stored<Account>[] {
+    return [...this.#accounts.values()];
+  }
+
+  /** Returns the ids of the suspended accounts that cannot be resumed before their owners secure them. */
+  async findUnsecured(): Promise<ReadonlySet<string>> {
+    return (
+      await findUnsecuredAccounts(
+        this.#rows,
+        this.accounts.map(({ value }) => value),
+      )
+    ).ids;
+  }
+
+  /** Whether the server was restored and has not been promoted. */
+  readonly isDrill = (): boolean => !this.#isLoaded || this.#restore?.value.promoted === 'no';
+
+  readonly isAnySuspended = (): boolean => !this.#isLoaded || this.#accounts.size > 0;
+
+  readonly isSuspended = (account: string): boolean =>
+    !this.#isLoaded || this.#accounts.has(account) || this.#damaged.has(account);
+
+  /**
+   * Rejects if the call acts in a suspended account, unless an access key that was created there after the
+   * restore signed it. Returns undefined if there is nothing to check.
+   */
+  readonly check = (
+    call: Pick<Call, 'caller' | 'account'>,
+    owner: string = call.account,
+  ): Promise<void> | undefined => {
+    if (!this.isAnySuspended() && this.#damaged.size === 0) return undefined;
+    const { caller } = call;
+    if (caller.type === 'Operator' || caller.type === 'AWSService') return undefined;
+    const damaged = [owner, call.account].find((id) => this.#damaged.has(id));
+    if (damaged !== undefined) return this.#requireRepaired(damaged).then(() => this.check(call, owner));
+    if (this.isSuspended(owner)) return this.#requireNewKey(caller, owner);
+    return this.isSuspended(call.account) ? this.#requireNewKey(caller, call.account) : undefined;
+  };
+
+  /** Returns an authorizer that also protects the resources of suspended accounts. */
+  guard(policies: Authorizer): Authorizer {
+    return {
+      authorize: (call, target) =>
+        this.check(call, target.account)?.then(() => policies.authorize(call, target)) ??
+        policies.authorize(call, target),
+    };
+  }
+
+  /** Rejects with RowError while the account's row is damaged or contradicts the audit log. */
+  async #requireRepaired(account: string): Promise<void> {
+    await this.#rows.get(accountTable, account);
+    await this.load();
+    if (this.#damaged.has(account)) throw new RowError(`row ${accountTable.name} ${account} is damaged`);
+  }
+
+  /**
+   * Rejects unless the caller's access key was created in the suspended account after the restore, and after
+   * the rotation that followed the latest compromise. A new key of another account is not enough: that
+   * account can create keys at will, and its access may have been revoked.
+   */
+  async #requireNewKey({ account, accessKeyId, session }: Caller, suspended: string): Promise<void> {
+    const restore = this.#restore?.value;
+    const key =
+      account !== suspended || accessKeyId === undefined || session !== undefined
+        ? undefined
+        : await this.#rows.get(accessKeyTable, accessKeyId);
+    if (key && restore && key.value.created >= restore.started && !restore.postdatedKeys.includes(key.id)) {
+      const theft = await getTheft(this.#rows);
+      if (theft === undefined || key.value.created >= stolenBefore(theft)) return;
+    }
+    throw accessDenied(
+      'The account is suspended because the server was restored from a backup. Ask its operator to resume the account.',
+    );
+  }
+}

@@ -1,0 +1,218 @@
+/**
+ * Implements `lockholm backup verify`: checks every retained file of a repository against its hash. Only a
+ * server with the seal can check the MACs.
+ */
+
+import { PARTITIONS, SpillFile } from '../../../base/files/spill-file.ts';
+import { findTemporaryFolder } from '../../../base/files/temporary-folder.ts';
+import { CAPTURES_FOLDER } from '../../../keys/volume-host/layout.ts';
+import { collectDamage, ignoreDamage, missingFile } from './errors.ts';
+import type { Archive } from './repository/archive.ts';
+import { checkArchive, openArchive, readRecords } from './repository/archive.ts';
+import { readCopy } from './repository/copies.ts';
+import { readIdentity } from './repository/identity.ts';
+import type { ContentSummary, RecoveryPoint } from './repository/recovery-point.ts';
+import {
+  ABANDONED_MS,
+  skippedContentText,
+  snapshotWarnings,
+  staleClusterText,
+} from './repository/recovery-point.ts';
+import type { Repository } from './repository/repository.ts';
+import {
+  copyName,
+  findIdentityDamage,
+  firstRetained,
+  listNumbered,
+  listRecoveryPoints,
+  numberedName,
+  pointName,
+  pointNumberOf,
+  rangesName,
+  requireRepository,
+  snapshotName,
+} from './repository/repository.ts';
+import { verifyChanges } from './volumes/verify.ts';
+
+export interface VerifyResult {
+  readonly points: number;
+  /** The times of the oldest and the newest recovery point, in milliseconds since the epoch. */
+  readonly from: number;
+  readonly to: number;
+  /** One message for each damaged or missing file. */
+  readonly damage: readonly string[];
+  /** What the server could not copy. */
+  readonly losses: readonly string[];
+  /** What the server has not copied yet. */
+  readonly notices: readonly string[];
+}
+
+/** Returns a repository that reports the number of bytes read so far. */
+export function withProgress(repository: Repository, progress?: (bytes: number) => void): Repository {
+  let bytes = 0;
+  return {
+    ...repository,
+    read(name, at, size) {
+      bytes += size;
+      progress?.(bytes);
+      return repository.read(name, at, size);
+    },
+  };
+}
+
+/**
+ * Checks the recovery points from number `from` on. A server may write meanwhile. If it prunes, the check
+ * starts again.
+ */
+export async function verifyRepository(repository: Repository, from = 1): Promise<VerifyResult> {
+  for (;;) {
+    const first = await firstRetained(repository);
+    await using verification = new Verification(repository);
+    const checking = verification.run(Math.max(first, from));
+    await Promise.allSettled([checking]);
+    if (first === (await firstRetained(repository))) return checking;
+  }
+}
+
+/**
+ * This many copies (files with objects or volume blocks) are checked as they are found. The names of further
+ * copies wait in a temporary file.
+ */
+const MAX_CHECKED = 100_000;
+
+/** One pass over a repository, which collects the damage, losses and notices. */
+class Verification implements AsyncDisposable {
+  readonly #repository: Repository;
+  readonly #damage: string[] = [];
+  readonly #notices: string[] = [];
+  readonly #collect = collectDamage(this.#damage);
+  readonly #checked = new Set<string>();
+  #unchecked: SpillFile | undefined;
+  /** The content that the last snapshot and the recovery points after it report as lost. */
+  #lost: string[] = [];
+  /** Whether the repository has backups of volumes. */
+  #hasCaptures = false;
+  /**
+   * Pruning has removed the content that only recovery points before this number need (write/superseded.ts).
+   */
+  #thinned = 0;
+
+  constructor(repository: Repository) {
+    this.#repository = repository;
+  }
+
+  async run(first: number): Promise<VerifyResult> {
+    const repository = this.#repository;
+    await requireRepository(repository);
+    const names = await listRecoveryPoints(repository, first);
+    const head = (
+      await openArchive<RecoveryPoint>(repository, names.at(-1) ?? pointName(first)).catch(this.#collect)
+    )?.summary;
+    const identity = await (head
+      ? findIdentityDamage(repository, head.repository)
+      : readIdentity(repository).then(() => undefined, this.#collect));
+    if (identity !== undefined) this.#damage.push(identity);
+    this.#thinned = pointNumberOf((await listNumbered(repository, 'thinned')).at(-1) ?? '0');
+    let previous: Archive<RecoveryPoint> | undefined;
+    let from: number | undefined;
+    let expected = first;
+    for (const name of names) {
+      const point = await checkArchive<RecoveryPoint>(repository, name).catch(this.#collect);
+      if (name !== pointName(expected)) this.#collect(missingFile(pointName(expected)));
+      else if (point && previous && point.summary.previous !== previous.hash)
+        this.#damage.push(`${name} does not follow ${previous.name}`);
+      expected = pointNumberOf(name) + 1;
+      previous = point;
+      from ??= point?.summary.time;
+      if (point) await this.#verifyRecoveryPoint(point, first, head?.pending ?? []);
+    }
+    for (let partition = 0; partition < PARTITIONS; partition++)
+      for (const name of (await this.#unchecked?.read(partition)) ?? [])
+        await readCopy(repository, name).catch(this.#collect);
+    if (head && this.#hasCaptures) this.#damage.push(...(await verifyChanges(repository, head)));
+    const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
+    if (this.#thinned > first)
+      losses.push(
+        `the recovery points before ${pointName(this.#thinned)} are incomplete, because pruning has removed content: finish it with lockholm backup prune --now`,
+      );
+    // If the server has stopped writing, the content that it has not copied yet is lost.
+    if (Date.now() - (head?.time ?? 0) > ABANDONED_MS) losses.push(...this.#notices.splice(0));
+    return {
+      points: names.length,
+      from: from ?? 0,
+      to: head?.time ?? 0,
+      damage: [...new Set(this.#damage)],
+      losses,
+      notices: this.#notices,
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#unchecked?.[Symbol.asyncDispose]();
+  }
+
+  async #verifyRecoveryPoint(
+    point: Archive<RecoveryPoint>,
+    first: number,
+    pending: readonly string[],
+  ): Promise<void> {
+    const { summary } = point;
+    for (const { copy } of summary.clusters) await this.#checkCopy(copy);
+    await this.#checkContent(point, pending);
+    const name = snapshotName(summary);
+    // Skip a snapshot that was never written, unless a recovery point depends on it. If its content index
+    // (the list of its objects and files) exists, the snapshot was written, and so must exist too.
+    const traces = [name, numberedName('content', summary.number, `${summary.id}-all`)];
+    const sizes = await Promise.all(traces.map((each) => this.#repository.size(each)));
+    if (summary.hasChanges && summary.number > first && sizes.every((size) => size === undefined)) return;
+    const snapshot = await checkArchive<RecoveryPoint>(this.#repository, name).catch(this.#collect);
+    if (snapshot === undefined) return;
+    for (const path of snapshot.summary.segments) await this.#checkCopy(copyName(path));
+    this.#lost = [...snapshotWarnings(snapshot.summary)];
+    await this.#checkContent(snapshot, pending);
+  }
+
+  async #checkContent(
+    { name, summary: { content, number, time } }: Archive<RecoveryPoint>,
+    pending: readonly string[],
+  ): Promise<void> {
+    if (content === null) return;
+    if (pending.includes(name) && (await this.#repository.size(content)) === undefined) {
+      // Without the content of the first snapshot, no recovery point is complete.
+      const list = number === 1 ? this.#lost : this.#notices;
+      list.push(`${content} has not been written yet, so a restore would lack content`);
+      return;
+    }
+    const isRemoved = async (file: string) =>
+      number < this.#thinned && (await this.#repository.size(file).catch(ignoreDamage)) === undefined;
+    if (!(await isRemoved(rangesName(content))))
+      await checkArchive(this.#repository, rangesName(content)).catch(this.#collect);
+    const index = await checkArchive<ContentSummary>(this.#repository, content).catch(this.#collect);
+    if (index === undefined) return;
+    const { skipped: bytes } = index.summary;
+    if (bytes)
+      this.#lost.push(`${name} is incomplete: it lacks ${skippedContentText({ since: time, bytes })}`);
+    for await (const [head] of readRecords(this.#repository, index)) {
+      if (head[0] === 'file' && !(await isRemoved(copyName(head[1]))))
+        await this.#checkCopy(copyName(head[1]));
+      this.#hasCaptures ||= head[0] === 'file' && head[1].startsWith(CAPTURES_FOLDER);
+      if (head[0] === 'lost')
+        this.#lost.push(
+          head[1] === ''
+            ? `${name} has the row ${head[2]}, which was damaged on the server`
+            : `${name} lacks the content of ${head[2]}, which the server had lost or found damaged`,
+        );
+    }
+  }
+
+  async #checkCopy(name: string): Promise<void> {
+    if (this.#checked.has(name)) return;
+    if (this.#checked.size >= MAX_CHECKED) {
+      this.#unchecked ??= new SpillFile(findTemporaryFolder());
+      this.#unchecked.add(name);
+      return this.#unchecked.flushIfFull();
+    }
+    this.#checked.add(name);
+    await readCopy(this.#repository, name).catch(this.#collect);
+  }
+}

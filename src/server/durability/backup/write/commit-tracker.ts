@@ -1,0 +1,165 @@
+/**
+ * Delays a response until the commits that it depends on are in the backup repository. Otherwise a client
+ * could encrypt data under a new key, and lose both when the server's disk fails. The rules are the same for
+ * a single server and for a node: what differs is in the `Backlog`, which lists what is not backed up yet. A
+ * `sync` table is one whose commits wait for the backup, such as those of keys and permissions.
+ */
+
+import { ServiceError } from '../../../../base/errors.ts';
+import type { Log } from '../../../../base/log.ts';
+import type { PipelineCall } from '../../../platform/api/call.ts';
+import type { CommitResult, RowRef, Store, StoreChange } from '../../../platform/database/contract.ts';
+import { decodeRow } from '../../../platform/database/row-content.ts';
+import type { RowsChange } from '../../../platform/database/rows-contract.ts';
+import type { Tables } from '../../../platform/database/table.ts';
+import { withCommit } from '../../../platform/database/with-commit.ts';
+import { credentialTable } from '../../../services/kms/index.ts';
+import { type Backlog, type BackupWriterParts, isKeyRow, type NewKey } from './backlog.ts';
+import type { Backup, BackupState } from './backup.ts';
+
+const notBackedUp = (): ServiceError =>
+  new ServiceError(
+    'KMSInternalException',
+    'New key material is refused while it cannot be backed up. Existing keys still work. The operator can find the reason with: lockholm status',
+    'server',
+  );
+
+function writesSync({ put = [], delete: deleted = [] }: StoreChange | RowsChange, tables: Tables): boolean {
+  const isSync = ({ table }: RowRef): boolean => tables.tableNamed(table).backup === 'sync';
+  return put.some(isSync) || deleted.some(isSync);
+}
+
+function rowIdOfKey(arn: string): string {
+  const [, , , region, account, resource = ''] = arn.split(':');
+  return `${account}/${region}/${resource.slice('key/'.length)}`;
+}
+
+/**
+ * Whether a call may have changed a `sync` table. A write that committed nothing counts too, because its
+ * response may confirm another call's change.
+ */
+export const mayHaveChanged = ({ change, bound }: PipelineCall, tables: Tables): boolean =>
+  change === undefined ? !bound.operation.readOnly : writesSync(change, tables);
+
+/** Returns the ids of the keys and the key material that a call's response depends on. */
+const keyRowsOf = ({ record, change, operation }: PipelineCall): readonly string[] => [
+  ...record.uses.flatMap(({ keyArn, materialId }) => [
+    rowIdOfKey(keyArn),
+    `${rowIdOfKey(keyArn)}/${materialId}`,
+  ]),
+  // With a public key, a client can encrypt data without calling the server again.
+  ...(operation === 'GetPublicKey' ? record.resources.map(rowIdOfKey) : []),
+  ...(change?.put ?? []).filter((row) => isKeyRow(row) && row.read === undefined).map(({ id }) => id),
+];
+
+const newKeysOf = ({ put = [] }: StoreChange): readonly NewKey[] =>
+  put
+    .filter((row) => isKeyRow(row) && row.version === 1)
+    .map((row) => ({ id: row.id, isInHsm: 'inStore' in decodeRow<object>(row).value }));
+
+/** Tracks commits to the tables that are backed up synchronously (`sync`), and makes calls wait for them. */
+export class CommitTracker {
+  /** The database, wrapped to track commits. All reads and commits of the API process MUST go through it. */
+  readonly store: Store;
+  /** The number of commits that changed the password of a custom key store. */
+  passwordChanges = 0;
+  readonly #backlog: Backlog;
+  readonly #tables: Tables;
+  readonly #refusesInOutage: () => boolean;
+  /** Undefined if the server has no repository. */
+  #backup: Backup | undefined;
+  #log: Log | undefined;
+
+  constructor(backlog: Backlog, tables: Tables, refusesInOutage: () => boolean) {
+    const { store } = backlog;
+    this.store = withCommit(store, (change) =>
+      writesSync(change, tables) ? this.#commit(change) : store.commit(change),
+    );
+    this.#backlog = backlog;
+    this.#tables = tables;
+    this.#refusesInOutage = refusesInOutage;
+  }
+
+  /** Creates the backup, and makes calls wait for it. It MUST resolve before the first call. */
+  async createBackup(parts: BackupWriterParts): Promise<Backup> {
+    this.#log = parts.log;
+    this.#backup = await this.#backlog.createBackup(parts);
+    return this.#backup;
+  }
+
+  /** Undefined if the server has no repository. */
+  get backupState(): BackupState | undefined {
+    return this.#backup?.state;
+  }
+
+  /** Whether a new key is waiting for a backup of its HSM cluster. */
+  get hasUnsavedHsmKeys(): boolean {
+    return this.#backlog.hasLocalHsmKeys;
+  }
+
+  /**
+   * Returns the ids of the keys and key material that must not be used yet, because they are not backed up.
+   */
+  readonly withheldMaterial = (): Backlog['keys'] | undefined => {
+    const { keys } = this.#backlog;
+    return keys.size > 0 && this.#backup !== undefined && this.#refusesInOutage() ? keys : undefined;
+  };
+
+  /**
+   * Waits until what a call changed, and the key material that it used, are in the repository. In an outage
+   * of the repository, it rejects only for new key material.
+   *
+   * After any other commit, it reads the database's latest changes, to learn of a hand-over (the pause for a
+   * successor). A hand-over does not wait for a frozen node. When that node wakes up, catching up keeps it
+   * from acknowledging an upload that the last recovery point lacks.
+   */
+  readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
+    if (this.#backup === undefined || this.#backlog.isEmpty) return undefined;
+    if (mayHaveChanged(call, this.#tables) || this.#needsUnsaved(call)) return this.#save(this.#backup, call);
+    return call.change && this.#backlog.catchUp();
+  };
+
+  async #save(backup: Backup, call: PipelineCall): Promise<void> {
+    const isSaved = await backup.save(this.#needsUnsaved(call) && this.#refusesInOutage() ? 'long' : 'brief');
+    // Even a recovery point that was written can lack a key, because the backup of an HSM may be stale.
+    // Before refusing the call, make sure that the list of keys is as new as that point.
+    if (isSaved && this.#needsUnsaved(call)) await this.#backlog.catchUp();
+    if (this.#needsUnsaved(call) && this.#refusesInOutage()) throw notBackedUp();
+    if (!isSaved) this.#logUnsaved(backup, call);
+  }
+
+  /**
+   * Logs that a change was acknowledged without a backup. After a disaster, the operator relies on the
+   * absence of these lines to decide that `--up-to-date` is safe. So no log level may hide them, and a call
+   * that only confirms an earlier change is logged too.
+   */
+  #logUnsaved({ state, hasLateChanges }: Backup, call: PipelineCall): void {
+    // Do not log on a restored server that has not been promoted to production, because its backup has not
+    // started.
+    const hasStarted = state.newest !== undefined || state.problem !== undefined || hasLateChanges;
+    const { service, operation, requestId } = call;
+    if (hasStarted && mayHaveChanged(call, this.#tables))
+      this.#log?.error('a change is acknowledged without a backup', { service, operation, requestId });
+  }
+
+  #needsUnsaved(call: PipelineCall): boolean {
+    const { keys } = this.#backlog;
+    return keys.size > 0 && keyRowsOf(call).some((id) => keys.has(id));
+  }
+
+  async #commit(change: StoreChange): Promise<CommitResult> {
+    const backup = this.#backup;
+    const refuses = this.#refusesInOutage();
+    // Track the new keys that calls must wait for. If keys are allowed in an outage, only those in HSMs are
+    // tracked, because a list of all keys would grow for as long as the outage lasts.
+    const newKeys = backup ? newKeysOf(change).filter(({ isInHsm }) => refuses || isInHsm) : [];
+    if (refuses && newKeys.length > 0 && !(await backup?.probe())) throw notBackedUp();
+    try {
+      return await this.#backlog.commit(change, newKeys);
+    } finally {
+      const { put = [], delete: deleted = [] } = change;
+      if ([...put, ...deleted].some(({ table }) => table === credentialTable.name)) this.passwordChanges += 1;
+      backup?.wake();
+    }
+  }
+}

@@ -1,0 +1,269 @@
+/**
+ * Rolls a high-availability cluster's database forward to the newest recovery point in its backup repository,
+ * after a failover has lost commits. It runs in the transaction that holds the *gate*, which blocks other
+ * nodes from the database (reconciler.ts).
+ *
+ * The database's state lies between two recovery points. The later recovery points contain every row that has
+ * changed since the first of the two, and the rest of the audit log. Applying them therefore gives exactly
+ * the state of the newest recovery point, unless the database has changes that they lack. That is checked
+ * while they are applied. Every recovery point is authenticated, and is chained to the next by its hash.
+ */
+import { hash } from 'node:crypto';
+import { randomUUID } from '../../../base/crypto/random.ts';
+import { TILES_FOLDER } from '../../../base/files/data-files.ts';
+import { entryTime } from '../../../verify/log/entry.ts';
+import { eventAt } from '../../log-tree/history/history.ts';
+import { bundlesInDatabase } from '../../log-tree/tree/bundle-store.ts';
+import type { EncodedEvent } from '../../platform/audit/contract.ts';
+import { isRowsChanged } from '../../platform/audit/fresh-rows/entries.ts';
+import {
+  type Extension,
+  extendLog,
+  type LogParts,
+  type StoredHead,
+} from '../../platform/audit/journal/head.ts';
+import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
+import { type Bundle, bundleTable } from '../../platform/audit/tree-rows.ts';
+import { type Row, StoreError } from '../../platform/database/contract.ts';
+import type { InsideGate } from '../../platform/database/postgres/gate.ts';
+import { replaceRows } from '../../platform/database/postgres/loader.ts';
+import { decodeRow } from '../../platform/database/row-content.ts';
+import type { Tables } from '../../platform/database/table.ts';
+import { BackupError, ignoreDamage } from '../backup/errors.ts';
+import { type Archive, ArchiveWriter, readRecords } from '../backup/repository/archive.ts';
+import { readCopy } from '../backup/repository/copies.ts';
+import { outlineOf, type RecoveryPoint, rowOfRecord } from '../backup/repository/recovery-point.ts';
+import { copyName, endName, pointName, putFile, type Repository } from '../backup/repository/repository.ts';
+import { unnumberedIn } from '../backup/repository/unnumbered.ts';
+import { hasPoint } from '../backup/write/rollback-check.ts';
+import type { SealedSource } from '../backup/write/source.ts';
+import { openAuthentic } from '../backup/write/verify-macs.ts';
+import { entriesOfRecord } from './point-entries.ts';
+
+export interface RollParts {
+  readonly inside: InsideGate;
+  readonly repository: Repository;
+  readonly path: string;
+  /** The newest recovery point. The caller MUST have authenticated it. */
+  readonly newest: Archive<RecoveryPoint>;
+  readonly source: SealedSource;
+  readonly tables: Tables;
+  readonly log: LogParts;
+  /** The audit log before the roll forward. */
+  readonly journal: LogSnapshot;
+}
+
+/** The recovery points that the database lacks. `base` is the last one that it has. */
+export interface MissedRecoveryPoints {
+  readonly base: RecoveryPoint;
+  readonly points: readonly Archive<RecoveryPoint>[];
+}
+
+const PAGE_ROWS = 500;
+/**
+ * `claimRepository` advances the database's position in its list of changes by this much. A former primary
+ * never gets that far, so a leader that still uses the former primary detects that it is behind.
+ */
+export const POSITION_LEAP = 1_000_000_000n;
+
+const cannot = (why: string): BackupError => new BackupError('behind', why);
+/** The database has changes that the repository lacks, and also lacks some of its recovery points. */
+export class DivergedError extends BackupError {
+  constructor() {
+    super('behind', 'the database has changes that the repository lacks');
+  }
+}
+
+/** Returns the recovery points that the database lacks, oldest first. Rejects with BackupError. */
+export async function findMissed(parts: RollParts): Promise<MissedRecoveryPoints> {
+  const { inside, repository, newest, source, journal } = parts;
+  const points: Archive<RecoveryPoint>[] = [];
+  let point = newest;
+  while (!(await hasPoint(repository, point, inside.head.position, journal))) {
+    const { number, previous, hasChanges, schema, timeline } = point.summary;
+    if (!hasChanges || schema !== inside.head.schema || timeline !== newest.summary.timeline)
+      throw cannot(`${point.name} does not continue from this database`);
+    points.push(point);
+    point = await openAuthentic<RecoveryPoint>(repository, pointName(number - 1), source);
+    if (point.hash !== previous) throw cannot(`${point.name} was replaced`);
+    // Keep the transaction alive. PostgreSQL ends one that is idle for too long.
+    await inside.query('SELECT');
+  }
+  return { base: point.summary, points: points.reverse() };
+}
+
+/**
+ * Applies the recovery points, and returns the time of their last entry. If it rejects with BackupError, the
+ * caller MUST NOT commit.
+ */
+export async function applyPoints(parts: RollParts, { base, points }: MissedRecoveryPoints): Promise<number> {
+  const { inside, repository } = parts;
+  // The rows that the database has changed since `base`. If the recovery points lack any of them, the two
+  // have diverged.
+  const unexplained = await changedSince(parts, base);
+  const journal = new JournalTail(parts, base.journal.size);
+  let unnumbered: EncodedEvent[] = [];
+  for (const point of points) {
+    const rows: Row[] = [];
+    unnumbered = [];
+    for await (const [head, body] of readRecords(repository, point)) {
+      if (head[0] === 'row') {
+        unexplained.delete(`${head[1]} ${head[2]}`);
+        if (rows.push(rowOfRecord(head, body)) === PAGE_ROWS) await putRows(parts, rows.splice(0));
+      }
+      unnumbered.push(...unnumberedIn(head, body));
+      for await (const { beginsSegment, events } of entriesOfRecord(head, body)) {
+        if (beginsSegment) journal.beginSegment();
+        await journal.add(events);
+      }
+    }
+    await putRows(parts, rows);
+    if (journal.size !== point.summary.journal.size) throw cannot(`${point.name} lacks entries`);
+  }
+  if (unexplained.size > 0 || BigInt(base.position) < BigInt(inside.head.pruned)) throw new DivergedError();
+  return journal.finish(unnumbered);
+}
+
+/**
+ * Returns whether the database may continue without applying the recovery points. It must already have all
+ * their changes to keys and permissions, and none of them may be another database's claim on the repository.
+ * Rejects with BackupError.
+ */
+export async function canSkipPoints(
+  { repository, journal }: RollParts,
+  { base, points }: MissedRecoveryPoints,
+): Promise<boolean> {
+  if (points.some(({ summary }) => BigInt(summary.position) - BigInt(base.position) >= POSITION_LEAP))
+    return false;
+  const missing = new Set<string>();
+  const note = (event: EncodedEvent) => isRowsChanged({ ...event, index: 0 }) && missing.add(event.id);
+  for (const point of points) {
+    for await (const [head, body] of readRecords(repository, point)) {
+      unnumberedIn(head, body).forEach(note);
+      for await (const { events } of entriesOfRecord(head, body)) events.forEach(note);
+    }
+  }
+  for (const { id } of journal.unnumbered) missing.delete(id);
+  for await (const { id } of journal.read(base.journal.size, 'own')) missing.delete(id);
+  return missing.size === 0;
+}
+
+/** Returns the rows that belong in a backup, and have changed in the database after a recovery point. */
+async function changedSince(
+  { inside, tables }: RollParts,
+  { position }: RecoveryPoint,
+): Promise<Set<string>> {
+  const names = tables.allTables.filter(({ backup }) => backup !== 'never').map(({ name }) => name);
+  const sql =
+    "SELECT DISTINCT tbl || ' ' || id AS key FROM lockholm.change WHERE position > $1 AND tbl = ANY ($2)";
+  return new Set((await inside.query<{ key: string }>(sql, [position, names])).map(({ key }) => key));
+}
+
+/**
+ * Stores rows, and the files of the audit log's Merkle tree (bundles) that they name. Objects and volumes
+ * need no copy, because their content is not in the database.
+ */
+async function putRows({ inside, repository }: RollParts, rows: readonly Row[]): Promise<void> {
+  await replaceRows(inside, rows);
+  for (const row of rows.filter(({ table, version }) => table === bundleTable.name && version > 0)) {
+    const { sha256 } = decodeRow<Bundle>(row).value;
+    const chunks: Buffer[] = [];
+    const name = copyName(`${TILES_FOLDER}/${sha256}`);
+    // Skip a damaged bundle. The leader rebuilds it from the audit log.
+    await readCopy(repository, name, (chunk) => chunks.push(chunk)).catch(ignoreDamage);
+    const bytes = Buffer.concat(chunks);
+    if (hash('sha256', bytes, 'hex') === sha256) await bundlesInDatabase(inside).write(sha256, bytes);
+  }
+}
+
+/**
+ * Compares the audit log entries of the recovery points with those that the database has, and appends the
+ * others.
+ */
+class JournalTail {
+  /** The index of the next entry of the recovery points. */
+  size: number;
+  readonly #parts: RollParts;
+  #stored: StoredHead;
+  #isNewSegment = false;
+  /** The database's events that have no index yet, and have not appeared in any recovery point so far. */
+  readonly #waiting: Map<string, EncodedEvent>;
+
+  constructor(parts: RollParts, size: number) {
+    [this.#parts, this.size, this.#stored] = [parts, size, parts.journal.stored];
+    this.#waiting = new Map(parts.journal.unnumbered.map((event) => [event.id, event]));
+  }
+
+  /**
+   * Begins a segment (a part of the log that expires as a whole) where the recovery points begin one, so that
+   * retention continues where it was.
+   */
+  beginSegment(): void {
+    this.#isNewSegment = this.size >= this.#parts.journal.size;
+  }
+
+  async add(events: readonly EncodedEvent[]): Promise<void> {
+    const { journal } = this.#parts;
+    const known = Math.min(events.length, Math.max(0, journal.size - this.size));
+    const last = events[known - 1];
+    if (last !== undefined && (await eventAt(journal, this.size + known - 1)) !== last.id)
+      throw new DivergedError();
+    this.size += events.length;
+    for (const { id } of events) this.#waiting.delete(id);
+    if (known < events.length) await this.#extend({ events: events.slice(known) });
+  }
+
+  /**
+   * Appends the events that had no index yet, and deletes the batches in which they were waiting. Returns the
+   * time of the newest recovery point's last entry.
+   */
+  async finish(unnumbered: readonly EncodedEvent[]): Promise<number> {
+    const { size, taken, writers } = this.#parts.journal;
+    if (size > this.size) throw new DivergedError();
+    for (const { id } of unnumbered) this.#waiting.delete(id);
+    // The database may have a call's event that the newest recovery point just missed, which is harmless. An
+    // event that changes rows means that the two have diverged.
+    const others = [...this.#waiting.values()];
+    if (others.some((event) => isRowsChanged({ ...event, index: 0 }))) throw new DivergedError();
+    const { lastTime } = this.#stored.head;
+    const changes = writers.finish(this.size, lastTime, false);
+    await this.#extend({ events: [...unnumbered, ...others], taken, changes });
+    return lastTime;
+  }
+
+  async #extend(
+    extension: Omit<Extension, 'now'> & { readonly events: readonly EncodedEvent[] },
+  ): Promise<void> {
+    const now = extension.events.reduce((latest, event) => Math.max(latest, entryTime(event)), 0);
+    const isNewSegment = this.#isNewSegment;
+    const extended = await extendLog(this.#parts.log, this.#stored, { ...extension, now, isNewSegment });
+    if (extended === undefined)
+      throw new StoreError('unavailable', 'another process is writing the audit log');
+    [this.#stored, this.#isNewSegment] = [extended, false];
+  }
+}
+
+/**
+ * Claims the repository by writing an empty next recovery point, and returns that point's position. Rejects
+ * if the point exists already. A leader that still runs on the former primary can then no longer write. And
+ * if two copies of the database try this, only one succeeds.
+ */
+export async function claimRepository({ repository, newest, source }: RollParts): Promise<string> {
+  const { records: _records, isFinal: _isFinal, ...last } = newest.summary;
+  const position = String(BigInt(last.position) + POSITION_LEAP);
+  // Keep the last recovery point's `writer`. The nodes that trust that writer can then retry after a crash.
+  const point = {
+    ...last,
+    number: last.number + 1,
+    id: randomUUID(),
+    previous: newest.hash,
+    position,
+    content: null,
+  };
+  const archive = new ArchiveWriter(repository, pointName(point.number));
+  for await (const [head, body] of readRecords(repository, newest))
+    if (unnumberedIn(head, body).length > 0) await archive.add(head, body);
+  await archive.publish(point, source.authenticator, outlineOf(point));
+  await putFile(repository, endName(point.number), '');
+  return position;
+}

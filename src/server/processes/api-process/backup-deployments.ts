@@ -1,0 +1,69 @@
+/**
+ * Defines how the backup behaves on a single server, and on a node of a high-availability cluster. The
+ * interface `BackupDeployment` documents each member.
+ */
+
+import { freeSpace } from '../../../base/files/disk-space.ts';
+import { shareDisk } from '../../../base/files/disks.ts';
+import { repeat } from '../../../base/scheduling/repeat.ts';
+import type { BackupDeployment } from '../../durability/backup/deployment.ts';
+import { PROGRESS_ROW, progressTable } from '../../durability/backup/nodes/records.ts';
+import { listBackups } from '../../durability/backup/record.ts';
+import { isInRecoveryMode, storeRecoveryMode } from '../../durability/backup/stored-recovery-mode.ts';
+import { BRIEF_WAIT_MS, LEADER_WAIT_MS, STALL_MS } from '../../durability/backup/write/deadlines.ts';
+import { listGaps } from '../../log-tree/history/gaps.ts';
+
+const MIN_FREE_BYTES = 2 * 1024 ** 3;
+/** How often the leader looks for backup snapshots that a crashed node has left unfinished. */
+const RECOVERY_MS = 60_000;
+
+export const singleServerBackup: BackupDeployment = {
+  snapshotOwner: () => undefined,
+  isSnapshotRunningElsewhere: async () => false,
+  recoverSnapshots: (recover) => recover(),
+  isInRecoveryMode,
+  enterRecoveryMode: storeRecoveryMode,
+  isRecordedLoss: async () => false,
+  leaderProgress: async () => undefined,
+  othersMayPromote: false,
+  isDiskNearlyFull(data) {
+    const { bytes, total } = freeSpace(data);
+    // The threshold is 4 % of the disk, but at least 128 MiB and at most 2 GiB.
+    return bytes < Math.min(MIN_FREE_BYTES, Math.max(total / 25, 128 * 1024 ** 2));
+  },
+  sharesDiskWithData: shareDisk,
+  hasOwnContent: true,
+  hasTileFiles: true,
+  pointFolder: (data) => data,
+  briefWaitMs: BRIEF_WAIT_MS,
+  idleMs: STALL_MS,
+  stopsClients: true,
+  handsOverWithoutRepository: false,
+};
+
+export const nodeBackup: BackupDeployment = {
+  snapshotOwner: (node) => node,
+  isSnapshotRunningElsewhere: async (rows) =>
+    (await listBackups(rows)).some(({ value }) => value.status === 'Running'),
+  // Any node can crash while the others keep running, so the leader checks regularly.
+  async recoverSnapshots(recover, { leader, closing }) {
+    closing.defer(leader.whileLeading(() => repeat(RECOVERY_MS, recover)));
+  },
+  // `isInRecoveryMode` and `enterRecoveryMode` read and set recovery mode. They do nothing here, because
+  // nodes store that mode in their database (`Membership.noteFailedStart`).
+  isInRecoveryMode: () => false,
+  enterRecoveryMode: () => undefined,
+  isRecordedLoss: async (rows, hash) => (await listGaps(rows)).some(({ leaves }) => leaves === hash),
+  leaderProgress: async (rows) => (await rows.get(progressTable, PROGRESS_ROW))?.value,
+  othersMayPromote: true,
+  // A node keeps nothing on its disk.
+  isDiskNearlyFull: () => false,
+  sharesDiskWithData: () => false,
+  hasOwnContent: false,
+  hasTileFiles: false,
+  pointFolder: () => undefined,
+  briefWaitMs: LEADER_WAIT_MS,
+  idleMs: LEADER_WAIT_MS,
+  stopsClients: false,
+  handsOverWithoutRepository: true,
+};

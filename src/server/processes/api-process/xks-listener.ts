@@ -1,0 +1,44 @@
+/**
+ * Starts the listener on which Lockholm acts as an external key store (XKS) proxy for AWS KMS. It faces the
+ * internet, so it serves only that protocol, and no pages.
+ */
+
+import type { TrustList } from '../../operator/tls/trust-list.ts';
+import { HttpListener, type ListenerOptions } from '../../platform/api/http/listener.ts';
+import { xksProtocol } from '../../services/xks/index.ts';
+import type { Settings } from '../../settings/settings.ts';
+import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
+
+/**
+ * Starts the listener, or resolves with undefined if `--xks-listen` is not set. Rejects with ListenError or
+ * TlsError.
+ */
+export async function startXksListener(
+  settings: Settings,
+  { pipeline, log, limits = {}, unready, screen }: ListenerOptions,
+  trust: TrustList,
+  xks: Parameters<typeof xksProtocol>[0],
+): Promise<HttpListener | undefined> {
+  const { xksListen: address, xksUrl, xksClientName: name } = settings;
+  if (address === null) return undefined;
+  const tls = trust.xks ?? trust.api;
+  const ca = trust.xksClientCa;
+  const listener = new HttpListener({
+    pipeline,
+    log,
+    limits,
+    screen,
+    protocols: [xksProtocol(xks)],
+    tls: tls?.current,
+    client: ca && name !== null ? { ca: ca.current, name } : undefined,
+    // Report a fixed text. A load balancer needs the status, but the reason must not be public.
+    unready: () => unready() && 'the server is not ready',
+  });
+  if (tls !== undefined)
+    for (const each of [tls, ca])
+      each?.follow(() => listener.renewCertificate({ ...tls.current, ...(ca && { ca: ca.current }) }));
+  const listening = listenOn(address, (where) => listener.listen({ ...where }));
+  const port = await explainListenError(address, listening, '--xks-listen');
+  xks.endpoint = xksUrl ?? localEndpoint(address.host, port, tls ? 'https' : 'http');
+  return listener;
+}

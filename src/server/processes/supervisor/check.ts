@@ -1,0 +1,91 @@
+/**
+ * Implements `lockholm serve --check`, which finds problems that would stop a start. It reads the files that
+ * the settings name. It changes nothing, and so can run beside the server.
+ */
+
+import { spawnSync } from 'node:child_process';
+import { accessSync, constants, statSync } from 'node:fs';
+import { messageOf } from '../../../base/errors.ts';
+import { databasePath } from '../../../base/files/data-files.ts';
+import { hardened } from '../../../base/processes/hardening.ts';
+import { quoteForShell } from '../../../base/text/printable.ts';
+import { checkServerFiles } from '../../operator/tls/tls.ts';
+import { StoreError } from '../../platform/database/contract.ts';
+import { openReadOnly } from '../../platform/database/sqlite/inspect.ts';
+import { needsRebuild, requireSpaceForRebuild } from '../../platform/database/sqlite/rebuild.ts';
+import { remoteHsmHosts } from '../../settings/hsm-hosts.ts';
+import { withIssuerKeys } from '../../settings/issuer-files.ts';
+import { namedFiles, type Settings } from '../../settings/settings.ts';
+import { refuseDevelopmentHost } from './development-host.ts';
+import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from './preflight.ts';
+
+/**
+ * Returns what is wrong, as advice for the operator. It contacts no database, bucket or host, and tries no
+ * port.
+ */
+export async function findStartProblems(settings: Settings): Promise<readonly string[]> {
+  const { data, store } = settings;
+  const files = [...namedFiles(settings), ...remoteHsmHosts(settings).map(({ key }) => key)];
+  if (settings.keyHost !== null) files.push(settings.keyHostKey);
+  const checks: readonly (() => unknown)[] = [
+    () => checkEveryStart(settings),
+    () => store === null && requireWholeFolder(data),
+    () => store === null && requireSpaceForCopy(databasePath(data)),
+    () => checkSeal(settings),
+    () => checkServerFiles(settings),
+    () => checkRepository(settings),
+    () => withIssuerKeys(settings),
+    ...files.map((path) => () => requireReadable(path, data)),
+  ];
+  const results = await Promise.allSettled(checks.map(async (check) => check()));
+  return results.flatMap((result) => (result.status === 'rejected' ? messageOf(result.reason) : []));
+}
+
+/**
+ * Throws StoreError `full` if the next start must copy the database, and lacks the space. A database that is
+ * missing or unreadable passes, because the server reports that when it starts.
+ */
+function requireSpaceForCopy(path: string): void {
+  try {
+    using db = openReadOnly(path, true);
+    if (needsRebuild(db)) requireSpaceForRebuild(db, path);
+  } catch (error) {
+    if (error instanceof StoreError) throw error;
+  }
+}
+
+/**
+ * A script that tests whether a user can read a file. The option `uid` of `spawnSync` would drop the user's
+ * other groups, such as ssl-cert. A user without a name has no other groups.
+ */
+const READ_AS_USER = `const [uid, gid, path] = process.argv.slice(1);
+try { process.initgroups(+uid, +gid); } catch { process.setgroups([]); }
+process.setgid(+gid);
+process.setuid(+uid);
+fs.accessSync(path, fs.constants.R_OK);`;
+
+/**
+ * Throws unless the server's user can read the file. Root can read every file, so as root the check is
+ * repeated as the server's user, who owns the data folder.
+ */
+export function requireReadable(path: string, data: string): void {
+  accessSync(path, constants.R_OK);
+  const owner = process.getuid?.() === 0 ? statSync(data, { throwIfNoEntry: false }) : undefined;
+  if (owner === undefined || owner.uid === 0) return;
+  const { uid, gid } = owner;
+  const args = ['--eval', READ_AS_USER, `${uid}`, `${gid}`, path];
+  if (spawnSync(process.execPath, hardened(args)).status === 0) return;
+  throw new Error(
+    `The server's user cannot read ${path}. Check the folders above it, and run: chown ${uid} ${quoteForShell(path)}`,
+  );
+}
+
+/** Returns why a key, HSM or volume host could not start on its data folder and seal. */
+export function findHostProblems(settings: Settings): readonly string[] {
+  try {
+    refuseDevelopmentHost(settings);
+    return [];
+  } catch (error) {
+    return [messageOf(error)];
+  }
+}

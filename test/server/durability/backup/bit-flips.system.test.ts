@@ -1,0 +1,408 @@
+/** One wrong bit, in a row or in any file of a repository, in a folder and in a bucket. */
+
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { DAY_MS } from '../../../../src/base/clock.ts';
+import { Gmac } from '../../../../src/base/crypto/gcm.ts';
+import { databasePath } from '../../../../src/base/files/data-files.ts';
+import type { Finding } from '../../../../src/server/durability/backup/copies/contract.ts';
+import { openBackupCopies, openGoodCopies } from '../../../../src/server/durability/backup/copies/open.ts';
+import { checkFiles, findMissing } from '../../../../src/server/durability/backup/copies/walk.ts';
+import { ArchiveWriter } from '../../../../src/server/durability/backup/repository/archive.ts';
+import {
+  bucketRepository,
+  initBucketRepository,
+} from '../../../../src/server/durability/backup/repository/bucket.ts';
+import { RepositoryCipher } from '../../../../src/server/durability/backup/repository/cipher.ts';
+import { writeCopy } from '../../../../src/server/durability/backup/repository/copies.ts';
+import { IDENTITY_FILE } from '../../../../src/server/durability/backup/repository/identity.ts';
+import { guardRemovals } from '../../../../src/server/durability/backup/repository/removals.ts';
+import {
+  copyName,
+  listCopies,
+  pointName,
+} from '../../../../src/server/durability/backup/repository/repository.ts';
+import { verifyRestored } from '../../../../src/server/durability/backup/restore/pending-restore.ts';
+import { restoreBackup } from '../../../../src/server/durability/backup/restore/restore.ts';
+import { readRestoredLog } from '../../../../src/server/durability/backup/restore/restored-log.ts';
+import { KnownDamage } from '../../../../src/server/durability/backup/write/damage.ts';
+import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
+import type { Row } from '../../../../src/server/platform/database/contract.ts';
+import type { RowAuthenticator } from '../../../../src/server/platform/database/rows-contract.ts';
+import { openUnverifiedRows } from '../../../../src/server/platform/database/sqlite/inspect.ts';
+import { type FileRef, untypedTable } from '../../../../src/server/platform/database/table.ts';
+import { RULES_ROW, rulesTable } from '../../../../src/server/platform/service/custodians/rules.ts';
+import { isLostEntry } from '../../../../src/verify/log/entry.ts';
+import { event } from '../../platform/audit/sample.ts';
+import { HmacAuthenticator } from '../../platform/database/hmac-authenticator.ts';
+import { setUp, usualParts } from './fixture.ts';
+import { ignore } from './in-memory.ts';
+import { useMemoryBucket } from './memory-bucket.ts';
+
+const flipped = (bytes: Uint8Array, at: number) => Buffer.from(bytes.with(at, (bytes.at(at) ?? 0) ^ 1));
+
+const hmac = new HmacAuthenticator();
+/** An archive needs a MAC of the real size, which begins with a version. */
+const authenticator: RowAuthenticator = {
+  authenticate: async (rows) => (await hmac.authenticate(rows)).map((mac) => Buffer.from([1, ...mac])),
+  verify: (rows) => hmac.verify(rows.map((row) => ({ ...row, mac: row.mac.subarray(1) }))),
+};
+
+async function openServer(t: TestContext, place: string) {
+  const { source: plain, store, rows, folder, file, clock } = await setUp(t);
+  const findings: Finding[] = [];
+  const source = { ...plain, rows, authenticator, report: (each: Finding) => void findings.push(each) };
+  const bucket = place === 'bucket' ? useMemoryBucket(t) : undefined;
+  const cipher = new RepositoryCipher({ generation: 1, key: randomBytes(32).toString('base64') });
+  if (bucket) await initBucketRepository(bucket.client, 'repo');
+  const files = bucket ? bucketRepository(bucket.client, cipher) : folder;
+  const access = guardRemovals({
+    ...files,
+    copy: (name, from, replaces) => writeCopy(files, name, from, ignore, replaces),
+  });
+  const keyOf = (name: string) => {
+    const encrypted = cipher.encryptName(name).toString('base64url');
+    return [...(bucket?.objects.keys() ?? [])].find((key) => key.endsWith(encrypted)) ?? name;
+  };
+  let damage = new KnownDamage(source);
+  const open = () => openSession({ ...usualParts, source, path: '' }, access, ignore, damage);
+  let session = await open();
+  const save = (withSnapshot = false) =>
+    session.writer.write(withSnapshot).then(() => session.writer.copied());
+  const maintain = (now = false) => session.maintain(save, now);
+  const restored = join(source.data, 'restored');
+  return {
+    source,
+    store,
+    clock,
+    files,
+    findings,
+    save,
+    maintain,
+    restored,
+    copies: openGoodCopies(() => ({ repository: files, [Symbol.dispose]: ignore }), authenticator),
+    pruningStopped: () => session.describe().pruningStopped,
+    awaitsRetry: () => session.describe().awaitsRetry,
+    async restart() {
+      damage = new KnownDamage(source);
+      session = await open();
+    },
+    async put(table: string, id: string, value: object, version = 1) {
+      const row = { table, id, version, content: Buffer.from(JSON.stringify(value)) };
+      const [mac = assert.fail()] = await authenticator.authenticate([row]);
+      await store.commit({ put: [{ ...row, mac }] });
+      await source.journal.append(event());
+      return { ...row, mac };
+    },
+    /** From now on, the backup reads the row `id` with this damage. */
+    damageRow(id: string, hit: (row: Row) => Row) {
+      const { readSnapshot } = source;
+      t.mock.method(source, 'readSnapshot', async () => {
+        const instant = await readSnapshot();
+        const next = async (since?: string) =>
+          (await instant.readSnapshot.next(since)).map((row) => (row.id === id ? hit(row) : row));
+        return {
+          ...instant,
+          readSnapshot: { ...instant.readSnapshot, next, close: () => instant.readSnapshot.close() },
+        };
+      });
+    },
+    async flip(name: string, at: number) {
+      if (bucket)
+        bucket.objects.set(keyOf(name), flipped(bucket.objects.get(keyOf(name)) ?? assert.fail(), at));
+      else await writeFile(file(name), flipped(await readFile(file(name)), at));
+    },
+    /** Finds all damage, repairs it, and returns the names and the outcomes. */
+    async scrub() {
+      const names = new Set(await Array.fromAsync(findMissing(files, source.data)));
+      for await (const { name, isIntact } of checkFiles(files, '')) if (!isIntact) names.add(name);
+      for (const name of names) damage.add(name);
+      await maintain();
+      return [...names].map((name) => damage.outcomeOf(name));
+    },
+    async restore() {
+      await rm(restored, { recursive: true, force: true });
+      return restoreBackup({ backup: '', repository: files, data: restored, tables: source.allTables });
+    },
+    async restoredRow(table: string, id: string) {
+      using found = openUnverifiedRows(databasePath(restored));
+      return (await found.get(untypedTable(table), id))?.value;
+    },
+  };
+}
+
+type Server = Awaited<ReturnType<typeof openServer>>;
+
+/** Stores a large object, and 20 small ones in a pack. */
+async function putObjects({ source, put }: Server) {
+  const [large, pack] = [randomBytes(500), randomBytes(20 * 1000)];
+  const gmacOf = (bytes: Buffer) => new Gmac().update(bytes).digest();
+  await mkdir(join(source.data, 'notes'), { recursive: true });
+  await writeFile(join(source.data, 'notes/large'), large);
+  await writeFile(join(source.data, 'notes/pack'), pack);
+  const whole: FileRef = { path: 'notes/large', range: 'whole', isList: false, gmac: gmacOf(large) };
+  const small = Array.from({ length: 20 }, (_, i): FileRef => {
+    const range = { at: i * 1000, size: 1000 };
+    return {
+      path: 'notes/pack',
+      range,
+      isList: false,
+      gmac: gmacOf(pack.subarray(range.at, range.at + 1000)),
+    };
+  });
+  for (const [i, ref] of [whole, ...small].entries()) await put('note', String(i), ref);
+  return { whole, small, large };
+}
+
+for (const place of ['folder', 'bucket']) {
+  test(`in a ${place}, a wrong bit in the identity, an old log file or an archive of small objects costs little`, async (t) => {
+    const server = await openServer(t, place);
+    const { files, flip, restore, copies } = server;
+    const { small } = await putObjects(server);
+    await server.save();
+    await flip(IDENTITY_FILE, 10);
+    await flip((await files.list('ranges'))[0] ?? '', 10_000);
+    const names = await Array.fromAsync(listCopies(files));
+    await flip(names.find((name) => name.includes('journal+')) ?? '', 70);
+    const { losses, pendingRestore } = await restore();
+    const lost = place === 'bucket' ? 20 : 1; // In a bucket, all are in the chunk that fails its tag.
+    assert.equal(losses.filter((loss) => loss.startsWith('the content of note')).length, lost);
+    assert.match(losses.join(), /repository.json is damaged.*audit log lacks.*ranges\S+ is damaged/);
+    assert.notEqual(pendingRestore.newestPoint, null);
+    const log = await Array.fromAsync(readRestoredLog(join(server.restored, 'journal')));
+    assert.deepEqual(
+      log.map(({ index }) => index),
+      [...Array(21).keys()],
+    );
+    assert.ok(log.some(isLostEntry));
+    assert.equal((await copies.readRanges(small)).filter(Boolean).length, 20 - lost);
+    assert.deepEqual(
+      (await server.scrub()).map(({ outcome }) => outcome),
+      ['repaired', 'superseded', 'repaired'],
+    );
+    assert.deepEqual((await restore()).losses, []);
+  });
+
+  test(`in a ${place}, the server begins a new chain after any damage to its own, and no restore skips a point`, async (t) => {
+    const server = await openServer(t, place);
+    const { put, save, flip, restore, restoredRow } = server;
+    await save();
+    for (const [round, damage] of [
+      (last: number) => flip(pointName(last - 1), 70),
+      (last: number) => server.files.remove(pointName(last - 1)),
+      (last: number) => flip(pointName(last), place === 'bucket' ? 70 : -50),
+    ].entries()) {
+      for (const id of ['revocation', 'later']) await put('key', `${id}${round}`, {}).then(() => save());
+      await damage(Number((await server.files.list('points')).at(-1)?.slice('points/'.length)));
+      assert.equal((await restore()).pendingRestore.newestPoint, null);
+      assert.equal(await restoredRow('key', `later${round}`), undefined);
+      await server.restart();
+      await save().then(() => server.maintain());
+      assert.deepEqual((await restore()).losses, []);
+      assert.deepEqual(await restoredRow('key', `later${round}`), {});
+      assert.equal(server.findings.length, round + 1);
+    }
+  });
+
+  test(`in a ${place}, a damaged copy is replaced only by a good one`, async (t) => {
+    const server = await openServer(t, place);
+    const { whole, large } = await putObjects(server);
+    await server.save();
+    const name = copyName(whole.path);
+    await server.flip(name, 70);
+    await writeFile(join(server.source.data, whole.path), flipped(large, 0));
+    assert.deepEqual(await server.scrub(), [{ name, outcome: 'lost' }]);
+    assert.equal(await server.copies.readFile(whole, ignore), false);
+    await writeFile(join(server.source.data, whole.path), large);
+    assert.deepEqual(await server.scrub(), [{ name, outcome: 'repaired' }]);
+    await server.files.remove(name);
+    assert.deepEqual(await server.scrub(), [{ name, outcome: 'repaired' }]);
+    assert.equal(await server.copies.readFile(whole, ignore), true);
+    assert.equal(server.pruningStopped(), undefined);
+  });
+}
+
+test('a file that is pruned while the scrub pauses in it is no damage, and does not end the check', async (t) => {
+  const server = await openServer(t, 'folder');
+  await server.save();
+  for (const id of ['a', 'b']) await server.put('key', id, {}).then(() => server.save());
+  const copies = openBackupCopies({
+    open: () => ({ repository: server.files, [Symbol.dispose]: ignore }),
+    authenticator,
+    backup: {
+      repair: () => assert.fail(),
+      get state() {
+        return assert.fail();
+      },
+    },
+    scratch: server.source.data,
+    onFinding: () => assert.fail(),
+  });
+  let pause = async (): Promise<void> => {};
+  const checked: string[] = [];
+  for await (const { name, isIntact } of copies.checkFiles('', () => pause())) {
+    assert.ok(isIntact, name);
+    checked.push(name);
+    if (name !== pointName(1)) continue;
+    pause = async () => {
+      pause = async () => {};
+      await server.maintain(true);
+    };
+  }
+  assert.equal(await server.files.size(pointName(2)), undefined);
+  assert.ok(!checked.includes(pointName(2)) && checked.some((name) => name.startsWith('snapshots/')));
+});
+
+test('a snapshot that lacks a row is a lasting problem only if the next one lacks it too', async (t) => {
+  const server = await openServer(t, 'folder');
+  await server.put('material', 'a', {});
+  await server.save();
+  server.damageRow('a', (row) => ({ ...row, content: flipped(row.content, 1) }));
+  const verdicts = [];
+  for (const ms of [DAY_MS, DAY_MS / 24]) {
+    server.clock.time += ms;
+    await server.maintain();
+    verdicts.push(server.awaitsRetry());
+  }
+  assert.deepEqual(verdicts, [true, false]);
+});
+
+test('a damaged row stops no backup, and its last good copy outlasts the retention', async (t) => {
+  const server = await openServer(t, 'folder');
+  const { clock, restoredRow } = server;
+  await putObjects(server);
+  const good = await server.put('material', 'a', { token: 'good' });
+  await server.save();
+  let hit = (row: Row): Row => ({ ...row, content: flipped(row.content, 11) });
+  for (const id of ['a', '1']) server.damageRow(id, (row) => hit(row));
+  for (let day = 0; day < 10; day++) {
+    clock.time += DAY_MS;
+    await server.maintain();
+  }
+  assert.match(server.pruningStopped() ?? '', /material a/);
+  assert.ok(server.findings.some((each) => each.kind === 'row' && each.id === 'a'));
+  await assert.rejects(server.maintain(true), /nothing is pruned/);
+  assert.deepEqual(await server.copies.findRows([good]), [{ ...good, mac: Buffer.from(good.mac) }]);
+  assert.deepEqual((await server.restore()).losses, []);
+  assert.deepEqual(await restoredRow('material', 'a'), { token: 'good' });
+
+  // Without a witness, the old copy could be an earlier state. The row stays damaged, and is not absent.
+  hit = (row) => ({ ...row, content: Buffer.from('{"token":"bad"}'), mac: flipped(row.mac, 5) });
+  await server.save(true);
+  assert.match((await server.restore()).losses.join(), /row material a is damaged/);
+  assert.deepEqual(await restoredRow('material', 'a'), { token: 'bad' });
+});
+
+test('recovery points stand in for a damaged log file, in a restore and for the server', async (t) => {
+  const server = await openServer(t, 'folder');
+  await server.save();
+  for (const id of ['a', 'b']) await server.put('key', id, {}).then(() => server.save());
+  await server.save(true);
+  const [logFile = ''] = await Array.fromAsync(listCopies(server.files));
+  const entries = async () =>
+    (await Array.fromAsync(server.copies.readBlocks(0, 2))).reduce((sum, { count }) => sum + count, 0);
+  assert.equal(await entries(), 2);
+  await server.flip(logFile, 30);
+  assert.equal(await entries(), 2);
+  assert.match((await server.restore()).losses.join(), /earlier recovery points had its entries$/);
+  await server.maintain(true);
+  assert.deepEqual((await server.restore()).losses, []);
+});
+
+test('a damaged log file is not lost if a restore has packed its entries into other blocks', async (t) => {
+  const server = await openServer(t, 'folder');
+  const { source } = server;
+  await Promise.all([source.journal.append(event()), source.journal.append(event())]);
+  await server.save();
+  const [name = ''] = await Array.fromAsync(listCopies(server.files));
+  const { readSnapshot } = source;
+  t.mock.method(source, 'readSnapshot', async () => {
+    const instant = await readSnapshot();
+    async function* frames(from: number, end: number) {
+      for (let index = from; index < end; index++) yield* instant.frames(index, index + 1);
+    }
+    return { ...instant, frames };
+  });
+  await server.flip(name, 30);
+  assert.deepEqual(await server.scrub(), [{ name, outcome: 'superseded' }]);
+  assert.deepEqual((await server.restore()).losses, []);
+});
+
+test('a walk continues after its cursor, and a repository that is away is not damaged', async (t) => {
+  const server = await openServer(t, 'folder');
+  await putObjects(server);
+  await server.save();
+  const all = await Array.fromAsync(checkFiles(server.files, ''));
+  for (const [i, { cursor }] of all.entries())
+    assert.deepEqual(await Array.fromAsync(checkFiles(server.files, cursor)), all.slice(i + 1));
+  await rm(join(server.source.data, 'repo'), { recursive: true });
+  await assert.rejects(server.scrub(), { code: 'unavailable' });
+});
+
+test('a row whose version has flipped to 0 is restored with its content', async (t) => {
+  const server = await openServer(t, 'folder');
+  const { whole, large } = await putObjects(server);
+  await server.save();
+  server.damageRow('0', (row) => ({ ...row, version: 0 }));
+  await server.save(true);
+  assert.deepEqual((await server.restore()).losses, []);
+  assert.deepEqual(await readFile(join(server.restored, whole.path)), large);
+});
+
+test('a copy of a damaged row counts only if its archive is intact, and the first start authenticates that', async (t) => {
+  const server = await openServer(t, 'folder');
+  const { files, restore } = server;
+  const { mac } = await server.put('material', 'a', { token: 'good' });
+  await server.save();
+  server.damageRow('a', (row) => ({ ...row, content: flipped(row.content, 11) }));
+  await server.save(true);
+  await verifyRestored((await restore()).pendingRestore, authenticator);
+
+  const [old = ''] = await files.list('snapshots');
+  await server.flip(old, (await files.read(old, 0, 10_000)).indexOf('good'));
+  assert.match((await restore()).losses.join(), /row material a is damaged/);
+
+  // The restore writes the files that a row names, so a forged row could replace the journal.
+  await files.remove(old);
+  const forged = new ArchiveWriter(files, old);
+  await forged.add(['row', 'material', 'a', 1, Buffer.from(mac).toString('base64')], Buffer.from('{}'));
+  await forged.publish({}, { authenticate: async () => [Buffer.alloc(33)] });
+  await assert.rejects(verifyRestored((await restore()).pendingRestore, authenticator), /was changed/);
+});
+
+test('a restore does not act on a damaged row that cannot be parsed', async (t) => {
+  const server = await openServer(t, 'folder');
+  await server.put(rulesTable.name, RULES_ROW, {});
+  server.damageRow(RULES_ROW, (row) => ({ ...row, content: flipped(row.content, 0) }));
+  await server.save();
+  assert.match((await server.restore()).losses.join(), /is damaged, and has no good copy/);
+});
+
+test('a restore fails if the disk of the repository drops out, and takes nothing for lost', async (t) => {
+  const server = await openServer(t, 'folder');
+  await putObjects(server);
+  await server.save();
+  const { list } = server.files;
+  t.mock.method(server.files, 'list', async (folder: string) => {
+    if (folder === 'ranges') await rm(join(server.source.data, 'repo'), { recursive: true, force: true });
+    return list(folder);
+  });
+  await assert.rejects(server.restore(), { code: 'unavailable' });
+});
+
+test('a large snapshot is read back an hour after the start, and not during it', async (t) => {
+  const server = await openServer(t, 'folder');
+  await server.put('key', 'large', { text: 'x'.repeat(5_000_000) });
+  await server.save();
+  await server.maintain();
+  await server.flip((await server.files.list('snapshots'))[0] ?? '', 1000);
+  await server.restart();
+  await server.maintain();
+  assert.equal(server.findings.length, 0);
+  server.clock.time += 3_600_000;
+  await server.maintain();
+  assert.equal(server.findings.length, 1);
+});
