@@ -2,6 +2,7 @@
 
 import { posix } from 'node:path';
 import { services } from '../../src/server/services/index.ts';
+import { readEntryFiles } from '../../tools/subsystems/entry-files.ts';
 
 /** The seven folders of src/, each with the others that it may import. */
 export const folders: Readonly<Record<string, readonly string[]>> = {
@@ -120,6 +121,15 @@ function breachOfClosedCode(from: string, to: string): string | undefined {
   return breached && `${breached.folder} handles key material, and is closed to this file`;
 }
 
+const entryFiles = readEntryFiles();
+
+function breachOfEntryFiles(from: string, to: string): string | undefined {
+  for (const [directory, entries] of entryFiles)
+    if (to.startsWith(directory) && !from.startsWith(directory) && !entries.includes(to))
+      return `${directory}README.md does not list it as an entry file`;
+  return undefined;
+}
+
 function breachOfService(from: string, to: string): string | undefined {
   const [service] = /^server\/services\/\w+\//.exec(to) ?? [];
   if (service === undefined || from.startsWith(service) || to === `${service}index.ts`) return undefined;
@@ -139,6 +149,7 @@ export function forbiddenImport(from: string, specifier: string): string | undef
     breachOfFolders(from, to) ??
     breachOfLayers(from, to) ??
     breachOfClosedCode(from, to) ??
+    breachOfEntryFiles(from, to) ??
     breachOfService(from, to);
   return breach && `${from} imports ${to}: ${breach}`;
 }

@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
 import { isBuiltin } from 'node:module';
-import { dirname, join, relative } from 'node:path/posix';
+import { dirname, extname, join, relative } from 'node:path/posix';
 import { test } from 'node:test';
+import { programs } from '../../src/base/program-file.ts';
+import { readEntryFiles } from '../../tools/subsystems/entry-files.ts';
 import { folders, forbiddenImport } from './import-direction.ts';
 import { codeOnly, importsOf, projectFiles, read, sourceFiles } from './source.ts';
 
@@ -86,7 +88,35 @@ test('there are no import cycles, even through types and dynamic imports', () =>
   assert.deepEqual(findCycles(importEdges(codeBelow(/^(?:src|bench|tools\/tour)\//))), []);
 });
 
-test('no directories of the CLI, the benchmarks or the tour import each other', () => {
+test('no sibling directories import each other, even through others', () => {
+  const edges = importEdges(sourceFiles()).map(betweenSiblings);
+  const betweenDirectories = edges.filter((edge) => edge.every((path) => extname(path) === ''));
+  assert.deepEqual(findCycles(betweenDirectories), []);
+});
+
+test('the large subsystems list their entry files, and each entry file is used', () => {
+  const entryFiles = readEntryFiles();
+  for (const directory of [
+    'keys/hsm/',
+    'server/custody/',
+    ...['sources', 'collect', 'evaluate', 'present'].map((stage) => `server/custody/${stage}/`),
+    'server/durability/backup/',
+    'server/platform/audit/',
+    'server/platform/database/',
+  ])
+    assert.ok(entryFiles.has(directory), `src/${directory}README.md has no section "Entry files"`);
+
+  const edges = importEdges(sourceFiles());
+  const isUsed = (directory: string, file: string) =>
+    programs.some((program) => file === `${program}.ts`) ||
+    edges.some(([from, to]) => to === `src/${file}` && !from.startsWith(`src/${directory}`));
+  const unused = [...entryFiles].flatMap(([directory, files]) =>
+    files.filter((file) => !isUsed(directory, file)),
+  );
+  assert.deepEqual(unused, []);
+});
+
+test('in the CLI, the benchmarks and the tour, no directory is in a cycle with a file beside it either', () => {
   const edges = importEdges(codeBelow(/^(?:src\/cli|bench|tools\/tour)\//));
   assert.deepEqual(findCycles(edges.map(betweenSiblings)), []);
 });

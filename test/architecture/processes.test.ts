@@ -5,11 +5,11 @@ import { test } from 'node:test';
 import { programs } from '../../src/base/program-file.ts';
 import { loadedFrom, parseFile, parseSource } from '../../tools/processes/imports.ts';
 import { keyHost, processes, sensitiveCode, supervisor } from '../../tools/processes/processes.ts';
-import { withProcessTable } from '../../tools/processes/table.ts';
+import { processTable } from '../../tools/processes/table.ts';
 import { importsOf, read, sourceFiles } from './source.ts';
 
 test('the table of processes is current: npm run generate', () => {
-  assert.equal(read('docs/internals/processes.md'), withProcessTable(read('docs/internals/processes.md')));
+  assert.ok(read('docs/internals/processes.md').includes(`\n\n${processTable()}\n\n`));
 });
 
 for (const { name, entries, opens } of processes) {

@@ -19,7 +19,18 @@ import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs
  * The files that generators and their formatter read, and the folders that they write to. A generator finds
  * the clone by its own path.
  */
-const parts = ['package.json', 'biome.json', '.gitignore', 'src', 'tools', 'docs', 'schemas', 'packaging'];
+const parts = [
+  'package.json',
+  'biome.json',
+  '.gitignore',
+  'ARCHITECTURE.md',
+  'SECURITY.md',
+  'src',
+  'tools',
+  'docs',
+  'schemas',
+  'packaging',
+];
 
 /** Code that generators import is in parts/. */
 const generators = (root: string) =>
