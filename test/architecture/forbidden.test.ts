@@ -194,7 +194,7 @@ const rules: readonly Rule[] = [
     allowed: [
       'keys/hsm/protocol/error-details.ts',
       // Errors of AWS, of its SDK, and of other S3 stores.
-      'custody/aws/collect/',
+      'client-tools/aws-report/collect/',
       'cli/commands/migrate/objects/errors.ts',
       'cli/commands/migrate/sides.ts',
       // Errors of the PostgreSQL driver.

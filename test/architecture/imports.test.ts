@@ -176,7 +176,7 @@ test('an import along the layout is allowed', () => {
     ['server/processes/supervisor/supervisor.ts', 'keys/seal/file/file.ts'],
     ['keys/engine/dispatch.ts', 'keys/engine/tokens.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/protocol/binding.ts'],
-    ['custody/aws/x.ts', 'policy/decide.ts'],
+    ['client-tools/aws-report/x.ts', 'policy/decide.ts'],
     ['main.ts', 'server/processes/supervisor/serve.ts'],
   ] as const;
   for (const [from, to] of allowed) assert.equal(importOf(from, to), undefined, `${from} ${to}`);

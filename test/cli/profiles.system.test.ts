@@ -14,8 +14,12 @@ import { ProfileError } from '../../src/base/aws/profiles/errors.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
 import { resolveSource } from '../../src/cli/commands/migrate/source-profile.ts';
 import { Failure } from '../../src/cli/terminal/failure.ts';
-import { clients, serviceIdOf } from '../../src/custody/aws/collect/commands.ts';
-import { type AwsProfile, connectProfile, openProfile } from '../../src/custody/aws/collect/profile.ts';
+import { clients, serviceIdOf } from '../../src/client-tools/aws-report/collect/commands.ts';
+import {
+  type AwsProfile,
+  connectProfile,
+  openProfile,
+} from '../../src/client-tools/aws-report/collect/profile.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { aws } from '../system/clients/environment.ts';

@@ -38,7 +38,9 @@ const env = {
 };
 const keys = `aws_access_key_id = AKIAOWNER\naws_secret_access_key = ${credentials.secretAccessKey}\n`;
 writeFileSync(env.AWS_CONFIG_FILE, `[default]\n${keys}[profile company]\nregion = eu-west-1\n${keys}`);
-await promisify(execFile)(inVenv('moto', 'python'), [inRoot('test/custody/aws/seed.py')], { env });
+await promisify(execFile)(inVenv('moto', 'python'), [inRoot('test/client-tools/aws-report/seed.py')], {
+  env,
+});
 const direct = { endpoint: moto.endpoint, credentials, region: 'eu-west-1' };
 const [s3, kms] = [new S3({ ...direct, forcePathStyle: true }), new KMS(direct)];
 await s3.putObject({ Bucket: 'owned-bucket', Key: 'planted-name', Body: 'planted-content' });

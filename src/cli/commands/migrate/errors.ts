@@ -8,7 +8,7 @@ import { messageOf } from '../../../base/errors.ts';
 import { isUntrusted } from '../../../base/net/connection-error.ts';
 import { isObject } from '../../../base/text/json.ts';
 import { printable } from '../../../base/text/printable.ts';
-import { errorName, isNetworkError } from '../../../custody/aws/collect/recording.ts';
+import { errorName, isNetworkError } from '../../../client-tools/aws-report/collect/recording.ts';
 import { Failure } from '../../terminal/failure.ts';
 
 const LOGIN_ERRORS = new Set([

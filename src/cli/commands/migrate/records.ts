@@ -9,7 +9,7 @@
 import { CUTOVER_PREFIX, type CutoverState } from '../../../base/aws/migration.ts';
 import { developmentDataMessage } from '../../../base/development-data.ts';
 import { isObject } from '../../../base/text/json.ts';
-import { parseJson } from '../../../custody/aws/collect/fields.ts';
+import { parseJson } from '../../../client-tools/aws-report/collect/fields.ts';
 import { ApiFailure } from '../../client/api-client.ts';
 import { Failure } from '../../terminal/failure.ts';
 import type { CallLockholm } from './contract.ts';

@@ -8,7 +8,7 @@ import {
   parseSelector,
   SelectionError,
   type Selector,
-} from '../../../custody/aws/evaluate/selection.ts';
+} from '../../../client-tools/aws-report/evaluate/selection.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { Tags } from './items.ts';
 

@@ -19,7 +19,7 @@ import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { messageOf } from '../../../base/errors.ts';
 import { commandRoute } from '../../../base/net/outgoing.ts';
 import { SdkHandler } from '../../../base/net/sdk-handler.ts';
-import { connectProfile, endpointSettings } from '../../../custody/aws/collect/profile.ts';
+import { connectProfile, endpointSettings } from '../../../client-tools/aws-report/collect/profile.ts';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { loadProfile, type ProfileOptions } from '../../client/api-profile.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';

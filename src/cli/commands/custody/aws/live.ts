@@ -8,10 +8,14 @@ import {
   assumeRoles,
   enterOrganization,
   ROLE_ARN,
-} from '../../../../custody/aws/collect/accounts.ts';
-import { connectToAws } from '../../../../custody/aws/collect/connection.ts';
-import { Recording, type SendToAws } from '../../../../custody/aws/collect/recording.ts';
-import { type AccountSurvey, checkRegions, surveyAccount } from '../../../../custody/aws/collect/survey.ts';
+} from '../../../../client-tools/aws-report/collect/accounts.ts';
+import { connectToAws } from '../../../../client-tools/aws-report/collect/connection.ts';
+import { Recording, type SendToAws } from '../../../../client-tools/aws-report/collect/recording.ts';
+import {
+  type AccountSurvey,
+  checkRegions,
+  surveyAccount,
+} from '../../../../client-tools/aws-report/collect/survey.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { askMfaCode } from '../../../terminal/mfa-prompt.ts';
 import { type ProgressLine, progressLine } from '../../../terminal/progress.ts';

@@ -6,26 +6,26 @@
 
 import { access, open, readFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { leastPolicy, policyWarning } from '../../../../custody/aws/collect/least-policy.ts';
-import { Recording, RecordingError } from '../../../../custody/aws/collect/recording.ts';
-import { RegionError, surveyAccount } from '../../../../custody/aws/collect/survey.ts';
-import { demoRecording } from '../../../../custody/aws/demo.ts';
-import { findingKinds } from '../../../../custody/aws/evaluate/findings.ts';
+import { leastPolicy, policyWarning } from '../../../../client-tools/aws-report/collect/least-policy.ts';
+import { Recording, RecordingError } from '../../../../client-tools/aws-report/collect/recording.ts';
+import { RegionError, surveyAccount } from '../../../../client-tools/aws-report/collect/survey.ts';
+import { demoRecording } from '../../../../client-tools/aws-report/demo.ts';
+import { findingKinds } from '../../../../client-tools/aws-report/evaluate/findings.ts';
 import {
   type AwsCheck,
   type AwsReport,
   buildAwsReport,
   parseAwsCheck,
   runAwsCheck,
-} from '../../../../custody/aws/evaluate/report.ts';
+} from '../../../../client-tools/aws-report/evaluate/report.ts';
 import {
   needsTags,
   parseSelector,
   type Selection,
   SelectionError,
-} from '../../../../custody/aws/evaluate/selection.ts';
-import { awsCsv } from '../../../../custody/aws/render/csv.ts';
-import { awsPage } from '../../../../custody/aws/render/page.ts';
+} from '../../../../client-tools/aws-report/evaluate/selection.ts';
+import { awsCsv } from '../../../../client-tools/aws-report/render/csv.ts';
+import { awsPage } from '../../../../client-tools/aws-report/render/page.ts';
 import { levelStyles } from '../../../../custody/levels.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { printJson, printLines, printNotice } from '../../../terminal/output.ts';

@@ -1,7 +1,7 @@
 /** The summary of the report on AWS accounts, for the terminal. It shows one example of each finding. */
 
-import { findingKinds, findingRows } from '../../../../custody/aws/evaluate/findings.ts';
-import type { AwsReport } from '../../../../custody/aws/evaluate/report.ts';
+import { findingKinds, findingRows } from '../../../../client-tools/aws-report/evaluate/findings.ts';
+import type { AwsReport } from '../../../../client-tools/aws-report/evaluate/report.ts';
 import {
   changesTitle,
   changeText,
@@ -9,7 +9,7 @@ import {
   groupMoves,
   migrationText,
   unmovedTexts,
-} from '../../../../custody/aws/render/plan.ts';
+} from '../../../../client-tools/aws-report/render/plan.ts';
 import {
   answerReason,
   answerText,
@@ -22,7 +22,7 @@ import {
   scopeText,
   selectionNotes,
   some,
-} from '../../../../custody/aws/render/text.ts';
+} from '../../../../client-tools/aws-report/render/text.ts';
 import { type Level, levels } from '../../../../custody/levels.ts';
 import { paragraph, wrapText } from '../../../terminal/text-layout.ts';
 

@@ -2,7 +2,7 @@
  * Finds the policy condition keys that behave differently in Lockholm than at the source of a migration, and
  * proposes replacement conditions.
  */
-import { matchesPattern } from '../../../../custody/aws/evaluate/selection.ts';
+import { matchesPattern } from '../../../../client-tools/aws-report/evaluate/selection.ts';
 import { conditionKeyGaps } from '../../../../policy/condition-key-gaps.ts';
 import type { Translation } from './names.ts';
 

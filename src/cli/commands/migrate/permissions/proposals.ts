@@ -9,7 +9,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { isObject } from '../../../../base/text/json.ts';
 import { printableJson } from '../../../../base/text/printable.ts';
-import { parseJson } from '../../../../custody/aws/collect/fields.ts';
+import { parseJson } from '../../../../client-tools/aws-report/collect/fields.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { digestOf, type PolicyJson } from '../items.ts';
 import { PLACEHOLDER } from './conditions.ts';

@@ -3,7 +3,7 @@
  * be migrated, such as replication.
  */
 import type { S3 } from '@aws-sdk/client-s3';
-import { errorName } from '../../../../custody/aws/collect/recording.ts';
+import { errorName } from '../../../../client-tools/aws-report/collect/recording.ts';
 import { describeError, ignoring, statusOf, throwIfFatal } from '../errors.ts';
 import { ABSENT, digestOf, type Item, toTags } from '../items.ts';
 import type { Candidate } from '../selection.ts';

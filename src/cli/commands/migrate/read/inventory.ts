@@ -2,7 +2,7 @@
 
 import type { KeyMetadata } from '@aws-sdk/client-kms';
 import { isObject } from '../../../../base/text/json.ts';
-import { errorName } from '../../../../custody/aws/collect/recording.ts';
+import { errorName } from '../../../../client-tools/aws-report/collect/recording.ts';
 import { describeError, throwIfFatal } from '../errors.ts';
 import type { Item, PolicyJson } from '../items.ts';
 

@@ -3,7 +3,7 @@
  * are not migrated, so the user must accept that principals may have more permissions at the destination.
  */
 import type { Organizations } from '@aws-sdk/client-organizations';
-import { errorName } from '../../../../custody/aws/collect/recording.ts';
+import { errorName } from '../../../../client-tools/aws-report/collect/recording.ts';
 import { type Decision, newDecision } from '../decisions.ts';
 import { throwIfFatal } from '../errors.ts';
 import type { Source } from '../sides.ts';
