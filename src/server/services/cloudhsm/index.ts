@@ -79,7 +79,15 @@ export {
 } from './cluster.ts';
 export { clusterIdIn } from './ids.ts';
 export type { ClusterImage, ImageRepository, StoredImage } from './images/image.ts';
-export { declareHsmMachine } from './machines/declare.ts';
+export { declareHsmMachine } from './machine-operations/declare.ts';
+export {
+  addHsmMachine,
+  listHsmMachines,
+  type MachineParts,
+  markHsmMachineLost,
+  removeHsmMachine,
+} from './machine-operations/manage.ts';
+export { describeKeyBackup, getHsmImage, markHsmLost, restoreHsm } from './machine-operations/recovery.ts';
 export {
   isTenantMachine,
   type MachineProvider,
@@ -87,14 +95,6 @@ export {
   type TenantMachine,
   tenantMachineTable,
 } from './machines/machine.ts';
-export {
-  addHsmMachine,
-  listHsmMachines,
-  type MachineParts,
-  markHsmMachineLost,
-  removeHsmMachine,
-} from './machines/operations.ts';
-export { describeKeyBackup, getHsmImage, markHsmLost, restoreHsm } from './machines/recovery.ts';
 export { machinesOfClusters, registeredHsmHosts, registeredTenantMachines } from './machines/register.ts';
 export type { ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { deviceStates } from './operator/hsm-inventory.ts';

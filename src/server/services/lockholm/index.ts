@@ -43,9 +43,9 @@ import { getRootRecipient, putRootRecipient } from './root-recipient.ts';
 import { createSignInLink, endConsoleSession, redeemSignInLink } from './sign-in.ts';
 import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 
-export { ownSignIn } from './people/own-sign-in.ts';
+export { findExternalPermissions } from './access-review/external-permissions.ts';
+export { ownSignIn } from './access-review/own-sign-in.ts';
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
-export { findExternalPermissions } from './theft/external-permissions.ts';
 export { findStolenProxyCredentials } from './theft/stolen-credentials.ts';
 export { canRotateStolenMaterial } from './theft/stolen-keys.ts';
 

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { MIB } from '../../../../src/base/lru-cache.ts';
 import type { BackupState } from '../../../../src/server/durability/backup/write/backup.ts';
 import { BulkSpace } from '../../../../src/server/durability/backup/write/bulk-space.ts';
-import { claimingBody } from '../../../../src/server/services/s3/model/storage/bulk-work.ts';
+import { claimingBody } from '../../../../src/server/services/s3/model/writing/bulk-work.ts';
 
 function setUp(bytes: number) {
   const clock = { time: 10_000, now: () => clock.time };

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
 import { OWN_HARDWARE } from '../../../../src/custody/jurisdictions.ts';
-import { declareHsmMachine } from '../../../../src/server/services/cloudhsm/machines/declare.ts';
+import { declareHsmMachine } from '../../../../src/server/services/cloudhsm/machine-operations/declare.ts';
 import { tenantMachineTable } from '../../../../src/server/services/cloudhsm/machines/machine.ts';
 import { newCall } from '../../../support/calls.ts';
 import { overwriteRow } from '../../../support/rows.ts';

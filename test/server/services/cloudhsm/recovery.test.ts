@@ -9,7 +9,7 @@ import {
   getHsmImage,
   markHsmLost,
   restoreHsm,
-} from '../../../../src/server/services/cloudhsm/machines/recovery.ts';
+} from '../../../../src/server/services/cloudhsm/machine-operations/recovery.ts';
 import { createHsm } from '../../../../src/server/services/cloudhsm/operations/create-hsm.ts';
 import { markHsmHostLost } from '../../../../src/server/services/cloudhsm/operator/mark-hsm-host-lost.ts';
 import { MAX_HSMS } from '../../../../src/server/services/cloudhsm/rules/new-cluster.ts';

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { runLifecycles } from '../../../../src/server/services/s3/model/lifecycle/lifecycle-runner.ts';
 import { dropEndedParts } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
-import { scanContent } from '../../../../src/server/services/s3/model/storage/content-rows.ts';
+import { scanContent } from '../../../../src/server/services/s3/model/versions/content-rows.ts';
 import { versionAt } from '../../../../src/server/services/s3/model/versions/version-rows.ts';
 import { element } from '../../../support/any-service.ts';
 import { damageRow } from '../../../support/rows.ts';

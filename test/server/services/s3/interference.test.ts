@@ -11,8 +11,8 @@ import { runLifecycles } from '../../../../src/server/services/s3/model/lifecycl
 import { startUploadExpiry } from '../../../../src/server/services/s3/model/multipart/abandoned-uploads.ts';
 import { partTable } from '../../../../src/server/services/s3/model/multipart/upload-rows.ts';
 import { getBucket } from '../../../../src/server/services/s3/model/rows.ts';
-import { writeObject } from '../../../../src/server/services/s3/model/storage/write.ts';
 import { openObject, useObject } from '../../../../src/server/services/s3/model/stored-object.ts';
+import { writeObject } from '../../../../src/server/services/s3/model/writing/write.ts';
 import { completeMultipartUpload } from '../../../../src/server/services/s3/operations/complete-multipart-upload.ts';
 import { internalRequest } from '../../../../src/server/services/s3/requests/internal-request.ts';
 import { element } from '../../../support/any-service.ts';

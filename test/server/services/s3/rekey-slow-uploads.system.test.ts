@@ -1,7 +1,7 @@
 /** An upload that begins before a rekey and ends after it must not be stored under the old key. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { MAX_MOVES } from '../../../../src/server/services/s3/model/rekey/superseded-write.ts';
+import { MAX_MOVES } from '../../../../src/server/services/s3/model/objects/superseded-write.ts';
 import { anyCaller, element, succeeded } from '../../../support/any-service.ts';
 import { startServer } from '../../../support/server.ts';
 import { s3Caller } from './s3-raw.ts';

@@ -23,9 +23,9 @@ import { TokenBucket } from '../../../../base/scheduling/token-bucket.ts';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import { BACKUP_PART_SIZE } from '../../../../keys/hsm-host/backup-files.ts';
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
-import { changesOf } from '../cluster/changes.ts';
 import { type ClusterRecord, locationOf } from '../cluster.ts';
 import { newId } from '../ids.ts';
+import { changesOf } from './changes.ts';
 import {
   type ClusterImage,
   hasChanges,

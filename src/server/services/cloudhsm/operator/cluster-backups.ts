@@ -15,8 +15,8 @@ import { keyTable } from '../../kms/index.ts';
 import type { BackupRecord } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { backUpNow, backupProblem } from '../cluster/back-up-now.ts';
-import { changesOf } from '../cluster/changes.ts';
 import type { ClusterRecord } from '../cluster.ts';
+import { changesOf } from '../images/changes.ts';
 import type { ClusterImage } from '../images/image.ts';
 
 /** The state of one cluster's keys and of its newest backup. */

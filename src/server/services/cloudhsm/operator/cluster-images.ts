@@ -22,7 +22,6 @@ import { joinChanges } from '../../../platform/database/table.ts';
 import { hsmBackupTable } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { backupProblem } from '../cluster/back-up-now.ts';
-import { changesOf } from '../cluster/changes.ts';
 import {
   carryOutPlan,
   findPlan,
@@ -32,6 +31,7 @@ import {
 } from '../cluster/restore-plan.ts';
 import { type ClusterRecord, clusterTable } from '../cluster.ts';
 import { newId } from '../ids.ts';
+import { changesOf } from '../images/changes.ts';
 import type { ClusterImage, ImageRepository } from '../images/image.ts';
 import { SpareImages } from '../images/spare-images.ts';
 

@@ -15,8 +15,8 @@ import { parsePolicy } from '../../../../policy/document.ts';
 import { entityArn, userOrRoleTable, userTable } from '../../../platform/auth/directory/entity.ts';
 import { ignoreDamage } from '../../../platform/database/damage.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
+import { accountOfPrincipal, rolesOf } from '../access-review/external-permissions.ts';
 import type { Parts } from '../operation.ts';
-import { accountOfPrincipal, rolesOf } from '../theft/external-permissions.ts';
 import { type LongTermKey, originOf } from './long-term-keys.ts';
 
 export const REMAINING_SESSIONS: TheftItem = {

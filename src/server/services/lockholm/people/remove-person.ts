@@ -19,9 +19,10 @@ import { ignoreDamage } from '../../../platform/database/damage.ts';
 import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { operationsOf, type ServiceCall } from '../../../platform/service/operation.ts';
+import { findExternalPermissions, findUnconfirmedRecipient } from '../access-review/external-permissions.ts';
+import { ownSignIn } from '../access-review/own-sign-in.ts';
 import { withIamPermission } from '../iam-permission.ts';
 import type { Parts } from '../operation.ts';
-import { findExternalPermissions, findUnconfirmedRecipient } from '../theft/external-permissions.ts';
 import { summaryOf } from './list-people.ts';
 import {
   authorizeRevocation,
@@ -30,7 +31,6 @@ import {
   type LongTermKey,
   originOf,
 } from './long-term-keys.ts';
-import { ownSignIn } from './own-sign-in.ts';
 import { describeOtherKeys, findInternalTrust, REMAINING_SESSIONS } from './remaining-access.ts';
 
 type RemovalParts = Pick<Parts, 'rows' | 'guard' | 'live' | 'lastUse' | 'authorizer'>;

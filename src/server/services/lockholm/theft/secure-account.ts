@@ -32,15 +32,15 @@ import { getRules } from '../../../platform/service/custodians/rules.ts';
 import { operationsOf, type ServiceCall } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import { arnOf, keyTable, regionsOf } from '../../kms/index.ts';
-import type { Parts } from '../operation.ts';
-import { ownSignIn } from '../people/own-sign-in.ts';
 import {
   accountOfPrincipal,
   digestOfPermissions,
   type ExternalPermission,
   findExternalPermissions,
   findUnconfirmedRecipient,
-} from './external-permissions.ts';
+} from '../access-review/external-permissions.ts';
+import { ownSignIn } from '../access-review/own-sign-in.ts';
+import type { Parts } from '../operation.ts';
 import { describeForAudit, planDeletion } from './stolen-credentials.ts';
 import { canRotateStolenMaterial } from './stolen-keys.ts';
 

@@ -27,12 +27,12 @@ import {
   parsePartNumber,
   uploadMetadata,
 } from '../model/multipart/uploads.ts';
+import { putRow } from '../model/objects/put-row.ts';
 import { getObject, type ObjectRow } from '../model/rows.ts';
 import type { S3, S3Call, S3Target } from '../model/s3.ts';
 import { readStoredChecksums } from '../model/stored-checksums.ts';
 import { openMetadata } from '../model/stored-object.ts';
 import { predictVersion } from '../model/versions/predict-version.ts';
-import { putRow } from '../model/versions/put-row.ts';
 import { operation, type S3Answer } from '../operation.ts';
 import { putVersionReply } from './shared/object-read.ts';
 

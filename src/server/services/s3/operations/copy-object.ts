@@ -14,13 +14,13 @@ import {
 } from '../model/encryption.ts';
 import { expirationReply } from '../model/lifecycle/expiry.ts';
 import { checkLockable, lockActions, lockHeaders, requestedLock } from '../model/lock.ts';
+import { existsBefore, putRow } from '../model/objects/put-row.ts';
 import type { ObjectLock } from '../model/rows.ts';
 import type { S3Target } from '../model/s3.ts';
-import { bodyOf, etagOf, writeObject } from '../model/storage/write.ts';
 import type { ObjectWithMetadata } from '../model/stored-object.ts';
 import { parseTagHeader, TAGGING, type Tags, tagActions } from '../model/tags.ts';
 import { predictVersion } from '../model/versions/predict-version.ts';
-import { existsBefore, putRow } from '../model/versions/put-row.ts';
+import { bodyOf, etagOf, writeObject } from '../model/writing/write.ts';
 import { operation } from '../operation.ts';
 import {
   type CopySource,

@@ -20,9 +20,9 @@ import { newUploadId } from '../model/multipart/upload-ids.ts';
 import { type UploadChecksum, type UploadRow, uploadTable } from '../model/multipart/upload-rows.ts';
 import { uploadRowId } from '../model/multipart/uploads.ts';
 import { bindingOf, bucketTable, type ObjectLock, objectRowId, objectTable } from '../model/rows.ts';
-import { createObjectKey } from '../model/storage/write.ts';
 import { bucketKeyOf } from '../model/stored-object.ts';
 import { TAGGING, tagActions } from '../model/tags.ts';
+import { createObjectKey } from '../model/writing/write.ts';
 import { operation } from '../operation.ts';
 import { type KeptHeaders, keptHeaders, storageClasses } from './shared/headers.ts';
 

@@ -16,7 +16,7 @@ import {
   sourceVersionAudit,
   sourceVersionHeaders,
 } from '../model/migration/source-version.ts';
-import { copyMarker, type Removal, removeCopy, removeObjects } from '../model/versions/remove.ts';
+import { copyMarker, type Removal, removeCopy, removeObjects } from '../model/objects/remove.ts';
 import { operation } from '../operation.ts';
 import { requestedVersion } from './shared/object-read.ts';
 

@@ -12,7 +12,7 @@ import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { conditionActions, parseSize, parseTime } from '../model/conditions.ts';
 import { BYPASS_ACTION, bypassHeaders, checkBypassable, wantsBypass } from '../model/lock.ts';
 import { checkKey } from '../model/names.ts';
-import { type Removal, removeObjects } from '../model/versions/remove.ts';
+import { type Removal, removeObjects } from '../model/objects/remove.ts';
 import { isVersionId } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
 

@@ -20,12 +20,12 @@ import {
   sourceVersionAudit,
   sourceVersionHeaders,
 } from '../model/migration/source-version.ts';
+import { existsBefore, putRow } from '../model/objects/put-row.ts';
 import type { ObjectLock } from '../model/rows.ts';
-import { bulkHeaders, claimingBody } from '../model/storage/bulk-work.ts';
-import { etagOf, writeObject } from '../model/storage/write.ts';
 import { TAGGING, tagActions } from '../model/tags.ts';
-import { existsBefore, putRow } from '../model/versions/put-row.ts';
 import { VersionChange } from '../model/versions/version-change.ts';
+import { bulkHeaders, claimingBody } from '../model/writing/bulk-work.ts';
+import { etagOf, writeObject } from '../model/writing/write.ts';
 import { operation } from '../operation.ts';
 import { type KeptHeaders, keptHeaders, storageClasses } from './shared/headers.ts';
 import { putVersionReply } from './shared/object-read.ts';

@@ -12,9 +12,9 @@ import { accessDenied, invalidArgument } from '../errors.ts';
 import { lostRaceError } from '../model/early-reply.ts';
 import { checkKmsSignature, encryptionConditions, encryptionContextWithArn } from '../model/encryption.ts';
 import { bucketArn, objectArn } from '../model/names.ts';
+import { withPass } from '../model/objects/superseded-write.ts';
 import { Obstacle, type Outcome, type Result } from '../model/rekey/obstacle.ts';
 import type { Rekey } from '../model/rekey/planner.ts';
-import { withPass } from '../model/rekey/superseded-write.ts';
 import { rekeyUploads } from '../model/rekey/uploads.ts';
 import { estimateVersions, rekeyVersions } from '../model/rekey/versions.ts';
 import { type BucketEncryption, bucketTable } from '../model/rows.ts';
@@ -122,7 +122,7 @@ async function rekeyPage(rekey: Rekey, position: Position): Promise<Page> {
 
 /**
  * Records the pass in the bucket's database row, where writes in progress will see it
- * (model/rekey/superseded-write.ts). If the whole bucket moves to a key, the same commit makes that key the
+ * (model/objects/superseded-write.ts). If the whole bucket moves to a key, the same commit makes that key the
  * default, so that new objects use it too.
  *
  * @returns The key's ARN, if the default has changed.

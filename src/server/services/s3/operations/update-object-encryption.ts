@@ -7,9 +7,9 @@ import { inheritKeys, recordMaterial, recordSource } from '../model/earlier-keys
 import { isLocked } from '../model/lock.ts';
 import type { ObjectRow, StoredBucket, StoredObject } from '../model/rows.ts';
 import type { S3 } from '../model/s3.ts';
-import { wrapUnderKms } from '../model/storage/write.ts';
 import { openMetadata, openObjectKey } from '../model/stored-object.ts';
 import { changeObject } from '../model/versions/version-change.ts';
+import { wrapUnderKms } from '../model/writing/write.ts';
 import { operation } from '../operation.ts';
 import { requestedVersion } from './shared/object-read.ts';
 

@@ -7,7 +7,7 @@ import { recordMaterial } from '../model/earlier-keys.ts';
 import { encryptionReply } from '../model/encryption.ts';
 import { putPart } from '../model/multipart/put-part.ts';
 import { openUpload, parsePartNumber, requireUpload } from '../model/multipart/uploads.ts';
-import { bodyOf } from '../model/storage/write.ts';
+import { bodyOf } from '../model/writing/write.ts';
 import { operation } from '../operation.ts';
 import {
   type CopySource,

@@ -9,7 +9,7 @@ import { requireDigest } from '../model/lock.ts';
 import { putPart } from '../model/multipart/put-part.ts';
 import type { StoredUpload } from '../model/multipart/upload-rows.ts';
 import { openUpload, parsePartNumber, requireUpload } from '../model/multipart/uploads.ts';
-import { bulkHeaders, claimingBody } from '../model/storage/bulk-work.ts';
+import { bulkHeaders, claimingBody } from '../model/writing/bulk-work.ts';
 import { operation } from '../operation.ts';
 
 interface Input {

@@ -16,8 +16,8 @@ import { badDigest, entityTooSmall, invalidPart, invalidRequest } from '../../er
 import { digestsFor, wrongChecksum } from '../body-checksums.ts';
 import { bindingOf, type ObjectParts, type StoredBucket } from '../rows.ts';
 import type { S3 } from '../s3.ts';
-import { type Body, type SealedContent, type WrittenContent, writeSealed } from '../storage/write.ts';
 import { bucketKeyOf } from '../stored-object.ts';
+import { type Body, type SealedContent, type WrittenContent, writeSealed } from '../writing/write.ts';
 import { combineCrcs } from './crc-combine.ts';
 import {
   partTable,

@@ -12,7 +12,7 @@ import { type BodyChecks, digestsFor } from '../body-checksums.ts';
 import { lostRaceError } from '../early-reply.ts';
 import { bindingOf, type CopiedFrom } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
-import { type Body, etagOf, reserveSpace, writeSealed } from '../storage/write.ts';
+import { type Body, etagOf, reserveSpace, writeSealed } from '../writing/write.ts';
 import { type PartRow, partTable, type StoredUpload, uploadTable } from './upload-rows.ts';
 import { hasOwnMetadataKey, keptAlgorithm, ownMetadataKey, partRowId, requireUpload } from './uploads.ts';
 

@@ -16,6 +16,7 @@ import { ObjectReader } from '../../envelope/reader.ts';
 import { digestsFor } from '../body-checksums.ts';
 import { type WrittenPartList, writePartList } from '../multipart/join-parts.ts';
 import { bindingOf, type ObjectRow } from '../rows.ts';
+import { openKey } from '../stored-object.ts';
 import {
   bodyOf,
   createObjectKey,
@@ -23,8 +24,7 @@ import {
   reserveSpace,
   type SealedContent,
   writeSealed,
-} from '../storage/write.ts';
-import { openKey } from '../stored-object.ts';
+} from '../writing/write.ts';
 import type { Candidate, Destination, Rekey } from './planner.ts';
 
 /** The old and the new key of a version or an upload. */

@@ -33,8 +33,8 @@ import {
   uploadMetadata,
 } from '../multipart/uploads.ts';
 import { bindingOf } from '../rows.ts';
-import { requireBackupSpace } from '../storage/bulk-work.ts';
 import { bucketKeyOf } from '../stored-object.ts';
+import { requireBackupSpace } from '../writing/bulk-work.ts';
 import { commitReplacements } from './commit.ts';
 import { NewContent, type ObjectKeyPair } from './new-content.ts';
 import { type Outcome, type Result, toObstacle } from './obstacle.ts';

@@ -15,8 +15,8 @@ import { hasRows } from '../../../../platform/database/scan-all.ts';
 import type { ObjectFiles } from '../../content/files.ts';
 import type { Packs } from '../../content/packs.ts';
 import { s3RootTable } from '../../envelope/s3-root.ts';
+import type { ContentRow } from '../versions/content-rows.ts';
 import { contentTables, isObject } from '../versions/version-rows.ts';
-import type { ContentRow } from './content-rows.ts';
 
 /** The number of objects per database table whose files are checked. */
 const ROWS_PER_TABLE = 10;

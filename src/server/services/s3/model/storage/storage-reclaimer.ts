@@ -18,7 +18,7 @@ import { PACK_BYTES, type Packs } from '../../content/packs.ts';
 import type { ContentStore } from '../../content/store.ts';
 import { UsedBlocks } from '../../content/used-blocks.ts';
 import type { ObjectRow, StoredBucket } from '../rows.ts';
-import { scanContent } from './content-rows.ts';
+import { scanContent } from '../versions/content-rows.ts';
 import { missingFile } from './folder-checks.ts';
 
 /** The minimum number of unreferenced bytes in packs that triggers a compaction. */

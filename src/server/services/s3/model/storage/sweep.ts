@@ -14,7 +14,7 @@ import type { Rows } from '../../../../platform/database/rows-contract.ts';
 import { type ObjectFiles, shardOf } from '../../content/files.ts';
 import type { Packs } from '../../content/packs.ts';
 import { partTable } from '../multipart/upload-rows.ts';
-import { type NamedContent, scanContent } from './content-rows.ts';
+import { type NamedContent, scanContent } from '../versions/content-rows.ts';
 import { missingFile } from './folder-checks.ts';
 import type { StorageReclaimer } from './storage-reclaimer.ts';
 

@@ -24,8 +24,8 @@ import {
   type StoredObject,
 } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
-import type { NamedContent } from '../storage/content-rows.ts';
 import { contentsOf, requireObject } from '../stored-object.ts';
+import type { NamedContent } from './content-rows.ts';
 import { newestVersion } from './find-version.ts';
 import {
   isMarker,

@@ -19,7 +19,6 @@ import { prepareCopy } from '../migration/copy-marks.ts';
 import type { SourceVersion } from '../migration/source-version.ts';
 import type { Joined } from '../multipart/join-parts.ts';
 import { partTable, uploadTable } from '../multipart/upload-rows.ts';
-import { checkNotSuperseded } from '../rekey/superseded-write.ts';
 import {
   attributesOf,
   bindingOf,
@@ -32,10 +31,11 @@ import {
   type StoredObject,
 } from '../rows.ts';
 import type { S3, S3Call, S3Target } from '../s3.ts';
-import { discard, type WrittenContent } from '../storage/write.ts';
 import { bucketKeyOf, openMetadata } from '../stored-object.ts';
-import { commitVersions, VersionChange } from './version-change.ts';
-import { versionIdOf } from './version-rows.ts';
+import { commitVersions, VersionChange } from '../versions/version-change.ts';
+import { versionIdOf } from '../versions/version-rows.ts';
+import { discard, type WrittenContent } from '../writing/write.ts';
+import { checkNotSuperseded } from './superseded-write.ts';
 
 export interface ObjectToPut {
   /** The stored content and its wrapped encryption key. */

@@ -10,9 +10,15 @@ import type { SourceVersion } from '../migration/source-version.ts';
 import { lastModifiedOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
 import { openMetadata } from '../stored-object.ts';
-import { findVersion } from './find-version.ts';
-import { commitVersions, VersionChange } from './version-change.ts';
-import { isMarker, isObject, NULL_VERSION, type StoredVersion, versionIdOf } from './version-rows.ts';
+import { findVersion } from '../versions/find-version.ts';
+import { commitVersions, VersionChange } from '../versions/version-change.ts';
+import {
+  isMarker,
+  isObject,
+  NULL_VERSION,
+  type StoredVersion,
+  versionIdOf,
+} from '../versions/version-rows.ts';
 
 export interface Removal extends DeleteConditions {
   readonly key: string;

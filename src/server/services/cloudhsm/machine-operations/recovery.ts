@@ -21,11 +21,11 @@ import { type ClusterRecord, type HsmRecord, putCluster, type StoredCluster } fr
 import { requireCluster } from '../clusters.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
 import type { StoredImage } from '../images/image.ts';
+import { isTenantMachine } from '../machines/machine.ts';
 import { addHsm } from '../operations/create-hsm.ts';
 import { clusterResource } from '../resources.ts';
 import { machineProblem, requireBackupAt } from '../rules/machine.ts';
-import { isTenantMachine } from './machine.ts';
-import type { MachineParts } from './operations.ts';
+import type { MachineParts } from './manage.ts';
 
 const operation = operationsOf<typeof model, MachineParts>();
 /** The most bytes of an image that one GetHsmImage call returns. */

@@ -9,8 +9,8 @@ import { accessDenied, ServiceError, validationError } from '../../../../base/er
 import { OWN_HARDWARE, parseJurisdiction, unknownJurisdiction } from '../../../../custody/jurisdictions.ts';
 import { operationsOf } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
-import { type MachineProvider, tenantMachineTable } from './machine.ts';
-import type { MachineParts } from './operations.ts';
+import { type MachineProvider, tenantMachineTable } from '../machines/machine.ts';
+import type { MachineParts } from './manage.ts';
 
 /** The most hosting providers that a machine can have had. All of them stay on record. */
 const MAX_PROVIDERS = 8;

@@ -12,7 +12,7 @@ import { parsePolicy, type Statement } from '../../../../policy/document.ts';
 import { peopleLimitsOf } from '../../../../policy/sso-trust.ts';
 import { isSameName } from '../../../platform/auth/person-search.ts';
 import type { SignInSettings } from '../../../platform/service/platform.ts';
-import type { OwnSignIn, SignInUse } from '../theft/external-permissions.ts';
+import type { OwnSignIn, SignInUse } from './external-permissions.ts';
 
 /** The settings that identify the company's SSO provider. */
 type SignInNames = Pick<SignInSettings, 'signIn' | 'signInClient' | 'signInClaim'>;

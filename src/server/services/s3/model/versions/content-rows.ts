@@ -6,7 +6,7 @@ import type { CountedSnapshot } from '../../../../platform/database/deletion-gua
 import type { Stored } from '../../../../platform/database/rows-contract.ts';
 import type { Table } from '../../../../platform/database/table.ts';
 import { type ObjectRow, objectTable } from '../rows.ts';
-import { contentTables, isObject, keyOfVersion, type VersionRow } from '../versions/version-rows.ts';
+import { contentTables, isObject, keyOfVersion, type VersionRow } from './version-rows.ts';
 
 export interface NamedContent {
   readonly bucket: string;

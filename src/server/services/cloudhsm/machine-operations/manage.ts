@@ -18,8 +18,7 @@ import type { CloudHsm } from '../cloudhsm.ts';
 import { markHsmsLost } from '../cluster/mark-lost.ts';
 import { type ClusterRecord, clusterTable, type HsmRecord, membersOf } from '../cluster.ts';
 import { hsmLimitTable } from '../clusters.ts';
-import type { ClusterBackups } from '../operator/cluster-backups.ts';
-import type { MachineConnections } from './connections.ts';
+import type { MachineConnections } from '../machines/connections.ts';
 import {
   bindingOf,
   isAllowedAddress,
@@ -28,7 +27,8 @@ import {
   presentProvider,
   type TenantMachine,
   tenantMachineTable,
-} from './machine.ts';
+} from '../machines/machine.ts';
+import type { ClusterBackups } from '../operator/cluster-backups.ts';
 
 export interface MachineParts {
   readonly rows: Rows;

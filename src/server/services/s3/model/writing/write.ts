@@ -1,7 +1,7 @@
 /**
  * The write path for object content: generates and wraps an object key, then encrypts and stores the body
  * while verifying its digests. The content is not visible until a database row refers to it
- * (../versions/put-row.ts).
+ * (../objects/put-row.ts).
  *
  * A small object is appended to a *pack*, a file that many objects share. "Sealed" means encrypted, and `key`
  * is an object's name, whereas `objectKey` is its encryption key.
