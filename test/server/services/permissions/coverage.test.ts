@@ -11,7 +11,13 @@ import { table } from './table.ts';
 const SERVICES = 'src/server/services/';
 
 /** The files that build the targets of all operations of a service, from members of their declarations. */
-const ADAPTERS = ['iam/operation.ts', 'kms/behaviour.ts', 'kms/handler.ts', 's3/behaviour.ts'];
+const ADAPTERS = [
+  'iam/operation.ts',
+  'kms/behaviour.ts',
+  'kms/handler.ts',
+  's3/behaviour.ts',
+  's3/requests/permissions.ts',
+];
 
 /** The other files whose checks belong to no operation, each with the reason. */
 const OUTSIDE_OPERATIONS: Readonly<Record<string, string>> = {
