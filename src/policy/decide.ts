@@ -72,30 +72,41 @@ const allowedBy = (...by: Allowance[]): Decision => ({ outcome: 'allowed', by })
 export function decide(request: AccessRequest, subject: PolicySubject, policies: Policies): Decision {
   if (isDenied(request, policies)) return EXPLICIT_DENY;
   if (!everyLevelAllows(policies.rcp, request)) return implicitDeny('rcp');
-  const { account, isRoot } = request.principal;
+  const { account } = request.principal;
   const resourceAllowance = findResourceAllowance(request, policies);
   // Services and anonymous callers have no account, and so no policies of their own.
   if (account === undefined)
     return resourceAllowance?.match === 'caller' ? allowedBy(resourceAllowance) : implicitDeny('resource');
   if (!everyLevelAllows(policies.scp, request)) return implicitDeny('scp');
-  const sameAccount = account === subject.resourceAccount;
-  if (sameAccount && resourceAllowance?.match === 'caller') return allowedBy(resourceAllowance);
-  if (
-    resourceAllowance === undefined &&
-    (!sameAccount || (subject.policyIsRequired && policies.resource !== undefined))
-  )
-    return implicitDeny('resource');
-  const isGrantedToSource = sameAccount && resourceAllowance?.match === 'source';
-  const identityStatement =
-    isGrantedToSource || isRoot ? undefined : findAllowStatement(policies.identity, request);
-  if (!isGrantedToSource && !isRoot && identityStatement === undefined) return implicitDeny('identity');
-  for (const kind of ['boundary', 'session'] as const)
-    if (policies[kind] !== undefined && findAllowStatement(policies[kind], request) === undefined)
-      return implicitDeny(kind);
-  const by: Allowance[] =
-    identityStatement === undefined ? [] : [{ kind: 'identity', statement: identityStatement }];
+  const isSameAccount = account === subject.resourceAccount;
+  if (isSameAccount && resourceAllowance?.match === 'caller') return allowedBy(resourceAllowance);
+  const needsResourceAllowance =
+    !isSameAccount || (subject.policyIsRequired && policies.resource !== undefined);
+  if (needsResourceAllowance && resourceAllowance === undefined) return implicitDeny('resource');
+  return decideByCallerPolicies(request, policies, resourceAllowance, isSameAccount);
+}
+
+/** Completes `decide` with the caller's identity-based policies, permissions boundary and session policies. */
+function decideByCallerPolicies(
+  request: AccessRequest,
+  { identity, boundary, session }: Policies,
+  resourceAllowance: ResourceAllowance | undefined,
+  isSameAccount: boolean,
+): Decision {
+  const isGrantedToSource = isSameAccount && resourceAllowance?.match === 'source';
+  const needsIdentityPolicy = !isGrantedToSource && !request.principal.isRoot;
+  const statement = needsIdentityPolicy ? findAllowStatement(identity, request) : undefined;
+  if (needsIdentityPolicy && statement === undefined) return implicitDeny('identity');
+  if (!isWithinLimit(boundary, request)) return implicitDeny('boundary');
+  if (!isWithinLimit(session, request)) return implicitDeny('session');
+  const by: Allowance[] = statement === undefined ? [] : [{ kind: 'identity', statement }];
   if (resourceAllowance !== undefined) by.push(resourceAllowance);
   return { outcome: 'allowed', by };
+}
+
+/** Whether policies that can only restrict access either do not apply or allow the request. */
+function isWithinLimit(limit: readonly CompiledPolicy[] | undefined, request: AccessRequest): boolean {
+  return limit === undefined || findAllowStatement(limit, request) !== undefined;
 }
 
 function isDenied(request: AccessRequest, policies: Policies): boolean {

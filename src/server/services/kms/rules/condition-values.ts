@@ -125,6 +125,8 @@ export interface ConditionSource {
   readonly constraints?: GrantConstraints | undefined;
 }
 
+type ConditionCall = Pick<Call, 'account' | 'operation' | 'time'>;
+
 /**
  * Returns the look-up function for lower-case condition keys. The `ConditionSource` is empty for operations
  * without a KMS key.
@@ -132,8 +134,8 @@ export interface ConditionSource {
 export function conditionValues(
   conditions: ConditionMembers = {},
   input: Input,
-  { key, newKey, alias, staysUnderKey, constraints: ofGrant }: ConditionSource,
-  call: Pick<Call, 'account' | 'operation' | 'time'>,
+  source: ConditionSource,
+  call: ConditionCall,
   kms: Kms,
 ): NonNullable<Target['conditions']> {
   // A policy can test thousands of condition keys, so these are computed once.
@@ -143,37 +145,81 @@ export function conditionValues(
     // Few policies test a condition key, so this work is deferred until one does.
     members ??= new Map(Object.entries(conditions).map(([name, member]) => [name.toLowerCase(), member]));
     const member = members.get(asked);
-    const constraints = ofGrant ?? ((input.Constraints ?? {}) as GrantConstraints);
-    // Policies give this time in seconds, whereas decoded inputs have milliseconds.
-    if (member === 'ValidTo' && typeof input.ValidTo === 'number')
-      return one(Math.floor(input.ValidTo / 1000));
-    if (member !== undefined) return one(input[member]) ?? defaults.get(asked);
+    if (member !== undefined) return memberValues(member, input) ?? defaults.get(asked);
     if (asked.startsWith('kms:encryptioncontext')) {
-      context ??= encryptionContext(input, members, constraints);
-      if (asked === 'kms:encryptioncontextkeys') return tagKeys(context);
-      return asked.startsWith(CONTEXT) ? tagValues(context, asked.slice(CONTEXT.length)) : undefined;
+      context ??= encryptionContext(input, members, constraintsOf(input, source));
+      return contextValues(asked, context);
     }
     if (isMeasurement(asked) && input.Recipient !== undefined)
       return kms.recipients.measurement(input.Recipient as RecipientInfo, asked, call);
-    if (asked === 'kms:grantconstrainttype') return constraintTypes(constraints);
-    if (asked === 'kms:grantconstraintsourcearn') return one(constraints.SourceArn);
-    if (asked === 'kms:encryptionalgorithm' && MAKES_DATA_KEY.test(call.operation))
-      return defaults.get(asked);
-    if (asked === 'kms:requestalias') return one(alias);
-    if (asked === 'kms:reencryptonsamekey') return one(staysUnderKey);
-    if (asked.startsWith('aws:'))
-      return tagCondition(asked, {
-        resource: (key ?? newKey)?.tags,
-        added: input.Tags as readonly Tag[] | undefined,
-        removed: input.TagKeys as readonly string[] | undefined,
-      });
-    if (key === undefined) return newKey && keyValues.get(asked)?.(newKey);
-    if (asked === 'kms:trailingdayswithoutkeyusage')
-      return DISABLES_KEY.test(call.operation) ? idleDays(key, call.time, kms) : undefined;
-    if (asked === 'kms:resourcealiases') return aliasesOf(key, kms);
-    return keyValues.get(asked)?.(key);
+    if (asked.startsWith('aws:')) return tagConditionValues(asked, input, source);
+    return requestValues(asked, input, source, call) ?? kmsKeyValues(asked, source, call, kms);
   };
 }
+
+/** Returns the values of an input member, or undefined if the request omits the member. */
+function memberValues(member: string, input: Input): ConditionValues {
+  const value = input[member];
+  // Policies give this time in seconds, whereas decoded inputs have milliseconds.
+  if (member === 'ValidTo' && typeof value === 'number') return one(Math.floor(value / 1000));
+  return one(value);
+}
+
+/** Returns the values of `kms:EncryptionContextKeys` or `kms:EncryptionContext:<name>`. */
+function contextValues(asked: string, context: EncryptionContext): ConditionValues {
+  if (asked === 'kms:encryptioncontextkeys') return tagKeys(context);
+  return asked.startsWith(CONTEXT) ? tagValues(context, asked.slice(CONTEXT.length)) : undefined;
+}
+
+/** Returns the values of the global condition keys that test the tags of the KMS key or of the request. */
+function tagConditionValues(asked: string, input: Input, { key, newKey }: ConditionSource): ConditionValues {
+  return tagCondition(asked, {
+    resource: (key ?? newKey)?.tags,
+    added: input.Tags as readonly Tag[] | undefined,
+    removed: input.TagKeys as readonly string[] | undefined,
+  });
+}
+
+/** Returns the values of a condition key that describes the request, but is not mapped to an input member. */
+function requestValues(
+  asked: string,
+  input: Input,
+  source: ConditionSource,
+  call: ConditionCall,
+): ConditionValues {
+  switch (asked) {
+    case 'kms:grantconstrainttype':
+      return constraintTypes(constraintsOf(input, source));
+    case 'kms:grantconstraintsourcearn':
+      return one(constraintsOf(input, source).SourceArn);
+    case 'kms:encryptionalgorithm':
+      return MAKES_DATA_KEY.test(call.operation) ? defaults.get(asked) : undefined;
+    case 'kms:requestalias':
+      return one(source.alias);
+    case 'kms:reencryptonsamekey':
+      return one(source.staysUnderKey);
+    default:
+      return undefined;
+  }
+}
+
+/** Returns the values of a condition key that describes the KMS key that the request uses or would create. */
+function kmsKeyValues(
+  asked: string,
+  { key, newKey }: ConditionSource,
+  call: ConditionCall,
+  kms: Kms,
+): ConditionValues | Promise<ConditionValues> {
+  if (key === undefined) return newKey && keyValues.get(asked)?.(newKey);
+  if (asked === 'kms:trailingdayswithoutkeyusage')
+    return DISABLES_KEY.test(call.operation) ? idleDays(key, call.time, kms) : undefined;
+  if (asked === 'kms:resourcealiases') return aliasesOf(key, kms);
+  return keyValues.get(asked)?.(key);
+}
+
+/** Returns the constraints of the grant that the request retires or creates. */
+const constraintsOf = (input: Input, { constraints }: ConditionSource): GrantConstraints =>
+  constraints ?? ((input.Constraints ?? {}) as GrantConstraints);
 
 /**
  * Returns the encryption context for the condition keys `kms:EncryptionContext:<name>` and

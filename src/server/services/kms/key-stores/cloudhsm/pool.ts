@@ -103,9 +103,7 @@ export class StorePool {
       try {
         return await (this.#deviceQueue?.run(currentParty(), () => work(login)) ?? work(login));
       } catch (error) {
-        if (!(error instanceof HsmError && temporary.includes(error.code))) throw error;
-        // Do not retry: all HSMs of the cluster share the hardware HSM, so another member would be busy too.
-        if (error.code === 'busy' && this.#deviceQueue !== undefined) throw error;
+        if (!this.#canFailOver(error)) throw error;
         // Close the connection, unless the HSM answered `busy`, which shows that it is healthy.
         if (error.code !== 'busy') this.#drop(login);
         if (this.#closed) throw this.#failure();
@@ -121,6 +119,14 @@ export class StorePool {
     for (const member of this.#members.values()) member.close();
     this.#members.clear();
     this.#updateLogins();
+  }
+
+  /** Whether a call that failed with this error may succeed on another HSM. */
+  #canFailOver(error: unknown): error is HsmError {
+    if (!(error instanceof HsmError)) return false;
+    // Do not retry: all HSMs of the cluster share the hardware HSM, so another member would be busy too.
+    if (error.code === 'busy' && this.#deviceQueue !== undefined) return false;
+    return temporary.includes(error.code);
   }
 
   #choose(avoid: Login | undefined): Login | undefined {
