@@ -9,7 +9,7 @@
  * reveal which object keys exist.
  */
 
-import type { Operation, Target } from '../../../base/aws/call.ts';
+import type { Operation, Resolution, Target } from '../../../base/aws/call.ts';
 import type { StructureShape } from '../../../base/aws/shape.ts';
 import type { Model } from '../../../base/aws/shapes/operation-model.ts';
 import { ServiceError } from '../../../base/errors.ts';
@@ -34,19 +34,23 @@ import { ObjectReads } from './model/object-reads.ts';
 import { PinnedRows } from './model/pinned-rows.ts';
 import { getBucket, type StoredBucket } from './model/rows.ts';
 import type { CustomerKeys, S3, S3Call, S3Target } from './model/s3.ts';
-import { tagsOf } from './model/stored-object.ts';
 import type { S3Answer, S3Operation } from './operation.ts';
 import { operationTable } from './operation-table.ts';
 import { ACCOUNT_ID } from './operations/shared/account-operation.ts';
 import type { S3Request } from './operations/shared/request.ts';
-import { conditionsOf, withLock, withObject } from './requests/condition-keys.ts';
+import { type ConditionsOf, conditionsOf, withLock } from './requests/condition-keys.ts';
 import { checkBucketInHost } from './requests/host-checks.ts';
 import {
+  conditionsFor,
+  copySourceTarget,
+  createPermissionTest,
+  furtherTargets,
   isAllowed,
   knownMissing,
   listTarget,
   POLICY_ACTIONS,
   policyFor,
+  type RequestScope,
   refusedObjects,
 } from './requests/permissions.ts';
 import { migrationWriteTargets } from './requests/stated-targets.ts';
@@ -114,139 +118,8 @@ function behaviourOf(
 ): Pick<Operation<S3Input, unknown, Resolved>, keyof Behaviour> {
   return {
     ...(row.runsOnce && { runsOnce: true }),
-    async resolve(input, call) {
-      const s3 = {
-        objectReads: new ObjectReads(),
-        ...shared,
-        rows: new PinnedRows(shared.rows, shared.catchUp),
-      };
-      const { bucket, key } = input;
-      const resource = bucket === '' ? '*' : key === '' ? bucketArn(bucket) : objectArn(bucket, key);
-      if (resource !== '*') call.record.resources.push(resource);
-      // S3 Control operations (`on: 'account'`) name their account in a header.
-      const named = input.request.head.get(ACCOUNT_ID);
-      if (row.on === 'account' && named !== call.account) throw accessDenied('Access Denied');
-      if (row.on !== 'account')
-        await checkBucketInHost(input.request.head, { account: call.account, bucket }, shared);
-      const found =
-        bucket === '' || row.createsBucket ? undefined : await requireBucket(row, input, call as S3Call, s3);
-      const account = found?.value.account ?? call.account;
-      // A bucket policy cannot open the S3 Control API to anonymous callers or other accounts.
-      if (row.on === 'account' && (account !== named || call.caller.type === 'Anonymous'))
-        throw accessDenied('Access Denied');
-      const encryption = row.asked?.(input.input);
-      const choice = encryption && found && chooseEncryption(encryption, found, key, call as S3Call, s3);
-      const requestConditions = conditionsOf(
-        input.request,
-        async (header) => {
-          const upload = await findUpload(
-            { name: bucket, key },
-            input.request.query.get('uploadId') ?? '',
-            s3.rows,
-          );
-          return upload && headerIn(encryptionReply(upload.value), header);
-        },
-        () => ({
-          tags: row.tags?.(input.input),
-          bucketTags: row.bucketTags?.(input.input),
-          removedBucketTags: row.removedBucketTags?.(input.input),
-          location: row.location?.(input.input, call as S3Call),
-          kmsKey: choice?.requestedKey,
-          encryption: row.encryption?.(input.input),
-        }),
-      );
-      const conditions = withLock(requestConditions, row.lock?.(input.input), call.time);
-      const policy = found && (await policyFor(row, found, call.caller, s3));
-      const action = (input.request.query.has('versionId') && row.versionAction) || row.action;
-      const version = input.request.query.get('versionId');
-      const asked: ObjectName = { key, version };
-      const objectConditions = (name: string, object = asked) =>
-        withObject(conditions, name, object, async () => found && tagsOf(found, object, s3));
-      const target: Target = { action, resource, account, conditions: objectConditions(action), ...policy };
-      const may: S3Target['may'] = (wanted, object = asked) =>
-        isAllowed(
-          call as S3Call,
-          {
-            ...target,
-            action: wanted,
-            resource: object.key === '' ? resource : objectArn(bucket, object.key),
-            conditions: objectConditions(wanted, object),
-          },
-          s3,
-        );
-      const needed = (row.alsoNeeds?.(input.input) ?? []).map((other) => ({
-        ...target,
-        action: other,
-        conditions: objectConditions(other),
-      }));
-      const objects = row.objects?.(input.input);
-      if (objects !== undefined) {
-        const refused = await refusedObjects(row, objects, target, objectConditions, call as S3Call, s3);
-        // The objects were authorized individually, so the batch itself needs no permission.
-        const allowed: Target = { ...target, needsNoPermission: true };
-        return { resolved: { s3, bucket: found, from: undefined, refused, may }, targets: [allowed] };
-      }
-      const source = row.source?.(input.input);
-      if (source === undefined) {
-        const missing = found && (await knownMissing(row, asked, found, call as S3Call, s3));
-        const read: Target = missing ? { ...target, needsNoPermission: true } : target;
-        const write = { bucket: found, key, conditions, tags: encryption && (row.tags?.(input.input) ?? {}) };
-        // The extra permissions for headers that only migrations and retrievals from the backup send.
-        const stated = migrationWriteTargets(input.request.head, target, write, call, s3);
-        return {
-          resolved: { s3, bucket: found, from: undefined, choice, may, missing },
-          targets: [read, ...needed, ...(stated instanceof Promise ? await stated : stated)],
-        };
-      }
-      const from = await requireBucket({ ...row, anyRegion: true }, source, call as S3Call, s3);
-      const read = objectArn(source.bucket, source.key);
-      call.record.resources.push(read);
-      const reads = source.version === undefined ? 's3:GetObject' : 's3:GetObjectVersion';
-      const copied: Target = {
-        action: reads,
-        resource: read,
-        account: from.value.account,
-        conditions: withObject(conditions, reads, source, () => tagsOf(from, source, s3)),
-        ...(await policyFor(row, from, call.caller, s3)),
-      };
-      return {
-        resolved: {
-          s3,
-          bucket: found,
-          from,
-          choice,
-          may,
-          mayFrom: (wanted) => isAllowed(call as S3Call, { ...copied, action: wanted }, s3),
-        },
-        targets: [target, copied, ...needed],
-      };
-    },
-    async run({ bucket: name, key, request, input, customerKeys, early }, call, resolved) {
-      const { s3 } = resolved;
-      if (resolved.missing !== undefined || row.needsAllRows) s3.corruption.check(row, call.caller);
-      // The read was not authorized, so it must fail even if the object has been created since.
-      if (resolved.missing !== undefined) throw resolved.missing;
-      const { account = call.caller.account } = resolved.bucket?.value ?? {};
-      if (call.caller.account !== account && POLICY_ACTIONS.has(row.action)) throw methodNotAllowed();
-      const { bucket } = resolved;
-      const isPublic = async () =>
-        bucket !== undefined && isPublicObject(bucket, key, row.tags?.(input), call, s3);
-      await checkAcl(row, request.head, bucket?.value, call.caller.account, s3.rows, isPublic);
-      const withKeys: S3Call = Object.assign(call as S3Call, customerKeys);
-      let answer: S3Answer;
-      try {
-        answer = await row.run(input, { name, key, early, ...resolved }, withKeys, s3);
-      } catch (error) {
-        await checkMayKnow(error, row.source?.(input)?.key ?? key, resolved, withKeys, s3);
-        if (reportsAbsence(error)) s3.corruption.check(row, call.caller);
-        // Tagging operations treat a current delete marker as if the request had specified its version id.
-        if (error instanceof DeletedKey && row.marker?.[0] === 'tagging')
-          throw deleteMarkerNotAllowed(error.marker.version, error.marker.modified);
-        throw error;
-      }
-      const reply = customerKeyReply(customerKeys);
-      return reply.length === 0 ? answer : { ...answer, headers: [...(answer.headers ?? []), ...reply] };
-    },
+    resolve: (input, call) => resolve(row, input, call as S3Call, shared),
+    run: (input, call, resolved) => run(row, input, call as S3Call, resolved),
     audit: ({ bucket, key, input }) => ({
       ...(bucket !== '' && { bucketName: bucket }),
       ...(key !== '' && { key }),
@@ -254,6 +127,157 @@ function behaviourOf(
     }),
   };
 }
+
+/** Looks up the request's buckets, and returns the targets that the pipeline must authorize before `run`. */
+async function resolve(
+  row: S3Operation,
+  decoded: S3Input,
+  call: S3Call,
+  shared: S3,
+): Promise<Resolution<Resolved>> {
+  const s3 = { objectReads: new ObjectReads(), ...shared, rows: new PinnedRows(shared.rows, shared.catchUp) };
+  const { bucket: bucketName, key, input } = decoded;
+  const { head, query } = decoded.request;
+  const resource = resourceOf(decoded);
+  if (resource !== NO_RESOURCE) call.record.resources.push(resource);
+
+  // Find the bucket and its owner. S3 Control operations (`on: 'account'`) name their account in a header.
+  const namedAccount = head.get(ACCOUNT_ID);
+  if (row.on !== 'account')
+    await checkBucketInHost(head, { account: call.account, bucket: bucketName }, shared);
+  else if (namedAccount !== call.account) throw accessDenied('Access Denied');
+  const bucket = needsBucket(row, decoded) ? await requireBucket(row, decoded, call, s3) : undefined;
+  const account = bucket?.value.account ?? call.account;
+  if (row.on === 'account') checkControlAccess(account, namedAccount, call);
+
+  // Build the targets for the resource that the request addresses.
+  const encryption = row.asked?.(input);
+  const choice = encryption && bucket && chooseEncryption(encryption, bucket, key, call, s3);
+  const conditions = requestConditions(row, decoded, choice, call, s3);
+  const policy = bucket && (await policyFor(row, bucket, call.caller, s3));
+  const action = actionOf(row, decoded);
+  const object: ObjectName = { key, version: query.get('versionId') };
+  const scope: RequestScope = { call, s3, bucketName, bucket, object, conditions };
+  const target: Target = { action, resource, account, conditions: conditionsFor(scope, action), ...policy };
+  const may = createPermissionTest(scope, target);
+  const further = furtherTargets(scope, target, row.alsoNeeds?.(input));
+
+  const batch = row.objects?.(input);
+  if (batch !== undefined) {
+    const refused = await refusedObjects(row, batch, target, scope);
+    // The objects were authorized individually, so the batch itself needs no permission.
+    return { resolved: { s3, bucket, from: undefined, refused, may }, targets: [waive(target)] };
+  }
+
+  const source = row.source?.(input);
+  if (source !== undefined) {
+    const from = await requireBucket({ ...row, anyRegion: true }, source, call, s3);
+    const sourceArn = objectArn(source.bucket, source.key);
+    call.record.resources.push(sourceArn);
+    const sourcePolicy = await policyFor(row, from, call.caller, s3);
+    const sourceTarget = copySourceTarget(scope, source, sourceArn, from, sourcePolicy);
+    const mayFrom = (wanted: string) => isAllowed(call, { ...sourceTarget, action: wanted }, s3);
+    return {
+      resolved: { s3, bucket, from, choice, may, mayFrom },
+      targets: [target, sourceTarget, ...further],
+    };
+  }
+
+  const missing = bucket && (await knownMissing(row, object, bucket, call, s3));
+  const write = { bucket, key, conditions, tags: encryption && (row.tags?.(input) ?? {}) };
+  // The extra permissions for headers that only migrations and retrievals from the backup send.
+  const migration = migrationWriteTargets(head, target, write, call, s3);
+  const migrationTargets = migration instanceof Promise ? await migration : migration;
+  return {
+    resolved: { s3, bucket, from: undefined, choice, may, missing },
+    targets: [missing ? waive(target) : target, ...further, ...migrationTargets],
+  };
+}
+
+/** The resource of a request that addresses no bucket. */
+const NO_RESOURCE = '*';
+
+function resourceOf({ bucket, key }: S3Input): string {
+  if (bucket === '') return NO_RESOURCE;
+  return key === '' ? bucketArn(bucket) : objectArn(bucket, key);
+}
+
+/** Whether the request addresses a bucket that must exist. */
+const needsBucket = ({ createsBucket }: S3Operation, { bucket }: S3Input): boolean =>
+  bucket !== '' && !createsBucket;
+
+const actionOf = ({ action, versionAction = action }: S3Operation, { request }: S3Input): string =>
+  request.query.has('versionId') ? versionAction : action;
+
+/** Returns the target in a form for which the pipeline requires no permission. */
+const waive = (target: Target): Target => ({ ...target, needsNoPermission: true });
+
+/** Refuses anonymous callers and other accounts. A bucket policy cannot open the S3 Control API to them. */
+function checkControlAccess(owner: string, namedAccount: string | undefined, { caller }: S3Call): void {
+  if (owner !== namedAccount || caller.type === 'Anonymous') throw accessDenied('Access Denied');
+}
+
+/** Returns the condition keys that come from the request's headers, query and decoded input. */
+function requestConditions(
+  row: S3Operation,
+  { bucket, key, request, input }: S3Input,
+  choice: S3Target['choice'],
+  call: S3Call,
+  s3: S3,
+): ConditionsOf {
+  const uploadHeader = async (header: string) => {
+    const upload = await findUpload({ name: bucket, key }, request.query.get('uploadId') ?? '', s3.rows);
+    return upload && headerIn(encryptionReply(upload.value), header);
+  };
+  const requested = () => ({
+    tags: row.tags?.(input),
+    bucketTags: row.bucketTags?.(input),
+    removedBucketTags: row.removedBucketTags?.(input),
+    location: row.location?.(input, call),
+    kmsKey: choice?.requestedKey,
+    encryption: row.encryption?.(input),
+  });
+  return withLock(conditionsOf(request, uploadHeader, requested), row.lock?.(input), call.time);
+}
+
+/** Runs the operation of an authorized request. */
+async function run(
+  row: S3Operation,
+  { bucket: name, key, request, input, customerKeys, early }: S3Input,
+  call: S3Call,
+  resolved: Resolved,
+): Promise<S3Answer> {
+  const { s3, bucket } = resolved;
+  checkRunnable(row, resolved, call);
+  const isPublic = async () =>
+    bucket !== undefined && isPublicObject(bucket, key, row.tags?.(input), call, s3);
+  await checkAcl(row, request.head, bucket?.value, call.caller.account, s3.rows, isPublic);
+  const withKeys: S3Call = Object.assign(call, customerKeys);
+  let answer: S3Answer;
+  try {
+    answer = await row.run(input, { name, key, early, ...resolved }, withKeys, s3);
+  } catch (error) {
+    await checkMayKnow(error, row.source?.(input)?.key ?? key, resolved, withKeys, s3);
+    if (reportsAbsence(error)) s3.corruption.check(row, call.caller);
+    // Tagging operations treat a current delete marker as if the request had specified its version id.
+    if (error instanceof DeletedKey && row.marker?.[0] === 'tagging')
+      throw deleteMarkerNotAllowed(error.marker.version, error.marker.modified);
+    throw error;
+  }
+  return withHeaders(answer, customerKeyReply(customerKeys));
+}
+
+/** Throws if the operation must not run, although the pipeline has accepted the request's targets. */
+function checkRunnable(row: S3Operation, { s3, bucket, missing }: Resolved, { caller }: S3Call): void {
+  if (missing !== undefined || row.needsAllRows) s3.corruption.check(row, caller);
+  // The read was not authorized, so it must fail even if the object has been created since.
+  if (missing !== undefined) throw missing;
+  const isCrossAccount = bucket !== undefined && bucket.value.account !== caller.account;
+  if (isCrossAccount && POLICY_ACTIONS.has(row.action)) throw methodNotAllowed();
+}
+
+const withHeaders = (answer: S3Answer, headers: readonly string[]): S3Answer =>
+  headers.length === 0 ? answer : { ...answer, headers: [...(answer.headers ?? []), ...headers] };
 
 /**
  * Throws AccessDeniedException instead of NoSuchKey if the caller may not list the bucket (S3 API reference,

@@ -83,34 +83,75 @@ export async function listRows<Row>(
   { table, bucket, keyOf }: Listable<Row>,
   question: ListRequest,
 ): Promise<Listing<Row>> {
-  const { prefix, delimiter, max } = question;
-  if (max === 0) return { entries: [], truncated: false };
-  const start = `${bucket}/`;
-  const entries: Listed<Row>[] = [];
-  const size = new PageSize(max);
-  let after = startAfter(question);
+  if (question.max === 0) return { entries: [], truncated: false };
+  const idPrefix = `${bucket}/`;
+  const page = new PageBuilder<Row>(question, idPrefix, keyOf);
   for (;;) {
-    const limit = Math.min(PAGE, delimiter === '' ? max - entries.length + 1 : PAGE_OF_PREFIXES);
-    const options = { limit, ...(after !== '' && { after: start + after }) };
-    const page = await rows.scanPastDamage(table, start + prefix, options);
-    for (const row of page) {
-      const key = row.id.slice(start.length);
-      const common = commonPrefix(keyOf(key), prefix, delimiter);
-      // The position must never move back, or the same page would be read forever.
-      after = common === undefined || key.startsWith(common + LAST) ? key : common + LAST;
-      const isShown = common !== undefined && (entries.at(-1)?.key === common || common === question.after);
-      if (isShown) continue;
-      if (!size.admit(common ?? key)) return { entries, truncated: true };
-      entries.push(common === undefined ? { key, row } : { key: common, row: undefined });
-      // Skip the rest of the page if all of it has the same common prefix.
-      if (common !== undefined && page.at(-1)?.id.startsWith(start + common)) break;
+    const scan = page.nextScan();
+    const batch = await rows.scanPastDamage(table, idPrefix + question.prefix, scan);
+    const truncated = !page.admit(batch);
+    if (truncated || batch.length < scan.limit) return { entries: page.entries, truncated };
+  }
+}
+
+/** Collects the entries of one page from successive scans, and tracks where the next scan starts. */
+class PageBuilder<Row> {
+  readonly entries: Listed<Row>[] = [];
+  readonly #request: ListRequest;
+  /** `<bucket>/`, with which all row ids of the bucket begin. */
+  readonly #idPrefix: string;
+  readonly #keyOf: Listable<Row>['keyOf'];
+  readonly #size: PageSize;
+  /** The next scan starts after this position, or at the beginning if it is empty. */
+  #position: string;
+
+  constructor(request: ListRequest, idPrefix: string, keyOf: Listable<Row>['keyOf']) {
+    this.#request = request;
+    this.#idPrefix = idPrefix;
+    this.#keyOf = keyOf;
+    this.#size = new PageSize(request.max);
+    this.#position = startAfter(request);
+  }
+
+  /** Returns the options of the next scan. One row more than fits shows that the page is truncated. */
+  nextScan(): { readonly limit: number; readonly after?: string } {
+    const { delimiter, max } = this.#request;
+    const limit = Math.min(PAGE, delimiter === '' ? max - this.entries.length + 1 : PAGE_OF_PREFIXES);
+    return this.#position === '' ? { limit } : { limit, after: this.#idPrefix + this.#position };
+  }
+
+  /** Adds the entries for the rows of one scan, and returns whether all of them fit the page. */
+  admit(batch: readonly (Stored<Row> | DamagedRow)[]): boolean {
+    const { prefix, delimiter } = this.#request;
+    for (const row of batch) {
+      const key = row.id.slice(this.#idPrefix.length);
+      const common = commonPrefix(this.#keyOf(key), prefix, delimiter);
+      this.#position = positionAfter(key, common);
+      if (common !== undefined && this.#isListed(common)) continue;
+      if (!this.#size.admit(common ?? key)) return false;
+      this.entries.push(common === undefined ? { key, row } : { key: common, row: undefined });
+      // Skip the rest of the batch if all of it has the same common prefix.
+      if (common !== undefined && batch.at(-1)?.id.startsWith(this.#idPrefix + common)) break;
     }
-    if (page.length < limit) return { entries, truncated: false };
+    return true;
+  }
+
+  /** Whether a common prefix is already on this page, or ended the previous page. */
+  #isListed(common: string): boolean {
+    return this.entries.at(-1)?.key === common || common === this.#request.after;
   }
 }
 
 /**
- * Returns the scan position. If the last page ended with a common prefix, all keys with that prefix are
+ * Returns the scan position after a key and the other keys with its common prefix. The position must never
+ * move back, or the same rows would be read forever.
+ */
+function positionAfter(key: string, common: string | undefined): string {
+  return common === undefined || key.startsWith(common + LAST) ? key : common + LAST;
+}
+
+/**
+ * Returns the first scan position. If the last page ended with a common prefix, all keys with that prefix are
  * skipped.
  */
 function startAfter({ after, prefix, delimiter }: ListRequest): string {

@@ -11,8 +11,9 @@ import { accessDenied, noSuchVersion } from '../errors.ts';
 import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { conditionActions, parseSize, parseTime } from '../model/conditions.ts';
 import { BYPASS_ACTION, bypassHeaders, checkBypassable, wantsBypass } from '../model/lock.ts';
-import { checkKey } from '../model/names.ts';
-import { type Removal, removeObjects } from '../model/objects/remove.ts';
+import { checkKey, type ObjectName } from '../model/names.ts';
+import { type Removal, type RemovalOutcome, removeObjects } from '../model/objects/remove.ts';
+import type { S3Call } from '../model/s3.ts';
 import { isVersionId } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
 
@@ -51,7 +52,7 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
     checkBypassable(head, bucket?.value.lock);
     const refused = new Map(undeletable);
     const malformed = new Map<Removal, ServiceError>();
-    const asked: Removal[] = [];
+    const accepted: Removal[] = [];
     for (const removal of removals) {
       await call.budget.nextItem();
       for (const action of conditionActions(removal, removal.version))
@@ -60,32 +61,55 @@ export const deleteObjects = operation<Input>('DeleteObjects', {
       if (refused.has(removal)) continue;
       const { key, version } = removal;
       if (version !== undefined && !isVersionId(version)) malformed.set(removal, noSuchVersion(key, version));
-      else
-        asked.push(wantsBypass(head) ? { ...removal, bypasses: await may(BYPASS_ACTION, removal) } : removal);
+      else if (wantsBypass(head)) accepted.push({ ...removal, bypasses: await may(BYPASS_ACTION, removal) });
+      else accepted.push(removal);
     }
-    // The call succeeds even if every object is denied, so record the denials in the audit event explicitly.
-    const [first] = refused.keys();
-    if (first) call.record.additionalEventData = { refused: { count: refused.size, firstKey: first.key } };
-    const allowed = removals.filter((removal) => !refused.has(removal) && !malformed.has(removal));
-    const removed = await removeObjects(assertDefined(bucket, 'bucket'), asked, call, s3);
-    const outcomes = new Map(allowed.map((removal, i) => [removal, removed[i]]));
-    const deleted: XmlElement[] = [];
-    const failed: XmlElement[] = [];
-    for (const removal of removals) {
-      const { key: Key, version } = removal;
-      const named = { Key, ...(version !== undefined && { VersionId: version }) };
-      const outcome = refused.get(removal) ?? malformed.get(removal) ?? outcomes.get(removal);
-      if (outcome instanceof ServiceError)
-        failed.push({ ...named, Code: outcome.code, Message: outcome.wireMessage ?? outcome.code });
-      else
-        deleted.push({
-          ...named,
-          ...(outcome?.marker && { DeleteMarker: 'true', DeleteMarkerVersionId: outcome.marker }),
-        });
-    }
-    return { xml: ['DeleteResult', { ...(!quiet && { Deleted: deleted }), Error: failed }] };
+    recordRefusals(refused, call);
+    const removed = await removeObjects(assertDefined(bucket, 'bucket'), accepted, call, s3);
+    const outcomes = mergeOutcomes(removals, refused, malformed, removed);
+    return { xml: ['DeleteResult', deleteResult(removals, outcomes, quiet)] };
   },
 });
+
+/** The objects whose removal was not attempted, each with its error. */
+type Rejections = ReadonlyMap<ObjectName, ServiceError>;
+
+/** Records the denials in the audit event, because the call succeeds even if every object is denied. */
+function recordRefusals(refused: Rejections, { record }: S3Call): void {
+  const [first] = refused.keys();
+  if (first) record.additionalEventData = { refused: { count: refused.size, firstKey: first.key } };
+}
+
+/** Returns the outcome of each removal, in order. `attempted` has those of the accepted removals, in order. */
+function mergeOutcomes(
+  removals: readonly Removal[],
+  refused: Rejections,
+  malformed: Rejections,
+  attempted: readonly RemovalOutcome[],
+) {
+  const remaining = attempted.values();
+  return removals.map((removal) => refused.get(removal) ?? malformed.get(removal) ?? remaining.next().value);
+}
+
+/** Builds the response document. In quiet mode, it lists only the errors. */
+function deleteResult(
+  removals: readonly Removal[],
+  outcomes: readonly (RemovalOutcome | undefined)[],
+  isQuiet: boolean,
+): XmlElement {
+  const deleted: XmlElement[] = [];
+  const failed: XmlElement[] = [];
+  for (const [i, { key, version }] of removals.entries()) {
+    const name: XmlElement = version === undefined ? { Key: key } : { Key: key, VersionId: version };
+    const outcome = outcomes[i];
+    if (outcome instanceof ServiceError)
+      failed.push({ ...name, Code: outcome.code, Message: outcome.wireMessage ?? outcome.code });
+    else if (outcome?.marker)
+      deleted.push({ ...name, DeleteMarker: 'true', DeleteMarkerVersionId: outcome.marker });
+    else deleted.push(name);
+  }
+  return isQuiet ? { Error: failed } : { Deleted: deleted, Error: failed };
+}
 
 function removalOf(object: XmlNode): Removal {
   object.only('Key', 'VersionId', 'ETag', 'LastModifiedTime', 'Size');

@@ -48,6 +48,9 @@ interface Requested {
   readonly encryption: Readonly<Record<string, string>> | undefined;
 }
 
+type RequestHead = Pick<S3Request, 'head' | 'query'>;
+type UploadHeader = (header: string) => Promise<string | undefined>;
+
 /**
  * Returns a function that looks up the request's condition keys by lowercase name. The keys that describe the
  * signature are in server/platform/auth/request-context.ts.
@@ -57,46 +60,59 @@ interface Requested {
  * @param requested Returns values from the decoded input.
  */
 export const conditionsOf =
-  (
-    { head, query }: Pick<S3Request, 'head' | 'query'>,
-    uploadHeader: (header: string) => Promise<string | undefined>,
-    requested: () => Requested,
-  ): ConditionsOf =>
+  (request: RequestHead, uploadHeader: UploadHeader, requested: () => Requested): ConditionsOf =>
   (key) => {
+    const { query } = request;
     const parameter = parameters.get(key);
     if (parameter !== undefined) return listOf(query.get(parameter));
-    const [, header] = HEADER.exec(key) ?? [];
-    if (header !== undefined && SECRET_HEADER.test(header)) return undefined;
-    if (header === COPY_SOURCE && head.get(header) !== undefined) {
-      // Normalise the source, so that a different spelling cannot evade a policy.
-      const source = copySource(head);
-      return [`${source.bucket}/${source.key}`];
-    }
-    if (header?.startsWith(ENCRYPTION) && !header.startsWith(CUSTOMER) && query.has('uploadId'))
-      return uploadHeader(header).then((value) => encryptionValues(header, value));
-    if (header === KEY_ID) {
-      const { kmsKey, encryption } = requested();
-      return kmsKey?.conditionValues() ?? encryptionValues(header, encryption?.[header]);
-    }
-    if (header?.startsWith(ENCRYPTION)) return listOf(requested().encryption?.[header] ?? head.get(header));
-    if (header !== undefined && ANY_CASE_HEADER.test(header)) return listOf(head.get(header)?.toUpperCase());
-    if (header !== undefined) return listOf(head.get(header));
-    if (key.startsWith(REQUEST_TAG)) return tagValues(requested().tags, key.slice(REQUEST_TAG.length));
-    switch (key) {
-      case CREATES:
-        return [String(!query.has('uploads') && !query.has('partNumber'))];
-      case REQUEST_TAG_KEYS:
-        return tagKeys(requested().tags);
-      case 's3:locationconstraint':
-        return requested().location;
-      default: {
-        const { bucketTags: added, removedBucketTags: removed } = requested();
-        // Pass no resource tags. On AWS, policies see a bucket's tags only after PutBucketAbac, which is not
-        // supported here.
-        return tagCondition(key, { resource: undefined, added, removed });
-      }
-    }
+    const header = HEADER.exec(key)?.[1];
+    if (header !== undefined) return headerValues(header, request, uploadHeader, requested);
+    if (key === CREATES) return [String(!query.has('uploads') && !query.has('partNumber'))];
+    return inputValues(key, requested());
   };
+
+/** Returns the values of the condition key that is named after a request header. */
+function headerValues(
+  header: string,
+  { head, query }: RequestHead,
+  uploadHeader: UploadHeader,
+  requested: () => Requested,
+): ReturnType<ConditionsOf> {
+  if (SECRET_HEADER.test(header)) return undefined;
+  if (header === COPY_SOURCE && head.get(header) !== undefined) {
+    // Normalise the source, so that a different spelling cannot evade a policy.
+    const source = copySource(head);
+    return [`${source.bucket}/${source.key}`];
+  }
+  const isEncryption = header.startsWith(ENCRYPTION);
+  if (isEncryption && !header.startsWith(CUSTOMER) && query.has('uploadId'))
+    return uploadHeader(header).then((value) => encryptionValues(header, value));
+  if (header === KEY_ID) {
+    const { kmsKey, encryption } = requested();
+    return kmsKey?.conditionValues() ?? encryptionValues(header, encryption?.[header]);
+  }
+  if (isEncryption) return listOf(requested().encryption?.[header] ?? head.get(header));
+  const value = head.get(header);
+  return listOf(ANY_CASE_HEADER.test(header) ? value?.toUpperCase() : value);
+}
+
+/** Returns the values of a condition key that comes from the decoded input. */
+function inputValues(
+  key: string,
+  { tags, location, bucketTags, removedBucketTags }: Requested,
+): ConditionValues {
+  if (isRequestTagKey(key)) return requestTagValues(key, tags);
+  if (key === 's3:locationconstraint') return location;
+  // Pass no resource tags. On AWS, policies see a bucket's tags only after PutBucketAbac, which is not
+  // supported here.
+  return tagCondition(key, { resource: undefined, added: bucketTags, removed: removedBucketTags });
+}
+
+/** Whether the condition key tests the tags that the request gives to an object. */
+const isRequestTagKey = (key: string): boolean => key === REQUEST_TAG_KEYS || key.startsWith(REQUEST_TAG);
+
+const requestTagValues = (key: string, tags: Tags | undefined): ConditionValues =>
+  key === REQUEST_TAG_KEYS ? tagKeys(tags) : tagValues(tags, key.slice(REQUEST_TAG.length));
 
 /**
  * Adds the condition keys of the requested lock. `time` is the request time in milliseconds since the epoch.
@@ -132,17 +148,26 @@ export const withObject =
   (key) => {
     if (key === 's3:versionid') return listOf(version);
     if (key === 's3:if-match' && ifMatch !== undefined) return [ifMatch];
-    if (newTags && key === REQUEST_TAG_KEYS) return tagKeys(newTags);
-    if (newTags && key.startsWith(REQUEST_TAG)) return tagValues(newTags, key.slice(REQUEST_TAG.length));
+    if (newTags && isRequestTagKey(key)) return requestTagValues(key, newTags);
     if (encryption && key.startsWith(`s3:${ENCRYPTION}`)) {
       const header = key.slice('s3:'.length);
       return encryptionValues(header, encryption[header]);
     }
     if (key === CREATES && action !== 's3:PutObject') return undefined;
-    if (!key.startsWith(EXISTING_TAG) || !SEES_TAGS.test(action)) return conditions(key);
-    const valuesIn = (tags: Tags | undefined) => tagValues(tags, key.slice(EXISTING_TAG.length));
-    return known ? valuesIn(known) : existing().then(valuesIn);
+    if (key.startsWith(EXISTING_TAG) && SEES_TAGS.test(action))
+      return existingTagValues(key, known, existing);
+    return conditions(key);
   };
+
+/** Returns the values of `s3:ExistingObjectTag/<name>`. Reads the object's tags unless they are `known`. */
+function existingTagValues(
+  key: string,
+  known: Tags | undefined,
+  readTags: () => Promise<Tags | undefined>,
+): ReturnType<ConditionsOf> {
+  const name = key.slice(EXISTING_TAG.length);
+  return known ? tagValues(known, name) : readTags().then((tags) => tagValues(tags, name));
+}
 
 /** Returns the condition values of an encryption header. For the key id header, `value` is the key's ARN. */
 const encryptionValues = (header: string, value: string | undefined): ConditionValues =>

@@ -7,12 +7,70 @@ import type { Caller, Target } from '../../../../base/aws/call.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { accessDenied } from '../errors.ts';
 import { isBlocked, policyReach } from '../model/buckets/public-access.ts';
-import { bucketArn, type ObjectName } from '../model/names.ts';
+import { bucketArn, type ObjectName, objectArn } from '../model/names.ts';
 import { getBucket, type StoredBucket } from '../model/rows.ts';
-import type { S3, S3Call } from '../model/s3.ts';
-import { requireObject } from '../model/stored-object.ts';
+import type { S3, S3Call, S3Target } from '../model/s3.ts';
+import { requireObject, tagsOf } from '../model/stored-object.ts';
 import type { S3Operation } from '../operation.ts';
-import type { ConditionsOf } from './condition-keys.ts';
+import type { CopySource } from '../operations/shared/copy-source.ts';
+import { type ConditionsOf, withObject } from './condition-keys.ts';
+
+/** What all permission checks of one request have in common. */
+export interface RequestScope {
+  readonly call: S3Call;
+  readonly s3: S3;
+  readonly bucketName: string;
+  /** Undefined if the request names no bucket, or creates it. */
+  readonly bucket: StoredBucket | undefined;
+  /** The object that the request addresses. Its key is empty if the request addresses no object. */
+  readonly object: ObjectName;
+  /** The condition keys that do not depend on the action or the object. */
+  readonly conditions: ConditionsOf;
+}
+
+type TargetPolicy = Pick<Target, 'policy' | 'currentPolicy'>;
+
+/** Returns the condition keys for an action on an object of the request's bucket. */
+export function conditionsFor(scope: RequestScope, action: string, object = scope.object): ConditionsOf {
+  const { conditions, bucket, s3 } = scope;
+  return withObject(conditions, action, object, async () => bucket && tagsOf(bucket, object, s3));
+}
+
+/** Returns a copy of the request's `target` for each further action that the request needs. */
+export function furtherTargets(
+  scope: RequestScope,
+  target: Target,
+  actions: readonly string[] = [],
+): readonly Target[] {
+  return actions.map((action) => ({ ...target, action, conditions: conditionsFor(scope, action) }));
+}
+
+/** Returns the target for reading the source of a copy. `resource` is its ARN, and `from` is its bucket. */
+export function copySourceTarget(
+  { conditions, s3 }: RequestScope,
+  source: CopySource,
+  resource: string,
+  from: StoredBucket,
+  policy: TargetPolicy,
+): Target {
+  const action = source.version === undefined ? 's3:GetObject' : 's3:GetObjectVersion';
+  return {
+    action,
+    resource,
+    account: from.value.account,
+    conditions: withObject(conditions, action, source, () => tagsOf(from, source, s3)),
+    ...policy,
+  };
+}
+
+/** Returns the function with which an operation tests a permission other than the request's `target`. */
+export function createPermissionTest(scope: RequestScope, target: Target): S3Target['may'] {
+  return (action, object = scope.object) => {
+    const resource = object.key === '' ? target.resource : objectArn(scope.bucketName, object.key);
+    const conditions = conditionsFor(scope, action, object);
+    return isAllowed(scope.call, { ...target, action, resource, conditions }, scope.s3);
+  };
+}
 
 /**
  * Returns NoSuchKey if the request reads a missing object and the caller may list the bucket. S3 returns that
@@ -59,7 +117,7 @@ export async function policyFor(
   bucket: StoredBucket,
   caller: Caller,
   s3: S3,
-): Promise<Pick<Target, 'policy' | 'currentPolicy'>> {
+): Promise<TargetPolicy> {
   const currentPolicy = async () => {
     const now = await getBucket(s3.rows, bucket.id);
     // If the bucket was deleted and its name reused, the new bucket's policy must not apply.
@@ -101,19 +159,18 @@ export async function refusedObjects(
   { action, versionAction = action }: S3Operation,
   objects: readonly ObjectName[],
   bucket: Target,
-  conditionsFor: (action: string, object: ObjectName) => ConditionsOf,
-  call: S3Call,
-  { authorizer }: S3,
+  scope: RequestScope,
 ): Promise<ReadonlyMap<ObjectName, ServiceError>> {
+  const { call, s3 } = scope;
   const refused = new Map<ObjectName, ServiceError>();
   for (const object of objects) {
     await call.budget.nextItem();
     const { key, version } = object;
     const resource = `${bucket.resource}/${key}`;
     const wanted = version === undefined ? action : versionAction;
-    const conditions = conditionsFor(wanted, object);
+    const conditions = conditionsFor(scope, wanted, object);
     try {
-      await authorizer.authorize(call, { ...bucket, action: wanted, resource, conditions });
+      await s3.authorizer.authorize(call, { ...bucket, action: wanted, resource, conditions });
     } catch (error) {
       if (!isRefusal(error)) throw error;
       refused.set(object, accessDenied(error.message));

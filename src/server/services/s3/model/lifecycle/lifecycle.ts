@@ -109,9 +109,9 @@ function checkRule(rule: LifecycleRule): void {
   const { filter, expires, noncurrent, abandoned, transitions, noncurrentTransitions } = rule;
   if ((expires ?? noncurrent ?? abandoned ?? transitions ?? noncurrentTransitions) === undefined)
     throw invalidRequest('At least one action needs to be specified in a rule.');
-  checkTransitions('', transitions ?? [], expires && 'markers' in expires ? undefined : expires);
+  checkTransitions('current', transitions ?? [], expires && 'markers' in expires ? undefined : expires);
   const days = noncurrent?.days;
-  checkTransitions('NoncurrentVersion', noncurrentTransitions ?? [], days === undefined ? days : { days });
+  checkTransitions('noncurrent', noncurrentTransitions ?? [], days === undefined ? days : { days });
   if (filter?.tags === undefined) return;
   if (abandoned !== undefined)
     throw invalidRequest('AbortIncompleteMultipartUpload cannot be specified with Tags.');

@@ -8,6 +8,7 @@ import { mergeExposures } from '../../../../../base/aws/exposures.ts';
 import { isDiskFull } from '../../../../../base/outage.ts';
 import { isRefusedCommit } from '../../../../platform/api/errors.ts';
 import { retryConflicts } from '../../../../platform/database/conflict.ts';
+import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
 import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
 import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
@@ -55,6 +56,8 @@ export interface ObjectToPut {
   readonly multipart?: Pick<Joined, 'checksum' | 'parts' | 'size' | 'upload' | 'unchanged'>;
 }
 
+type PutTarget = Pick<S3Target, 'name' | 'key' | 'bucket' | 'early'>;
+
 /** Computes `ObjectToPut.existed`, which only If-None-Match needs. Call it before reading the body. */
 export const existsBefore = async (
   { ifNoneMatch }: WriteConditions,
@@ -66,12 +69,7 @@ export const existsBefore = async (
  * Commits the object's row, and starts reclaiming any content that it replaces. Resolves once the row is
  * durable. If the commit is refused, the previous object remains.
  */
-export async function putRow(
-  put: ObjectToPut,
-  target: Pick<S3Target, 'name' | 'key' | 'bucket' | 'early'>,
-  call: S3Call,
-  s3: S3,
-): Promise<ObjectRow> {
+export async function putRow(put: ObjectToPut, target: PutTarget, call: S3Call, s3: S3): Promise<ObjectRow> {
   const { written } = put;
   try {
     // Retry after a conflict, except for a multipart object. The conflict may be on its parts, which only the
@@ -95,97 +93,164 @@ export async function putRow(
   }
 }
 
+/** Makes one attempt to check the write against the current rows, and to commit its row. */
 async function replaceRow(
-  { written, head, conditions, existed, lock: asked, multipart, copied, sourceVersion }: ObjectToPut,
-  { name, key, bucket: known, early }: Pick<S3Target, 'name' | 'key' | 'bucket' | 'early'>,
+  put: ObjectToPut,
+  { name, key, bucket: before, early }: PutTarget,
   call: S3Call,
   s3: S3,
 ): Promise<ObjectRow> {
+  const { written, multipart, sourceVersion } = put;
   // The upload may have taken a long time, and the bucket may have been deleted and recreated since.
   const bucket = await getBucket(s3.rows, name);
-  if (bucket === undefined || bucket.value.key !== known?.value.key) throw noSuchBucket(name);
-  const { generation, gmac, manifest, packed } = written;
-  // The members of the objects below are written in sorted order, which canonical-json.ts encodes faster.
-  const { checksum } = multipart ?? manifest;
-  const described = { ...(checksum && { checksum: kindOf(checksum) }), ...head };
-  const sealed = await sealedMetadata(bucket, key, generation, described, s3);
+  if (bucket === undefined || bucket.value.key !== before?.value.key) throw noSuchBucket(name);
+  const head = await sealedMetadata(bucket, key, written.generation, metadataOf(put), s3);
   const wrap = await written.wrap;
   // Check that no re-encryption of the bucket has replaced the write's key in the meantime. A multipart
   // upload needs no such check: it has a row from the start, so a re-encryption finds it.
   if (!multipart)
-    await checkNotSuperseded({ key, wrap, context: head.context, before: known }, bucket, call, s3);
-  const lock = newLock(bucket.value.lock, asked, call.time);
-  const uploadRemoval = multipart
-    ? joinChanges(uploadTable.delete(multipart.upload), multipart.unchanged.map(partTable.delete))
-    : {};
-  const isUnconditional = (conditions.ifMatch ?? conditions.ifNoneMatch ?? sourceVersion) === undefined;
-  const versions = await VersionChange.begin(bucket, key, s3.rows, isUnconditional);
+    await checkNotSuperseded({ key, wrap, context: put.head.context, before }, bucket, call, s3);
+  const lock = newLock(bucket.value.lock, put.lock, call.time);
+  const uploadRemoval = uploadRemovalOf(put);
+
+  const versions = await VersionChange.begin(bucket, key, s3.rows, isUnconditional(put));
   // In a bucket with versioning, a write to a key that appears unused could replace a hidden version.
-  if (!isUnconditional || (bucket.value.versioning !== undefined && versions.current === undefined))
-    s3.corruption.checkWrite();
-  await checkConditions(conditions, bucket, key, versions.current, s3);
-  // As on S3, a write conflicts if the object has changed since the request began, even if its condition
-  // holds now.
-  if (existed && conditions.ifNoneMatch !== undefined) throw conditionalConflict('If-None-Match', key);
-  const modified = versions.current?.value.modified ?? 0;
-  if (multipart && conditions.ifMatch !== undefined && modified > multipart.upload.value.created)
-    throw conditionalConflict('If-Match', key);
-  const sources: readonly CopiedFrom[] =
-    multipart?.unchanged.map((part) => part.value) ?? (copied ? [copied] : []);
-  const history = sourceVersion?.retrieved?.earlier ?? [];
+  const mayReplaceHidden = bucket.value.versioning !== undefined && versions.current === undefined;
+  if (!isUnconditional(put) || mayReplaceHidden) s3.corruption.checkWrite();
+  await checkConditions(put.conditions, bucket, key, versions.current, s3);
   const current = versions.current?.value;
-  if (
-    conditions.ifMatch !== undefined &&
-    current &&
-    sources.some(({ self }) => self && self !== attributesOf(current))
-  )
-    throw conditionalConflict('If-Match', key);
-  const copy =
+  const sources = sourcesOf(put);
+  checkUnchanged(put, key, current, sources);
+  const migrated =
     sourceVersion && (await prepareCopy(sourceVersion, { bucket, key, versions }, call.time, s3.rows));
+
   const exposures = exposuresOf(sources, sourceVersion, call.time);
-  const { order, version: next } = await versions.nextName();
-  const version = early ? early.settle(next) : next;
-  const value: ObjectRow = {
-    // Use the current time instead of `call.time`, because the old row exists until the commit.
-    earlier: keysAfterWrite(
-      [...sources.flatMap(({ earlier = [] }) => earlier), ...history],
-      current,
-      wrap,
-      bucket,
-      s3.clock.now(),
-    ),
+  const { order, version: nextVersion } = await versions.nextName();
+  const version = early ? early.settle(nextVersion) : nextVersion;
+  // Use the current time instead of `call.time`, because the old row exists until the commit.
+  const earlier = keysAfterWrite(
+    earlierKeysOf(sources, sourceVersion),
+    current,
+    wrap,
+    bucket,
+    s3.clock.now(),
+  );
+  const stated = migrated?.stated;
+  const row = buildRow(put, { earlier, exposures, head, lock, order, stated, version, wrap }, call.time);
+  versions.put(row);
+  recordWrite(put, row, bucket, call, s3);
+
+  const related = migrated ? joinChanges(uploadRemoval, migrated.change) : uploadRemoval;
+  const withContent = written.packed
+    ? { ...related, after: written.packed.durable }
+    : joinChanges(related, await s3.content.adopt(written.generation));
+  // Release the reservation first, because the commit adds the same bytes to the account's usage.
+  written.reserved?.[Symbol.dispose]();
+  await commitVersions([versions], withContent, bucket, call, s3);
+  return row;
+}
+
+/** Whether the write succeeds regardless of the key's current version. */
+const isUnconditional = ({ conditions, sourceVersion }: ObjectToPut): boolean =>
+  (conditions.ifMatch ?? conditions.ifNoneMatch ?? sourceVersion) === undefined;
+
+/** Returns the metadata with the kind of the object's checksum, in sorted order as in `buildRow`. */
+function metadataOf({ head, multipart, written }: ObjectToPut): ObjectMetadata {
+  const { checksum } = multipart ?? written.manifest;
+  return { ...(checksum && { checksum: kindOf(checksum) }), ...head };
+}
+
+/** Returns the change that deletes the completed multipart upload, if there is one. */
+function uploadRemovalOf({ multipart }: ObjectToPut): RowsChange {
+  if (!multipart) return {};
+  return joinChanges(uploadTable.delete(multipart.upload), multipart.unchanged.map(partTable.delete));
+}
+
+/** Returns the history of the new content: that of each part, or that of the source of a copy. */
+function sourcesOf({ multipart, copied }: ObjectToPut): readonly CopiedFrom[] {
+  if (multipart) return multipart.unchanged.map((part) => part.value);
+  return copied ? [copied] : [];
+}
+
+/**
+ * Throws ConditionalRequestConflict if the object of a conditional write has changed since the request began.
+ * As on S3, such a write conflicts even if its condition holds now.
+ */
+function checkUnchanged(
+  { conditions, existed, multipart }: ObjectToPut,
+  key: string,
+  current: ObjectRow | undefined,
+  sources: readonly CopiedFrom[],
+): void {
+  if (existed && conditions.ifNoneMatch !== undefined) throw conditionalConflict('If-None-Match', key);
+  if (conditions.ifMatch === undefined || current === undefined) return;
+  if (multipart && current.modified > multipart.upload.value.created)
+    throw conditionalConflict('If-Match', key);
+  const isStaleSelfCopy = sources.some(({ self }) => self && self !== attributesOf(current));
+  if (isStaleSelfCopy) throw conditionalConflict('If-Match', key);
+}
+
+/** The members of a new row that `replaceRow` determines in each attempt. */
+interface RowMembers extends Pick<ObjectRow, 'earlier' | 'head' | 'wrap'> {
+  readonly exposures: ObjectRow['exposures'];
+  readonly lock: ObjectRow['lock'];
+  readonly order: ObjectRow['order'];
+  readonly stated: ObjectRow['stated'];
+  readonly version: ObjectRow['version'];
+}
+
+/**
+ * Builds the row, without the members that do not apply. The members are written in sorted order, which
+ * canonical-json.ts encodes faster.
+ */
+function buildRow(
+  { written, multipart }: ObjectToPut,
+  { earlier, exposures, head, lock, order, stated, version, wrap }: RowMembers,
+  modified: number,
+): ObjectRow {
+  const { generation, gmac, manifest, packed } = written;
+  return {
+    earlier,
     ...(exposures && { exposures }),
     generation,
     gmac,
-    head: sealed,
+    head,
     ...(lock && { lock }),
-    modified: call.time,
+    modified,
     ...(order !== undefined && { order }),
     ...(multipart && { parts: multipart.parts }),
     ...(packed && { place: packed.place }),
     size: multipart?.size ?? manifest.size,
-    ...(copy && { stated: copy.stated }),
+    ...(stated && { stated }),
     ...(version !== undefined && { version }),
     wrap,
   };
-  versions.put(value);
-  recordMaterial(call.record, wrap, bucket, s3.clock.now());
+}
+
+/** Records the new version's key and lock in the call's audit event. */
+function recordWrite(
+  { sourceVersion }: ObjectToPut,
+  row: ObjectRow,
+  bucket: StoredBucket,
+  { record }: S3Call,
+  { clock }: S3,
+): void {
+  recordMaterial(record, row.wrap, bucket, clock.now());
   // A version that is retrieved from the backup is logged as a copy under the same key.
-  if (sourceVersion?.retrieved) recordSource(call.record, value, bucket);
-  if (lock !== undefined)
-    call.record.additionalEventData = {
-      ...call.record.additionalEventData,
-      versionId: versionIdOf(value),
-      objectLock: lockAuditFields(lock),
+  if (sourceVersion?.retrieved) recordSource(record, row, bucket);
+  if (row.lock !== undefined)
+    record.additionalEventData = {
+      ...record.additionalEventData,
+      versionId: versionIdOf(row),
+      objectLock: lockAuditFields(row.lock),
     };
-  const others = copy ? joinChanges(uploadRemoval, copy.change) : uploadRemoval;
-  const more = packed
-    ? { ...others, after: packed.durable }
-    : joinChanges(others, await s3.content.adopt(generation));
-  // Release the reservation first, because the commit adds the same bytes to the account's usage.
-  written.reserved?.[Symbol.dispose]();
-  await commitVersions([versions], more, bucket, call, s3);
-  return value;
+}
+
+/** Returns the keys that protected the new content before this write. */
+function earlierKeysOf(sources: readonly CopiedFrom[], migrated: SourceVersion | undefined) {
+  const ofSources = sources.flatMap(({ earlier = [] }) => earlier);
+  const ofRetrieved = migrated?.retrieved?.earlier;
+  return ofRetrieved ? [...ofSources, ...ofRetrieved] : ofSources;
 }
 
 /**

@@ -38,15 +38,18 @@ export interface Removed {
   readonly marker?: string;
 }
 
+/** What a removal did, or the error that prevented it. */
+export type RemovalOutcome = Removed | ServiceError;
+
 /** Returns the outcome of each removal, in order. An unconditional removal of a missing object succeeds. */
 export async function removeObjects(
   bucket: StoredBucket,
   removals: readonly Removal[],
   call: S3Call,
   s3: S3,
-): Promise<readonly (Removed | ServiceError)[]> {
+): Promise<readonly RemovalOutcome[]> {
   const byKey = Map.groupBy(removals, ({ key }) => key);
-  const outcomes = new Map<Removal, Removed | ServiceError>();
+  const outcomes = new Map<Removal, RemovalOutcome>();
   const changes = await Promise.all(
     [...byKey].map(([key, ofKey]) => removeVersions(bucket, key, ofKey, outcomes, call, s3)),
   );
@@ -116,7 +119,7 @@ export async function removeCopy(
 /** Returns the successful removals for the audit event. Keys for which nothing changed are omitted. */
 function listRemoved(
   removals: readonly Removal[],
-  outcomes: ReadonlyMap<Removal, Removed | ServiceError>,
+  outcomes: ReadonlyMap<Removal, RemovalOutcome>,
   changed: ReadonlySet<string>,
 ): readonly JsonObject[] {
   return removals.flatMap<JsonObject>((removal) => {
@@ -137,45 +140,67 @@ async function removeVersions(
   bucket: StoredBucket,
   key: string,
   removals: readonly Removal[],
-  outcomes: Map<Removal, Removed | ServiceError>,
+  outcomes: Map<Removal, RemovalOutcome>,
   call: S3Call,
   s3: S3,
 ): Promise<VersionChange> {
-  const isUnconditional = removals.every(
-    (removal) => !isConditional(removal) && (removal.version ?? NULL_VERSION) === NULL_VERSION,
-  );
-  const change = await VersionChange.begin(bucket, key, s3.rows, isUnconditional);
-  const gone = new Map<string, StoredVersion>();
-  let bypasses = false;
-  // Whether a removal needs a new delete marker.
-  let hides = false;
+  const change = await VersionChange.begin(bucket, key, s3.rows, removals.every(isUnconditional));
+  const rowsToRemove = new Map<string, StoredVersion>();
+  let needsMarker = false;
   for (const removal of removals) {
     const { version } = removal;
     const found =
       version === undefined || change.discardsDamaged
         ? change.current
         : await findVersion(bucket, key, version, s3.rows);
-    // An object that appears absent may be hidden, and so may the version that would become current.
-    if (found === undefined || version !== undefined || isConditional(removal)) s3.corruption.checkWrite();
-    bypasses ||= removal.bypasses === true;
+    if (reliesOnAllRows(removal, found)) s3.corruption.checkWrite();
     const error = await obstacleTo(removal, found, bucket, s3);
     if (error !== undefined) {
       outcomes.set(removal, error);
       continue;
     }
-    if (version === undefined && bucket.value.versioning !== undefined) hides = true;
-    else if (found !== undefined) gone.set(found.id, found);
-    const marker = found !== undefined && isMarker(found.value) && { marker: versionIdOf(found.value) };
-    if (version !== undefined) outcomes.set(removal, { version, ...marker });
+    if (createsMarker(removal, bucket)) needsMarker = true;
+    else if (found !== undefined) rowsToRemove.set(found.id, found);
+    if (version !== undefined) outcomes.set(removal, removedVersion(version, found));
   }
-  if (gone.size > 0) await change.remove([...gone.values()], bypasses);
-  if (!hides) return change;
-  const made = { marker: true, modified: call.time, ...(await change.nextName()) } as const;
-  change.putMarker(made);
-  for (const removal of removals)
-    if (removal.version === undefined && !outcomes.has(removal))
-      outcomes.set(removal, { marker: versionIdOf(made) });
+  if (rowsToRemove.size > 0)
+    await change.remove([...rowsToRemove.values()], removals.some(bypassesRetention));
+  if (needsMarker) {
+    const marker = { marker: true, modified: call.time, ...(await change.nextName()) } as const;
+    change.putMarker(marker);
+    reportMarker(versionIdOf(marker), removals, outcomes);
+  }
   return change;
+}
+
+/** Whether the removal has no condition, and names no version other than `null`. */
+const isUnconditional = (removal: Removal): boolean =>
+  !isConditional(removal) && (removal.version ?? NULL_VERSION) === NULL_VERSION;
+
+const bypassesRetention = ({ bypasses }: Removal): boolean => bypasses === true;
+
+const createsMarker = ({ version }: Removal, bucket: StoredBucket): boolean =>
+  version === undefined && bucket.value.versioning !== undefined;
+
+/**
+ * Whether the removal is unsafe while the database is corrupt. An object that appears absent may then be
+ * hidden, and so may the version that would become current.
+ */
+const reliesOnAllRows = (removal: Removal, found: StoredVersion | undefined): boolean =>
+  found === undefined || removal.version !== undefined || isConditional(removal);
+
+/** Returns the outcome of a removal that names a version. */
+const removedVersion = (version: string, found: StoredVersion | undefined): Removed =>
+  found !== undefined && isMarker(found.value) ? { version, marker: versionIdOf(found.value) } : { version };
+
+/** Makes the new delete marker the outcome of each removal that names no version and has not failed. */
+function reportMarker(
+  marker: string,
+  removals: readonly Removal[],
+  outcomes: Map<Removal, RemovalOutcome>,
+): void {
+  for (const removal of removals)
+    if (removal.version === undefined && !outcomes.has(removal)) outcomes.set(removal, { marker });
 }
 
 /** Returns the error if Object Lock or a failed condition prevents the removal. */

@@ -1,6 +1,9 @@
 /**
  * Re-encrypts the content of one version or upload under a new object key, for RekeyObjects. The new content
  * is tracked until a commit refers to it, and is freed if no commit does.
+ *
+ * A caller creates the keys, re-encrypts the content, includes the result of `adopt` in its commit, and then
+ * calls `keep`. A *generation* is the unique name of one piece of content, to which its ciphertext is bound.
  */
 
 import { backupBytesOf } from '../../../../../base/aws/bulk-work.ts';
@@ -9,11 +12,13 @@ import { exponentialBackoff, retry } from '../../../../../base/scheduling/retry.
 import type { RowsChange } from '../../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
 import { isAlgorithm } from '../../content/digests.ts';
+import type { ObjectBinding } from '../../envelope/binding.ts';
+import type { Manifest } from '../../envelope/manifest.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
 import { encodePartList, openPartSums, type PartList, sealPartSums } from '../../envelope/part-list.ts';
 import { ObjectReader } from '../../envelope/reader.ts';
-import { digestsFor } from '../body-checksums.ts';
+import { type BodyChecks, digestsFor } from '../body-checksums.ts';
 import { type WrittenPartList, writePartList } from '../multipart/join-parts.ts';
 import { bindingOf, type ObjectRow } from '../rows.ts';
 import { openKey } from '../stored-object.ts';
@@ -35,6 +40,15 @@ export interface ObjectKeyPair {
   readonly wrap: Wrap;
 }
 
+/** The generations to which the old and the new key are bound. */
+interface GenerationPair {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** The location and size of a stored object or part. */
+type SourceContent = Pick<ObjectRow, 'generation' | 'place' | 'size'>;
+
 /**
  * The retry policy for KMS calls. A re-encryption calls KMS as fast as it can, and may exceed the request
  * quota.
@@ -51,40 +65,37 @@ const WHILE_THROTTLED = {
  */
 export class NewContent implements Disposable {
   readonly #rekey: Rekey;
-  /** The object's name. */
-  readonly #key: string;
+  readonly #objectName: string;
+  /** The content that disposal either confirms or frees. */
   readonly #written: SealedContent[] = [];
   readonly #reservations: Disposable[] = [];
   readonly #objectKeys: ObjectKey[] = [];
   #isKept = false;
 
-  constructor(rekey: Rekey, key: string) {
+  constructor(rekey: Rekey, objectName: string) {
     this.#rekey = rekey;
-    this.#key = key;
+    this.#objectName = objectName;
   }
 
-  /**
-   * Unwraps the old object key and creates a new one, using the caller's KMS permissions. `generations` has
-   * the content ids to which the old and the new key are bound.
-   */
+  /** Unwraps the old object key and creates a new one, using the caller's KMS permissions. */
   async createKeys(
-    { wrap: old, head: { context } }: Candidate,
+    candidate: Candidate,
     { encryption }: Destination,
-    generations: { readonly from: string; readonly to: string },
+    generations: GenerationPair,
   ): Promise<ObjectKeyPair> {
     const { bucket, call, s3 } = this.#rekey;
-    const wrapped = { generation: generations.from, wrap: old, context };
-    const from = await retry(() => openKey(wrapped, bucket, this.#key, call, s3), WHILE_THROTTLED);
-    this.#objectKeys.push(from);
+    const name = this.#objectName;
+    const { context } = candidate.head;
+    const wrappedKey = { generation: generations.from, wrap: candidate.wrap, context };
+    const oldKey = await retry(() => openKey(wrappedKey, bucket, name, call, s3), WHILE_THROTTLED);
+    this.#objectKeys.push(oldKey);
     // An upload's key stays bound to the upload id, and a data key MUST NOT wrap two keys for the same id. So
     // use a new data key in that case.
     const keys = generations.from === generations.to ? s3.keys.withoutSharedDataKeys() : s3.keys;
     return retry(async () => {
-      const made = createObjectKey({ encryption, context }, this.#key, generations.to, bucket, call, {
-        keys,
-      });
-      this.#objectKeys.push(made.objectKey);
-      return { from, to: made.objectKey, wrap: await made.wrap };
+      const newKey = createObjectKey({ encryption, context }, name, generations.to, bucket, call, { keys });
+      this.#objectKeys.push(newKey.objectKey);
+      return { from: oldKey, to: newKey.objectKey, wrap: await newKey.wrap };
     }, WHILE_THROTTLED);
   }
 
@@ -94,59 +105,59 @@ export class NewContent implements Disposable {
    */
   async reencrypt(
     kind: 'object' | 'part',
-    source: Pick<ObjectRow, 'generation' | 'place' | 'size'>,
-    { from, to, wrap }: ObjectKeyPair,
+    source: SourceContent,
+    keys: ObjectKeyPair,
     generation: string,
   ): Promise<SealedContent> {
     const { bucket, s3 } = this.#rekey;
-    const { size } = source;
     s3.reclaimer.checkOpen();
-    const reservation = await reserveSpace(bucket, size, s3);
+    const reservation = await reserveSpace(bucket, source.size, s3);
     this.#reservations.push(reservation);
-    const all = { start: 0, end: size };
-    const stored = s3.content.locate(source);
-    const old = { stored, binding: bindingOf(bucket.id, this.#key, source.generation), size };
-    const reader = await ObjectReader.open(old, from);
+    const reader = await this.#openReader(source, keys.from);
     try {
-      const { algorithm, value = '' } = reader.manifest.checksum ?? {};
-      const checks = isAlgorithm(algorithm) ? { checksum: { algorithm, value } } : {};
+      const checks = checksOf(reader.manifest);
+      const isSseS3 = keys.wrap.by === 's3-root';
       const body = {
-        payload: bodyOf(reader, all),
+        payload: bodyOf(reader, { start: 0, end: source.size }),
         checks,
-        digests: digestsFor(checks, wrap.by === 's3-root'),
+        digests: digestsFor(checks, isSseS3),
         generation,
-        binding: bindingOf(bucket.id, this.#key, generation),
+        binding: this.#bindingOf(generation),
         reservation,
         ownFile: kind === 'part',
       };
-      return await this.#add(await writeSealed(body, to, s3));
+      return await this.#track(await writeSealed(body, keys.to, s3));
     } finally {
       await reader.close();
     }
   }
 
-  /**
-   * Re-encrypts the parts of an object, and writes a new part list. `old` is the generation of the old list.
-   */
-  async reencryptParts(list: PartList, old: string, keys: ObjectKeyPair): Promise<WrittenPartList> {
+  /** Re-encrypts the parts of an object and their checksums, and writes a new part list. */
+  async reencryptParts(
+    oldList: PartList,
+    oldGeneration: string,
+    keys: ObjectKeyPair,
+  ): Promise<WrittenPartList> {
     const { bucket, s3 } = this.#rekey;
-    const parts = await Array.fromAsync(list.parts, async (part) => {
+    const parts = await Array.fromAsync(oldList.parts, async (part) => {
       const { generation, gmac } = await this.reencrypt('part', part, keys, s3.content.newName());
       return { ...part, generation, gmac };
     });
-    const generation = s3.content.newName();
-    const sums = list.sums && openPartSums(keys.from, bindingOf(bucket.id, this.#key, old), list.sums);
-    const sealed = sums && sealPartSums(keys.to, bindingOf(bucket.id, this.#key, generation), sums);
-    const bytes = encodePartList({ parts, ...(sealed && { sums: sealed }) });
-    const written = await writePartList(bytes, generation, bucket, this.#key, s3);
-    await this.#add(written.sealed);
+    const newGeneration = s3.content.newName();
+    const plainSums = oldList.sums && openPartSums(keys.from, this.#bindingOf(oldGeneration), oldList.sums);
+    const sums = plainSums && sealPartSums(keys.to, this.#bindingOf(newGeneration), plainSums);
+    const newList: PartList = sums ? { parts, sums } : { parts };
+    const written = await writePartList(encodePartList(newList), newGeneration, bucket, this.#objectName, s3);
+    await this.#track(written.sealed);
     return written;
   }
 
   /** Frees one part that is no longer needed. */
   discard(generation: string): void {
-    const index = this.#written.findIndex((written) => written.generation === generation);
-    if (index !== -1) for (const written of this.#written.splice(index, 1)) discard(written, this.#rekey.s3);
+    const part = this.#written.find((written) => written.generation === generation);
+    if (part === undefined) return;
+    this.#written.splice(this.#written.indexOf(part), 1);
+    discard(part, this.#rekey.s3);
   }
 
   /** Returns the change that MUST be part of the commit that refers to the content. */
@@ -167,25 +178,46 @@ export class NewContent implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    const { s3 } = this.#rekey;
     this.#endReservations();
     for (const key of this.#objectKeys) key.erase();
-    for (const written of this.#written.splice(0)) {
-      if (this.#isKept) {
-        s3.content.confirm(written.generation);
-        s3.backupSpace.count(backupBytesOf(written.manifest.size));
-      } else discard(written, s3);
-      if (written.packed !== undefined) s3.content.packs?.settle(written.packed.place);
+    for (const written of this.#written.splice(0)) this.#confirmOrDiscard(written);
+  }
+
+  #confirmOrDiscard(written: SealedContent): void {
+    const { s3 } = this.#rekey;
+    if (this.#isKept) {
+      s3.content.confirm(written.generation);
+      s3.backupSpace.count(backupBytesOf(written.manifest.size));
+    } else {
+      discard(written, s3);
     }
+    if (written.packed !== undefined) s3.content.packs?.settle(written.packed.place);
+  }
+
+  #bindingOf(generation: string): ObjectBinding {
+    return bindingOf(this.#rekey.bucket.id, this.#objectName, generation);
+  }
+
+  #openReader(source: SourceContent, key: ObjectKey) {
+    const stored = this.#rekey.s3.content.locate(source);
+    return ObjectReader.open({ stored, binding: this.#bindingOf(source.generation), size: source.size }, key);
   }
 
   #endReservations(): void {
     for (const reservation of this.#reservations.splice(0)) reservation[Symbol.dispose]();
   }
 
-  async #add(written: SealedContent): Promise<SealedContent> {
+  /** Registers new content for disposal, and resolves once the content is durable. */
+  async #track(written: SealedContent): Promise<SealedContent> {
     this.#written.push(written);
     await written.packed?.durable;
     return written;
   }
+}
+
+/** Returns the check that the plaintext matches its stored checksum, if it has one. */
+function checksOf({ checksum }: Manifest): BodyChecks {
+  if (checksum === undefined) return {};
+  const { algorithm, value } = checksum;
+  return isAlgorithm(algorithm) ? { checksum: { algorithm, value } } : {};
 }
