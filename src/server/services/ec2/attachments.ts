@@ -54,6 +54,15 @@ function beginDetaching(volume: Stored<VolumeRecord>): RowsChange {
   return volumeTable.update(volume, { ...volume.value, attachment: { ...attachment, state: 'detaching' } });
 }
 
+/** The exports for which no row has been found yet. Maps each attachment id to the id of its volume. */
+type UnclaimedExports = Map<string, string>;
+
+/** Removes the exports of the volume with this row id from `unclaimed`, so that they are not ended. */
+function claimExportsOfRow(unclaimed: UnclaimedExports, row: string): void {
+  for (const [attachment, volumeId] of unclaimed)
+    if (row.endsWith(`/${volumeId}`)) unclaimed.delete(attachment);
+}
+
 /** Starts, ends and reconciles the exports of attached volumes on the volume host. */
 export class Attachments {
   readonly #platform: Platform;
@@ -227,7 +236,7 @@ export class Attachments {
 
   /** Completes the growth, revocation or detachment that a volume's row records. */
   settle(name: ResourceRef): Promise<void> {
-    const { rows, volumeHost, clock } = this.#platform;
+    const { rows } = this.#platform;
     return retryConflicts(async () => {
       const found = await findVolume(rows, name, name.id);
       const mark = await findDetachMark(rows, name);
@@ -237,41 +246,60 @@ export class Attachments {
         return this.settle(name);
       }
       if (found === undefined) return;
-      const { attachment, ...detached } = found.value;
-      const { id, size, modification } = detached;
+      const { attachment } = found.value;
       if (attachment?.state === 'detaching') {
-        // A host that was marked as lost cannot confirm this, and its replacement never had the attachment.
-        if (!isMarkedLost(await findHost(rows)))
-          await volumeHost.call('detach', { attachment: attachment.id });
-        await retireGrants(this.#platform, attachment.grants);
-        const device = await rows.get(deviceTable, deviceRowId(name, attachment));
-        const slot = await rows.get(slotTable, attachment.slot);
-        await rows.commit(
-          joinChanges(
-            volumeTable.update(found, detached),
-            device ? deviceTable.delete(device) : {},
-            slot ? slotTable.delete(slot) : {},
-          ),
-        );
-        this.#failures.delete(id);
+        await this.#completeDetachment(name, found, attachment);
         await this.settle(name);
       } else if (attachment?.revoking?.length) {
-        for (const number of attachment.revoking)
-          await volumeHost.call('revoke', { identity: identityOf(attachment, number) });
-        await rows.commit(
-          volumeTable.update(found, { ...found.value, attachment: { ...attachment, revoking: [] } }),
-        );
+        await this.#completeRevocations(found, attachment);
         await this.settle(name);
-      } else if (modification && modification.ended === undefined && detached.state === 'ready') {
-        await volumeHost.call('grow', { id, size: size * GIB });
-        await rows.commit(
-          volumeTable.update(found, {
-            ...found.value,
-            modification: { ...modification, ended: clock.now() },
-          }),
-        );
+      } else {
+        await this.#completeGrowth(found);
       }
     });
+  }
+
+  /** Ends the export and retires its grants. Then removes the attachment, and frees its device and slot. */
+  async #completeDetachment(
+    name: ResourceRef,
+    volume: Stored<VolumeRecord>,
+    attachment: Attachment,
+  ): Promise<void> {
+    const { rows, volumeHost } = this.#platform;
+    // A host that was marked as lost cannot confirm this, and its replacement never had the attachment.
+    if (!isMarkedLost(await findHost(rows))) await volumeHost.call('detach', { attachment: attachment.id });
+    await retireGrants(this.#platform, attachment.grants);
+    const device = await rows.get(deviceTable, deviceRowId(name, attachment));
+    const slot = await rows.get(slotTable, attachment.slot);
+    const { attachment: _, ...detached } = volume.value;
+    await rows.commit(
+      joinChanges(
+        volumeTable.update(volume, detached),
+        device ? deviceTable.delete(device) : {},
+        slot ? slotTable.delete(slot) : {},
+      ),
+    );
+    this.#failures.delete(detached.id);
+  }
+
+  /** Revokes connection keys on the host, and then records that no revocation is pending. */
+  async #completeRevocations(volume: Stored<VolumeRecord>, attachment: Attachment): Promise<void> {
+    const { rows, volumeHost } = this.#platform;
+    for (const number of attachment.revoking ?? [])
+      await volumeHost.call('revoke', { identity: identityOf(attachment, number) });
+    await rows.commit(
+      volumeTable.update(volume, { ...volume.value, attachment: { ...attachment, revoking: [] } }),
+    );
+  }
+
+  /** If a modification is pending, grows the volume on the host and then records the modification's end. */
+  async #completeGrowth(volume: Stored<VolumeRecord>): Promise<void> {
+    const { rows, volumeHost, clock } = this.#platform;
+    const { id, size, state, modification } = volume.value;
+    if (!modification || modification.ended !== undefined || state !== 'ready') return;
+    await volumeHost.call('grow', { id, size: size * GIB });
+    const completed = { ...modification, ended: clock.now() };
+    await rows.commit(volumeTable.update(volume, { ...volume.value, modification: completed }));
   }
 
   /**
@@ -299,22 +327,22 @@ export class Attachments {
     // The host is asked before the rows are read, so that a concurrent AttachVolume does not look like a
     // stale export.
     const { attachments: exported } = await volumeHost.call('status', {});
-    const unclaimed = new Set(exported.map(({ attachment }) => attachment));
+    const unclaimed: UnclaimedExports = new Map(exported.map(({ attachment, id }) => [attachment, id]));
     await peers?.catchUp();
-    const missing = new Set<string>();
-    for await (const { id: row, value } of scanAllPastDamage(rows, volumeTable, '')) {
+    const attempted = new Set<string>();
+    for await (const { id: row, value: volume } of scanAllPastDamage(rows, volumeTable, '')) {
       // A volume whose row is damaged keeps an existing export, but is not exported again.
-      if (value === undefined)
-        for (const { id, attachment } of exported) if (row.endsWith(`/${id}`)) unclaimed.delete(attachment);
-      if (value?.attachment?.state !== 'attached') continue;
+      if (volume === undefined) claimExportsOfRow(unclaimed, row);
+      if (volume?.attachment?.state !== 'attached') continue;
+      const isExported = unclaimed.delete(volume.attachment.id);
       // Export unencrypted volumes again: a seal rotation changes their pre-shared keys, and the host keeps
       // running through it.
-      if (unclaimed.delete(value.attachment.id) && value.dataKey !== undefined) continue;
-      missing.add(value.id);
-      await this.#reattach(value, value.attachment, term);
+      if (isExported && volume.dataKey !== undefined) continue;
+      attempted.add(volume.id);
+      await this.#reattach(volume, volume.attachment, term);
     }
-    for (const attachment of unclaimed) await volumeHost.call('detach', { attachment });
-    for (const id of this.#failures.keys()) if (!missing.has(id)) this.#failures.delete(id);
+    for (const attachment of unclaimed.keys()) await volumeHost.call('detach', { attachment });
+    for (const id of this.#failures.keys()) if (!attempted.has(id)) this.#failures.delete(id);
     return this.#failures.size === 0;
   }
 

@@ -86,15 +86,26 @@ export async function* settleRestoredDisks(
   for (const table of tables)
     for await (const row of scanAllPastDamage(rows, table, '')) {
       if (isDamaged(row)) {
-        const name = parseRowId(row.id);
-        if (name && isWellFormed('vol', name.id)) yield await markForDetaching(rows, name, now);
-        // A job sets the `error` state instead. It fails, and is retried, until the row is repaired.
-        if (name && !(await hasImage(name.id))) yield scheduleFor('check-image', name, now);
+        yield* settleDamagedDisk(rows, row.id, hasImage, now);
         continue;
       }
       const isLost = row.value.state !== 'error' && !(await hasImage(row.value.id));
       if (isLost || row.value.attachment) yield settleRestoredDisk(table, row, isLost, now);
     }
+}
+
+/** Yields the changes for a restored disk whose row is damaged, and so cannot be updated yet. */
+async function* settleDamagedDisk(
+  rows: Rows,
+  id: string,
+  hasImage: (id: string) => Promise<boolean>,
+  now: number,
+): AsyncGenerator<RowsChange> {
+  const disk = parseRowId(id);
+  if (disk === undefined) return;
+  if (isWellFormed('vol', disk.id)) yield await markForDetaching(rows, disk, now);
+  // A job sets the `error` state. It fails, and is retried, until the row is repaired.
+  if (!(await hasImage(disk.id))) yield scheduleFor('check-image', disk, now);
 }
 
 /** Parses a row id. Returns undefined if the id itself is damaged. */

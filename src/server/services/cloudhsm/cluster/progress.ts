@@ -107,6 +107,25 @@ function exposureStep(
   return { change: putHsm(stored, hsm.id, { lockedSince: null }), event };
 }
 
+/** One HSM of a cluster, and what its host reports about it. */
+interface HsmReport {
+  readonly cluster: ClusterRecord;
+  readonly hsm: HsmRecord;
+  readonly status: HsmStatus;
+  readonly state: ReturnType<CloudHsm['host']['state']>;
+}
+
+/** An update that a routine step proposes. */
+interface Update {
+  readonly eventName: ClusterEventName;
+  /** The fields of the cluster's row that change. */
+  readonly fields: Partial<ClusterRecord>;
+  /** The changes to other rows that belong in the same commit. */
+  readonly related?: readonly RowsChange[];
+}
+
+type ClusterKeys = ReturnType<typeof reportedKeys>;
+
 /**
  * Returns the next routine update, such as activation, a new cluster key or renewed certificates. Unlike the
  * updates above, these may be postponed by the rate limit.
@@ -118,68 +137,122 @@ function routineStep(
   parts: CloudHsm,
 ): Progress | undefined {
   const cluster = stored.value;
-  const state = parts.host.state(hsm.id);
-  const change = (name: ClusterEventName, to: Partial<ClusterRecord>, ...more: readonly RowsChange[]) => ({
-    change: joinChanges(putCluster(stored, to), ...more),
-    event: eventOf(cluster, name, hsm.id),
-  });
+  const report: HsmReport = { cluster, hsm, status, state: parts.host.state(hsm.id) };
+  const update = setupUpdate(report, parts) ?? operatingUpdate(report, parts);
+  if (update === undefined) return undefined;
+  const { eventName, fields, related = [] } = update;
+  return {
+    change: joinChanges(putCluster(stored, fields), ...related),
+    event: eventOf(cluster, eventName, hsm.id),
+  };
+}
 
+/** Records a new cluster's certificate signing request, or its activation. */
+function setupUpdate({ cluster, status }: HsmReport, parts: CloudHsm): Update | undefined {
   if (cluster.state === 'UNINITIALIZED' && status.csr !== '' && status.csr !== cluster.csr)
-    return change('UpdateCluster', { csr: status.csr });
-  if (cluster.state === 'INITIALIZED' && status.activated) {
-    const now = parts.clock.now();
-    const keys = activatedKeys(cluster, status);
-    const first = createBackupWithJob({ ...cluster, ...keys }, now, parts);
-    const daily = scheduleFirstBackup(cluster, now, parts);
-    const to = { ...keys, state: 'ACTIVE', nextBackup: daily.due } as const;
-    return change('ActivateCluster', to, first, daily.change);
-  }
+    return { eventName: 'UpdateCluster', fields: { csr: status.csr } };
+  if (cluster.state !== 'INITIALIZED' || !status.activated) return undefined;
+  const now = parts.clock.now();
+  const keys = activatedKeys(cluster, status);
+  const firstBackup = createBackupWithJob({ ...cluster, ...keys }, now, parts);
+  const daily = scheduleFirstBackup(cluster, now, parts);
+  return {
+    eventName: 'ActivateCluster',
+    fields: { ...keys, state: 'ACTIVE', nextBackup: daily.due },
+    related: [firstBackup, daily.change],
+  };
+}
+
+/** Returns the first of the other routine updates that is due. */
+function operatingUpdate(report: HsmReport, parts: CloudHsm): Update | undefined {
+  const { cluster, status, state } = report;
   const clusterKeys = state === 'active' ? reportedKeys(cluster, status) : [];
-  const active = membersOf(cluster).flatMap(({ id }) =>
+  const activeHsms = membersOf(cluster).flatMap(({ id }) =>
     parts.host.state(id) === 'active' ? (parts.host.status(id) ?? []) : [],
   );
-  if (hsm.state === 'ACTIVE' && isSuccession(cluster, clusterKeys, active)) {
-    // Take a new backup, because clients would refuse an HSM that is restored with the former cluster key.
-    const backup = cluster.clusterKeys ? createBackupWithJob(cluster, parts.clock.now(), parts) : {};
-    return change('UpdateCluster', { clusterKeys }, backup);
-  }
-  const initialization = hsm.state === 'ACTIVE' ? followRenewal(cluster, active) : undefined;
-  if (initialization !== undefined) {
-    // Take a new backup, because an HSM that is restored from an earlier one would need the renewal again.
-    const backup = createBackupWithJob({ ...cluster, initialization }, parts.clock.now(), parts);
-    return change('UpdateCluster', { initialization }, backup);
-  }
+  return (
+    clusterKeyUpdate(report, clusterKeys, activeHsms, parts) ??
+    renewalUpdate(report, activeHsms, parts) ??
+    quorumUpdate(report, parts) ??
+    lockUpdate(report, activeHsms, parts) ??
+    creationUpdate(report, clusterKeys, parts)
+  );
+}
+
+/** Records a new cluster key. */
+function clusterKeyUpdate(
+  { cluster, hsm }: HsmReport,
+  clusterKeys: ClusterKeys,
+  activeHsms: readonly HsmStatus[],
+  parts: CloudHsm,
+): Update | undefined {
+  if (hsm.state !== 'ACTIVE' || !isSuccession(cluster, clusterKeys, activeHsms)) return undefined;
+  // Take a new backup, because clients would refuse an HSM that is restored with the former cluster key.
+  const backup = cluster.clusterKeys ? createBackupWithJob(cluster, parts.clock.now(), parts) : {};
+  return { eventName: 'UpdateCluster', fields: { clusterKeys }, related: [backup] };
+}
+
+/** Records renewed certificates. */
+function renewalUpdate(
+  { cluster, hsm }: HsmReport,
+  activeHsms: readonly HsmStatus[],
+  parts: CloudHsm,
+): Update | undefined {
+  const initialization = hsm.state === 'ACTIVE' ? followRenewal(cluster, activeHsms) : undefined;
+  if (initialization === undefined) return undefined;
+  // Take a new backup, because an HSM that is restored from an earlier one would need the renewal again.
+  const backup = createBackupWithJob({ ...cluster, initialization }, parts.clock.now(), parts);
+  return { eventName: 'UpdateCluster', fields: { initialization }, related: [backup] };
+}
+
+/** Records a stronger quorum. */
+function quorumUpdate({ cluster }: HsmReport, parts: CloudHsm): Update | undefined {
   const stronger = cluster.state === 'ACTIVE' ? strengthenQuorum(cluster, parts.host) : undefined;
-  if (stronger !== undefined) {
-    // Take a new backup, because an HSM that is restored from an earlier one would lack the quorum.
-    const backup = cluster.quorum ? {} : createBackupWithJob(cluster, parts.clock.now(), parts);
-    return change('UpdateCluster', stronger, backup);
-  }
-  const allUnlockManually = state === 'active' && active.every(({ mode }) => modes[mode] === 'manual');
+  if (stronger === undefined) return undefined;
+  // Take a new backup, because an HSM that is restored from an earlier one would lack the quorum.
+  const backup = cluster.quorum ? {} : createBackupWithJob(cluster, parts.clock.now(), parts);
+  return { eventName: 'UpdateCluster', fields: stronger, related: [backup] };
+}
+
+/** Records that the cluster no longer unlocks automatically, or that the HSM is locked. */
+function lockUpdate(
+  { cluster, hsm, state }: HsmReport,
+  activeHsms: readonly HsmStatus[],
+  { clock }: CloudHsm,
+): Update | undefined {
+  const allUnlockManually = state === 'active' && activeHsms.every(({ mode }) => modes[mode] === 'manual');
   if (allUnlockManually && cluster.start !== 'manual')
-    return change('UpdateCluster', { start: 'manual', wasAutoUnlock: true });
-  if (state === 'locked' && (hsm.lockedSince ?? null) === null) {
-    const lockedSince = parts.clock.now();
-    return change('UpdateCluster', { hsms: changeHsm(cluster.hsms, hsm.id, { lockedSince }) });
-  }
+    return { eventName: 'UpdateCluster', fields: { start: 'manual', wasAutoUnlock: true } };
+  if (state !== 'locked' || (hsm.lockedSince ?? null) !== null) return undefined;
+  const hsms = changeHsm(cluster.hsms, hsm.id, { lockedSince: clock.now() });
+  return { eventName: 'UpdateCluster', fields: { hsms } };
+}
+
+/** Records that the HSM's creation is complete. Takes a backup, unless the HSM is the cluster's first. */
+function creationUpdate(
+  { cluster, hsm, state }: HsmReport,
+  clusterKeys: ClusterKeys,
+  parts: CloudHsm,
+): Update | undefined {
   if (hsm.state !== 'CREATE_IN_PROGRESS' || !isCreationComplete(hsm, state)) return undefined;
   const hsms = changeHsm(cluster.hsms, hsm.id, { state: 'ACTIVE' });
   const now = parts.clock.now();
-  if (hsm.beginning === 'first') return change('CreateHsm', { hsms });
+  if (hsm.beginning === 'first') return { eventName: 'CreateHsm', fields: { hsms } };
   // The daily backups of a restored cluster begin with its first own backup.
   const daily = cluster.nextBackup === undefined ? scheduleFirstBackup(cluster, now, parts) : undefined;
-  return change(
-    'CreateHsm',
-    {
-      hsms,
-      ...(hsm.beginning === 'restore' && clusterKeys.length > 0 && { clusterKeys }),
-      // Drop the declaration of who holds the unlock code, because a backup may bring back an earlier code.
-      ...(hsm.beginning === 'restore' && forgetHolder(cluster)),
-      ...(daily !== undefined && { nextBackup: daily.due }),
-    },
-    createBackupWithJob(cluster, now, parts),
-    daily?.change ?? {},
-  );
+  const fields = hsm.beginning === 'restore' ? { hsms, ...afterRestore(cluster, clusterKeys) } : { hsms };
+  return {
+    eventName: 'CreateHsm',
+    fields: daily === undefined ? fields : { ...fields, nextBackup: daily.due },
+    related: [createBackupWithJob(cluster, now, parts), daily?.change ?? {}],
+  };
+}
+
+/** Returns what changes in the cluster's row when an HSM has been restored from a backup. */
+function afterRestore(cluster: ClusterRecord, clusterKeys: ClusterKeys): Partial<ClusterRecord> {
+  // Drop the declaration of who holds the unlock code, because a backup may bring back an earlier code.
+  const withoutHolder = forgetHolder(cluster);
+  return clusterKeys.length > 0 ? { clusterKeys, ...withoutHolder } : withoutHolder;
 }
 
 /** Whether the HSM's creation is complete, given the state that it reports. */

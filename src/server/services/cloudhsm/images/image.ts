@@ -34,8 +34,10 @@ export interface ImageWithBytes {
 }
 
 /** Whether the image is up to date. `changes` has the number of changes to users and keys, by HSM id. */
-export const hasChanges = ({ content }: ClusterImage, changes: Readonly<Record<string, number>>): boolean =>
-  Object.entries(changes).every(([id, made]) => made <= (content.changes[id] ?? 0));
+export const includesChanges = (
+  { content }: ClusterImage,
+  changes: Readonly<Record<string, number>>,
+): boolean => Object.entries(changes).every(([id, made]) => made <= (content.changes[id] ?? 0));
 
 /** The view of the server's backup repository that every node has. */
 export interface ImageRepository {

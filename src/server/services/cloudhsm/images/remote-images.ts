@@ -28,9 +28,9 @@ import { newId } from '../ids.ts';
 import { changesOf } from './changes.ts';
 import {
   type ClusterImage,
-  hasChanges,
   type ImageRepository,
   type ImageWithBytes,
+  includesChanges,
   type StoredImage,
 } from './image.ts';
 import type { SpareImages } from './spare-images.ts';
@@ -136,7 +136,7 @@ export class RemoteImages {
     for (const end = performance.now() + WAIT_MS; isKnown && performance.now() < end; await delay(POLL_MS)) {
       const image = this.newestOf(cluster.id);
       const hasKeys = image !== undefined && (image.content.keys >= keys || image.created > began);
-      if (hasKeys && hasChanges(image, changes)) return;
+      if (hasKeys && includesChanges(image, changes)) return;
     }
     if (!repository.refusesInOutage) return;
     const reason = this.whyNotBackedUp(cluster) ?? 'Check the connection with their machine, and try again.';
@@ -188,7 +188,11 @@ export class RemoteImages {
     // custody report treats older images as not protected by the quorum of administrators.
     const isRecent = (last?.created ?? 0) >= (cluster.quorum?.holderSince ?? 0);
     const isCurrent =
-      last !== undefined && isRecent && hasChanges(last, changes) && hasKeys && sources.some(hasSameTarget);
+      last !== undefined &&
+      isRecent &&
+      includesChanges(last, changes) &&
+      hasKeys &&
+      sources.some(hasSameTarget);
     if (isCurrent) this.#failures.delete(id);
     const now = performance.now();
     if (isCurrent || sources.length === 0 || now < (this.#failures.get(id)?.at ?? 0) + RETRY_MS) return;

@@ -21,7 +21,7 @@ import {
 } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 import { networkId, newId } from '../ids.ts';
-import { hasChanges } from '../images/image.ts';
+import { includesChanges } from '../images/image.ts';
 import { clusterResource } from '../resources.ts';
 import { allocateAddress } from '../rules/addresses.ts';
 import { placeHsm, requireBackupAt } from '../rules/machine.ts';
@@ -126,7 +126,7 @@ async function bootstrapOf(
   const isAhead =
     image?.remote !== undefined &&
     image.created > (newest?.value.created ?? 0) &&
-    !(content !== undefined && hasChanges({ ...image, content }, image.content.changes));
+    !(content !== undefined && includesChanges({ ...image, content }, image.content.changes));
   if (isAhead)
     throw invalidRequest(
       `The server's backup has newer keys than any backup of ${id}. To restore them: lockholm key-store restore ${id}`,

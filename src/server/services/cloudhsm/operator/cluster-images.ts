@@ -32,7 +32,7 @@ import {
 import { type ClusterRecord, clusterTable } from '../cluster.ts';
 import { newId } from '../ids.ts';
 import { changesOf } from '../images/changes.ts';
-import type { ClusterImage, ImageRepository } from '../images/image.ts';
+import { type ClusterImage, type ImageRepository, includesChanges } from '../images/image.ts';
 import { SpareImages } from '../images/spare-images.ts';
 
 /** A cluster whose image is out of date, and the reason. */
@@ -40,6 +40,23 @@ export interface StaleCluster {
   readonly clusterId: string;
   readonly account: string;
   readonly problem: string;
+}
+
+/** Copies the file of a new image to the backup. */
+type SaveImage<Saved> = (image: ClusterImage, path: string) => Promise<Saved>;
+
+/** The arguments of `ClusterImages.take` that apply to every cluster. */
+interface TakeOptions<Saved> {
+  readonly renew: boolean;
+  readonly save: SaveImage<Saved>;
+  readonly isStrict: boolean;
+}
+
+/** The newest image of a cluster, if the cluster has one. */
+interface NewestImage<Saved> {
+  readonly image: Saved | undefined;
+  /** Why the image is missing or out of date. */
+  readonly problem?: string;
 }
 
 /** How long to wait for an HSM. A hung HSM must not stop the backup of everything else. */
@@ -99,15 +116,14 @@ export class ClusterImages {
    * Returns an image of each local cluster, and the clusters whose image is out of date.
    *
    * @param known The images of the previous recovery point. An image is reused if its cluster is locked, or
-   * if the
-   *   cluster is unchanged and `renew` is false.
+   *   if the cluster is unchanged and `renew` is false.
    * @param save Must copy the file of a new image.
    * @param isStrict Whether a cluster that cannot be queried counts as out of date.
    */
   async take<Saved extends ClusterImage>(
     known: readonly Saved[],
     renew: boolean,
-    save: (image: ClusterImage, path: string) => Promise<Saved>,
+    save: SaveImage<Saved>,
     isStrict = false,
   ) {
     const images: Saved[] = [];
@@ -119,25 +135,33 @@ export class ClusterImages {
         stale.push({ clusterId, account, problem: 'Its row in the database is damaged.' });
       }
       if (cluster === undefined || !hasLocalHsms(cluster)) continue;
-      let image = known.find(({ clusterId }) => clusterId === cluster.id);
-      const held = image?.content.changes;
-      const changes = await Promise.race([
-        changesOf(cluster.hsms, this.#parts, isStrict).catch(() => undefined),
-        delay(DEADLINE_MS, undefined, { ref: false }),
-      ]);
-      const hasChanged =
-        !held || !changes || Object.entries(changes).some(([id, made]) => made > (held[id] ?? 0));
-      try {
-        if (changes === undefined) throw new HsmError('unavailable', 'An HSM does not respond.');
-        if (hasChanged || renew) image = await this.#queue.run(() => this.#make(cluster, changes, save));
-      } catch (error) {
-        if (!(error instanceof HsmError)) throw error;
-        if (hasChanged)
-          stale.push({ clusterId: cluster.id, account: cluster.account, problem: error.message });
-      }
+      const previous = known.find(({ clusterId }) => clusterId === cluster.id);
+      const { image, problem } = await this.#refresh(cluster, previous, { renew, save, isStrict });
+      if (problem !== undefined) stale.push({ clusterId: cluster.id, account: cluster.account, problem });
       if (image !== undefined) images.push(image);
     }
     return { images, stale };
+  }
+
+  /** Makes a new image of a local cluster if one is due. If an HSM fails, the previous image is kept. */
+  async #refresh<Saved extends ClusterImage>(
+    cluster: ClusterRecord,
+    previous: Saved | undefined,
+    { renew, save, isStrict }: TakeOptions<Saved>,
+  ): Promise<NewestImage<Saved>> {
+    const changes = await Promise.race([
+      changesOf(cluster.hsms, this.#parts, isStrict).catch(() => undefined),
+      delay(DEADLINE_MS, undefined, { ref: false }),
+    ]);
+    if (changes === undefined) return { image: previous, problem: 'An HSM does not respond.' };
+    const isCurrent = previous !== undefined && includesChanges(previous, changes);
+    if (isCurrent && !renew) return { image: previous };
+    try {
+      return { image: await this.#queue.run(() => this.#make(cluster, changes, save)) };
+    } catch (error) {
+      if (!(error instanceof HsmError)) throw error;
+      return isCurrent ? { image: previous } : { image: previous, problem: error.message };
+    }
   }
 
   /**
@@ -203,7 +227,7 @@ export class ClusterImages {
   async #make<Saved>(
     cluster: ClusterRecord,
     changes: Readonly<Record<string, number>>,
-    save: (image: ClusterImage, path: string) => Promise<Saved>,
+    save: SaveImage<Saved>,
   ): Promise<Saved> {
     const { host, clock } = this.#parts;
     const source = cluster.hsms.find(({ id }) => host.state(id) === 'active');

@@ -39,21 +39,12 @@ export async function allocateAddress(
   // `added` is set for a machine that a tenant has added. Its HSMs get the ports after that of its HSM host.
   const portAt = (index: number) =>
     added ? `:${added.port + 1 + index}/${added.id}` : `:${network.port + index}`;
-  // Do not reuse the port of an HSM that was marked as lost, because that HSM may still run and listen on it.
-  const abandoned = new Set<string>();
-  for await (const { value } of isRemote ? clusters.intact() : [])
-    for (const hsm of value.lost ?? [])
-      if (hsm.markedLost !== undefined && locationOf(value, hsm).machine === machineId)
-        abandoned.add(hsm.address);
+  const abandoned = isRemote ? await findAbandonedAddresses(machineId, clusters) : new Set<string>();
   const isFree = async (address: string): Promise<boolean> =>
     !abandoned.has(address) && (await rows.get(hsmsByAddress, address)) === undefined;
   if (wanted !== undefined) {
     if (isRemote) throw invalidRequest('The HSMs have the address of their machine: leave IpAddress out.');
-    const ours = wanted.startsWith(`${network.prefix}.`) && isHost(wanted);
-    if (!ours)
-      throw invalidRequest(
-        `IpAddress must be in the range ${network.prefix}.0.1 to ${network.prefix}.255.254.`,
-      );
+    checkInRange(wanted, network.prefix);
     if (!(await isFree(wanted))) throw invalidRequest(`The address ${wanted} is in use.`);
     return taken(wanted, hsmId);
   }
@@ -62,6 +53,28 @@ export async function allocateAddress(
     if (await isFree(address)) return taken(address, hsmId);
   }
   throw invalidRequest('No address is free for another HSM.');
+}
+
+/**
+ * Returns the addresses of a machine's HSMs that were marked as lost. Their ports are not reused, because
+ * such an HSM may still run and listen on its port.
+ */
+async function findAbandonedAddresses(
+  machineId: string | undefined,
+  clusters: CloudHsm['clusters'],
+): Promise<ReadonlySet<string>> {
+  const abandoned = new Set<string>();
+  for await (const { value: cluster } of clusters.intact())
+    for (const hsm of cluster.lost ?? [])
+      if (hsm.markedLost !== undefined && locationOf(cluster, hsm).machine === machineId)
+        abandoned.add(hsm.address);
+  return abandoned;
+}
+
+/** Throws CloudHsmInvalidRequestException unless `address` is a host address in the HSMs' loopback range. */
+function checkInRange(address: string, prefix: string): void {
+  if (!address.startsWith(`${prefix}.`) || !isHost(address))
+    throw invalidRequest(`IpAddress must be in the range ${prefix}.0.1 to ${prefix}.255.254.`);
 }
 
 const isElsewhere = ({ address }: HsmRecord): boolean => address.startsWith(':');

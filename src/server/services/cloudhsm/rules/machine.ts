@@ -101,36 +101,59 @@ export async function placeHsm(
   // `elsewhere` is the id of the remote machine that got the cluster's first HSM. A new first HSM starts
   // afresh.
   const known: ClusterRecord = isFirst ? unplaced : cluster;
-  const isLocal = !isFirst && cluster.elsewhere === undefined;
-  const host = isLocal ? hosts.local : hosts.forZone(cluster.account, zone);
-  // A cluster cannot mix the server's machine with remote machines, because only the files on the server's
-  // machine are in backups of the server.
-  if (host === undefined || (host === hosts.local && known.elsewhere !== undefined)) {
-    const [hsm] = cluster.hsms;
-    throw invalidRequest((hsm && machineProblem(cluster, hsm, hosts)) ?? noHostIn(zone, cluster, hosts));
-  }
+  const host = chooseHost(cluster, zone, isFirst, hosts);
   if (host.machine === undefined) return { placed: known, machine: undefined, host, change: {} };
-  const machine = host.machineId;
-  if (machine === undefined) throw invalidRequest(notReached(host));
-  if (hosts.find({ account: cluster.account, machine }) !== host)
-    throw invalidRequest(
-      `Two HSM machines have the id of ${host.machine}. Each needs a data folder of its own.`,
-    );
+  const machine = requireMachineId(host, cluster.account, hosts);
   const row = host.options.added && (await rows.get(tenantMachineTable, `${cluster.account}/${machine}`));
   if (host.options.added && row?.value.host !== host.machine)
     throw invalidRequest(`The HSM machine ${host.machine} has just been removed or moved: try again.`);
-  const machines = withMachine(known, machine, host.machine, {
-    since,
-    ...(row && { added: row.value.added }),
-  });
-  if (machines.length > (cluster.device === undefined ? MAX_MACHINES : 1))
-    throw invalidRequest(
-      cluster.device === undefined
-        ? `A cluster can use ${MAX_MACHINES} machines in its life. Create another cluster from a backup.`
-        : `The keys are in the hardware HSM ${cluster.device}, so all HSMs must be on its machine. Use a zone of that machine.`,
-    );
+  const machines = withMachine(
+    known,
+    machine,
+    host.machine,
+    row ? { since, added: row.value.added } : { since },
+  );
+  checkMachineCount(cluster, machines.length);
   const change = row ? tenantMachineTable.update(row, row.value) : {};
   return { placed: { ...known, elsewhere: known.elsewhere ?? machine, machines }, machine, host, change };
+}
+
+/**
+ * Returns the host for a new HSM, or throws if there is none. A cluster cannot mix the server's machine with
+ * remote machines, because only the files on the server's machine are in backups of the server.
+ */
+function chooseHost(cluster: ClusterRecord, zone: string, isFirst: boolean, hosts: HsmHosts): HostClient {
+  const mustBeLocal = !isFirst && cluster.elsewhere === undefined;
+  const mustBeRemote = !isFirst && cluster.elsewhere !== undefined;
+  const host = mustBeLocal ? hosts.local : hosts.forZone(cluster.account, zone);
+  if (host === undefined || (mustBeRemote && host === hosts.local)) {
+    const [hsm] = cluster.hsms;
+    throw invalidRequest((hsm && machineProblem(cluster, hsm, hosts)) ?? noHostIn(zone, cluster, hosts));
+  }
+  return host;
+}
+
+/** Returns the id of a remote host's machine. Throws if the host is disconnected, or its id is ambiguous. */
+function requireMachineId(host: HostClient, account: string, hosts: HsmHosts): string {
+  const machine = host.machineId;
+  if (machine === undefined) throw invalidRequest(notReached(host));
+  if (hosts.find({ account, machine }) !== host)
+    throw invalidRequest(
+      `Two HSM machines have the id of ${host.machine}. Each needs a data folder of its own.`,
+    );
+  return machine;
+}
+
+/** Throws unless the cluster may have `count` machines in its history. */
+function checkMachineCount({ device }: ClusterRecord, count: number): void {
+  if (device !== undefined && count > 1)
+    throw invalidRequest(
+      `The keys are in the hardware HSM ${device}, so all HSMs must be on its machine. Use a zone of that machine.`,
+    );
+  if (count > MAX_MACHINES)
+    throw invalidRequest(
+      `A cluster can use ${MAX_MACHINES} machines in its life. Create another cluster from a backup.`,
+    );
 }
 
 function noHostIn(zone: string, { account, elsewhere }: ClusterRecord, hosts: HsmHosts): string {
