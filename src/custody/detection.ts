@@ -4,11 +4,11 @@
  * least detectable one counts. The result never changes whether the coalition has access.
  */
 import type { NoticedBy } from './answers.ts';
+import { type Clause, ruleNumbers } from './clause.ts';
 import { type Coalition, coversAny } from './evaluate/coalition.ts';
 import { type Evaluation, goal, type Question, type Solution } from './evaluate-facts.ts';
 import { TENANT } from './facts.ts';
 import { KEY_HOST_KEY } from './names.ts';
-import { type Clause, ruleNumbers } from './rules/clause.ts';
 
 /**
  * The rules whose actions are logged: export, use with a credential, and disclosure under a legal order.

@@ -16,17 +16,18 @@
  * party may then gain more access at that process's next start. table.ts turns the result into an answer (a
  * "verdict") for each party or group of parties.
  */
+
+import { type Atom, type Clause, FactIndex, has, pass, use } from './clause.ts';
 import { partiesIn, withDefaults } from './defaults.ts';
 import { Classes } from './evaluate/coalition.ts';
 import { leastFixpoint, type Ways } from './evaluate/fixpoint.ts';
+import { openingClauses } from './evaluate/verdict.ts';
 import { CLEAR, type Facts } from './facts.ts';
 import { Parties, signatures } from './parties.ts';
-import { type Atom, type Clause, FactIndex, has, pass, use } from './rules/clause.ts';
 import { stillStored } from './rules/has.ts';
 import { materialsOfKey, materialsOfObject } from './rules/objects.ts';
 import { clausesFromNextStart, clausesNow } from './rules/rules.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
-import { openingClauses } from './rules/verdict.ts';
 
 /**
  * The three questions. Their letters are part of the JSON report and of the API.

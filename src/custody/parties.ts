@@ -3,9 +3,9 @@
  * parties that are interchangeable because the same facts hold for them, which keeps the evaluation small.
  */
 
+import type { FactIndex } from './clause.ts';
 import { type Fact, type FactOf, isAttacker, OPERATOR, TENANT, vocabulary } from './facts.ts';
 import { isApprovable } from './names.ts';
-import type { FactIndex } from './rules/clause.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
 
 /**

@@ -7,9 +7,11 @@
 
 import type { Actor } from './actors.ts';
 import { isUnknown, type Need, type Verdict, type Way } from './answers.ts';
+import { FactIndex, has } from './clause.ts';
 import { createDetection, type DetectionOf } from './detection.ts';
 import type { Coalition } from './evaluate/coalition.ts';
 import type { Ways } from './evaluate/fixpoint.ts';
+import { findNeededParties, type NeededParties } from './evaluate/verdict.ts';
 import {
   type Evaluation,
   goal,
@@ -20,10 +22,8 @@ import {
 } from './evaluate-facts.ts';
 import type { FactOf, Facts } from './facts.ts';
 import { createKeptSecretsCheck } from './kept-secrets.ts';
-import { FactIndex, has } from './rules/clause.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';
 import { doubtAbout, isDestroyedEverywhere } from './rules/unknown.ts';
-import { findNeededParties, type NeededParties } from './rules/verdict.ts';
 
 export interface Cell {
   readonly now: Verdict;

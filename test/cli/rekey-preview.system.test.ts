@@ -13,7 +13,7 @@ import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 
-// Subjects: src/server/custody/rekey/ src/cli/commands/key/rekey.ts src/cli/commands/key/
+// Subjects: src/server/custody/evaluate/rekey/ src/cli/commands/key/rekey.ts src/cli/commands/key/
 // src/base/aws/rekey.ts src/policy/
 await requirePrograms('python-clients', 'bash');
 

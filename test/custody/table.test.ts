@@ -11,7 +11,7 @@ import { evaluateFacts, type Question } from '../../src/custody/evaluate-facts.t
 import { explain } from '../../src/custody/explain.ts';
 import type { Fact, Facts, FactWithoutBasis } from '../../src/custody/facts.ts';
 import { exposuresOfSubject } from '../../src/custody/table.ts';
-import { pathSteps, stepLines } from '../../src/server/custody/text/proof-steps.ts';
+import { pathSteps, stepLines } from '../../src/server/custody/present/words/proof-steps.ts';
 import { arrange, cluster, KEY, MATERIAL, OBJECT } from './arrangement.ts';
 import { custodyTable } from './cells.ts';
 

@@ -39,7 +39,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'client-tools/aws-report/evaluate/report.ts',
     'client-tools/aws-report/evaluate/selection.ts',
     'custody/facts-file.ts',
-    'server/custody/rate/fail-if.ts',
+    'server/custody/evaluate/rate/fail-if.ts',
     'keys/seal/file/',
     'verify/approvals/rules-file.ts',
     'server/operator/orders/checks.ts',

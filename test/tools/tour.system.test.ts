@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import type { Fact } from '../../src/custody/facts.ts';
-import type { Report } from '../../src/server/custody/model/report.ts';
+import type { Report } from '../../src/server/custody/evaluate/model/report.ts';
 import type { Gain } from '../../tools/tour/order/attempt.ts';
 import { resultOf } from '../../tools/tour/verdict/check.ts';
 import { programEnvironment } from '../support/environment.ts';

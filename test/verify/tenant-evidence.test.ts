@@ -13,15 +13,15 @@ import { TlogError } from '../../src/base/tlog/error.ts';
 import { parseNote, parseVerifierKey, verifierKey } from '../../src/base/tlog/note.ts';
 import { readEvidence } from '../../src/cli/commands/audit/tenant/export-file.ts';
 import { custodyApi } from '../../src/server/custody/api.ts';
-import { describeLog, witnessNotes } from '../../src/server/custody/model/checkpoint.ts';
-import { unpackReport } from '../../src/server/custody/report/packed.ts';
+import { describeLog, witnessNotes } from '../../src/server/custody/evaluate/report/checkpoint.ts';
+import { unpackReport } from '../../src/server/custody/format/packed.ts';
 import {
   mergePages,
   parseSignedReport,
   type Scope,
   signPage,
   verifySignedReport,
-} from '../../src/server/custody/report/signed.ts';
+} from '../../src/server/custody/format/signed.ts';
 import { reviewAction } from '../../src/server/operator/custodians/operations/review-action.ts';
 import type { Entry, EvidenceHeader } from '../../src/verify/tenant/evidence.ts';
 import { newCall } from '../support/calls.ts';

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as lockholm from '../../src/base/aws/shapes/lockholm.ts';
 import { factsSchema } from '../../src/custody/facts-file.ts';
-import { reportSchema } from '../../src/server/custody/model/schema.ts';
+import { reportSchema } from '../../src/server/custody/format/schema.ts';
 import { initSchema } from '../../src/server/operator/init/schema.ts';
 import { decisionCaseSchema } from '../../src/server/platform/auth/decision-case.ts';
 import { botocoreModel } from './parts/botocore-model.ts';

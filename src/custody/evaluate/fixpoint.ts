@@ -13,7 +13,7 @@
  * For example, if Ann can read a backup, and Bob or Cem has the seal, then the key in that backup can be
  * obtained by {Ann, Bob} and by {Ann, Cem}.
  */
-import { type Atom, type Clause, member } from '../rules/clause.ts';
+import { type Atom, type Clause, member } from '../clause.ts';
 import { type Classes, type Coalition, coversAny, minimalCoalitions, union } from './coalition.ts';
 
 /** The evaluation exceeded its limit of coalitions, because the facts have too many distinct parties. */

@@ -2,8 +2,9 @@
  * Custody rule 19 (docs/internals/custody-model.md): the parties (people, companies and roles) that the
  * government of a jurisdiction can compel.
  */
+
+import type { FactIndex } from '../clause.ts';
 import { type Jurisdiction, jurisdictionsOverlap, parseJurisdiction } from '../jurisdictions.ts';
-import type { FactIndex } from './clause.ts';
 
 /**
  * Returns the parties whose jurisdiction overlaps the jurisdiction `name`, and the parties with no declared

@@ -2,8 +2,9 @@
  * Custody rule 22 (docs/internals/custody-model.md): the report keeps listing a party (a person, company or
  * role) that could once copy key material.
  */
+
+import type { FactIndex } from '../clause.ts';
 import type { FactOf } from '../facts.ts';
-import type { FactIndex } from './clause.ts';
 
 /**
  * Returns the exposures (`ever` facts) of these key materials: who could have copied them, and when. An

@@ -4,8 +4,6 @@
  * premises in its `body`. The rule numbers are those in docs/internals/custody-model.md.
  */
 
-import { CLEAR, type FactOf } from '../facts.ts';
-import { ANYBODY } from '../names.ts';
 import {
   type FactIndex,
   has,
@@ -16,7 +14,9 @@ import {
   reach,
   reads,
   ruleNumbers,
-} from './clause.ts';
+} from '../clause.ts';
+import { CLEAR, type FactOf } from '../facts.ts';
+import { ANYBODY } from '../names.ts';
 
 /**
  * Rule 7: a coalition has a secret if one of its members holds it. Every coalition includes `ANYBODY` (rule

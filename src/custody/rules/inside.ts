@@ -5,7 +5,7 @@
  * Each rule reads facts about the system from `world`, and returns clauses: a conclusion (`head`) with its
  * premises (`body`). `at` means "controls the host", and `inside` means "can read the process's memory".
  */
-import { at, inside, joined, member, type Rule, reach, ruleNumbers } from './clause.ts';
+import { at, inside, joined, member, type Rule, reach, ruleNumbers } from '../clause.ts';
 
 /** Rule 1: a coalition controls a host if a member is root on it. */
 export const rootControlsHost: Rule = (world) =>

@@ -5,8 +5,9 @@
  * The rules below return clauses, each a conclusion (`head`) with its premises (`body`), for the facts about
  * the system in `world`.
  */
+
+import { has, joined, member, next, pass, type Rule, ruleNumbers, use } from '../clause.ts';
 import { isAttacker, TENANT } from '../facts.ts';
-import { has, joined, member, next, pass, type Rule, ruleNumbers, use } from './clause.ts';
 
 /**
  * A party that chooses a process's build controls its next start. The mode `tenant` also needs the tenant's

@@ -5,7 +5,7 @@
  * The functions read the report's facts about the system (`world`). A key has several materials after a
  * rotation.
  */
-import type { FactIndex } from './clause.ts';
+import type { FactIndex } from '../clause.ts';
 
 /** Returns all materials of a key. Access to any of them counts as access to the key. */
 export const materialsOfKey = (world: FactIndex, key: string): readonly string[] => [

@@ -3,7 +3,7 @@
  * without using a key. Each clause that a rule returns has a conclusion (`head`) and its premises (`body`).
  * The rule numbers are those in docs/internals/custody-model.md.
  */
-import { inside, member, pass, type Rule, ruleNumbers } from './clause.ts';
+import { inside, member, pass, type Rule, ruleNumbers } from '../clause.ts';
 
 /**
  * Rule 17: a coalition that can read a process's memory sees the plaintext that passes through the process.

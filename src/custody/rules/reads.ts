@@ -3,7 +3,7 @@
  * people, companies or roles) can read. A rule returns clauses, whose conclusion (`head`) follows from their
  * premises (`body`). The rule numbers are those in docs/internals/custody-model.md.
  */
-import { at, has, joined, member, type Rule, reads, ruleNumbers } from './clause.ts';
+import { at, has, joined, member, type Rule, reads, ruleNumbers } from '../clause.ts';
 
 /** Rule 5: a coalition can read a place if a member is one of its readers. */
 export const readerReadsPlace: Rule = (world) =>

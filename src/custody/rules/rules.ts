@@ -3,7 +3,7 @@
  * coalition (a group of people, companies or roles) can do. docs/internals/custody-model.md explains each
  * rule.
  */
-import type { Clause, FactIndex } from './clause.ts';
+import type { Clause, FactIndex } from '../clause.ts';
 import {
   clearCopyRevealsSecret,
   holderHasSecret,

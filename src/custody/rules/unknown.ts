@@ -4,9 +4,9 @@
  * `world` has the facts about the system. The rule numbers are those in docs/internals/custody-model.md.
  */
 
+import { type FactIndex, has, member, type Rule, ruleNumbers } from '../clause.ts';
 import type { FactOf } from '../facts.ts';
 import { ANYBODY } from '../names.ts';
-import { type FactIndex, has, member, type Rule, ruleNumbers } from './clause.ts';
 
 /** The party that may hold material of unknown origin. */
 export const UNKNOWN_PARTY = 'somebody unknown';

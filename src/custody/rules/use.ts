@@ -3,7 +3,7 @@
  * the facts about the system (`world`), each rule builds clauses: a conclusion (`head`) and its premises
  * (`body`). The rule numbers are those in docs/internals/custody-model.md.
  */
-import { has, inside, joined, type Rule, reach, ruleNumbers, use } from './clause.ts';
+import { has, inside, joined, type Rule, reach, ruleNumbers, use } from '../clause.ts';
 
 /**
  * Rule 13: a coalition can use a key if it can connect to a process that offers the key, and has the

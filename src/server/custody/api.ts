@@ -9,13 +9,13 @@ import { randomUUID } from '../../base/crypto/random.ts';
 import { ServiceError, validationError } from '../../base/errors.ts';
 import { TooManyWays } from '../../custody/evaluate/fixpoint.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
-import { compareEncryption, toApiRating } from './ask/compare.ts';
 import { EmptyBucketError, SubjectError } from './collect/found-subject.ts';
-import type { ReporterParts } from './model/parts.ts';
-import { packReport } from './report/packed.ts';
-import { type ExplainedPath, Reporter } from './report/reporter.ts';
-import { signPage } from './report/signed.ts';
-import { withSetUp } from './simulate/api-set-up.ts';
+import { compareEncryption, toApiRating } from './evaluate/ask/compare.ts';
+import type { ReporterParts } from './evaluate/parts.ts';
+import { withSetUp } from './evaluate/simulate/api-set-up.ts';
+import { packReport } from './format/packed.ts';
+import { signPage } from './format/signed.ts';
+import { type ExplainedPath, Reporter } from './reporter/reporter.ts';
 
 /** Subjects per page. Within a page, subjects that are protected identically share one evaluation. */
 export const PAGE = 200;

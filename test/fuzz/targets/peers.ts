@@ -36,7 +36,7 @@ import type { QuorumSlot } from '../../../src/keys/seal/file/document.ts';
 import { ShareCollector } from '../../../src/keys/seal/file/quorum.ts';
 import { toVolumeHost } from '../../../src/keys/volume-host/messages.ts';
 import { checkRequest, parseRequest } from '../../../src/keys/volume-host/nbd/requests.ts';
-import { parseSignedReport } from '../../../src/server/custody/report/signed.ts';
+import { parseSignedReport } from '../../../src/server/custody/format/signed.ts';
 import { parseXmlError } from '../../../src/server/platform/bucket/s3-wire.ts';
 import { keyHostMessages } from '../../../src/server/processes/key-host/messages.ts';
 import { parseUnsealRequest } from '../../../src/server/processes/supervisor/sealed.ts';

@@ -21,8 +21,8 @@ import { openMessage } from '../../../src/keys/engine/algorithms/symmetric/messa
 import type { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { unlock } from '../../../src/keys/hsm/client/unlock.ts';
 import { modes } from '../../../src/keys/hsm/protocol/values.ts';
-import { reportSchema } from '../../../src/server/custody/model/schema.ts';
-import { packReport } from '../../../src/server/custody/report/packed.ts';
+import { packReport } from '../../../src/server/custody/format/packed.ts';
+import { reportSchema } from '../../../src/server/custody/format/schema.ts';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
 import { connectByIdentity, HsmUser } from '../../support/cloudhsm.ts';
 import { AES, ObjectClient, READABLE } from '../../support/hsm-objects.ts';

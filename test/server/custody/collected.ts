@@ -7,9 +7,9 @@ import {
   noHsms,
 } from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
 import type { KnownBackup, Machine, Sources } from '../../../src/server/custody/collect/sources.ts';
-import type { ReporterParts } from '../../../src/server/custody/model/parts.ts';
+import type { ReporterParts } from '../../../src/server/custody/evaluate/parts.ts';
 import type { Declared } from '../../../src/server/custody/records/declarations.ts';
-import { Reporter } from '../../../src/server/custody/report/reporter.ts';
+import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
 import { joinChanges, untypedTable } from '../../../src/server/platform/database/table.ts';
 import { keyRowId } from '../../../src/server/services/kms/key.ts';
 import { recordGeneratedInHsm } from '../../../src/server/services/kms/lineage.ts';

@@ -5,13 +5,13 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, before, test } from 'node:test';
+import { unpackReport } from '../../../src/server/custody/format/packed.ts';
 import type {
   Declaration,
   Declared,
   DeclaredSince,
 } from '../../../src/server/custody/records/declarations.ts';
 import { changedDeclaration, declarationsIn } from '../../../src/server/custody/records/declarations.ts';
-import { unpackReport } from '../../../src/server/custody/report/packed.ts';
 import { alone, both } from '../../custody/verdicts.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startKms, type TestKms } from '../../support/kms.ts';

@@ -5,7 +5,7 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import type { KnownBackup } from '../../../src/server/custody/collect/sources.ts';
-import { findingsOf } from '../../../src/server/custody/report/findings.ts';
+import { findingsOf } from '../../../src/server/custody/present/report/findings.ts';
 import { findFilesTogether } from '../../../src/server/operator/custody/colocated-files.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { startKms } from '../../support/kms.ts';

@@ -15,10 +15,10 @@ import {
 } from '../../../src/custody/levels.ts';
 import { UNKNOWN_PARTY } from '../../../src/custody/rules/unknown.ts';
 import { verdictsOf } from '../../../src/custody/table.ts';
-import { answerOf } from '../../../src/server/custody/ask/ask.ts';
-import { breachesOf, parseCondition } from '../../../src/server/custody/rate/fail-if.ts';
-import { LevelRater } from '../../../src/server/custody/rate/level-rater.ts';
-import { groupOfParty, mainParties } from '../../../src/server/custody/rate/main-parties.ts';
+import { breachesOf, parseCondition } from '../../../src/server/custody/evaluate/rate/fail-if.ts';
+import { LevelRater } from '../../../src/server/custody/evaluate/rate/level-rater.ts';
+import { groupOfParty, mainParties } from '../../../src/server/custody/evaluate/rate/main-parties.ts';
+import { answerOf } from '../../../src/server/custody/present/answer/answer.ts';
 import { NOW } from '../../custody/arrangement.ts';
 import { positiveFact, randomFacts } from '../../custody/random-facts.ts';
 import { type Random, rounds, seeded } from '../../support/random.ts';

@@ -14,9 +14,9 @@ import { schemaProblems } from '../../../src/base/text/schema.ts';
 import { reportText } from '../../../src/cli/commands/custody/text.ts';
 import { evaluateFacts } from '../../../src/custody/evaluate-facts.ts';
 import { factsSchema, parseFacts } from '../../../src/custody/facts-file.ts';
-import { reportPage } from '../../../src/server/custody/html/page.ts';
-import { reportSchema } from '../../../src/server/custody/model/schema.ts';
-import { packReport, unpackReport } from '../../../src/server/custody/report/packed.ts';
+import { packReport, unpackReport } from '../../../src/server/custody/format/packed.ts';
+import { reportSchema } from '../../../src/server/custody/format/schema.ts';
+import { reportPage } from '../../../src/server/custody/present/html/page.ts';
 import { type RunningServer, startRunning } from './running.ts';
 
 let server: RunningServer;

@@ -8,7 +8,7 @@ import { SECRETS_TAG } from '../../../src/base/aws/secrets-tag.ts';
 import { overviewText } from '../../../src/cli/commands/custody/overview-text.ts';
 import { locateThisMachine } from '../../../src/cli/commands/key-store/secrets-location.ts';
 import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
-import { findingsOf } from '../../../src/server/custody/report/findings.ts';
+import { findingsOf } from '../../../src/server/custody/present/report/findings.ts';
 import type { ClusterRecord, SecretsHistory } from '../../../src/server/services/cloudhsm/cluster.ts';
 import { recordSecretsTag } from '../../../src/server/services/cloudhsm/saved-secrets.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';

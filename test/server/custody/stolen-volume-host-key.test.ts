@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
-import { theftReport } from '../../../src/server/custody/theft/report.ts';
+import { theftReport } from '../../../src/server/custody/evaluate/theft/report.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import {
   enrollVolumeHost,

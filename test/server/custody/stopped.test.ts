@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Facts } from '../../../src/custody/facts.ts';
-import { factsWhileStopped } from '../../../src/server/custody/simulate/stopped-server.ts';
+import { factsWhileStopped } from '../../../src/server/custody/evaluate/simulate/stopped-server.ts';
 import { type Arrangement, arrange, cluster, type Hsm } from '../../custody/arrangement.ts';
 import { cellsOf } from '../../custody/cells.ts';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';

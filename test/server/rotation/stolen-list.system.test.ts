@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { test } from 'node:test';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import type { Report } from '../../../src/server/custody/model/report.ts';
+import type { Report } from '../../../src/server/custody/evaluate/model/report.ts';
 import { HsmUser, ZONES } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';

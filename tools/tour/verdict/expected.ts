@@ -8,7 +8,7 @@ import { cellText } from '../../../src/custody/answers.ts';
 import { evaluateFacts } from '../../../src/custody/evaluate-facts.ts';
 import type { Fact, Facts, FactWithoutBasis } from '../../../src/custody/facts.ts';
 import { verdictsOf } from '../../../src/custody/table.ts';
-import type { SubjectReport } from '../../../src/server/custody/model/report.ts';
+import type { SubjectReport } from '../../../src/server/custody/evaluate/model/report.ts';
 
 const TOUR = 'the tour';
 /** The actor that can read the data folder's disk and nothing else. */

@@ -1,8 +1,8 @@
 /** Prints what the orders obtained, the comparison of the options, and the conclusion. */
 
 import { type CompareEncryptionResponse, optionIdValues } from '../../../src/base/aws/shapes/lockholm.ts';
-import { optionNames } from '../../../src/server/custody/simulate/encryption-option-text.ts';
-import { options } from '../../../src/server/custody/simulate/encryption-options.ts';
+import { optionNames } from '../../../src/server/custody/evaluate/simulate/encryption-option-text.ts';
+import { options } from '../../../src/server/custody/evaluate/simulate/encryption-options.ts';
 import { line, paragraph, table } from '../common/screen.ts';
 import type { Result } from './check.ts';
 

@@ -11,7 +11,7 @@ import {
 } from '../../../base/aws/shapes/lockholm.ts';
 import { printable } from '../../../base/text/printable.ts';
 import { answerParagraphs, assumptions, levelStyles } from '../../../custody/levels.ts';
-import { stepLines } from '../../../server/custody/text/proof-steps.ts';
+import { stepLines } from '../../../server/custody/present/words/proof-steps.ts';
 import { withTarget } from '../../client/command-line.ts';
 import { addCustodyOptions, callCustody } from '../../client/custody-connection.ts';
 import { namesOf, type OptionsOf } from '../../terminal/options.ts';

@@ -5,8 +5,8 @@
  */
 import { printable } from '../../../base/text/printable.ts';
 import { questions } from '../../../custody/evaluate-facts.ts';
-import type { LineageReport, SubjectReport } from '../../../server/custody/model/report.ts';
-import { exposureLines, origins, verdictText } from '../../../server/custody/report/text.ts';
+import type { LineageReport, SubjectReport } from '../../../server/custody/evaluate/model/report.ts';
+import { exposureLines, origins, verdictText } from '../../../server/custody/present/report/text.ts';
 import { textTable, wrapText } from '../../terminal/text-layout.ts';
 import { answersText } from './subject-text.ts';
 

@@ -4,8 +4,8 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { ExplainCustodyResponse, Path } from '../../../base/aws/shapes/lockholm.ts';
-import { joinWords, partyText } from '../../../server/custody/text/party-names.ts';
-import { stepLines } from '../../../server/custody/text/proof-steps.ts';
+import { joinWords, partyText } from '../../../custody/party-names.ts';
+import { stepLines } from '../../../server/custody/present/words/proof-steps.ts';
 
 /** Returns the line that answers the question chosen with `--question`. `asked` is the question's label. */
 export const questionLine = ({ Subject, Stopped, Answer }: ExplainCustodyResponse, asked: string): string =>

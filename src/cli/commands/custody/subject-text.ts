@@ -4,9 +4,9 @@
  */
 import { parseInstruction } from '../../../base/text/next-step.ts';
 import { printable } from '../../../base/text/printable.ts';
-import type { RatedParty, SubjectReport } from '../../../server/custody/model/report.ts';
-import { askHint, shownAnswers } from '../../../server/custody/report/overview.ts';
-import { aboutText, shortName } from '../../../server/custody/report/text.ts';
+import type { RatedParty, SubjectReport } from '../../../server/custody/evaluate/model/report.ts';
+import { askHint, shownAnswers } from '../../../server/custody/present/report/overview.ts';
+import { aboutText, shortName } from '../../../server/custody/present/report/text.ts';
 import { type Target, withTarget } from '../../client/command-line.ts';
 import { paragraph, textTable, wrapText } from '../../terminal/text-layout.ts';
 

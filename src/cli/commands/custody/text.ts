@@ -1,10 +1,11 @@
 /** Formats the custody report for a terminal. */
 
-import { witnessSentence } from '../../../server/custody/model/checkpoint.ts';
-import type { Report } from '../../../server/custody/model/report.ts';
-import { crosswalk } from '../../../server/custody/report/common-claims.ts';
-import { legend, notices, receivers, validity } from '../../../server/custody/report/footer.ts';
-import { COST_TITLE, groupIdentical } from '../../../server/custody/report/overview.ts';
+import { namesOf } from '../../../custody/party-names.ts';
+import type { Report } from '../../../server/custody/evaluate/model/report.ts';
+import { witnessSentence } from '../../../server/custody/evaluate/report/checkpoint.ts';
+import { crosswalk } from '../../../server/custody/present/report/common-claims.ts';
+import { legend, notices, receivers, validity } from '../../../server/custody/present/report/footer.ts';
+import { COST_TITLE, groupIdentical } from '../../../server/custody/present/report/overview.ts';
 import {
   arrangementLabel,
   assumedText,
@@ -14,8 +15,7 @@ import {
   simulation,
   UNDECLARED,
   undeclared,
-} from '../../../server/custody/report/text.ts';
-import { namesOf } from '../../../server/custody/text/party-names.ts';
+} from '../../../server/custody/present/report/text.ts';
 import type { Target } from '../../client/command-line.ts';
 import { paragraph, section, wrapText } from '../../terminal/text-layout.ts';
 import { formatMoney, historyText, questionsText } from './details-text.ts';

@@ -5,6 +5,7 @@
 
 import { factsOfKind } from '../../../custody/facts.ts';
 import { UNENCRYPTED } from '../../../custody/names.ts';
+import { namesOf } from '../../../custody/party-names.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { type Disk, findDisk, holdersOf } from '../../services/ec2/index.ts';
 import { bucketTable } from '../../services/s3/index.ts';
@@ -12,8 +13,7 @@ import { keyStateNow } from '../collect/callers/key-use.ts';
 import type { Collected } from '../collect/collector.ts';
 import { protectionOf } from '../collect/copies/disks.ts';
 import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
-import { diskStates } from '../model/report.ts';
-import { namesOf } from '../text/party-names.ts';
+import { diskStates } from '../evaluate/model/report.ts';
 
 /**
  * Looks up a disk by its ID, its ARN or `ACCOUNT/REGION/ID`. Returns undefined if the name is not that of a

@@ -4,12 +4,12 @@
  */
 
 import { nearest } from '../../../base/text/did-you-mean.ts';
+import { joinWords } from '../../../custody/party-names.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { clusterTable } from '../../services/cloudhsm/index.ts';
 import { aliasTable } from '../../services/kms/index.ts';
 import { bucketTable } from '../../services/s3/index.ts';
-import { joinWords } from '../text/party-names.ts';
 
 /** The most names that a suggestion lists. */
 const SHOWN = 5;

@@ -5,24 +5,24 @@
 
 import type { CustodySubject } from '../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../base/ids.ts';
+import { partyText } from '../../../custody/party-names.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import type { CustodyApi } from '../../services/lockholm/index.ts';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
-import { toReader } from '../ask/compare.ts';
-import type { ReporterParts } from '../model/parts.ts';
-import type { SubjectReport } from '../model/report.ts';
-import { previewRekey, type ShowPolicy } from '../rekey/preview.ts';
-import { delayedNoticeCaveats } from '../report/caveats.ts';
-import { findingsOf } from '../report/findings.ts';
-import { assumptionNotes } from '../report/overview.ts';
-import { Reporter } from '../report/reporter.ts';
-import { aboutText, assumedText, exposureLines, shortName } from '../report/text.ts';
-import { optionNames } from '../simulate/encryption-option-text.ts';
-import { optionNamed } from '../simulate/encryption-options.ts';
+import { toReader } from '../evaluate/ask/compare.ts';
+import type { SubjectReport } from '../evaluate/model/report.ts';
+import type { ReporterParts } from '../evaluate/parts.ts';
+import { previewRekey, type ShowPolicy } from '../evaluate/rekey/preview.ts';
+import { optionNames } from '../evaluate/simulate/encryption-option-text.ts';
+import { optionNamed } from '../evaluate/simulate/encryption-options.ts';
+import { delayedNoticeCaveats } from '../present/notes/caveats.ts';
+import { findingsOf } from '../present/report/findings.ts';
+import { assumptionNotes } from '../present/report/overview.ts';
+import { aboutText, assumedText, exposureLines, shortName } from '../present/report/text.ts';
+import { theftSummary } from '../present/report/theft.ts';
+import { declarationText } from '../present/words/declarations.ts';
+import { Reporter } from '../reporter/reporter.ts';
 import { listKeyDependents } from '../subjects/key-dependents.ts';
-import { declarationText } from '../text/declarations.ts';
-import { partyText } from '../text/party-names.ts';
-import { theftSummary } from '../theft/text.ts';
 
 /**
  * Returns the operations. `sources` MUST be restricted to `account` by `tenantSources`. `show` replaces the

@@ -24,7 +24,7 @@ import type { Collected } from '../collect/collector.ts';
 import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
 import { type ClusterParts, Clusters } from '../collect/hsms/clusters.ts';
 import { registerOf } from '../collect/machines/register.ts';
-import type { ReporterParts } from '../model/parts.ts';
+import type { ReporterParts } from '../evaluate/parts.ts';
 import { type Declared, missingDeclarations, type SuppliedIssuer } from '../records/declarations.ts';
 import { declarationsFor, type Viewer } from './declarations.ts';
 import { rowsOfAccount } from './rows.ts';

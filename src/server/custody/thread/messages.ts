@@ -8,9 +8,9 @@ import type { AccountId } from '../../../base/ids.ts';
 import type { ScanOptions, TableName } from '../../platform/database/contract.ts';
 import { untypedTable } from '../../platform/database/table.ts';
 import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../services/lockholm/index.ts';
-import type { Permitted } from '../ask/who-can.ts';
 import type { ClusterParts } from '../collect/hsms/clusters.ts';
-import type { ReporterParts } from '../model/parts.ts';
+import type { Permitted } from '../evaluate/ask/who-can.ts';
+import type { ReporterParts } from '../evaluate/parts.ts';
 
 /** The members of the data sources that the worker adds by itself, for a tenant or for a simulation. */
 type Added = 'viewer' | 'supposedJurisdictions' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';

@@ -13,7 +13,7 @@ import { Directory } from '../../platform/auth/directory/directory.ts';
 import { toPrincipalArns } from '../../platform/auth/directory/principal-ids.ts';
 import { RowError } from '../../platform/database/row-error.ts';
 import { custodyApi, refuseUnknown } from '../api.ts';
-import { Reporter } from '../report/reporter.ts';
+import { Reporter } from '../reporter/reporter.ts';
 import { tenantApi } from '../tenant/api.ts';
 import { tenantSources } from '../tenant/sources.ts';
 import type {

@@ -14,6 +14,7 @@
 
 import { quoteForShell } from '../../../../base/text/printable.ts';
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
+import { FactIndex } from '../../../../custody/clause.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import {
   BEFORE_KEY_HOST,
@@ -25,7 +26,6 @@ import {
   PAST_ATTACKER,
   SEAL,
 } from '../../../../custody/names.ts';
-import { FactIndex } from '../../../../custody/rules/clause.ts';
 import { stillStored } from '../../../../custody/rules/has.ts';
 import type { KeyHost } from '../../records/key-hosts.ts';
 import type { AccessPeriod } from '../parties/exposures.ts';

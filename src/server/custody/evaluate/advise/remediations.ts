@@ -1,0 +1,403 @@
+/**
+ * Defines the remediations: the changes that can improve a custody answer, such as revoking a grant or moving
+ * the data to a new key. advice.ts chooses among them.
+ *
+ * Advice is harmful if a user follows it and does not get the promised answer. So no remediation states its
+ * own result. Each has the steps to print, and a model of their effect: permissions to treat as removed
+ * (`cuts`), a change to the evaluated key or data (the "subject"), or a change to the facts about the system.
+ * advice.ts applies that model and evaluates the custody rules again. The steps of a remediation MUST achieve
+ * everything that its model assumes.
+ *
+ * There are three groups. `cutRemediation` removes permissions, `remediationsInPlace` keeps the current keys,
+ * and `moveTo` re-encrypts the data under a new key.
+ */
+
+import { parseStep } from '../../../../base/text/next-step.ts';
+import { shellCommand as sh } from '../../../../base/text/printable.ts';
+import { assumed, withBasis } from '../../../../custody/basis.ts';
+import { CLEAR, type Fact, factsOfKind } from '../../../../custody/facts.ts';
+import {
+  API_PROCESS,
+  COMMAND,
+  credentialName,
+  KEY_HOST_KEY,
+  SECRETS_FOLDER,
+  SESSION_KEY,
+} from '../../../../custody/names.ts';
+import { isOnYourMachine } from '../../../../custody/set-up-text.ts';
+import type { Permit, RemovedPermits } from '../../collect/callers/access-path.ts';
+import type { Collected } from '../../collect/collector.ts';
+import type { FoundSubject } from '../../collect/found-subject.ts';
+import { isInHardware } from '../../collect/hsms/device.ts';
+import type { People } from '../../collect/parties/people.ts';
+import type { KeyHistory } from '../../collect/secrets/key-history.ts';
+import type { Credentials, Machine } from '../../collect/sources.ts';
+import { trackedSecrets } from '../../records/inventory.ts';
+import { MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../../text/seal-steps.ts';
+import { soleHolderAdvice } from '../report/assumptions.ts';
+import { type Audience, describeOption, hsmPlace } from '../simulate/encryption-option-text.ts';
+import { type Option, optionNamed, options } from '../simulate/encryption-options.ts';
+import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../simulate/what-if.ts';
+import { backupSteps } from './backup-steps.ts';
+import { keyHostRemediation } from './key-host-remediation.ts';
+import { quorumAdvice } from './quorum-advice.ts';
+import { sealRemediation, separateFiles } from './seal-remediation.ts';
+
+export interface Remediation {
+  readonly what: string;
+  /** The steps to print. Words in capitals are placeholders for the user to fill in. */
+  readonly steps: readonly string[];
+  readonly cuts?: RemovedPermits;
+  readonly changeSubject?: (found: FoundSubject) => FoundSubject;
+  readonly changeFacts?: (facts: readonly Fact[]) => readonly Fact[];
+}
+
+export interface Situation {
+  readonly found: FoundSubject;
+  readonly collected: Collected;
+  /** The active access keys of the subject's account. */
+  readonly credentials: readonly Credentials[];
+  readonly machine: Machine;
+  readonly people: People;
+  readonly audience: Audience;
+}
+
+const REVOKE_SESSIONS = 'lockholm admin domain revoke-sessions --yes';
+
+const without = (isGone: (fact: Fact) => boolean) => (facts: readonly Fact[]) =>
+  facts.filter((fact) => !isGone(fact));
+
+/**
+ * Whether the account's owner can remove the permission. The ARNs of buckets and snapshots name no account,
+ * so their owner is not checked.
+ */
+export const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
+  kind !== 'identity policy' &&
+  (kind === 'bucket policy' || kind === 'sharing' || on.split(':')[4] === account);
+
+/** Returns the remediation that removes permissions of one kind from one resource. */
+export function cutRemediation(cuts: RemovedPermits): readonly Remediation[] {
+  if (cuts[0] === undefined) return [];
+  const { kind, on } = cuts[0];
+  const ids = cuts.map(({ id }) => id);
+  const region = on.split(':')[3] ?? '';
+  if (kind === 'session')
+    return [{ what: trackedSecrets['session-key'].endedBy, steps: [REVOKE_SESSIONS], cuts }];
+  if (kind === 'access key') return [{ what: 'deactivate its access key', steps: ids.map(deactivate), cuts }];
+  if (kind === 'sharing') {
+    const change = sh`--snapshot-id ${on.slice(on.indexOf('/') + 1)} --attribute createVolumePermission --operation-type remove --user-ids ${ids}`;
+    return [
+      {
+        what: 'stop sharing the snapshot',
+        steps: [`${sh`aws ec2 modify-snapshot-attribute --region ${region}`} ${change}`],
+        cuts,
+      },
+    ];
+  }
+  if (kind === 'grant')
+    return [
+      {
+        what: 'revoke the grant',
+        steps: ids.map((id) => sh`aws kms revoke-grant --region ${region} --key-id ${on} --grant-id ${id}`),
+        cuts,
+      },
+    ];
+  const names = ids.some((id) => id.startsWith('-')) ? ['--', ...ids] : ids;
+  return [
+    {
+      what: `remove statement ${ids.join(', ')} from the ${kind}`,
+      steps: [sh`lockholm policy remove-statement ${on} ${names}`],
+      cuts,
+    },
+  ];
+}
+
+const deactivate = (id: string): string => sh`lockholm account access-key deactivate ${id}`;
+
+/**
+ * Returns the remediations that keep the present keys. The costliest comes first, because advice.ts tries to
+ * drop them in this order.
+ */
+export function remediationsInPlace(situation: Situation): readonly Remediation[] {
+  const { found, collected, credentials, machine, people } = situation;
+  const { facts } = collected.facts;
+  const ifExposed = (secret: string, what: string, steps: readonly string[]): readonly Remediation[] => {
+    const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
+    return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
+  };
+  // No change to how the server is unsealed stops an attacker who has stolen the pre-shared key of a key
+  // host.
+  const seal = machine.seal.isOnKeyHost ? [] : [sealRemediation(machine, people, facts)];
+  const byOperator = [moveCredentials(situation), ...seal, ...separateFiles(facts), ...turnOnTls(facts)];
+  return [
+    ...removeCopies(situation),
+    ...(situation.audience.needsOperator ? byOperator.map(leaveToOperator) : byOperator),
+    ...moveSavedSecrets(situation),
+    ...declareSoleHolder(facts),
+    ...ifExposed(credentialName(found.account), trackedSecrets['access-key-secret'].endedBy, [
+      sh`lockholm account create-access-key ${found.account} --profile-file CREDENTIALS_FILE`,
+      'Give every application a new access key.',
+      ...credentials.map(({ accessKeyId }) => deactivate(accessKeyId)),
+    ]),
+    ...ifExposed(SESSION_KEY, trackedSecrets['session-key'].endedBy, [REVOKE_SESSIONS]),
+  ];
+}
+
+/** Rewords the steps for a tenant, who must ask the operator to perform them. */
+const leaveToOperator = (remedy: Remediation): Remediation => ({
+  ...remedy,
+  steps: remedy.steps.map((step) =>
+    parseStep(step).instruction !== ''
+      ? `Ask the operator to ${step.charAt(0).toLowerCase()}${step.slice(1)}`
+      : `Ask the operator to run: ${step}`,
+  ),
+});
+
+const moveCredentials = ({ machine }: Situation): Remediation => ({
+  what: 'move the credentials file off the machine',
+  steps: [
+    ...(machine.accessKeysInFolder.length > 0 ? MOVE_CREDENTIALS : []),
+    ...(machine.hasRecoveryKey ? [TAKE_RECOVERY_FOLDER] : []),
+  ],
+  changeFacts: without(
+    (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),
+  ),
+});
+
+function turnOnTls(facts: readonly Fact[]): readonly Remediation[] {
+  if (factsOfKind(facts, 'tls').some(({ process }) => process === API_PROCESS)) return [];
+  return [
+    {
+      what: 'turn on HTTPS',
+      steps: ['Restart the server with --tls auto, and give its clients the new address and its CA.'],
+      changeFacts: (all) => [
+        ...all,
+        ...withBasis(assumed('the question'), { fact: 'tls', process: API_PROCESS }),
+      ],
+    },
+  ];
+}
+
+/** Returns the remediation after which no single HSM user or administrator can export the key. */
+export function requireQuorum({ collected }: Situation): readonly Remediation[] {
+  const advice = quorumAdvice(collected);
+  const changeSubject = (found: FoundSubject) => ({
+    ...found,
+    supposed: { ...found.supposed, hasQuorum: true },
+  });
+  return advice ? [{ ...advice, changeSubject }] : [];
+}
+
+/**
+ * Returns the remediation after which root on the server cannot extract new key material. It is offered only
+ * to a reader who can configure the server.
+ */
+export function useKeyHost({ machine, people, audience }: Situation): readonly Remediation[] {
+  const advice = keyHostRemediation(machine, people);
+  const changeSubject = (found: FoundSubject) => ({
+    ...found,
+    supposed: { ...found.supposed, hasKeyHost: true },
+  });
+  return advice.steps.length === 0 || audience.needsOperator ? [] : [{ ...advice, changeSubject }];
+}
+
+function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Remediation[] {
+  const saved = holdings
+    .flatMap(({ cluster }) => cluster.savedSecrets ?? [])
+    .filter(({ to }) => to === undefined);
+  const commands = saved.flatMap(({ removal }) => removal ?? []);
+  if (saved.length === 0 || commands.length < saved.length) return [];
+  return [
+    {
+      what: 'move the secrets of the HSMs off the machine',
+      steps: [
+        'Keep two copies of the unlock code and the password elsewhere, then erase their file (by default in ~/lockholm-secrets).',
+        ...new Set(commands),
+      ],
+      changeFacts: without(
+        (fact) =>
+          fact.fact === 'reader' &&
+          fact.party === 'attacker-with-disk' &&
+          fact.place.startsWith(SECRETS_FOLDER),
+      ),
+    },
+  ];
+}
+
+/**
+ * Returns the remediation that removes leftover copies: objects under their earlier keys, the deleted sources
+ * of a volume or snapshot, and deleted key material.
+ */
+function removeCopies({ found, collected }: Situation): readonly Remediation[] {
+  const { earlier = [] } = found;
+  const deleted = factsOfKind(collected.facts.facts, 'destroyed').map(({ secret }) => secret);
+  const deletions = deleted.map((id) => {
+    const material = found.keys.flatMap(({ materials }) => materials).find((each) => each.id === id);
+    return material?.storagePeriods.at(-1)?.end?.time;
+  });
+  // For each leftover, the last time at which a backup could copy it, or undefined if the leftover is still
+  // on the server.
+  const times = [...deletions, ...earlier.map(({ lastStored }) => lastStored), ...collected.deletedSources];
+  if (times.length === 0) return [];
+  const known = times.filter((time) => time !== undefined);
+  const inBackups = backupSteps(collected, known.length < times.length ? undefined : Math.max(...known));
+  const isOnServer = earlier.some(({ lastStored }) => lastStored === undefined);
+  const date = isOnServer ? undefined : inBackups.onlyWaitUntil;
+  const keys = found.keys.filter(({ materials }) => materials.every(({ id }) => deleted.includes(id)));
+  const isRestored = (fact: Fact) =>
+    fact.fact === 'accepts' &&
+    [COMMAND, KEY_HOST_KEY].includes(fact.credential) &&
+    keys.some(({ nameInFacts }) => nameInFacts === fact.key);
+  return [
+    {
+      what: date ? `wait until ${date}, when the last old backup has expired` : 'remove the earlier copies',
+      steps: [...(isOnServer ? eraseEarlierRows(found) : []), ...inBackups.steps],
+      changeSubject: (subject) => ({
+        ...subject,
+        earlier: subject.earlier?.filter(({ isRewrapped }) => isRewrapped) ?? [],
+        disk: subject.disk && { ...subject.disk, supposed: 'expired' },
+      }),
+      changeFacts: without(
+        (fact) => isRestored(fact) || (fact.fact === 'stored' && deleted.includes(fact.secret)),
+      ),
+    },
+  ];
+}
+
+const ERASE_ROWS = [
+  'The next command erases what the database still has of objects that were deleted or replaced, in all accounts. It changes no existing object, but all writes wait while it runs.',
+  'lockholm admin storage erase',
+];
+
+const ERASE_OBJECTS = [
+  'Delete any older versions, and any objects that it was copied from. Locked ones must wait. Abort unfinished uploads.',
+  ...ERASE_ROWS,
+];
+
+/**
+ * Returns the steps that erase the database rows of objects under earlier keys. Re-encryption leaves no
+ * version under the old key, but the source of a copied object may still be under that key.
+ */
+const eraseEarlierRows = ({ earlier = [] }: Pick<FoundSubject, 'earlier'>): readonly string[] => [
+  ...new Set(
+    earlier.flatMap(({ servedBy }) =>
+      servedBy
+        ? `Move all of s3://${servedBy.id} off the earlier key with lockholm key rekey, or delete what is under it.`
+        : [],
+    ),
+  ),
+  ...ERASE_ROWS,
+];
+
+function declareSoleHolder(facts: readonly Fact[]): readonly Remediation[] {
+  const held = factsOfKind(facts, 'sole').map(({ material }) => material);
+  const materials = factsOfKind(facts, 'came').flatMap(({ material, from }) =>
+    from === 'outside' && !held.includes(material) ? material : [],
+  );
+  if (materials.length === 0) return [];
+  return [
+    {
+      what: 'make sure that you have the only copy of the key',
+      steps: materials.map((material) => soleHolderAdvice(material, tenantsIn(facts)[0])),
+      changeFacts: heldByTenant(materials),
+    },
+  ];
+}
+
+/**
+ * Returns a function that replaces the subject's keys with one new key. The bucket, the parties and their
+ * history are unchanged. A volume is evaluated as attached, because it must be attached to be used.
+ */
+const underNewKey =
+  (at: string, option: Option) =>
+  (found: FoundSubject): FoundSubject => {
+    const key: KeyHistory = {
+      nameInFacts: NEW_KEY,
+      account: found.account,
+      isSupposed: true,
+      materials: [option.material(found.account, Date.parse(at))],
+    };
+    const subject = 'key' in found.subject ? { key: key.nameInFacts } : found.subject;
+    const willBeAttached = found.disk?.kind === 'volume';
+    const disk = found.disk && { ...found.disk, supposed: 'replaced' as const, willBeAttached };
+    const { isOnOwnServer, hasKeyHost = false } = found.supposed ?? {};
+    const supposed = isOnOwnServer ? { isOnOwnServer } : (option.supposed ?? { hasKeyHost });
+    return { ...found, disk, subject, keys: [key], materials: [NEW_MATERIAL], earlier: [], supposed };
+  };
+
+const DELETE_DISKS = 'Delete the earlier volumes and snapshots.';
+
+const moveData = ({ found: { kind, name, disk, earlier = [] }, collected }: Situation): readonly string[] =>
+  disk
+    ? [
+        'Copy a snapshot of it under NEW_KEY with aws ec2 copy-snapshot, and create volumes from that copy.',
+        DELETE_DISKS,
+        ...backupSteps(collected).steps,
+      ]
+    : [
+        kind === 'bucket' || kind === 'object'
+          ? sh`lockholm key rekey ${name} --key NEW_KEY`
+          : 'Encrypt the data again under NEW_KEY, each bucket with lockholm key rekey.',
+        ...eraseEarlierRows({ earlier }),
+        ...backupSteps(collected).steps,
+      ];
+
+const MOVE_TO_OWN_SERVER =
+  'Copy the data to that server, and delete it here. Use a newly generated key there, and do not import the same key material again. The move does not take back anything that was already read or copied. The new server has its own seal, so check its answer for a stolen server too.';
+
+const ENCRYPT_IN_GUEST =
+  'If the volume must stay here, copy its data instead to a new one that the guest encrypts, for example with LUKS. The guest and its key must be on a machine of yours. Reports cannot see that, and keep this answer.';
+
+const moveToOwnServer = ({ found: { disk }, collected }: Situation): readonly string[] => [
+  MOVE_TO_OWN_SERVER,
+  ...(disk?.kind === 'volume' ? [ENCRYPT_IN_GUEST] : []),
+  ...(disk ? [DELETE_DISKS] : ERASE_OBJECTS),
+  ...backupSteps(collected).steps,
+];
+
+/**
+ * Returns warnings not to create the new key in the same hardware HSM, because the simulation assumes a key
+ * outside that HSM.
+ */
+const avoidDevices = ({ collected: { holdings, facts } }: Situation): readonly string[] =>
+  [
+    ...new Set(
+      holdings.flatMap(({ cluster }) => (isInHardware(facts.facts, cluster) && cluster.device?.name) || []),
+    ),
+  ].map(
+    (name) =>
+      `Create no new key in the device ${name}. A backup of the device ${name} keeps the old key, and opens every copy of the data that is still under it.`,
+  );
+
+/** The descriptions of each encryption option: one for moving existing data, and one for new data. */
+const movesFor = (audience: Audience) => ({
+  'customer-managed-key': [trackedSecrets['key-material'].endedBy, 'use a new key'] as const,
+  'own-hsms': [
+    `encrypt the data again under a key in HSMs on ${hsmPlace(audience)}`,
+    `use a key in HSMs on ${hsmPlace(audience)}`,
+  ] as const,
+  'own-server': isOnYourMachine(audience.setUp)
+    ? ([`move the data to ${UNAIDED_SERVER}`, `use ${UNAIDED_SERVER}`] as const)
+    : ([
+        'run Lockholm on your own machine, and move the data there',
+        'run Lockholm on your own machine, in front of the provider’s bucket',
+      ] as const),
+});
+
+const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
+
+/** Returns the remediation that re-encrypts the data with another encryption option. */
+export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situation): Remediation {
+  const isNew = optionNamed(situation.found.name) !== undefined;
+  const copying = id === 'own-server' ? moveToOwnServer(situation) : moveData(situation);
+  const what = movesFor(situation.audience)[id][isNew ? 1 : 0];
+  const hasGuest = id === 'own-server' && situation.found.disk?.kind === 'volume';
+  return {
+    what: hasGuest ? 'encrypt in the guest, or move the data to your own server' : what,
+    steps: [
+      ...describeOption(id, situation.audience).steps,
+      ...(isNew ? [] : [...avoidDevices(situation), ...copying]),
+    ],
+    changeSubject: underNewKey(situation.collected.facts.at, options[id]),
+  };
+}

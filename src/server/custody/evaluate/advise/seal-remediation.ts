@@ -1,0 +1,95 @@
+/**
+ * The changes that custody answers recommend against a stolen server or backup: a seal that needs people or
+ * another machine to unseal, and keeping secrets apart from the data and its backups.
+ *
+ * The seal is the file that protects the root key. Each of its *slots* is one way to unseal it, such as a key
+ * file, a remote KMS, or a quorum of people who each hold a share.
+ */
+import { basename } from 'node:path';
+import { quoteForShell } from '../../../../base/text/printable.ts';
+import { CLEAR, type Fact, factsOfKind, OPERATOR } from '../../../../custody/facts.ts';
+import { DATA_FOLDER, SEAL, SLOT_HOLDERS } from '../../../../custody/names.ts';
+import { isFromColocatedFiles } from '../../collect/copies/colocated-files.ts';
+import { isQuorum, slotHolderFacts } from '../../collect/machines/machine.ts';
+import { machinesOf } from '../../collect/machines/nodes.ts';
+import type { People } from '../../collect/parties/people.ts';
+import type { Machine } from '../../collect/sources.ts';
+import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../../text/seal-steps.ts';
+
+const ON_EVERY_NODE =
+  'On several nodes, each change of the seal is a new file for every node: docs/deployment/high-availability.md#change-the-seal.';
+const TAKE_DISK = 'Copy the new seal to that disk too, and take the disk out of the machine.';
+const CONSIDER_COST = `Consider the cost first. ${COST_OF_QUORUM}`;
+const OR_ANOTHER_MACHINE =
+  'To need another machine instead: docs/deployment/seal-and-auto-unseal.md#auto-unseal-with-aws-kms-or-another-kms.';
+
+/** Returns the remediation after which no machine of the server can unseal by itself. */
+export function sealRemediation(machine: Machine, people: People, facts: readonly Fact[]) {
+  const seals = machinesOf(machine).map(({ seal }) => seal);
+  const slots = [...new Set(seals.flatMap(({ slots: own = ['file'] }) => own))];
+  const isRemote =
+    factsOfKind(facts, 'remote').some(({ secret }) => secret === SEAL) &&
+    slots.filter((slot) => slot !== 'file' && !isQuorum(slot)).length === 1;
+  // The slots with which a machine can unseal by itself.
+  const open = slots.filter((slot) => slot === 'file' || !(isQuorum(slot) || isRemote));
+  // If removing those would leave no slot, a quorum must be added first.
+  const isAdding = open.length === slots.length;
+  const earlier = seals.flatMap(({ earlierSealSteps = [] }) => earlierSealSteps);
+  const { path, inDataFolder } = machine.seal;
+  const retired = `${inDataFolder ? 'DATA_FOLDER' : 'SEAL_FOLDER'}/${quoteForShell(basename(path))}.generation-*`;
+  const isRotating = open.length > 0 || earlier.includes(ROTATE_SEAL);
+  const steps = [
+    ...(isAdding ? [`${CONSIDER_COST} ${OR_ANOTHER_MACHINE}`, ...ADD_QUORUM] : []),
+    ...open.map((slot) => `lockholm seal remove ${slot}`),
+    ...new Set([...earlier, ...(isRotating ? [ROTATE_SEAL, moveOffMachine(retired), TAKE_DISK] : [])]),
+    ...(isAdding ? declareHolders(people) : []),
+    ...(machine.nodes ? [ON_EVERY_NODE] : []),
+  ];
+  return {
+    what: isAdding
+      ? 'require two people to unseal the server'
+      : 'remove everything from the machine that can unseal the server',
+    steps,
+    changeFacts: (before: readonly Fact[]) => [
+      ...before.filter((fact) => !(fact.fact === 'stored' && fact.secret === SEAL && fact.under === CLEAR)),
+      ...slotHolderFacts(),
+    ],
+  };
+}
+
+/**
+ * Returns the step that declares a jurisdiction for the people who get the quorum's shares, unless they
+ * inherit the operator's. Without a jurisdiction, every government could compel them, which would make other
+ * answers worse.
+ */
+function declareHolders(people: People): readonly string[] {
+  const jurisdictions = people.each('jurisdiction');
+  return jurisdictions.length > 0 &&
+    jurisdictions.every(({ party }) => party !== SLOT_HOLDERS && party !== OPERATOR)
+    ? [`lockholm custody declare --jurisdiction ${SLOT_HOLDERS}=YOUR_COUNTRY`]
+    : [];
+}
+
+/**
+ * Returns the remediation that moves secrets out of the folders and disks that they share with the data or a
+ * backup.
+ */
+export function separateFiles(facts: readonly Fact[]) {
+  const together = facts.filter(isFromColocatedFiles);
+  const hasSeal = together.some(({ fact }) => fact === 'stored');
+  const isOnlyBackups = factsOfKind(together, 'stored').every(({ place }) => place !== DATA_FOLDER);
+  if (together.length === 0) return [];
+  return [
+    {
+      what:
+        hasSeal && isOnlyBackups
+          ? 'keep the seal apart from the backup'
+          : 'keep secrets apart from the data and the backup',
+      steps: [
+        'Give the backup a disk or a provider of its own, with no data folder, seal, recovery folder, key or password. Keep those out of the data folder too, and change the settings that name them.',
+        'Erase what is left at the old paths. Whoever has a copy from before keeps it.',
+      ],
+      changeFacts: (before: readonly Fact[]) => before.filter((fact) => !isFromColocatedFiles(fact)),
+    },
+  ];
+}

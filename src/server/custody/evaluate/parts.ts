@@ -1,0 +1,24 @@
+/**
+ * The parts of a running server that the custody report needs: the data sources, the audit log, and the
+ * options of a simulation.
+ */
+
+import type { WhatIf } from '../../../base/aws/shapes/lockholm.ts';
+import type { Journal } from '../../platform/audit/contract.ts';
+import type { Collected } from '../collect/collector.ts';
+import type { FoundSubject } from '../collect/found-subject.ts';
+import type { Sources } from '../collect/sources.ts';
+import type { ReportTree } from './report/checkpoint.ts';
+
+export interface ReporterParts extends Sources {
+  /** The audit log. */
+  readonly journal: Pick<Journal, 'size' | 'read' | 'catchUp'>;
+  /** The audit log's Merkle tree, which provides checkpoints and signs reports. */
+  readonly tree: ReportTree;
+  /** Whether to answer as if this machine were switched off. */
+  readonly isStopped?: boolean;
+  /** The changes to simulate, such as a disconnected key store. */
+  readonly whatIf?: readonly WhatIf[];
+  /** Called before each evaluation, to delay it or to refuse it with SubjectError. */
+  readonly admit?: (found: FoundSubject, collected: Collected) => Promise<void>;
+}

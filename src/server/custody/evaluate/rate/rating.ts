@@ -1,0 +1,123 @@
+/**
+ * Builds the short form of a custody answer for a table cell: the level in words, such as "Yes, until
+ * revoked", and a second line that says how, such as "can use the key". The input is a `Standing` from
+ * level-rater.ts: the evaluated access of one actor (a person, company or group).
+ */
+
+import { type Actor, actorsOf } from '../../../../custody/actors.ts';
+import type { Way } from '../../../../custody/answers.ts';
+import { has } from '../../../../custody/clause.ts';
+import { coversAny } from '../../../../custody/evaluate/coalition.ts';
+import { questions } from '../../../../custody/evaluate-facts.ts';
+import { compareLevels, levelText } from '../../../../custody/levels.ts';
+import { isApprovable, KEY_HOST_KEY, OBJECT_BUCKET, UNENCRYPTED } from '../../../../custody/names.ts';
+import { capitalize, joinWords, namesOf, partyText } from '../../../../custody/party-names.ts';
+import type { RatedParty, Rating } from '../model/report.ts';
+import type { LevelRater, Standing } from './level-rater.ts';
+import { groupOfActor, labelOfActor, mainParties, memberName, roleOfActor } from './main-parties.ts';
+
+export const ratingOf = (standing: Standing): Rating => ({
+  level: standing.level,
+  answer: levelText(standing.level, whomText(standing)),
+  how: howText(standing),
+});
+
+export const rateParty = (levelRater: LevelRater, actor: Actor, isMain: boolean): RatedParty => ({
+  actor: actor.id,
+  name: capitalize(labelOfActor(levelRater.evaluation, actor)),
+  role: isMain ? roleOfActor(levelRater.evaluation, actor) : '',
+  group: groupOfActor(levelRater.evaluation, actor),
+  isMain,
+  ...ratingOf(levelRater.place(actor)),
+});
+
+/**
+ * Returns the answers for the groups that are shown by default, in their fixed order, and then for all other
+ * actors, with the most access first.
+ */
+export function rateEverybody(levelRater: LevelRater): readonly RatedParty[] {
+  const main = mainParties(levelRater.evaluation);
+  const others = actorsOf(levelRater.evaluation).filter(({ id }) => !main.some((actor) => actor.id === id));
+  return [
+    ...main.map((actor) => rateParty(levelRater, actor, true)),
+    ...others
+      .map((actor) => rateParty(levelRater, actor, false))
+      .sort((a, b) => compareLevels(a.level, b.level)),
+  ];
+}
+
+function howText(standing: Standing): string {
+  const { level, through, by, evaluation, actor, ways } = standing;
+  if (through !== undefined)
+    return through === 'order' ? 'needs a legal order to you' : `when you ${through}`;
+  if (level === 'not-known') return 'treat it as "Yes"';
+  if (level === 'only-through')
+    return ways.some(({ brings }) => brings === 'locked copy')
+      ? 'has only an encrypted copy of the key'
+      : 'cannot do it alone';
+  if (level === 'no') {
+    if (actor.kind === 'authority') return 'can order no one who can read it';
+    return hasCiphertext(standing) ? 'has only encrypted data' : 'has no access to the key';
+  }
+  if (evaluation.materials.includes(UNENCRYPTED)) return 'needs no key';
+  const how = { M: 'can obtain the key', U: 'can use the key', P: 'sees the data in transit' }[by];
+  if (isThroughKeyHost(standing)) return `${how}, and keeps what it has read or decrypted`;
+  return by === 'M' && isUnseen(standing) ? `${how} undetected` : how;
+}
+
+/** Whether the level is "Yes, until revoked", and the actor has the pre-shared key of a key host. */
+export const isThroughKeyHost = ({ level, evaluation, actor }: Standing): boolean =>
+  level === 'until-revoked' &&
+  coversAny(evaluation.classes.of(actor.parties), evaluation.nextStart.ways.get(has(KEY_HOST_KEY)) ?? []);
+
+/** Whether the actor can get access alone in a way that no log records. */
+export const isUnseen = ({ cells }: Standing): boolean =>
+  questions
+    .flatMap((question) => [cells[question], cells[question].fromNextStart])
+    .some((verdict) => verdict?.answer === 'alone' && verdict.seenBy === 'nobody');
+
+/** Whether a party of the actor stores the encrypted content of objects. */
+export const hasCiphertext = ({ evaluation, actor }: Standing): boolean =>
+  evaluation.world
+    .each('reader')
+    .some(({ party, place }) => place === OBJECT_BUCKET && actor.parties.includes(party));
+
+/** A longer list of helpers would not fit into a cell. */
+const MAX_WHOM_LENGTH = 48;
+
+/**
+ * Returns whose help the actor needs, to follow "Only through". It is `you` only if every means of access
+ * needs the owner.
+ */
+export function whomText(standing: Standing): string {
+  const { level, through, ways, evaluation, actor, isAlsoThroughYou } = standing;
+  if (level !== 'only-through' || through !== undefined) return 'you';
+  const isYours = groupOfActor(evaluation, actor) === 'yours';
+  // The letter T marks a helper who is the data's owner (the tenant).
+  const others = ways.filter(({ needs }) => isYours || needs.every(({ letter }) => letter !== 'T'));
+  if (others.length === 0) return 'you';
+  const sets = others.map((way) => new Set(helpersOf(standing, way)));
+  const smallest = sets.filter(
+    (set) => !sets.some((other) => other.size < set.size && other.isSubsetOf(set)),
+  );
+  const choices = new Set(smallest.map((set) => joinWords([...set].sort())));
+  const named = joinWords([...choices], 'or');
+  const you = isAlsoThroughYou || others.length < ways.length ? ' or you' : '';
+  return `${named.length > MAX_WHOM_LENGTH ? 'others' : named}${you}`;
+}
+
+function helpersOf({ evaluation, actor }: Standing, { needs }: Way): readonly string[] {
+  const signers = evaluation.world
+    .each('share')
+    .flatMap(({ party, secret }) => (isApprovable(secret) ? party : []));
+  const count = needs.reduce((sum, need) => sum + need.count, 0);
+  if (needs.every(({ of }) => of.every((party) => signers.includes(party))))
+    return [count === 1 ? 'a custodian' : `${count} custodians`];
+  // For an external actor, name the provider as a whole. For one of the provider's own people, name the
+  // colleague.
+  const isOutside = groupOfActor(evaluation, actor) !== 'provider';
+  return needs.map(({ count: some, of }) => {
+    const names = new Set(of.map((party) => (isOutside ? memberName(evaluation, party) : partyText(party))));
+    return names.size > 1 ? `${some} of ${namesOf([...names])}` : [...names].join();
+  });
+}

@@ -1,0 +1,89 @@
+/**
+ * The custody report's statements about how far the audit log can be trusted. A checkpoint is a signed hash
+ * of the log, and a witness is an external server that cosigns checkpoints, so that removed entries are
+ * detected.
+ */
+import { TlogError } from '../../../../base/tlog/error.ts';
+import { toIsoTime } from '../../../../custody/basis.ts';
+import { joinWords } from '../../../../custody/party-names.ts';
+import {
+  hasCosigned,
+  type LogTree,
+  type WitnessState,
+  witnessName,
+} from '../../../platform/audit/log-tree.ts';
+import type { Report, ReportCheckpoint } from '../model/report.ts';
+
+export type ReportTree = Pick<LogTree, 'confirmed' | 'sign'>;
+
+interface LogFacts {
+  readonly checkpoint?: ReportCheckpoint;
+  readonly warnings: readonly string[];
+}
+
+/**
+ * Returns the log's newest checkpoint, with warnings about its witnesses. A failure yields a warning instead
+ * of an error, because the report is needed most after an attack.
+ */
+export async function describeLog(tree: ReportTree): Promise<LogFacts> {
+  try {
+    const { note, key, size, time, witnesses } = await tree.confirmed();
+    const names = witnesses.filter(hasCosigned).map((witness) => witnessName(witness.key));
+    return {
+      checkpoint: { note, key, time: toIsoTime(time), witnesses: names },
+      warnings: witnesses
+        .filter((witness) => !hasCosigned(witness))
+        .map((witness) => warningOf(witness, size)),
+    };
+  } catch (error) {
+    // Show only the message of a TlogError (a failed verification of the log), because tenants read this
+    // warning, and other errors may name the operator's machines.
+    const cause =
+      error instanceof TlogError
+        ? `The log does not match its own tree: ${error.message}`
+        : 'The server cannot sign a checkpoint of its log';
+    return { warnings: [`${cause}. This report is not signed, and no witness confirms the log.`] };
+  }
+}
+
+function warningOf({ key, size, time, disagrees }: WitnessState, newest: number): string {
+  const problem = disagrees
+    ? 'claims to have seen a log that this one does not extend, so entries may have been removed'
+    : 'has not cosigned the newest checkpoint, so it does not confirm this log';
+  const last =
+    time === 0 ? '' : ` Its last cosignature, of ${toIsoTime(time)}, is ${newest - size} entries behind.`;
+  return `The witness ${witnessName(key)} ${problem}.${last}`;
+}
+
+/**
+ * Describes how far the checkpoint is behind the report. A tenant's report lacks the log's size, and gets
+ * only the time.
+ */
+export function checkpointAge({ time, journalEntries, checkpoint }: Report['validAt']): string {
+  if (checkpoint === undefined) return 'of unknown age';
+  const seconds = Math.max(0, Math.ceil((Date.parse(time) - Date.parse(checkpoint.time)) / 1000));
+  const entries = journalEntries - Number(checkpoint.note.split('\n')[1]);
+  return `${seconds} s${entries > 0 ? ` and ${entries} entries` : ''} behind this report`;
+}
+
+/**
+ * Describes how the witnesses protect the log. Witnesses never change the report's statement on who would
+ * notice an access, because the operator may run them.
+ */
+export function witnessSentence(validAt: Report['validAt']): string {
+  const names = validAt.checkpoint?.witnesses ?? [];
+  const protection =
+    names.length === 0
+      ? 'No witness confirms the log, so only a checkpoint that you saved would reveal a removed entry.'
+      : `The log is cosigned by ${joinWords(names)} up to a checkpoint ${checkpointAge(validAt)}. ` +
+        'That would reveal a later removal of the entries that it covers; a witness that the operator runs proves nothing.';
+  return `${protection} An entry that is dropped before the next checkpoint, or never written, goes unnoticed.`;
+}
+
+/** Returns a note on how far the log can be trusted at `now`, if only the log would show an access. */
+export const witnessNotes = (
+  { isOnlyInLog }: { readonly isOnlyInLog?: boolean },
+  log: LogFacts,
+  now: number,
+): readonly string[] =>
+  isOnlyInLog ? [witnessSentence({ ...log, time: toIsoTime(now), journalEntries: 0, logHead: '' })] : [];

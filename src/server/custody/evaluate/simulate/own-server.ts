@@ -1,0 +1,78 @@
+/**
+ * Simulates running Lockholm on the data owner's own machine, with the provider storing only the encrypted
+ * objects. It rewrites this server's custody facts (statements such as "this person is root on that host")
+ * for that deployment.
+ */
+
+import { assumed, withBasis } from '../../../../custody/basis.ts';
+import { FactIndex } from '../../../../custody/clause.ts';
+import { withDefaults } from '../../../../custody/defaults.ts';
+import {
+  type Fact,
+  type Facts,
+  type FactWithoutBasis,
+  factsOfKind,
+  TENANT,
+} from '../../../../custody/facts.ts';
+import {
+  API_PROCESS,
+  FORMER_AWS,
+  FORMER_PROVIDER,
+  OBJECT_BUCKET,
+  PAST_ATTACKER,
+} from '../../../../custody/names.ts';
+import { Parties } from '../../../../custody/parties.ts';
+import { groupOfParty } from '../rate/main-parties.ts';
+
+const supposed = assumed('the server runs on your own machine');
+
+/** The kinds of fact that give a party access to a machine, a place or a secret. */
+const powers: readonly Fact['fact'][] = [
+  'root',
+  'provider',
+  'account',
+  'reader',
+  'holder',
+  'share',
+  'chooses',
+  'net',
+];
+
+/**
+ * Returns the facts for the owner's own server. The owner takes over all access of the provider, which keeps
+ * only the bucket. The new server has a new seal and new keys, so nothing that the provider or its former
+ * staff had before counts.
+ */
+export function factsOnOwnServer({ at, facts: given }: Facts): Facts {
+  const { facts } = withDefaults({
+    at,
+    facts: [...given, ...withBasis(supposed, { fact: 'tls', process: API_PROCESS })],
+  });
+  const world = new FactIndex({ at, facts });
+  const parties = new Parties(world);
+  const all = factsOfKind(facts, 'party');
+  const you = all.find(({ kind, owner }) => kind === TENANT && owner === TENANT)?.party ?? TENANT;
+  // The system that the data was migrated from keeps its copy, whichever server has the data.
+  const isSource = (kind: string) => kind === FORMER_AWS || kind === FORMER_PROVIDER;
+  const provider = all.flatMap(({ party, kind }) =>
+    groupOfParty({ parties, world }, party) === 'provider' && !isSource(kind) ? party : [],
+  );
+  const isTheirs = (party: string) =>
+    provider.includes(party) || parties.kind(party) === 'former-administrator';
+  const moved = facts.flatMap((fact): readonly Fact[] => {
+    if ('party' in fact && fact.party === PAST_ATTACKER) return fact.fact === 'party' ? [fact] : [];
+    if (
+      !('party' in fact) ||
+      !isTheirs(fact.party) ||
+      ['party', 'jurisdiction', 'disclosed'].includes(fact.fact)
+    )
+      return [fact];
+    return powers.includes(fact.fact) ? [{ ...fact, party: you, basis: supposed }] : [];
+  });
+  const bucket = provider.map((party): FactWithoutBasis => ({ fact: 'reader', party, place: OBJECT_BUCKET }));
+  const hosts = factsOfKind(facts, 'proc').flatMap(({ role, host = '' }) =>
+    role === 'api-process' ? host : [],
+  );
+  const owned = hosts.map((host): FactWithoutBasis => ({ fact: 'provider', party: you, host }));
+  return { at, facts: [...moved, ...withBasis(supposed, ...bucket, ...owned)] };
+}

@@ -1,0 +1,247 @@
+/**
+ * Simulates changes for a what-if custody question, such as moving a key to your own HSMs: see
+ * docs/internals/decisions/custody-levels.md#what-if.
+ *
+ * A simulation changes the data that the custody report reads from the server. The usual code then evaluates
+ * that data, with the real policies, people and history of the key or bucket in question (the "subject").
+ */
+
+import type { WhatIf } from '../../../../base/aws/shapes/lockholm.ts';
+import { type AccountId, HOME_REGION } from '../../../../base/ids.ts';
+import { assumed, withBasis } from '../../../../custody/basis.ts';
+import { type Fact, factsOfKind, TENANT } from '../../../../custody/facts.ts';
+import { hsmKeyName, OWN_CLUSTER, OWN_MACHINE } from '../../../../custody/names.ts';
+import type { Collected } from '../../collect/collector.ts';
+import type { FoundSubject } from '../../collect/found-subject.ts';
+import type { HsmCluster, HsmFacts } from '../../collect/hsms/hsm-facts.ts';
+import { isPresent, type KeyHistory, type MaterialHistory } from '../../collect/secrets/key-history.ts';
+
+/** The ids of simulated clusters. They contain a space, so they cannot collide with a real id. */
+export const newClusters = { onServer: 'a new cluster', own: OWN_CLUSTER } as const;
+type NewCluster = (typeof newClusters)[keyof typeof newClusters];
+
+export const NEW_KEY = 'the new key';
+const NEW_STORE = 'NEW_STORE';
+export const NEW_MATERIAL = hsmKeyName('new');
+
+/**
+ * Returns an HSM source with the real clusters and the simulated ones. If `stores` is given, all their key
+ * stores are in that state.
+ */
+export const simulateHsms = (
+  real: HsmFacts,
+  now: () => number,
+  hardwareOf: (account: string) => Promise<HsmCluster['device']>,
+  stores?: 'connected' | 'disconnected',
+): HsmFacts => ({
+  names: () => real.names(),
+  localDevices: (account) => real.localDevices(account),
+  askExports: (again) => real.askExports(again),
+  ownerOf: (id) => real.ownerOf(id),
+  hours: (place) => real.hours(place),
+  async clustersWithMaterial(material) {
+    const id = Object.values(newClusters).find((each) => each === material.clusterId);
+    const device = material.prefersHardware && (await hardwareOf(material.account));
+    const clusters = id
+      ? [{ ...newCluster(id, now()), ...(device && { device }) }]
+      : await real.clustersWithMaterial(material);
+    return stores === undefined ? clusters : clusters?.map(stores === 'connected' ? connect : disconnect);
+  },
+});
+
+/**
+ * Returns an HSM source in which no quorum of administrators can be bypassed. Clusters without a quorum get
+ * the smallest possible quorum, which is two.
+ */
+export const simulateQuorum = (hsms: HsmFacts): HsmFacts => ({
+  ...hsms,
+  clustersWithMaterial: async (material) =>
+    (await hsms.clustersWithMaterial(material))?.map(({ quorum, ...cluster }) =>
+      quorum
+        ? {
+            ...cluster,
+            quorum: { ...quorum, size: Math.max(2, quorum.size), gaps: [], backups: [], serverBackups: [] },
+          }
+        : cluster,
+    ),
+});
+
+/** Returns a simulated cluster: unlocked, with one backup, behind a connected key store. */
+function newCluster(id: NewCluster, now: number): HsmCluster {
+  const isOwn = id === newClusters.own;
+  const host = isOwn ? OWN_MACHINE : undefined;
+  return {
+    id,
+    mode: 'manual',
+    isOnOwnMachine: isOwn,
+    members: [{ id, host, user: isOwn ? 'of your HSMs' : undefined, isUnlocked: true }],
+    backups: [{ id, until: undefined, host, sealOpens: false }],
+    open: undefined,
+    extractable: false,
+    store: {
+      id: NEW_STORE,
+      isConnected: true,
+      canConnect: true,
+      passwordDiscarded: false,
+      passwordSince: now,
+    },
+  };
+}
+
+const disconnect = (cluster: HsmCluster): HsmCluster => ({
+  ...cluster,
+  store: cluster.store && {
+    ...cluster.store,
+    isConnected: false,
+    canConnect: false,
+    passwordDiscarded: true,
+  },
+});
+
+const connect = (cluster: HsmCluster): HsmCluster => ({
+  ...cluster,
+  members: cluster.members.map((member) => ({ ...member, isUnlocked: true })),
+  store: cluster.store && { ...cluster.store, isConnected: true, canConnect: true, passwordDiscarded: false },
+});
+
+/** Whether the key was imported, and its owner has deleted the material and can import it again. */
+export const awaitsImport = ({ record, materials }: KeyHistory): boolean =>
+  record?.origin === 'EXTERNAL' && materials.some((each) => each.backend === 'engine' && !isPresent(each));
+
+/** Whether the owner must connect, unlock or import a key before the data can be used. */
+export const isWithdrawn = ({ keys }: FoundSubject, { holdings }: Collected): boolean =>
+  keys.some(awaitsImport) ||
+  holdings.some(
+    ({ cluster: { store, members } }) =>
+      store?.isConnected === false || members.some((each) => !each.isUnlocked),
+  );
+
+/** Returns the subject after its deleted key material has been imported again. */
+export function simulateImported(found: FoundSubject, now: number): FoundSubject {
+  const imported = (each: MaterialHistory): MaterialHistory =>
+    isPresent(each) ? each : { ...each, storagePeriods: [...each.storagePeriods, { begin: at(now) }] };
+  const keys = found.keys.map((key) =>
+    awaitsImport(key) ? { ...key, isSupposed: true, materials: key.materials.map(imported) } : key,
+  );
+  return { ...found, keys };
+}
+
+export const tenantsIn = (facts: readonly Fact[]): readonly string[] =>
+  factsOfKind(facts, 'party').flatMap(({ party, kind, owner }) =>
+    kind === 'tenant' && owner === TENANT ? party : [],
+  );
+
+/**
+ * Returns a function that adds facts (inputs of the custody rules) stating that the tenant has the only
+ * external copy of these materials.
+ */
+export const heldByTenant = (materials: readonly string[]) => (facts: readonly Fact[]) => [
+  ...facts,
+  ...tenantsIn(facts).flatMap((party) =>
+    materials.flatMap((material) => withBasis(assumed('the question'), { fact: 'sole', party, material })),
+  ),
+];
+
+/** Returns key material that is generated now, in a new cluster or else in the engine. */
+export function newMaterial(account: AccountId, now: number, clusterId?: NewCluster): MaterialHistory {
+  const made = { event: 'made', time: now, eventId: '', holders: [], fingerprint: '' } as const;
+  const common = { id: NEW_MATERIAL, lineage: [made], sourceHsms: [] };
+  if (clusterId === undefined) return { ...common, backend: 'engine', storagePeriods: [{ begin: at(now) }] };
+  const place = { account, region: HOME_REGION, clusterId, storeId: undefined };
+  const inHsm = { ...place, lineage: undefined, made: now, erased: undefined };
+  return { ...common, backend: 'hsm', storagePeriods: [], inHsm };
+}
+
+/**
+ * Returns the same material, generated in hardware if the account has a declared hardware HSM on the server.
+ */
+export const preferHardware = ({ inHsm, ...material }: MaterialHistory): MaterialHistory => ({
+  ...material,
+  ...(inHsm && { inHsm: { ...inHsm, prefersHardware: true } }),
+});
+
+const at = (time: number) => ({ time, entry: '' });
+
+/** Returns the material after its import into KMS. The HSMs keep their copy. */
+export function exportToKms({ inHsm, ...material }: MaterialHistory, now: number): MaterialHistory {
+  if (inHsm === undefined) return material;
+  return { ...material, backend: 'engine', storagePeriods: [{ begin: at(now) }], sourceHsms: [inHsm] };
+}
+
+/** Applies the changes that concern the subject's keys. */
+export function simulateSubject(found: FoundSubject, whatIf: readonly WhatIf[], now: number): FoundSubject {
+  const moved = {
+    ...(whatIf.includes('own-hsms') ? inOwnHsms(found, now) : found),
+    ...(whatIf.includes('disconnected') && { supposed: { ...found.supposed, isDisconnected: true } }),
+  };
+  if (!whatIf.includes('exported')) return moved;
+  const keys = moved.keys.map((key) =>
+    key.materials.some(({ inHsm }) => inHsm !== undefined)
+      ? { ...key, isSupposed: true, materials: key.materials.map((each) => exportToKms(each, now)) }
+      : key,
+  );
+  return { ...moved, keys };
+}
+
+/**
+ * Returns the subject under a key in the owner's own HSMs. The material is new, because moving the old
+ * material would not undo its past exposure. A KMS key keeps its policy and grants.
+ */
+function inOwnHsms(found: FoundSubject, now: number): FoundSubject {
+  const materials = [newMaterial(found.account, now, newClusters.own)];
+  const keys = found.keys.map(
+    (key): KeyHistory => ({
+      ...(key.record ? key : { nameInFacts: NEW_KEY, account: key.account }),
+      materials,
+      isSupposed: true,
+    }),
+  );
+  return {
+    ...found,
+    subject: 'key' in found.subject ? { key: keys[0]?.nameInFacts ?? NEW_KEY } : found.subject,
+    keys,
+    materials: [NEW_MATERIAL],
+    earlier: [],
+    disk: found.disk && { ...found.disk, supposed: 'replaced' },
+  };
+}
+
+/**
+ * Returns a sentence for each simulated change, even if it has no effect on the subject. The sentences must
+ * be short enough to fit beside an answer.
+ */
+export function simulatedSentences(
+  whatIf: readonly WhatIf[],
+  { keys }: FoundSubject,
+  { holdings }: Collected,
+): readonly string[] {
+  const isExported = keys.some(({ isSupposed, materials }) => isSupposed && materials[0]?.sourceHsms.length);
+  const sentences: Readonly<Record<WhatIf, string>> = {
+    'own-hsms': 'The data has a new key, in HSMs on another machine of yours. Nobody kept an earlier copy.',
+    disconnected: holdings.some(({ cluster }) => cluster.store)
+      ? 'The key store is disconnected.'
+      : keys.some(({ externalStore }) => externalStore)
+        ? 'Disconnecting changes no answer: the server can reconnect.'
+        : 'Disconnecting changes nothing without a key store.',
+    exported: isExported ? 'The key is exported to KMS.' : 'Exporting changes nothing without HSMs.',
+  };
+  return Object.entries(sentences).flatMap(([name, text]) => (whatIf.includes(name as WhatIf) ? text : []));
+}
+
+/** Returns the details of what was simulated, which are shown with the proof. */
+export function simulatedNotes(whatIf: readonly WhatIf[], { disk }: FoundSubject): readonly string[] {
+  const notes: Readonly<Record<WhatIf, readonly string[]>> = {
+    'own-hsms': [
+      'Only you control the machine of the hypothetical HSMs, and their secrets are never on the server.',
+      disk
+        ? 'Your earlier volumes, snapshots and their backups are erased, and the new volume is neither attached nor shared.'
+        : 'All earlier copies and their backups are erased. Policies and grants stay as they are.',
+      'Whoever can read the data today may have kept a copy. This answer does not cover such copies.',
+    ],
+    disconnected: [
+      'Disconnected HSMs have discarded the server’s password. The server keeps that of an external key store.',
+    ],
+    exported: ['A real custom key store does not allow an export to KMS.'],
+  };
+  return whatIf.flatMap((change) => notes[change]);
+}

@@ -1,0 +1,124 @@
+/**
+ * The parts of the custody report and its answers that concern a reported theft of the server's seal and
+ * data: what stays exposed, and the checklist of remaining steps. remaining.ts has the items for each
+ * account, and this file adds those for the server.
+ */
+
+import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
+import { toIsoTime } from '../../../../custody/basis.ts';
+import { isYes } from '../../../../custody/levels.ts';
+import { bucketName, PAST_ATTACKER } from '../../../../custody/names.ts';
+import { getAuthorityKeyHash } from '../../../platform/auth/stored-authority-row.ts';
+import { findPendingRenewal } from '../../../platform/database/pending-renewal.ts';
+import type { FoundSubject } from '../../collect/found-subject.ts';
+import { stolenPresharedKeys } from '../../collect/machines/kinds.ts';
+import type { TheftParts } from '../../collect/secrets/stolen.ts';
+import type { Answer } from '../../present/answer/answer.ts';
+import type { TheftReport } from '../model/report.ts';
+import type { Standing } from '../rate/level-rater.ts';
+import { findRemaining } from './remaining.ts';
+import { findOwnerToContact } from './securing.ts';
+
+/**
+ * The steps that replace a stolen CA. The item disappears from the checklist once the server has restarted,
+ * so the CLI's error for an untrusted certificate repeats the remaining steps.
+ */
+const REPLACE_AUTHORITY = [
+  'Stop the server.',
+  'rm -r DATA_FOLDER/tls',
+  'Start the server again. It creates a new CA, which clients refuse until they have it.',
+  'If lockholm init made the server: cp DATA_FOLDER/tls/ca.pem RECOVERY_FOLDER/ca.pem',
+  'Give DATA_FOLDER/tls/ca.pem to every tenant and application, in place of the stolen CA.',
+  'For a profile: cp ca.pem "$(aws configure get ca_bundle --profile PROFILE)"',
+];
+
+/** Converts a checklist item from the API's form to the report's, whose members are in lower case. */
+const lowerItem = (account: string, { Kind, Name, Why, Steps }: TheftItem) => ({
+  account,
+  kind: Kind,
+  name: Name,
+  why: Why,
+  steps: Steps,
+});
+
+export async function theftReport(parts: TheftParts): Promise<TheftReport> {
+  const { theft, accounts } = parts.stolen;
+  const owners = await Array.fromAsync(accounts, ({ id }) => findOwnerToContact(parts, id));
+  const remaining = [...(await findOnServer(parts)), ...owners.flat()].map((item) => lowerItem('', item));
+  for (const { id: account } of accounts)
+    for (const item of await findRemaining({ ...parts, account })) remaining.push(lowerItem(account, item));
+  const until = theft.rotated === undefined ? 'the rotation of the seal' : toIsoTime(theft.rotated);
+  return {
+    reported: toIsoTime(theft.reported),
+    permanently:
+      `Everything that the server stored before ${until} stays exposed permanently, and so does what the thief has read since. ` +
+      'It can also sign as the server’s log, and test guesses of imported key material.',
+    remaining,
+  };
+}
+
+/**
+ * Returns the items that only the operator can fix. Tenants see them too, because their data depends on them.
+ */
+async function findOnServer({ rows, machine, stolen }: TheftParts): Promise<readonly TheftItem[]> {
+  const { theft } = stolen;
+  const items: TheftItem[] = [];
+  const add = (Name: string, Why: string, ...Steps: readonly string[]) =>
+    items.push({ Kind: 'server', Name, Why, Steps });
+  for (const { host, why, steps } of stolenPresharedKeys(machine, stolen.before))
+    add(`pre-shared key of ${host}`, why, ...steps);
+  if (theft.rotated === undefined)
+    add(
+      'seal',
+      'The stolen seal is still in use, so the thief can open every new secret.',
+      'lockholm seal show',
+    );
+  else if (theft.authority !== undefined && theft.authority === (await getAuthorityKeyHash(rows)))
+    add(
+      'certificate authority',
+      'The thief has the key of the authority of --tls auto, and can pose as the server.',
+      ...REPLACE_AUTHORITY,
+    );
+  if (theft.rotated !== undefined && (await findPendingRenewal(rows)) !== undefined)
+    add('renewal', 'The server still uses some of its stolen secrets for new data.', 'lockholm status');
+  return items;
+}
+
+/**
+ * Replaces an answer's next step with the checklist items for the key or data in question, if the reported
+ * theft is the reason for the answer. No better answer is promised then, because the attacker keeps the
+ * stolen copy.
+ */
+export async function withTheftAdvice(
+  answer: Answer,
+  parts: TheftParts | undefined,
+  found: FoundSubject,
+  { actor, level, evaluation }: Standing,
+): Promise<Answer> {
+  const hasSecret = evaluation.world.each('holder').some(({ party }) => party === PAST_ATTACKER);
+  const isReason =
+    actor.id === PAST_ATTACKER || (actor.parties.includes(PAST_ATTACKER) && answer.after === undefined);
+  if (parts === undefined || !isYes(level) || !hasSecret || !isReason) return answer;
+  const { after: _, ...rest } = answer;
+  return { ...rest, ...(await stepsFor(parts, found)) };
+}
+
+async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<Pick<Answer, 'next' | 'steps'>> {
+  const { name, account, keys, bucketKeys = [] } = found;
+  const only = [
+    name,
+    ...keys.map(({ nameInFacts }) => nameInFacts),
+    ...bucketKeys.map(({ bucket }) => bucketName(bucket.id)),
+  ];
+  const items = [
+    ...(await findOnServer(parts)),
+    ...(await findOwnerToContact(parts, account)),
+    ...(await findRemaining({ ...parts, account, only })),
+  ];
+  // Skip suspicious permissions, because securing the account shows them and asks which of them to keep.
+  const steps = [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'permission' ? [] : Steps)))];
+  const now = found.disk ? 'Copy it through a snapshot under a new key' : 'Follow the listed steps';
+  const next =
+    steps.length > 0 ? `${now}, so that the past thief reads nothing new.` : 'Nothing is left to do.';
+  return { next: `${next} What was stolen stays exposed permanently.`, steps };
+}

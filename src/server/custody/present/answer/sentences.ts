@@ -1,0 +1,176 @@
+/**
+ * Builds the two sentences that follow the level of a custody answer: how the actor (the person, company or
+ * group in question) gets to the data, and whether the owner would notice. The level is the answer itself,
+ * from "Yes, permanently" to "No". The input is a `Standing`, which has the actor's level and the evaluation
+ * behind it (../rate/level-rater.ts).
+ */
+
+import type { Actor } from '../../../../custody/actors.ts';
+import { ruleNumbers as rules } from '../../../../custody/clause.ts';
+import { doubtOf } from '../../../../custody/doubts.ts';
+import type { Evaluation } from '../../../../custody/evaluate-facts.ts';
+import type { Step } from '../../../../custody/explain.ts';
+import { OPERATOR } from '../../../../custody/facts.ts';
+import { isYes, levelOf } from '../../../../custody/levels.ts';
+import { ANYBODY, HIDDEN_ACCOUNT } from '../../../../custody/names.ts';
+import { capitalize, namesOf, partyText, UNDECLARED_AUTHORITY } from '../../../../custody/party-names.ts';
+import type { AccessPath } from '../../collect/callers/access-path.ts';
+import { canHaveJurisdiction } from '../../collect/parties/placeholders.ts';
+import { pathOf, type Standing } from '../../evaluate/rate/level-rater.ts';
+import { groupOfActor, groupOfParty, memberName, nameOfActor } from '../../evaluate/rate/main-parties.ts';
+import { hasCiphertext, isThroughKeyHost, isUnseen, whomText } from '../../evaluate/rate/rating.ts';
+import {
+  allSteps,
+  decidingStep,
+  deviceBackupIn,
+  factOf,
+  isInYourHsms,
+  isUseThroughServer,
+  ownCall,
+  pathPhrase,
+  placeText,
+} from './path-phrase.ts';
+
+/** The most people or companies that a sentence lists by name. */
+const MAX_NAMES = 1;
+
+/**
+ * Returns the sentence that gives the reason for an answer. `calls` are the access paths through policies and
+ * grants.
+ */
+export function pathSentence(standing: Standing, calls: readonly AccessPath[]): string {
+  const { level, through, evaluation, actor, cells } = standing;
+  const name = capitalize(nameOfActor(evaluation, actor));
+  if (level === 'no') return reasonForNo(standing, name);
+  if (level === 'not-known') return reasonForDoubt(standing, calls);
+  // `through` is set if access needs the owner: a legal order served on the owner, or the owner's
+  // reconnecting or reimporting the key.
+  if (through === 'order')
+    return `${name} would have to serve an order on you. No one else in its jurisdiction can read the data.`;
+  const path = pathOf(standing);
+  if (path === undefined || (through !== undefined && !isYes(levelOf(cells))))
+    return `${name} cannot read it now, but that may change when you ${through ?? 'reconnect'} the key.`;
+  const agent = agentText(evaluation, actor, path.step);
+  const can = `${agent} ${pathPhrase(evaluation, path.step, calls)}`;
+  const canUseIt = `${agent} ${pathPhrase(evaluation, path.step, calls, 'it')}`;
+  if (through !== undefined) return `Once you ${through} the key, ${canUseIt}.`;
+  if (level === 'only-through') {
+    const place = standing.ways.find(({ brings }) => brings === 'locked copy')?.place;
+    return place === undefined
+      ? `${capitalize(can)}, but not without ${whomText(standing)}.`
+      : `${name} can get an encrypted copy of the key from ${placeText(place)}, but cannot decrypt it alone.`;
+  }
+  const backup = actor.kind === 'provider' ? deviceBackupIn(evaluation, path.step) : undefined;
+  if (backup && evaluation.parties.owner(backup.holder) === OPERATOR)
+    return `${capitalize(can)}, and counts as the provider’s staff.`;
+  return level === 'until-revoked' &&
+    isUseThroughServer(evaluation, path.step, calls) &&
+    isInYourHsms(evaluation)
+    ? `The key stays in your HSMs, but ${canUseIt}, until you disconnect them.`
+    : `${capitalize(can)}.`;
+}
+
+/** Returns the start of the sentence, such as `the provider can` or `the US government can order Acme to`. */
+function agentText(evaluation: Evaluation, actor: Actor, proof: Step): string {
+  const members = allSteps(proof)
+    .flatMap((step) => step.members)
+    .filter((party) => actor.parties.includes(party));
+  const name = nameOfActor(evaluation, actor);
+  if (members.length === 0) return `${actor.kind === 'external-principals' ? ANYBODY : name} can`;
+  if (actor.kind === 'authority')
+    return `${name} can order ${memberText(evaluation, members)}${assumedJurisdictionText(evaluation, actor, members)} to`;
+  return `${['provider', 'external-principals', 'stolen-server'].includes(actor.kind) ? memberText(evaluation, members) : name} can`;
+}
+
+/**
+ * Returns a remark if the government can order these members only because their jurisdiction is not declared.
+ */
+function assumedJurisdictionText(
+  { world }: Evaluation,
+  government: Actor,
+  members: readonly string[],
+): string {
+  const hasJurisdiction = (member: string) =>
+    world.each('jurisdiction').some(({ party }) => party === member);
+  return government.id === UNDECLARED_AUTHORITY || members.filter(canHaveJurisdiction).every(hasJurisdiction)
+    ? ''
+    : ' (jurisdiction not declared)';
+}
+
+const memberText = (evaluation: Evaluation, members: readonly string[]): string =>
+  namesOf([...new Set(members.map((party) => memberName(evaluation, party)))], MAX_NAMES);
+
+function reasonForNo(standing: Standing, name: string): string {
+  const { evaluation, actor } = standing;
+  const suppliers = actor.parties.filter((party) => groupOfParty(evaluation, party) === 'provider');
+  if (actor.kind === 'authority')
+    return hasCiphertext(standing)
+      ? `${name} can order ${memberText(evaluation, suppliers)}, but gets only encrypted data.`
+      : `${name} can order no one who has the key or can use it.`;
+  if (hasCiphertext(standing)) return `${name} has only encrypted data, and never gets the key.`;
+  const needsBackup = actor.kind === 'attacker-with-backup' || actor.kind === 'backup-provider';
+  if (needsBackup && !evaluation.world.each('place').some(({ kind }) => kind === 'backup'))
+    return 'No backup is on record. Backups that were made by other means are not tracked.';
+  return `${name} can neither obtain the key nor use it.`;
+}
+
+function reasonForDoubt({ evaluation, actor }: Standing, calls: readonly AccessPath[]): string {
+  // A tenant cannot see to which account the users and roles in its policies belong.
+  const hidden = calls.find(({ origin }) => origin === HIDDEN_ACCOUNT)?.steps[0]?.from;
+  if (hidden !== undefined && actor.kind === 'other-account' && actor.id !== ANYBODY)
+    return `Your policies grant access to ${hidden}. Only the operator’s report can say whether that includes ${partyText(actor.id)}.`;
+  const { party = ANYBODY, because = 'may have the key' } = doubtOf(evaluation, actor.parties) ?? {};
+  const name = nameOfActor(evaluation, actor);
+  if (party === ANYBODY) return `${capitalize(name)} ${because}.`;
+  const member = memberText(evaluation, [party]);
+  return actor.kind === 'authority'
+    ? `${capitalize(name)} can order ${member}, who ${because}.`
+    : `${capitalize(member)} ${because}.`;
+}
+
+/** Whether the owner would notice an access. */
+export interface Notice {
+  /** Empty if there is nothing to notice. */
+  readonly noticed: string;
+  /** Whether only the server's own log would show the access. */
+  readonly isOnlyInLog?: boolean;
+}
+
+/**
+ * Returns whether and how the owner would notice. The sentence is empty if the actor cannot read the data
+ * without the owner, or is one of the owner's own parties.
+ */
+export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Notice {
+  const { level, evaluation, actor, cells, by, from } = standing;
+  if (groupOfActor(evaluation, actor) === 'yours') return { noticed: '' };
+  const { seenBy } = (from === 'nextStart' && cells[by].fromNextStart) || cells[by];
+  if (level === 'only-through')
+    return {
+      noticed:
+        seenBy === 'nobody' && whomText(standing) !== 'you' ? 'If they helped, you would not notice.' : '',
+    };
+  const proof = isYes(level) ? pathOf(standing)?.step : undefined;
+  if (proof === undefined) return { noticed: '' };
+  const step = decidingStep(proof);
+  if (step.rule === rules.orderDisclosedContent) return { noticed: 'You have had notice of that order.' };
+  const disclosed = evaluation.world.each('disclosed').find(({ party }) => actor.parties.includes(party));
+  if (disclosed)
+    return {
+      noticed: `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`,
+    };
+  // Use of a key host counts as unnoticed, because its logs are read only once an intrusion is suspected.
+  if (isThroughKeyHost(standing) && isUnseen(standing)) return { noticed: 'You would not notice.' };
+  // A log shows the credential that was used, and not who used it.
+  const isBorrowed = step.because[0] && factOf(step.because[0], 'holder') === undefined;
+  if (step.rule === rules.credentialAllowsUse && isBorrowed)
+    return { noticed: 'You could not distinguish their requests from your own.' };
+  if (isUnseen(standing)) return { noticed: 'You would not notice.' };
+  // HSMs log hourly counts, so only the server's log has each call.
+  if (seenBy !== 'the tenant independently')
+    return { noticed: 'Only the server’s own audit log would show it.', isOnlyInLog: true };
+  return {
+    noticed: ownCall(step, calls)
+      ? 'Your audit log would show it.'
+      : 'Your audit log would show that the key was used.',
+  };
+}

@@ -1,0 +1,143 @@
+/**
+ * Renders the custody report, which shows who can read each key and bucket (each "subject"), as one HTML
+ * page.
+ */
+
+import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../../base/aws/shapes/lockholm.ts';
+import { parseStep } from '../../../../base/text/next-step.ts';
+import { type Html, html } from '../../../../custody/html.ts';
+import { answerParagraphs } from '../../../../custody/levels.ts';
+import type { Report } from '../../evaluate/model/report.ts';
+import { topicText } from '../../evaluate/report/assumptions.ts';
+import { crosswalk } from '../report/common-claims.ts';
+import { findingsOf } from '../report/findings.ts';
+import { legend, notices, receivers, validity } from '../report/footer.ts';
+import { groupIdentical } from '../report/overview.ts';
+import {
+  arrangementLabel,
+  assumedText,
+  formerDeclarationLines,
+  HOW_TO_DECLARE,
+  shortName,
+  simulation,
+  UNDECLARED,
+} from '../report/text.ts';
+import { theftSummary } from '../report/theft.ts';
+import { declarationText, nameText } from '../words/declarations.ts';
+import { comparison, overview } from './overview.ts';
+import { pathPictures } from './picture.ts';
+import { style } from './style.ts';
+import { figureList, folded, list, subjectSection } from './subject.ts';
+
+/** The parts of a page that are not in the report itself. */
+export interface PageExtras {
+  /** The comparison of encryption options. */
+  readonly encryptionOptions?: CompareEncryptionResponse;
+  /** The worst answer about the subject that was asked for. */
+  readonly answer?: AskCustodyResponse;
+}
+
+/**
+ * Renders a self-contained document, without scripts or external fonts and images. It begins with the extras.
+ */
+export function reportPage(report: Report, { encryptionOptions, answer }: PageExtras = {}): string {
+  const { subjects, omitted, declared, cost, host, validAt } = report;
+  const [only, ...others] = subjects;
+  const what = only === undefined || others.length > 0 || encryptionOptions ? 'your data' : shortName(only);
+  const title = `Who can read ${what} without your cooperation${report.stopped ? ', once the server is stopped' : ''}?`;
+  const sections = groupIdentical(subjects);
+  const idOf = (subject: (typeof subjects)[number]) =>
+    `subject-${sections.findIndex((each) => each.includes(subject)) + 1}`;
+  const page = html`<!doctype html>
+<html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">
+<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
+<meta name="referrer" content="no-referrer"><title>${title} ${host}, ${validAt.time}</title><style>${style}</style></head>
+<body><header><h1>${title}</h1><p class="soft">${host}, ${dateOf(validAt.time)}. Confidential.</p>
+${[...report.warnings, ...(report.theft ? [theftSummary(report.theft)] : [])].map((warning) => html`<p class="warning">${warning}</p>\n`)}${simulation(report).map((line) => html`<p>${line}</p>`)}</header>
+<main>
+${encryptionOptions ? comparison(encryptionOptions) : ''}
+${answer ? answerSection(answer) : ''}
+${overview(subjects, idOf)}
+${easiestPath(report)}
+${subjects.length > 1 ? html`<h2>In detail</h2>` : ''}
+${sections.map((each, i) => subjectSection(each, { at: validAt.time, id: `subject-${i + 1}`, isOnly: subjects.length === 1, isAnswered: answer !== undefined && i === 0 }))}
+${list('Custodians', report.custodians)}
+${list(
+  'Not evaluated',
+  omitted.map(({ name, reason }) => `${name}: ${reason}`),
+)}
+<h2>Definitions</h2>
+<table class="legend"><tbody>${legend.map(([word, meaning]) => html`<tr><th scope="row">${word}</th><td>${meaning}</td></tr>\n`)}</tbody></table>
+<section class="rest">
+${folded('Common claims, and what applies here', crosswalkTable(report))}
+${folded(
+  'Prices',
+  html`${figureList('Typical costs on AWS', cost.figures)}${list(
+    'AWS’s list prices',
+    cost.prices.map(
+      ({ what, usd, per, read, source }) => `$${usd} a ${per}: ${what}; read ${read}, ${source}`,
+    ),
+  )}`,
+)}
+${folded(
+  'Declared facts and assumptions',
+  html`${list(
+    'Declared',
+    declared.map(({ fact, by, at }) => `${declarationText(fact)}, by ${by}, ${at}`),
+  )}${list('Former declarations', formerDeclarationLines(report, declarationText))}${undeclaredTable(report)}`,
+)}
+${receivers(report).length === 0 ? html`` : folded('Who received plaintext or data keys', list('Principals', receivers(report)))}
+</section></main><footer>
+${assumedText(report).map((line) => html`<p>${line}</p>`)}
+${notices.map((notice) => html`<p class="soft">${notice}</p>\n`)}
+<p class="soft">${validity(report)}</p></footer></body></html>
+`;
+  return page.toString();
+}
+
+function answerSection(found: AskCustodyResponse): Html {
+  const { Answer, Because, Noticed, Caveats, Assumed, Next, After, Steps } = found;
+  const [first = '', ...next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);
+  const assumptions = [...Caveats, ...(Assumed ? [Assumed] : [])].map((text) => html`<p>${text}</p>\n`);
+  const bold = (text: string) => html`<p><b>${text}</b></p>\n`;
+  const steps = Steps.map(parseStep).map(
+    ({ instruction, command }) =>
+      html`<li>${instruction}${instruction && command && ' '}${command && html`<code>${command}</code>`}</li>\n`,
+  );
+  return html`<section>${bold(first)}${assumptions}${next.map(bold)}${steps.length === 0 ? '' : html`<ol>${steps}</ol>`}</section>`;
+}
+
+/**
+ * Renders a diagram of how the data in the first finding can be accessed. It is shown above the subjects'
+ * sections, because those sections are collapsed if there are several.
+ */
+function easiestPath({ subjects, validAt }: Report): Html {
+  const subject = findingsOf(subjects)[0]?.subjects[0] ?? subjects[0];
+  if (subject === undefined || subjects.length < 2) return html``;
+  const [picture] = pathPictures(subject, validAt.time, shortName(subject));
+  return picture ? html`<h2>One access path to ${shortName(subject)}</h2>${picture}` : html``;
+}
+
+const dateOf = (time: string): string => `${time.slice(0, 10)} ${time.slice(11, 16)} UTC`;
+
+function undeclaredTable({ unknown }: Report): Html {
+  if (unknown.length === 0) return html``;
+  return html`<h3>${UNDECLARED}</h3><p class="soft">${HOW_TO_DECLARE}</p><table class="stacked"><thead><tr><th scope="col">Not declared</th><th scope="col">Assumed</th><th scope="col">Declare</th></tr></thead><tbody>
+${unknown.map(({ about, assumed, names, declare }) => html`<tr><th scope="row">${topicText(about)}<br><span class="soft">${names.map(nameText).join(', ')}</span></th><td data-label="assumed">${assumed}</td><td data-label="declare"><code>${declare}</code></td></tr>\n`)}
+</tbody></table>`;
+}
+
+/**
+ * Renders a table that compares common claims about each encryption option with what is true in Lockholm.
+ * Each row also shows how many subjects use the option.
+ */
+function crosswalkTable({ subjects }: Report): Html {
+  return html`<table class="stacked"><thead><tr><th scope="col">Encryption option</th><th scope="col">Common claim</th><th scope="col">AWS states</th><th scope="col">In Lockholm</th><th scope="col">Why it differs</th></tr></thead><tbody>
+${crosswalk.map((row) => {
+  const own = subjects
+    .filter(({ arrangements }) => arrangements.includes(row.arrangement))
+    .map(({ name }) => name);
+  return html`<tr><th scope="row">${arrangementLabel(row.arrangement)}${own.length === 0 ? '' : html`<br><span class="soft">${own.length} in this report</span>`}</th><td data-label="common claim">${row.commonlySaid}</td><td data-label="AWS states">${row.awsStates}</td><td data-label="in Lockholm">${row.here}</td><td data-label="why">${row.why}</td></tr>\n`;
+})}
+</tbody></table>`;
+}

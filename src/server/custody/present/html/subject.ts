@@ -1,0 +1,139 @@
+/**
+ * Renders the section of the HTML custody report about one "subject" (a key, bucket, volume or cluster): who
+ * can read it, followed by collapsed details.
+ */
+
+import { questions } from '../../../../custody/evaluate-facts.ts';
+import { type Html, html } from '../../../../custody/html.ts';
+import { levelOfVerdict } from '../../../../custody/levels.ts';
+import { actorText, capitalize, namesOf, partyText } from '../../../../custody/party-names.ts';
+import type { Figure } from '../../evaluate/model/cost.ts';
+import type {
+  LineageReport,
+  RatedParty,
+  Rating,
+  RowReport,
+  SubjectReport,
+} from '../../evaluate/model/report.ts';
+import { findingsOf } from '../report/findings.ts';
+import { askHint, COST_TITLE, shownAnswers } from '../report/overview.ts';
+import { aboutText, exposureLines, origins, received, shortName, verdictText } from '../report/text.ts';
+import { thingText } from '../words/proof-steps.ts';
+import { pathPictures } from './picture.ts';
+
+interface SectionOptions {
+  readonly at: string;
+  readonly id: string;
+  readonly isOnly: boolean;
+  /** Whether the page already shows the recommended step for these subjects. */
+  readonly isAnswered: boolean;
+}
+
+/**
+ * Renders one section for subjects that have the same answers. If the page has several sections, each is
+ * collapsed, because the overview table has the answers.
+ */
+export function subjectSection(
+  alike: readonly SubjectReport[],
+  { at, id, isOnly, isAnswered }: SectionOptions,
+): Html {
+  const [subject] = alike;
+  if (subject === undefined) return html``;
+  const more = [...(isAnswered ? [] : askHint(subject)), ...subject.notes];
+  const about = html`<p class="soft">${aboutText(subject).join(', ')}</p>`;
+  const names = namesOf(alike.map(shortName));
+  const [picture = '', ...pictures] = pathPictures(subject, at, names);
+  const tags = new Set([
+    ...aboutText(subject),
+    ...findingsOf([subject])
+      .slice(0, 1)
+      .map(({ title }) => title),
+  ]);
+  const body = html`${answersTable(shownAnswers(subject))}
+${picture}
+${more.map((line) => html`<p>${line}</p>\n`)}
+${folded('All parties', answersTable(subject.answers.filter(({ isMain, group }) => !isMain && group !== 'yours')))}
+${pictures.length === 0 ? '' : folded('The other paths', html`${pictures}`)}
+${folded('Each question separately', questionsTable(subject))}
+${alike.map((each) => folded(`History and cost of ${shortName(each)}`, history(each)))}`;
+  return isOnly
+    ? html`<section>${about}${body}</section>`
+    : html`<details class="subject"><summary><b>${names}</b> <span class="soft">${[...tags].join(' · ')}</span></summary><div id="${id}">${body}</div></details>\n`;
+}
+
+export const ratingCell = ({ level, answer, how }: Rating, label: string, span = 1): Html =>
+  html`<td class="verdict ${level}" rowspan="${span}" data-label="${label}">${answer}<br><span class="note">${how}</span></td>`;
+
+const answersTable = (answers: readonly RatedParty[]): Html =>
+  html`<table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it without your cooperation</th></tr></thead><tbody>
+${answers.map((each) => html`<tr><th scope="row">${each.name}<br><span class="note">${each.role}</span></th>${ratingCell(each, 'can read it')}</tr>\n`)}
+</tbody></table>`;
+
+/** The column headings for the three questions: key material (M), use (U) and plaintext (P). */
+const HEADS = { M: 'Can obtain the key', U: 'Can use the key', P: 'Sees data in transit' } as const;
+
+const questionsTable = ({ rows }: SubjectReport): Html =>
+  html`<table class="stacked questions"><thead><tr><th scope="col">Who</th>${questions.map((each) => html`<th scope="col">${HEADS[each]}</th>`)}</tr></thead><tbody>
+${rows.map(questionsRow)}
+</tbody></table>`;
+
+function questionsRow({ actor, cells }: RowReport): Html {
+  const verdicts = questions.map(
+    (each) =>
+      html`<td class="verdict ${levelOfVerdict(each, cells[each])}" data-label="${HEADS[each]}">${verdictText(each, cells)}</td>`,
+  );
+  const yours = actor.kind === 'authority' ? ', including legal orders to you' : '';
+  return html`<tr><th scope="row">${capitalize(actorText(actor))}${yours}</th>${verdicts}</tr>\n`;
+}
+
+function history(subject: SubjectReport): Html {
+  const { name, account, aliases, lineage, cost, handedOut } = subject;
+  return html`<p class="soft">${[name, `account ${account}`, ...aliases].join(' · ')}</p>
+${lineage.map((each) => material(each, exposureLines(subject, each.material, partyText)))}
+${figureList(COST_TITLE, cost)}
+${handedOut === undefined ? html`` : list('Handed out', [`${handedOut.ciphertexts} ciphertexts`, ...handedOut.received.map(received)])}`;
+}
+
+/**
+ * Returns a material's display name. Only the IDs of KMS materials are shown, because other IDs are internal
+ * to the report.
+ */
+const materialText = (id: string): Html | string =>
+  /^[0-9a-f]{64}$/.test(id) ? html`Key material <code>${id}</code>` : capitalize(thingText(id));
+
+const holderNames: Readonly<Record<string, string>> = {
+  engine: 'the server’s process that holds the keys (unencrypted)',
+  store: 'the database (encrypted)',
+  outside: 'somebody outside this server',
+};
+
+const holderText = ({ place }: { readonly place: string }): string =>
+  holderNames[place] ?? place.replace(/^hsm:/, 'the HSMs of ');
+
+function material(lineage: LineageReport, exposed: readonly string[]): Html {
+  const { material: id, events, inBackups, outlivedByBackup, sameAs, objects } = lineage;
+  return html`<h3>${materialText(id)}</h3><ul>
+${events.map(({ event, time, entry, holders }) => html`<li>${event} ${time}, audit log entry <code>${entry}</code>; held by ${holders.map(holderText).join(', ') || 'nobody on record'}</li>\n`)}
+${origins(lineage).map((origin) => html`<li>${origin}</li>\n`)}
+${exposed.map((those) => html`<li>Could have taken a copy: ${those}</li>\n`)}
+${inBackups.length === 0 ? html`` : html`<li>In backups ${inBackups.join(', ')}${outlivedByBackup ? html`, <strong>although it is destroyed</strong>` : ''}</li>`}
+${sameAs.length === 0 ? html`` : html`<li>The same material: ${sameAs.join(', ')}</li>`}
+${objects === undefined ? html`` : html`<li>Objects stored under it: ${objects}</li>`}</ul>`;
+}
+
+/** Renders costs in US dollars, each with its calculation. */
+export const figureList = (title: string, figures: readonly Figure[]): Html =>
+  list(
+    title,
+    figures.map(({ what, usd, how }) => `$${usd.toFixed(2)}: ${what} (${how})`),
+  );
+
+/** Renders a list with a heading, or nothing if it has no items. */
+export const list = (title: string, items: readonly string[]): Html =>
+  items.length === 0
+    ? html``
+    : html`<h3>${title}</h3><ul>${items.map((item) => html`<li>${item}</li>\n`)}</ul>`;
+
+/** Renders a section that is collapsed by default. */
+export const folded = (title: string, body: Html): Html =>
+  html`<details><summary>${title}</summary>${body}</details>\n`;

@@ -1,0 +1,138 @@
+/**
+ * Lists the caveats of a custody answer, each in one short sentence: the assumptions that the server cannot
+ * check, and that could overturn the answer "No" or "Only through" (access needs the cooperation of certain
+ * parties). notes.ts has the longer explanations.
+ *
+ * The caveat about legal orders depends only on the rules for multi-party approval (the custodians' rules),
+ * which every tenant can read. So that caveat does not reveal whether there was an order.
+ */
+
+import type { Actor } from '../../../../custody/actors.ts';
+import { isSafe, type Level } from '../../../../custody/levels.ts';
+import { SEAL_SERVICE } from '../../../../custody/names.ts';
+import { joinWords } from '../../../../custody/party-names.ts';
+import type { Rules } from '../../../../verify/approvals/rules.ts';
+import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
+import type { Collected, Collector } from '../../collect/collector.ts';
+import type { FoundSubject } from '../../collect/found-subject.ts';
+import { HARDWARE_ASSUMPTION, isInHardware } from '../../collect/hsms/device.ts';
+import { claimsOf } from '../../collect/hsms/hsm.ts';
+import { DISK_ATTACKER } from '../../collect/machines/stolen-machine.ts';
+import type { KeyHistory } from '../../collect/secrets/key-history.ts';
+import { isImportersOnly } from '../../collect/secrets/materials.ts';
+import { uncountedQuorumNotes } from '../../evaluate/advise/quorum-advice.ts';
+import type { Standing } from '../../evaluate/rate/level-rater.ts';
+import { isThroughKeyHost } from '../../evaluate/rate/rating.ts';
+import { optionNamed } from '../../evaluate/simulate/encryption-options.ts';
+import { newClusters } from '../../evaluate/simulate/what-if.ts';
+import { ASSUMES } from '../report/text.ts';
+import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host.ts';
+import { holderCaveats, undeclaredDeviceCaveats } from './device-notes.ts';
+import { quorumCaveats, quorumLimits } from './quorum-notes.ts';
+
+/**
+ * "Until revoked" suggests that ending the access ends the harm, which is not true for a signature or a MAC.
+ */
+const STAYS_VALID =
+  'What was signed stays valid after the access ends, until you withdraw the key wherever it is trusted.';
+
+const isForSigning = ({ record }: KeyHistory): boolean =>
+  record?.usage === 'SIGN_VERIFY' || record?.usage === 'GENERATE_VERIFY_MAC';
+
+const hasHardware = ({ holdings, facts }: Collected): boolean =>
+  holdings.some(({ cluster }) => isInHardware(facts.facts, cluster));
+
+/**
+ * Returns the caveats of an answer at this level. A simulated new key has no data yet, so it gets no caveat
+ * about legal orders.
+ *
+ * If the HSMs require a quorum of administrators, that can improve the answer from `permanently` to
+ * `until-revoked`. An `until-revoked` answer therefore states the limits of the quorum, and a `permanently`
+ * answer states why the quorum does not count.
+ */
+export const caveatsOf = (
+  level: Level,
+  { name, keys }: FoundSubject,
+  collected: Collected,
+  { custodianContext }: Collector,
+): readonly string[] => [
+  ...(level === 'until-revoked' && keys.some(isForSigning) ? [STAYS_VALID] : []),
+  ...(level === 'permanently' ? uncountedQuorumNotes(collected) : quorumCaveats(collected)),
+  ...(level === 'until-revoked' ? quorumLimits(collected) : []),
+  ...(level === 'until-revoked' && hasHardware(collected) ? [`${ASSUMES} ${HARDWARE_ASSUMPTION}.`] : []),
+  ...(isSafe(level)
+    ? [
+        ...(optionNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
+        ...subjectCaveats(collected),
+      ]
+    : []),
+  ...(level === 'permanently' ? undeclaredDeviceCaveats(collected) : holderCaveats(collected)),
+];
+
+/**
+ * Returns the caveat of an answer about a stolen server. The server cannot see which other secrets are on its
+ * machine, and an attacker can read memory while the power is on.
+ */
+export const stolenServerCaveats = (level: Level, { kind }: Actor): readonly string[] =>
+  level !== 'permanently' && (kind === 'stolen-server' || kind === DISK_ATTACKER)
+    ? [
+        `${ASSUMES} the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an attacker with root.`,
+      ]
+    : [];
+
+/** Returns the caveats of an answer that is "Yes, until revoked" only because of a key host. */
+export const keyHostCaveats = (standing: Standing): readonly string[] =>
+  isThroughKeyHost(standing) ? [KEEPS_WHAT_IT_READ, `${ASSUMES} ${KEY_HOST_IS_SAFE}`] : [];
+
+/**
+ * Returns the maximum number of days by which notice of a legal order can be delayed. This maximum also
+ * covers delays that began under earlier rules, because the rules cannot be changed to forbid a delay that is
+ * in progress (`checkPendingDelays` in server/operator/orders/checks.ts).
+ */
+export const noticeDelayDays = ({ actions, maxNoticeDelayDays }: Rules): number =>
+  actions.disclose === undefined ? 0 : maxNoticeDelayDays;
+
+/** Returns a caveat if the custodians' rules allow data to be disclosed before its owner is notified. */
+export function delayedNoticeCaveats(custodians: RulesRecord | undefined): readonly string[] {
+  const days = custodians ? noticeDelayDays(custodians.rules) : 0;
+  return days > 0
+    ? [`Notice of a legal order can be delayed by ${days} days, so a disclosure cannot be ruled out.`]
+    : [];
+}
+
+/** Returns the caveats that follow from the state of the evaluated key or data. */
+function subjectCaveats(collected: Collected): readonly string[] {
+  const { facts, backups, unreachable, readNotes } = collected;
+  const holdings = collected.holdings.filter(({ cluster: { id } }) =>
+    Object.values(newClusters).every((supposed) => supposed !== id),
+  );
+  const clusters = holdings.map(({ cluster }) => cluster);
+  const assumptions = {
+    'only you have the original of the imported key': facts.facts.some(isImportersOnly),
+    // `hasFirstKey` means that the HSMs still use the cluster key that their host could read before
+    // activation. `to` is the time at which a saved copy of the unlock code and password was removed.
+    'nobody else has the secrets of the HSMs': clusters.some(
+      ({ hasFirstKey, savedSecrets = [] }) => hasFirstKey || savedSecrets.every(({ to }) => to !== undefined),
+    ),
+    'the machine of the HSMs is yours': holdings.some(
+      (each) => claimsOf(each).length > 0 || each.cluster.isRemoteAtLocalAddress,
+    ),
+    'no key was exported from the HSMs that are now unreachable': clusters.some(
+      ({ id, extractable }) => extractable && (unreachable.get(id) ?? []).length > 0,
+    ),
+    'no key was copied with the device’s own tools': clusters.some(
+      (cluster) => cluster.device !== undefined && !isInHardware(facts.facts, cluster),
+    ),
+    [HARDWARE_ASSUMPTION]: hasHardware(collected),
+    'the applications no longer run on AWS': collected.hasLeftAws,
+    'the database was not rolled back': backups.some(({ backups: [first] }) => first?.kind === 'database'),
+    'the machine that unseals the server refuses a stolen server': facts.facts.some(
+      (fact) => fact.fact === 'place' && fact.place === SEAL_SERVICE,
+    ),
+  };
+  const activeAssumptions = Object.entries(assumptions).flatMap(([words, isMade]) => (isMade ? words : []));
+  return [
+    ...(activeAssumptions.length === 0 ? [] : [`${ASSUMES} ${joinWords(activeAssumptions, 'and that')}.`]),
+    ...readNotes,
+  ];
+}

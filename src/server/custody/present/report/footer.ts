@@ -1,0 +1,43 @@
+/** The legend and closing notices of the custody report, shared by its HTML and terminal forms. */
+import { assumptions, levelStyles, levels, levelText, terms } from '../../../../custody/levels.ts';
+import type { Report } from '../../evaluate/model/report.ts';
+import { witnessSentence } from '../../evaluate/report/checkpoint.ts';
+import { received } from './text.ts';
+
+export const legend = [
+  ...levels.map((level) => [levelText(level), levelStyles[level].meaning] as const),
+  ...terms,
+];
+
+export const notices: readonly string[] = [
+  ...assumptions,
+  'This report is not legal advice, and is not a finding that a supplementary measure is effective.',
+  'The answers assume that there are no unrecorded copies, such as snapshots of the server’s disk.',
+  'Moving the server does not protect existing keys. Create new keys, and re-encrypt the data.',
+  'This report is confidential, because it names people and describes the easiest attacks.',
+];
+
+/**
+ * Describes the time, the audit log entry and the checkpoint (a signed hash of the audit log) at which the
+ * report is valid.
+ */
+export function validity({ validAt }: Report): string {
+  const { time, journalEntries, logHead, checkpoint } = validAt;
+  const [origin, size, root] = checkpoint?.note.split('\n') ?? [];
+  const named = checkpoint ? ` Checkpoint: ${origin}, size ${size}, root ${root}.` : '';
+  return `Valid at ${time}${logHead === '' ? '' : `; audit log: ${journalEntries} entries, head ${logHead}`}.${named} ${witnessSentence(validAt)}`;
+}
+
+/**
+ * Returns a line for each principal that received plaintext or data keys, summed over all keys and buckets.
+ */
+export function receivers({ subjects }: Pick<Report, 'subjects'>): readonly string[] {
+  const sums = new Map<string, { dataKeys: number; plaintexts: number }>();
+  for (const { principal, dataKeys, plaintexts } of subjects.flatMap(
+    ({ handedOut }) => handedOut?.received ?? [],
+  )) {
+    const sum = sums.get(principal) ?? { dataKeys: 0, plaintexts: 0 };
+    sums.set(principal, { dataKeys: sum.dataKeys + dataKeys, plaintexts: sum.plaintexts + plaintexts });
+  }
+  return [...sums].map(([principal, sum]) => received({ principal, ...sum }));
+}

@@ -1,0 +1,137 @@
+/**
+ * Builds the overview of the custody report: a table with a row for each "subject" (a key, bucket, volume or
+ * cluster), and a column for each main party, such as the provider or a government. The HTML and terminal
+ * reports share it.
+ */
+
+import { partyGroupValues } from '../../../../base/aws/shapes/lockholm.ts';
+import { quoteForShell } from '../../../../base/text/printable.ts';
+import { compareLevels, isSafe, worstLevel } from '../../../../custody/levels.ts';
+import type { RatedParty, Report, SubjectReport } from '../../evaluate/model/report.ts';
+import { arrangementText } from './text.ts';
+
+export const COST_HEAD = 'Monthly cost on AWS';
+export const COST_TITLE = 'What AWS would charge (Lockholm charges nothing)';
+
+export interface OverviewRow {
+  readonly subjects: readonly SubjectReport[];
+  /** The name of the encryption option. */
+  readonly arrangement: string;
+  /** The answers in the order of the columns. An item is undefined if the subject has no such party. */
+  readonly answers: readonly (RatedParty | undefined)[];
+  readonly cost: string;
+}
+
+export interface Overview {
+  /** The display names of the parties, which `custody ask` also accepts. */
+  readonly columns: readonly string[];
+  readonly rows: readonly OverviewRow[];
+}
+
+/** Returns one row for each set of subjects with the same encryption option and answers. */
+export function overviewOf(subjects: readonly SubjectReport[]): Overview {
+  const groups = [...new Map(subjects.map((subject) => [subject.group, subject])).values()];
+  const main = groups
+    .flatMap(({ answers }) => answers.filter(({ isMain }) => isMain))
+    .sort((a, b) => partyGroupValues.indexOf(a.group) - partyGroupValues.indexOf(b.group));
+  const columns = new Map(main.map(({ actor, name }) => [actor, name]));
+  const shared = (subject: SubjectReport) => ({
+    arrangement: arrangementText(subject),
+    answers: [...columns.keys()].map((id) => subject.answers.find(({ actor }) => actor === id)),
+  });
+  const alike = Map.groupBy(subjects, (subject) => JSON.stringify(shared(subject)));
+  const rows = [...alike.values()].flatMap((same) =>
+    same.slice(0, 1).map((first) => ({ subjects: same, ...shared(first), cost: monthlyCost(same) })),
+  );
+  return { columns: [...columns.values()], rows };
+}
+
+/**
+ * Returns the answers that are shown by default: the main parties, and each external principal that may have
+ * access.
+ */
+export const shownAnswers = ({ answers }: SubjectReport): readonly RatedParty[] =>
+  answers.filter(({ isMain, group, level }) => isMain || (group === 'external-principals' && level !== 'no'));
+
+/** Describes in one line who can read a subject, with the worst answer first. */
+export function summaryText({ answers }: SubjectReport): string {
+  const open = answers
+    .filter(({ isMain, level }) => isMain && level !== 'no')
+    .toSorted((a, b) => compareLevels(a.level, b.level));
+  const groups = [...Map.groupBy(open, ({ answer }) => answer)].map(
+    ([answer, same]) =>
+      `${answer}: ${same.map(({ name }) => name.replace(COMMON_START, lowerCase)).join(', ')}.`,
+  );
+  return `Can others read it without your cooperation? ${groups.join(' ') || 'No.'}`;
+}
+
+/**
+ * The first words of names that are not proper names. They are capitalised in tables, but not within a
+ * sentence.
+ */
+const COMMON_START = /^(?:A|An|Any|The|Attacker|Stolen|External)\b/;
+const lowerCase = (text: string): string => text.toLowerCase();
+
+/**
+ * Returns the main party with the worst answer, by a name that `custody ask` accepts, or undefined if none of
+ * the main parties may have access.
+ */
+export function worstParty({ answers }: SubjectReport): string | undefined {
+  const main = answers.filter(({ isMain }) => isMain);
+  const worst = worstLevel(main.map(({ level }) => level));
+  const party = isSafe(worst) ? undefined : main.find(({ level }) => level === worst);
+  return party?.group === 'government' ? party.name : party?.actor;
+}
+
+/** Returns a hint with the command that explains the worst answer, if any answer is unsafe. */
+export function askHint(subject: SubjectReport): readonly string[] {
+  const who = worstParty(subject);
+  return who === undefined
+    ? []
+    : [
+        `For the access path and the next step: lockholm custody ask ${[who, subject.name].map(quoteForShell).join(' ')}`,
+      ];
+}
+
+/** Returns the assumptions about individual subjects on which the overview's answers depend. */
+export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] => [
+  ...new Set(subjects.flatMap(({ assumptions }) => assumptions)),
+];
+
+/** Returns the total monthly cost. A key or HSM that several subjects use counts once. */
+function monthlyCost(subjects: readonly SubjectReport[]): string {
+  const items = new Map(subjects.flatMap(({ monthlyUsd }) => Object.entries(monthlyUsd)));
+  return `$${items
+    .values()
+    .reduce((sum, usd) => sum + usd, 0)
+    .toFixed(2)}`;
+}
+
+export const costSentence = (subjects: readonly SubjectReport[]): string =>
+  `On AWS these keys and HSMs would cost ${monthlyCost(subjects)} a month, without requests and storage.`;
+
+/** Groups subjects that differ only in name and history, so that 10,000 keys need only a few sections. */
+export const groupIdentical = (subjects: readonly SubjectReport[]): readonly (readonly SubjectReport[])[] => [
+  ...Map.groupBy(subjects, ({ group, kind, arrangements, state, notes, paths }) =>
+    JSON.stringify([group, kind, arrangements, state, notes, paths]),
+  ).values(),
+];
+
+/**
+ * Replaces an alias that several accounts or Regions have with its ARN, so that each printed name is
+ * unambiguous.
+ */
+export function withDistinctAliases(report: Report): Report {
+  const uses = Map.groupBy(
+    report.subjects.flatMap(({ aliases }) => aliases),
+    (alias) => alias,
+  );
+  const subjects = report.subjects.map((subject) => {
+    const place = subject.name.slice(0, subject.name.lastIndexOf(':') + 1);
+    return {
+      ...subject,
+      aliases: subject.aliases.map((alias) => (uses.get(alias)?.length === 1 ? alias : place + alias)),
+    };
+  });
+  return { ...report, subjects };
+}
