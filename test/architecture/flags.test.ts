@@ -54,7 +54,7 @@ test('no interface repeats the flags of a command', () => {
       'src/cli/commands/volume/link.ts',
       // These three are not about flags.
       'src/cli/pkcs11-bridge/cluster.ts',
-      'src/cli/commands/init/restore.ts',
+      'src/cli/restore/lost-server.ts',
       'src/cli/commands/machine/tenant/options.ts',
     ].toSorted(),
   );

@@ -71,8 +71,8 @@ const rules: readonly Rule[] = [
       // They parse the settings and files of the operator, or of the user who runs a command.
       'base/crypto/public-key.ts',
       'base/files/trust/',
-      'cli/commands/doctor/access.ts',
-      'cli/commands/init/issuer-check.ts',
+      'cli/doctor/checks/access.ts',
+      'cli/setup/server/issuer-check.ts',
       'cli/setup/',
       'server/platform/service/issuer-route.ts',
       'server/services/kms/attestation/recipients.ts',

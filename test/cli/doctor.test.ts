@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { registerSet } from '../../src/cli/commands/admin/set.ts';
-import { type DoctorContext, examine } from '../../src/cli/commands/doctor/check.ts';
+import { type DoctorContext, examine } from '../../src/cli/doctor/check.ts';
 import { runChecks } from '../../src/cli/commands/doctor/index.ts';
 import type { Status } from '../../src/server/operator/operations/get-status.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';

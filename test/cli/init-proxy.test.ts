@@ -4,7 +4,7 @@ import { chmodSync, mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { draftRestore } from '../../src/cli/commands/init/restore-plan.ts';
+import { draftRestore } from '../../src/cli/restore/plan.ts';
 import { layoutFor } from '../../src/cli/installation/layout.ts';
 import { directHosts } from '../../src/cli/setup/proxy.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';

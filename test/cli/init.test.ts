@@ -27,7 +27,7 @@ import type { Command } from 'commander';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { createFileDurably } from '../../src/base/files/durable-file.ts';
 import { registerSet } from '../../src/cli/commands/admin/set.ts';
-import { type DoctorContext, examine } from '../../src/cli/commands/doctor/check.ts';
+import { type DoctorContext, examine } from '../../src/cli/doctor/check.ts';
 import { runChecks } from '../../src/cli/commands/doctor/index.ts';
 import { registerInit } from '../../src/cli/commands/init/index.ts';
 import { filesBeside } from '../../src/cli/installation/layout.ts';

@@ -9,7 +9,7 @@ import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { registerInit } from '../../src/cli/commands/init/index.ts';
 import { registerRevokeAccess } from '../../src/cli/commands/machine/revoke-access.ts';
 import { registerMove } from '../../src/cli/commands/seal/move.ts';
-import { waitForRenewal } from '../../src/cli/commands/seal/renewal.ts';
+import { waitForRenewal } from '../../src/cli/client/seal-rotation.ts';
 import type { Flags } from '../../src/cli/program/program.ts';
 import { SETTINGS_COPY } from '../../src/cli/setup/recovery-folder.ts';
 import { createCode } from '../../src/keys/hosts/enrollment.ts';

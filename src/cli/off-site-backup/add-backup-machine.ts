@@ -15,7 +15,7 @@ import type { Settings } from '../../server/settings/settings.ts';
 import { callOperator } from '../client/operator-client.ts';
 import { loadSettingsFile } from '../installation/machine-settings.ts';
 import { realPathOf } from '../installation/settings-file.ts';
-import { refusal } from '../setup/machine-plan.ts';
+import { refusal } from '../setup/host/plan.ts';
 import type { Answers } from '../setup/questions.ts';
 import { sealOrKey } from '../setup/service.ts';
 import { print, printNotice } from '../terminal/output.ts';

@@ -16,10 +16,10 @@ import {
   hasAll,
   type Replacement,
 } from '../installation/declarations-file.ts';
-import { jurisdictionsIn, listOf } from '../setup/declared-answers.ts';
-import { DeclaredNames, OURSELVES } from '../setup/declared-names.ts';
-import { addedCopy } from '../setup/declared-off-site-backup.ts';
-import { refusal } from '../setup/machine-plan.ts';
+import { jurisdictionsIn, listOf } from '../declarations/answers.ts';
+import { DeclaredNames, OURSELVES } from '../declarations/names.ts';
+import { addedCopy } from '../declarations/off-site-backup.ts';
+import { refusal } from '../setup/host/plan.ts';
 import type { Answers, Question } from '../setup/questions.ts';
 import { SETTINGS_COPY } from '../setup/recovery-folder.ts';
 import { Failure } from '../terminal/failure.ts';

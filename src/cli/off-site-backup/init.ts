@@ -13,7 +13,7 @@ import { assertDefined } from '../../base/ids.ts';
 import { programFolder } from '../../base/program-file.ts';
 import { SYSTEM_FILE } from '../installation/settings-file.ts';
 import type { Flags } from '../program/program.ts';
-import { refusal } from '../setup/machine-plan.ts';
+import { refusal } from '../setup/host/plan.ts';
 import type { Question } from '../setup/questions.ts';
 import { ensureFile, makePrivate, PRIVATE, runSteps, type Step } from '../setup/steps.ts';
 import { hasSystemd } from '../setup/summary.ts';

@@ -2,7 +2,7 @@
 import { messageOf } from '../../base/errors.ts';
 import { readText } from '../client/approval-files.ts';
 import { completeAnswers } from '../setup/answers.ts';
-import { refusal } from '../setup/machine-plan.ts';
+import { refusal } from '../setup/host/plan.ts';
 import type { Answers, Question } from '../setup/questions.ts';
 import { askHidden, askOnControllingTerminal, terminal } from '../terminal/prompt.ts';
 import { type CodeIssuer, parseEnrollmentCode } from './code.ts';

@@ -17,8 +17,8 @@ import { integer, networks, oneOf, path } from '../../server/settings/parsers.ts
 import { NotAllowed } from '../../server/settings/problems.ts';
 import { machinesRow, type WrittenRow, writtenRows } from '../../server/settings/table.ts';
 import { defaultInstallPaths, layoutFor } from '../installation/layout.ts';
-import { jurisdictionsIn, listOf } from './declared-answers.ts';
-import { OURSELVES } from './declared-names.ts';
+import { jurisdictionsIn, listOf } from '../declarations/answers.ts';
+import { OURSELVES } from '../declarations/names.ts';
 
 /** Valid answers, by the names of their flags. Paths are absolute. */
 export type Answers = Readonly<Record<string, string | undefined>>;

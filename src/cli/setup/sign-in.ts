@@ -27,7 +27,7 @@ import { type ApiClient, ApiFailure } from '../client/api-client.ts';
 import { redirectFor } from '../client/login-redirect.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { print } from '../terminal/output.ts';
-import { listOf } from './declared-answers.ts';
+import { listOf } from '../declarations/answers.ts';
 import type { Answers } from './questions.ts';
 
 export const FIRST_ROLE = 'administrators';

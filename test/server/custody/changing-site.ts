@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import type { Answers } from '../../../src/cli/setup/declared-answers.ts';
+import type { Answers } from '../../../src/cli/declarations/answers.ts';
 import type { Level } from '../../../src/custody/levels.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
 import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';

@@ -1,8 +1,8 @@
 /** An operator who declares as the command does, and an issuer's rows, for tests without a server. */
 
 import { DeclarationsFile } from '../../../src/cli/installation/declarations-file.ts';
-import { type Answers, declareAnswers } from '../../../src/cli/setup/declared-answers.ts';
-import { DeclaredNames } from '../../../src/cli/setup/declared-names.ts';
+import { type Answers, declareAnswers } from '../../../src/cli/declarations/answers.ts';
+import { DeclaredNames } from '../../../src/cli/declarations/names.ts';
 import type { DeclaredSince } from '../../../src/server/custody/records/declarations.ts';
 import { newEntityId } from '../../../src/server/platform/auth/directory/entity.ts';
 import { declaredFacts } from '../../../src/server/settings/facts.ts';

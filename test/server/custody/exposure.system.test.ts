@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import type { Answers } from '../../../src/cli/setup/declared-answers.ts';
+import type { Answers } from '../../../src/cli/declarations/answers.ts';
 import { isSafe } from '../../../src/custody/levels.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
 import { collectEvidence } from '../../../src/server/custody/evaluate/evidence/evidence.ts';

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import type { Answers } from '../../../src/cli/setup/declared-answers.ts';
+import type { Answers } from '../../../src/cli/declarations/answers.ts';
 import { ISSUED } from '../../../src/server/platform/audit/views/deliveries.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';

@@ -5,8 +5,8 @@
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import type { Answers } from '../../../src/cli/setup/declared-answers.ts';
-import { DeclaredNames } from '../../../src/cli/setup/declared-names.ts';
+import type { Answers } from '../../../src/cli/declarations/answers.ts';
+import { DeclaredNames } from '../../../src/cli/declarations/names.ts';
 import { compareLevels } from '../../../src/custody/levels.ts';
 import { RULES_ROW, rulesTable } from '../../../src/server/platform/service/custodians/rules.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms } from '../../support/kms.ts';

@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { type Answers, jurisdictionsIn } from '../../../src/cli/setup/declared-answers.ts';
+import { type Answers, jurisdictionsIn } from '../../../src/cli/declarations/answers.ts';
 import { governmentUnder } from '../../../src/custody/actors.ts';
 import { compareLevels, type Level } from '../../../src/custody/levels.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';

@@ -17,7 +17,7 @@ import { addServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { ask } from '../../terminal/prompt.ts';
-import { describeSecuring, findStepsTarget } from './recovery-steps.ts';
+import { describeSecuring, findStepsTarget } from '../../client/recovery-steps.ts';
 
 export function registerResume(account: Command): void {
   const command = account

@@ -32,7 +32,7 @@ import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
-import { findStepsTarget, resumeCommand } from './recovery-steps.ts';
+import { findStepsTarget, resumeCommand } from '../../client/recovery-steps.ts';
 
 /** The exit code if the owner must still review permissions, or if a KMS key could not be rotated. */
 const EXIT_UNFINISHED = 3;

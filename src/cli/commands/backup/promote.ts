@@ -10,7 +10,7 @@ import type { OperatorOutput } from '../../../server/platform/service/operator/a
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
-import { describeUnfinishedRestore } from '../../setup/stolen-restore-progress.ts';
+import { describeUnfinishedRestore } from '../../restore/stolen/progress.ts';
 import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
 import { print, printJson, quoteForShell } from '../../terminal/output.ts';
 import {
@@ -19,7 +19,7 @@ import {
   resumeCommand,
   rotateStolenCommand,
   type StepsTarget,
-} from '../account/recovery-steps.ts';
+} from '../../client/recovery-steps.ts';
 
 export function registerPromote(backup: Command): void {
   const command = backup

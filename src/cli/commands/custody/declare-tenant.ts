@@ -8,7 +8,7 @@ import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import type { TaskOptions } from '../../client/task.ts';
-import { type Answers, answered, jurisdictionsIn } from '../../setup/declared-answers.ts';
+import { type Answers, answered, jurisdictionsIn } from '../../declarations/answers.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';

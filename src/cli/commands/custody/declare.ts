@@ -37,8 +37,8 @@ import {
   jurisdictionsOf,
   listOf,
   partiesOn,
-} from '../../setup/declared-answers.ts';
-import { DeclaredNames, OURSELVES, UnknownParty } from '../../setup/declared-names.ts';
+} from '../../declarations/answers.ts';
+import { DeclaredNames, OURSELVES, UnknownParty } from '../../declarations/names.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';

@@ -10,7 +10,7 @@ import { findSettingsFile } from '../../installation/settings-file.ts';
 import { addServerOptions, givenFlags } from '../../program/program.ts';
 import { EXIT_FAILURE } from '../../terminal/failure.ts';
 import { print, printJson, printLines } from '../../terminal/output.ts';
-import { accessChecks } from './access.ts';
+import { accessChecks } from '../../doctor/checks/access.ts';
 import {
   type Check,
   type DoctorContext,
@@ -19,15 +19,15 @@ import {
   type Finding,
   type Findings,
   fault,
-} from './check.ts';
-import { connectionChecks } from './connections.ts';
-import { dataChecks, postgresChecks } from './data.ts';
-import { checkListeners } from './listen.ts';
-import { checksOf, machineChecks } from './machine.ts';
-import { isBackupMachine, offSiteChecks } from './off-site.ts';
-import { operationChecks } from './operation.ts';
-import { checkSwap } from './swap.ts';
-import { checksWithKeyHost } from './with-key-host.ts';
+} from '../../doctor/check.ts';
+import { connectionChecks } from '../../doctor/checks/connections.ts';
+import { dataChecks, postgresChecks } from '../../doctor/checks/data.ts';
+import { checkListeners } from '../../doctor/checks/listen.ts';
+import { checksOf, machineChecks } from '../../doctor/checks/machine.ts';
+import { isBackupMachine, offSiteChecks } from '../../doctor/checks/off-site.ts';
+import { operationChecks } from '../../doctor/checks/operation.ts';
+import { checkSwap } from '../../doctor/checks/swap.ts';
+import { checksWithKeyHost } from '../../doctor/checks/with-key-host.ts';
 
 const serverChecks = {
   ...operationChecks,

@@ -20,7 +20,7 @@ import { givenFlags } from '../../program/program.ts';
 import { suggestHiddenOptions } from '../../program/suggestions.ts';
 import { completeAnswers, readAnswers } from '../../setup/answers.ts';
 import { refuseDevelopmentData, refuseDevelopmentRecoveryFolder } from '../../setup/development-data.ts';
-import { refusal } from '../../setup/machine-plan.ts';
+import { refusal } from '../../setup/host/plan.ts';
 import { planServer, type Site } from '../../setup/plan.ts';
 import {
   checkKeyHost,
@@ -52,7 +52,7 @@ import { parsePath } from '../../terminal/path-argument.ts';
 import { terminal } from '../../terminal/prompt.ts';
 import { addShareOption, givenShares } from '../backup/bucket.ts';
 import { parseInstant } from '../backup/restore.ts';
-import { addSignIn, addsSignIn } from './add-sign-in.ts';
+import { addSignIn, addsSignIn } from '../../setup/server/add-sign-in.ts';
 import {
   adoptKeys,
   type Codes,
@@ -61,11 +61,11 @@ import {
   givenCodes,
   type HostEnrollment,
   planEnrollments,
-} from './enrollments.ts';
-import { checkIssuer } from './issuer-check.ts';
-import { lifeCycles } from './kinds.ts';
-import { addMachineOptions, type MachineOptions } from './life-cycle.ts';
-import { setUpMachine } from './machine.ts';
+} from '../../setup/enrollments.ts';
+import { checkIssuer } from '../../setup/server/issuer-check.ts';
+import { lifeCycles } from '../../setup/host/kinds.ts';
+import { addMachineOptions, type MachineOptions } from './host-kinds.ts';
+import { setUpMachine } from '../../setup/host/set-up.ts';
 
 /**
  * Registers `lockholm init`: docs/deployment/production-setup.md, and
@@ -144,10 +144,10 @@ export function registerInit(program: Command): void {
       const copy = options.from && resolve(options.from);
       // These imports are lazy because they load all services, which the other modes do not need.
       if (options.stolen && copy) {
-        const { restoreStolenServer } = await import('./stolen/restore.ts');
+        const { restoreStolenServer } = await import('../../restore/stolen/restore.ts');
         return restoreStolenServer(restore, given, { ...common, copy, isConfirmed: options.yes === true });
       }
-      const { restoreServer } = await import('./restore.ts');
+      const { restoreServer } = await import('../../restore/lost-server.ts');
       return restoreServer(restore, given, { ...common, copy });
     }
     if (at !== undefined || share !== undefined)

@@ -16,7 +16,7 @@ import { inspectHostFolder } from '../../../server/processes/supervisor/serve-hs
 import { listenAddress } from '../../../server/settings/parsers.ts';
 import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
 import { whileRunning } from '../../setup/child-commands.ts';
-import { type HostPlan, keyFileOf } from '../../setup/machine-plan.ts';
+import { type HostPlan, keyFileOf } from '../../setup/host/plan.ts';
 import { prepareRecoveryFolder, type Step, writeSettings } from '../../setup/steps.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';
@@ -30,11 +30,11 @@ import {
   openAccount,
   type Registered,
   registerMachine,
-} from '../machine/tenant/add.ts';
+} from '../../enrollment/tenant-host.ts';
 import { backupTargetText, chooseBackupTarget } from '../machine/tenant/backup-target.ts';
 import type { AddOptions } from '../machine/tenant/options.ts';
 import { planMachineRestore } from '../machine/tenant/restore.ts';
-import type { MachineOptions, SetUp } from './life-cycle.ts';
+import type { MachineOptions, SetUp } from './host-kinds.ts';
 
 /**
  * Returns the setup of a tenant's HSM host. It loads the tenant's AWS profile and, for a restore, checks the

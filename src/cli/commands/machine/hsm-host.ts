@@ -11,7 +11,7 @@ import type { Flags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';
 import { howToEnroll } from '../serve.ts';
-import { addAtStart, defaultListen, openAccount } from './tenant/add.ts';
+import { addAtStart, defaultListen, openAccount } from '../../enrollment/tenant-host.ts';
 import { backupTargetText, chooseBackupTarget } from './tenant/backup-target.ts';
 import type { AddOptions } from './tenant/options.ts';
 

@@ -9,12 +9,12 @@ import type { OperatorOutput } from '../../../server/platform/service/operator/a
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator, callOperatorIfRunning } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
-import { describeUnfinishedRestore } from '../../setup/stolen-restore-progress.ts';
+import { describeUnfinishedRestore } from '../../restore/stolen/progress.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
-import { describeSecuring, findStepsTarget } from '../account/recovery-steps.ts';
+import { describeSecuring, findStepsTarget } from '../../client/recovery-steps.ts';
 import { permitForServer, withPermitOption } from './permit-option.ts';
-import { waitForRenewal } from './renewal.ts';
+import { waitForRenewal } from '../../client/seal-rotation.ts';
 import { showChanged } from './show.ts';
 
 const POLL_MS = 200;

@@ -30,7 +30,7 @@ import {
   restoreCluster,
 } from '../../key-store/restore.ts';
 import { hasSecretsOf } from '../../key-store/secrets.ts';
-import { isSameMachine } from './add.ts';
+import { isSameMachine } from '../../../enrollment/tenant-host.ts';
 import type { AddOptions, RecoveryOptions } from './options.ts';
 
 export type MachineRestoreOptions = AddOptions & RecoveryOptions & Required<Pick<RecoveryOptions, 'restore'>>;

@@ -1,0 +1,71 @@
+/**
+ * Checks that the server reaches the services that it depends on: docs/deployment/proxies-and-private-cas.md.
+ */
+import type { Dependency } from '../../../server/operator/dependencies.ts';
+import { readAsRestored } from '../../installation/outdated-copy.ts';
+import { exposesPassword } from '../../setup/proxy.ts';
+import { quoteForShell } from '../../terminal/output.ts';
+import {
+  type Check,
+  type DoctorContext,
+  fault,
+  NEEDS_SERVER,
+  passUnless,
+  problem,
+  skipped,
+} from '../check.ts';
+
+const describe = ({ Setting, Target, Problem = '' }: Dependency): string =>
+  `The server cannot use ${Target} (${Setting}): ${Problem.replace(/\.$/, '')}. ` +
+  'For proxies and private CAs, see docs/deployment/proxies-and-private-cas.md.';
+
+/** Returns the result of connecting to the identity provider, or false if that succeeded. */
+export function checkProviderConnection({ dependencies, command }: DoctorContext) {
+  if (dependencies === undefined) return NEEDS_SERVER;
+  const provider = dependencies.find(({ Setting }) => Setting === 'sign-in');
+  return (
+    provider?.Problem !== undefined && fault(`No one can sign in. ${describe(provider)}`, command('doctor'))
+  );
+}
+
+/** Checks every connection except that to the identity provider, which the check `sign-in` covers. */
+const connections: Check = (doctorContext) => {
+  const { dependencies, needsNamedFile, command } = doctorContext;
+  const untested = needsNamedFile
+    ? skipped(
+        'Testing a bucket sends your credentials to it. If you trust ./lockholm.yaml, name it:',
+        command('doctor'),
+      )
+    : NEEDS_SERVER;
+  const others = dependencies?.filter(({ Setting }) => Setting !== 'sign-in');
+  const failed = others?.filter(({ Problem }) => Problem !== undefined) ?? [];
+  return passUnless(
+    checkProxyPassword(doctorContext),
+    others === undefined && untested,
+    others?.length === 0 && skipped('No bucket, witness or additional token issuer is configured.'),
+    ...failed.map((each) => problem(describe(each), command('doctor'), causeOf(each))),
+  );
+};
+
+/**
+ * Returns the name under which `--accept` suppresses this problem. For a setting that lists several hosts,
+ * each host has its own name, so that accepting one host does not hide the others.
+ */
+function causeOf({ Setting, Target }: Dependency): string {
+  if (Setting === 'machines') return Target;
+  return ['witnesses', 'web-identity-issuers'].includes(Setting) ? new URL(Target).host : Setting;
+}
+
+function checkProxyPassword({ file }: DoctorContext) {
+  if (file === undefined) return false;
+  const { httpsProxy = null, httpProxy = null } = readAsRestored(file, file) ?? {};
+  return (
+    exposesPassword(file, [httpsProxy, httpProxy]) &&
+    fault(
+      `Every user can read the proxy's password in ${file}. Make sure that the server's user or group owns the file, and run:`,
+      `chmod o-rwx ${quoteForShell(file)}`,
+    )
+  );
+}
+
+export const connectionChecks = { connections };

@@ -1,0 +1,292 @@
+/**
+ * The checks of `lockholm doctor` for the data, the seal and the backups. The data must survive the loss of a
+ * disk, and a copy of one disk must not be enough to decrypt it.
+ *
+ * The *recovery folder* holds what a restore needs besides the backup, such as copies of the seal and the
+ * configuration file. Its disk is normally disconnected and kept in a safe.
+ */
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { DAY_MS } from '../../../base/clock.ts';
+import { isInMemory, shareDisk } from '../../../base/files/disks.ts';
+import { openingSlots, otherSeals, type SealState } from '../../../keys/seal/state.ts';
+import { holdersIn } from '../../../server/custody/records/off-site-backup.ts';
+import { readLastDrill } from '../../../server/durability/backup/drill-record.ts';
+import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
+import { findDataBeside } from '../../installation/data-disk.ts';
+import { findHarm, readAsRestored } from '../../installation/outdated-copy.ts';
+import { findRenewedCertificates, type RenewedCertificate } from '../../setup/certificates.ts';
+import { findSettingsCopy, recoveryFiles, SEAL_COPY, settingsCopyFor } from '../../setup/recovery-folder.ts';
+import { copiesSeal } from '../../setup/service.ts';
+import { quoteForShell } from '../../terminal/output.ts';
+import {
+  type Check,
+  type DoctorContext,
+  fault,
+  NEEDS_SERVER,
+  note,
+  PASSED,
+  passUnless,
+  problem,
+  skipped,
+} from '../check.ts';
+
+/** The longest acceptable time since the last restore drill. */
+const DRILL_DAYS = 90;
+const ON_FIRST_NODE = skipped(
+  'Only the node that runs drills can check this.',
+  'lockholm doctor  # on that node',
+);
+
+/**
+ * Whether a copy of the disk is enough to unseal with this slot, which is one of the seal's unseal methods.
+ * That is assumed of every method except a quorum of people, unless the operator has declared it with
+ * `--off-disk`.
+ */
+const unsealsFromDiskAlone = ({
+  Kind,
+  OffDisk,
+}: {
+  readonly Kind: string;
+  readonly OffDisk: boolean;
+}): boolean => Kind !== 'quorum' && !OffDisk;
+
+/** Checks that no seal that unseals without people is on the same disk as the data or the backup. */
+const seal: Check = ({ seals, settings, command, set }) => {
+  if (seals.length === 0) return fault(`${settings.seal} cannot be read.`, command('serve', '--check'));
+  const files = seals.flatMap((state) => [
+    { Path: state.Path, Slots: openingSlots({ ...state, Retired: [], Copies: [] }) },
+    ...otherSeals(state),
+  ]);
+  const paths = new Set(
+    files.filter(({ Slots }) => Slots.some(unsealsFromDiskAlone)).map(({ Path }) => Path),
+  );
+  const findings = [...paths].map((path) => {
+    const folder = findDataBeside(path, settings);
+    const isPresent = seals.some(({ Path }) => Path === path);
+    const fix = isPresent
+      ? `mv ${quoteForShell(path)} /OTHER-DISK/seal && ${set('seal=/OTHER-DISK/seal')}`
+      : `mv ${quoteForShell(path)} /REMOVABLE-DISK/`;
+    return (
+      folder !== undefined &&
+      problem(
+        `${path} is on the same disk as ${folder}, so a copy of that disk has both.`,
+        fix,
+        isPresent ? undefined : 'earlier',
+      )
+    );
+  });
+  return passUnless(...findings);
+};
+
+/** Checks that the recovery folder has a current copy of the seal, on a disk of its own. */
+const sealCopy: Check = (doctorContext) => {
+  const { settings, set } = doctorContext;
+  const { seal: path, recoveryFolder: folder } = settings;
+  const name = set('recovery-folder=/REMOVABLE-DISK');
+  if (folder === null)
+    return problem(
+      'No copy of the seal is known. Without the seal, no backup can be restored.',
+      `cp ${existsSync(path) ? quoteForShell(path) : '/PATH/OF/SEAL'} /REMOVABLE-DISK/seal && ${name}`,
+      'none',
+    );
+  const copy = join(folder, 'seal');
+  const renew = `cp --backup=numbered ${quoteForShell(path)} ${quoteForShell(copy)}`;
+  if (!existsSync(copy))
+    return doctorContext.isAnotherNode ? ON_FIRST_NODE : checkAbsentCopy(doctorContext, copy, renew);
+  // Do not move ca.pem, which has no secret. The root user's AWS profile refers to it by its path.
+  const secrets = `find ${quoteForShell(folder)} -maxdepth 1 -type f ! -name ca.pem`;
+  const move = `${secrets} -exec mv -t /REMOVABLE-DISK {} + && ${name}`;
+  const beside = findDataBeside(copy, settings) ?? (shareDisk(copy, path) ? dirname(path) : undefined);
+  return passUnless(
+    !readFileSync(copy).equals(readFileSync(path)) && fault(`${copy} differs from the present seal.`, renew),
+    beside !== undefined && problem(`${copy} is on the same disk as ${beside}.`, move),
+    isInMemory(copy) && problem(`${copy} is in memory, and a reboot erases it.`, move, 'in-memory'),
+  );
+};
+
+/**
+ * Evaluates the recovery folder's copy of the configuration file. An outdated copy is reported only if a
+ * restore with it would fail or be less safe.
+ */
+function evaluateSettingsCopy(copy: string, path: string, renew: string) {
+  const [saved, present] = [copy, path].map((each) => readAsRestored(each, path));
+  if (saved === undefined || present === undefined)
+    return fault(`${copy} differs from ${path}, and a restore could not use it.`, renew);
+  const harm = findHarm(saved, present);
+  if (harm === undefined) return false;
+  return (harm.consequence === 'fails' ? fault : note)(`${copy} is outdated: ${harm.text}.`, renew);
+}
+
+const copyCommand = (path: string, copy: string): string =>
+  `install -m 600 ${quoteForShell(path)} ${quoteForShell(copy)}`;
+
+const noteRenewal = ({ cert, key }: RenewedCertificate, folder: string) =>
+  note(
+    `${cert.path} was renewed. A restore installs the older copy, and asks for a new certificate if that copy has expired. Update the copy if you revoked the older certificate:`,
+    [cert, key].map(({ path, copy }) => copyCommand(path, join(folder, copy))).join(' && '),
+  );
+
+/**
+ * Checks the recovery folder's copies of the files that `lockholm init --restore` needs. The files can be
+ * compared only while the folder's disk is connected.
+ */
+const recoveryCopies: Check = ({ settings, file }) => {
+  const { recoveryFolder: folder } = settings;
+  if (folder === null) return skipped('No recovery folder is configured.');
+  // The weekly check runs as the service's user, who cannot enter the folder even while it is connected.
+  if (!existsSync(`${folder}/.`)) return skipped(`${folder} is not connected, or this user cannot read it.`);
+  if (!(copiesSeal(settings) ? existsSync(join(folder, SEAL_COPY)) : findSettingsCopy(folder)))
+    return skipped(`${folder} has no recovery files. Its disk may not be connected.`);
+  const settingsCopy = settingsCopyFor(settings.servers.zones);
+  const files = [...(file ? [{ copy: settingsCopy, path: file }] : []), ...recoveryFiles(settings)];
+  if (files.length === 0) return skipped('There is no configuration file to compare.');
+  const renewed = findRenewedCertificates(settings, folder);
+  const others = files.filter(
+    ({ copy }) => !renewed.some(({ cert, key }) => [cert.copy, key.copy].includes(copy)),
+  );
+  const findings = others.map(({ copy: name, path }) => {
+    const copy = join(folder, name);
+    const renew = copyCommand(path, copy);
+    if (!existsSync(path)) return skipped(`${path} is missing, so its copy cannot be compared.`);
+    if (!existsSync(copy))
+      return problem(`A restore needs ${path}, which has no copy in ${folder}.`, renew, name);
+    if (readFileSync(path).equals(readFileSync(copy))) return false;
+    if (name === settingsCopy) return evaluateSettingsCopy(copy, path, renew);
+    return fault(`${copy} differs from ${path}, so a restore would undo that change.`, renew);
+  });
+  return passUnless(...findings, ...renewed.map((each) => noteRenewal(each, folder)));
+};
+
+/** Whether the seal was rotated, or its unseal methods were changed, since it was created. */
+const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
+  Generation > 1 || Slots.length + RemovedSlots.length > 1;
+
+/**
+ * Checks the seal's copy while its disk is disconnected, as is normal for a disk in a safe. Only a restore
+ * drill with that copy proves that the copy is current.
+ */
+async function checkAbsentCopy({ settings, seals, command }: DoctorContext, copy: string, renew: string) {
+  const last = await readLastDrill(settings.data);
+  if (last?.passed && last.seal === copy && last.time > statSync(settings.seal).mtimeMs) return PASSED;
+  const prove = command('backup', 'drill', '--seal', copy);
+  return seals.some(hasChanged)
+    ? fault('The seal has changed, and its copy may be outdated. Connect its disk:', `${renew} && ${prove}`)
+    : skipped(`${copy} is not connected, and the last drill did not prove it.`, prove);
+}
+
+const backup: Check = ({ settings: { backup: path, data, store }, set }) => {
+  const fix = `lockholm backup init /OTHER-DISK/backup && ${set('backup=/OTHER-DISK/backup')}`;
+  if (path === null) return problem('There is no backup.', fix, 'none');
+  if (isBucketUrl(path))
+    return skipped('The backup is in a bucket, so its disks cannot be compared with the server’s.');
+  if (isInMemory(path)) return problem(`${path} is in memory, and a reboot erases it.`, fix, 'in-memory');
+  if (store === null && shareDisk(path, data))
+    return problem(`${path} is on the same disk as the data.`, fix);
+  return existsSync(path) ? PASSED : skipped(`${path} does not exist, or this user cannot read it.`);
+};
+
+/**
+ * Checks that an off-site backup is declared. The server cannot see the backup machine, so this check never
+ * passes. It gives a note if there is no declaration, and is skipped otherwise.
+ */
+const offSiteBackup: Check = ({ settings: { backup: path, facts }, command }) => {
+  if (path === null) return skipped('There is no backup to copy off-site.');
+  if (holdersIn(facts).length > 0)
+    return skipped(
+      'An off-site copy is declared, but this server cannot verify it.',
+      'lockholm doctor  # on the backup machine',
+    );
+  return note(
+    'Root on this machine can erase the data and its backup. Set up an off-site backup: docs/operations/off-site-backups.md',
+    isBucketUrl(path)
+      ? `${command('custody', 'declare', '--off-site-backup', 'NAMES')}  # before the first pull`
+      : 'lockholm init --as off-site-backup  # on another machine',
+  );
+};
+
+/** Checks that HSM keys are backed up. Its findings are notes, because only the HSMs' owner can fix them. */
+const hsmBackup: Check = (doctorContext) => {
+  if (doctorContext.status === undefined) return NEEDS_SERVER;
+  const { HsmClusters, KeyStores, Backup } = doctorContext.status;
+  if (HsmClusters.length === 0) return skipped('There are no HSM clusters.');
+  const unsent = HsmClusters.flatMap(({ ClusterId, NotSent }) => {
+    const store = KeyStores.find((each) => each.ClusterId === ClusterId);
+    const name = store
+      ? `key store ${store.CustomKeyStoreName} of ${store.AccountId} (${ClusterId})`
+      : ClusterId;
+    return NotSent === undefined ? [] : `No backup of this server has the keys of ${name}. ${NotSent}`;
+  });
+  const full = KeyStores.filter(({ RefusesNewKeys }) => RefusesNewKeys).map(
+    ({ CustomKeyStoreName, AccountId }) =>
+      `The key store ${CustomKeyStoreName} of ${AccountId} cannot take new keys, which needs two active HSMs in different zones.`,
+  );
+  return passUnless(
+    Backup.Repository === undefined && skipped('The server has no backup.'),
+    ...[...unsent, ...full].map((text) => note(text, doctorContext.command('status'))),
+  );
+};
+
+const drill: Check = async ({ settings, seals, command, isAnotherNode }) => {
+  if (isAnotherNode) return ON_FIRST_NODE;
+  const last = await readLastDrill(settings.data);
+  const again = (reason: string, cause?: string) => problem(reason, command('backup', 'drill'), cause);
+  if (last?.repository !== settings.backup)
+    return again('No drill has shown that this backup can be restored.');
+  if (!last.passed) return fault('The last drill failed.', command('backup', 'drill'));
+  if (Math.abs(Date.now() - last.time) > DRILL_DAYS * DAY_MS)
+    return again(`There was no drill in the last ${DRILL_DAYS} days.`);
+  const isOutdated = seals.some(({ Rotated }) => Rotated !== undefined && Date.parse(Rotated) > last.time);
+  return passUnless(isOutdated && again('The seal was rotated after the last drill.', 'rotated'));
+};
+
+const dataFolder: Check = ({ settings: { data, store, backup }, set, command }) => {
+  if (!existsSync(data)) {
+    if (store !== null) return skipped(`${data} does not exist yet.`);
+    return backup === null
+      ? fault(`${data} does not exist.`, 'lockholm init')
+      : fault(
+          `${data} does not exist. Mount its disk, or if that is lost, restore the backup.`,
+          command('backup', 'restore', backup, '--data', data),
+        );
+  }
+  const path = quoteForShell(data);
+  return passUnless(
+    (statSync(data).mode & 0o077) !== 0 && problem(`${data} is open to other users.`, `chmod 700 ${path}`),
+    store === null &&
+      isInMemory(data) &&
+      problem(
+        `${data} is in memory, and a reboot erases it. Stop the server:`,
+        `mv ${path} /DISK/data && ${set('data=/DISK/data')}`,
+        'in-memory',
+      ),
+  );
+};
+
+const checksums: Check = ({ status }) => {
+  const isOn = status?.Database?.DataChecksums;
+  if (isOn === undefined)
+    return skipped('It needs a running node of this release that can reach its database.');
+  return passUnless(
+    !isOn &&
+      problem(
+        'PostgreSQL does not verify data checksums, so a damaged page can lose keys and objects unnoticed. ' +
+          'Keep ignore_checksum_failure off. On each database machine, stop PostgreSQL, and run:',
+        'pg_checksums --enable --pgdata /POSTGRES-DATA',
+      ),
+  );
+};
+
+/** The checks that apply only to the nodes of a high-availability cluster. */
+export const postgresChecks = { checksums };
+
+export const dataChecks = {
+  data: dataFolder,
+  seal,
+  'seal-copy': sealCopy,
+  recovery: recoveryCopies,
+  backup,
+  'off-site-backup': offSiteBackup,
+  'hsm-backup': hsmBackup,
+  drill,
+};

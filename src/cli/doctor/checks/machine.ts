@@ -1,0 +1,207 @@
+/**
+ * The checks of `lockholm doctor` for a key host, HSM host or volume host. The entry in `machineKinds` lists
+ * the checks that apply to each kind.
+ */
+import { existsSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import * as model from '../../../base/aws/shapes/lockholm.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { isInMemory } from '../../../base/files/disks.ts';
+import { assertDefined } from '../../../base/ids.ts';
+import { readBackupTarget } from '../../../keys/hsm-host/backup-target.ts';
+import { waitingFor } from '../../../keys/seal/state.ts';
+import { type MachineCheck, machineKinds } from '../../../server/platform/machines/kinds.ts';
+import type { KindName } from '../../../server/platform/machines/names.ts';
+import { findFolderUser } from '../../../server/processes/supervisor/claim-folder.ts';
+import { refuseDevelopmentHost } from '../../../server/processes/supervisor/development-host.ts';
+import { ApiClient } from '../../client/api-client.ts';
+import type { ProfileOptions } from '../../client/api-profile.ts';
+import { commandLine } from '../../client/command-line.ts';
+import { callKeyHost, describeMachine } from '../../client/key-host-client.ts';
+import { describeCluster } from '../../hsm-client/cluster.ts';
+import { SEAL_COPY } from '../../setup/recovery-folder.ts';
+import { quoteForShell } from '../../terminal/output.ts';
+import { declareOwnMachine, isSameMachine } from '../../enrollment/tenant-host.ts';
+import { describeSeal, sealAdvice } from '../../commands/seal/show.ts';
+import { isWide } from './access.ts';
+import { type Check, type DoctorContext, fault, note, passUnless, problem, skipped } from '../check.ts';
+import { dataChecks } from './data.ts';
+import { checkListeners } from './listen.ts';
+import { operationChecks, startLine } from './operation.ts';
+import { checkSwap } from './swap.ts';
+
+const RESTORE = 'lockholm init --restore RECOVERY-FOLDER';
+const NEEDS_KEY_HOST = skipped('The key host is not running.');
+
+const kindOf = ({ kind }: DoctorContext) => machineKinds[assertDefined(kind, 'kind of machine')];
+
+/** Returns the command line that repeats `init` on this machine, with more flags. */
+function initLine({ kind, file, manager }: DoctorContext, flags: string): string {
+  const folder = file && manager.length > 0 ? ` --folder ${quoteForShell(dirname(file))}` : '';
+  return `lockholm init --as ${kind}${folder} ${flags}`;
+}
+
+const running: Check = async (doctorContext) => {
+  const { settings, outage } = doctorContext;
+  const { title, owner } = kindOf(doctorContext);
+  if (!outage?.isRunning) return fault(`The ${title} does not run.`, startLine(doctorContext, 'serve'));
+  const { Connections } = await describeMachine(settings.data);
+  // Only for the operator's hosts. On a tenant's host, the check `account` reports a missing connection.
+  return passUnless(
+    owner === 'operator' &&
+      Connections.length === 0 &&
+      note('No server is connected.', 'lockholm machine list  # on the server'),
+  );
+};
+
+const folder: Check = (doctorContext) => {
+  const { data } = doctorContext.settings;
+  const { link, title } = kindOf(doctorContext);
+  const path = quoteForShell(data);
+  if (!existsSync(data)) return fault(`${data} does not exist. Mount its disk, or if that is lost:`, RESTORE);
+  try {
+    refuseDevelopmentHost(doctorContext.settings);
+  } catch (error) {
+    return fault(messageOf(error), doctorContext.set('data=/DISK/new-data'));
+  }
+  const isForeign = (findFolderUser(data) ?? link) !== link;
+  return passUnless(
+    isForeign &&
+      fault(`${data} is not the data folder of this ${title}.`, doctorContext.set('data=/DISK/data')),
+    (statSync(data).mode & 0o077) !== 0 && problem(`${data} is open to other users.`, `chmod 700 ${path}`),
+    isInMemory(data) &&
+      problem(
+        `${data} is in memory, and a reboot erases it. Stop the service:`,
+        `mv ${path} /DISK/data && ${doctorContext.set('data=/DISK/data')}`,
+        'in-memory',
+      ),
+  );
+};
+
+/** Checks that the host accepts connections only from a narrow list of server addresses. */
+const addresses: Check = ({ settings, file }) => {
+  const allowed = settings.servers.allow;
+  const edit = `editor ${quoteForShell(file ?? 'lockholm.yaml')}  # list the servers in allow, and restart the service`;
+  if (allowed === null) return problem('A stolen pre-shared key works from every address.', edit);
+  return passUnless(
+    ...allowed
+      .filter(isWide)
+      .map((network) => problem(`A stolen pre-shared key works from all of ${network}.`, edit, network)),
+  );
+};
+
+/**
+ * Checks the key host's seal. Only a running key host can report whether the programs that unseal it work.
+ */
+const seal: Check = async ({ settings, outage, seals: [stored], sealProblem, command }) => {
+  if (stored === undefined) return fault(sealProblem ?? '', RESTORE);
+  const state = await describeSeal(settings.data).catch(() => stored);
+  const level = state.Slots.some(({ Problem }) => Problem !== undefined) ? fault : note;
+  const advice = sealAdvice(state).map((text) => level(`${text}.`, command('seal', 'show')));
+  if (!outage?.isRunning) return [NEEDS_KEY_HOST, ...advice];
+  if (!state.Sealed) return passUnless(...advice);
+  const { Address } = await describeMachine(settings.data);
+  const KeyHost = { Address, KeyId: '', IsLocal: true };
+  return [fault(waitingFor({ ...state, KeyHost }), command('seal', 'unseal')), ...advice];
+};
+
+/**
+ * Checks the recovery folder's copy of the seal, if its disk is connected. A disconnected copy cannot be
+ * evaluated, because a restore drill on the server leaves no record on the key host.
+ */
+const sealCopy: Check = (doctorContext) => {
+  const { settings, command } = doctorContext;
+  const copy = settings.recoveryFolder === null ? undefined : join(settings.recoveryFolder, SEAL_COPY);
+  return copy === undefined || existsSync(copy)
+    ? dataChecks['seal-copy'](doctorContext)
+    : skipped(
+        `${copy} is not connected. After each change of the seal, connect it and run:`,
+        command('doctor'),
+      );
+};
+
+/** Checks that the key host can write its record of key use. */
+const useRecord: Check = async ({ settings, outage, command }) => {
+  if (!outage?.isRunning) return NEEDS_KEY_HOST;
+  const { RecordProblem } = await callKeyHost(settings.data, 'DescribeKeyHost');
+  return passUnless(RecordProblem !== undefined && fault(RecordProblem, command('doctor')));
+};
+
+const hsmBackup: Check = async (doctorContext) =>
+  passUnless(
+    (await readBackupTarget(doctorContext.settings.data)).kind === 'none' &&
+      problem(
+        'No backup has the keys of these HSMs, so they are lost with this machine.',
+        initLine(
+          doctorContext,
+          kindOf(doctorContext).owner === 'tenant' ? '--recovery-key FILE' : '--backup-to-server',
+        ),
+      ),
+  );
+
+/** Checks that this host is registered in the tenant's account, and that the server is connected to it. */
+const account: Check = async (doctorContext) => {
+  const { data, servers } = doctorContext.settings;
+  const profile = servers.profile ?? undefined;
+  const list = commandLine({ profile }, 'machine', 'list');
+  const { inspectHostFolder } = await import('../../../server/processes/supervisor/serve-hsms.ts');
+  const { hostId } = await inspectHostFolder(data);
+  try {
+    const api = await ApiClient.open({ data, profile });
+    const { Machines } = await api.call(model, 'ListHsmMachines', {});
+    const own = Machines.find((machine) => isSameMachine(machine, hostId));
+    if (own === undefined) return fault('The account lacks this machine. Each start adds it again.', list);
+    if (own.MarkedLost !== undefined)
+      return fault('This machine was marked as lost, and the server refuses it.', list);
+    return passUnless(
+      !own.Connected && fault(own.Problem ?? 'The server is not connected.', list),
+      !own.OnServer &&
+        own.Provider === undefined &&
+        problem(
+          'The custody report treats this machine as rented, and as subject to every jurisdiction. If it is your own:',
+          declareOwnMachine(own.MachineId, profile),
+        ),
+      ...(own.Connected ? await findInactiveHsms(own, { data, profile }) : []),
+    );
+  } catch (error) {
+    return fault(messageOf(error), list);
+  }
+};
+
+/**
+ * Returns a note for each cluster with an inactive HSM. That is not a problem, because HSMs with manual
+ * unlock are locked after every start of their host.
+ */
+const findInactiveHsms = ({ Clusters = [] }: model.HsmMachine, options: ProfileOptions) =>
+  Array.fromAsync(Clusters, async ({ ClusterId, Region: region, HsmIds }) => {
+    const { Hsms = [] } = await describeCluster(await ApiClient.open({ ...options, region }), ClusterId);
+    const hsm = Hsms.find(({ HsmId = '', State }) => HsmIds.includes(HsmId) && State !== 'ACTIVE');
+    return (
+      hsm !== undefined &&
+      note(
+        `${hsm.HsmId} of ${ClusterId} is not active. ${hsm.StateMessage ?? ''}`.trimEnd(),
+        commandLine({ profile: options.profile, region }, 'key-store', 'unlock', ClusterId),
+      )
+    );
+  });
+
+export const machineChecks: Readonly<Record<MachineCheck, Check>> = {
+  running,
+  service: operationChecks.service,
+  clock: operationChecks.clock,
+  disks: operationChecks.disks,
+  folder,
+  recovery: dataChecks.recovery,
+  listen: checkListeners,
+  swap: checkSwap,
+  addresses,
+  seal,
+  'seal-copy': sealCopy,
+  'use-record': useRecord,
+  'hsm-backup': hsmBackup,
+  account,
+};
+
+/** Returns the checks for a kind of host. */
+export const checksOf = (kind: KindName): Readonly<Record<string, Check>> =>
+  Object.fromEntries(machineKinds[kind].checks.map((name) => [name, machineChecks[name]]));

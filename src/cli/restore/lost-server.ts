@@ -1,0 +1,320 @@
+/**
+ * Implements `lockholm init --restore`, which sets up the replacement of a lost server from its recovery
+ * folder and its backup: docs/operations/disaster-recovery.md. The *recovery folder* has copies of the seal,
+ * the configuration file and the files that it names.
+ *
+ * The data is restored first, which proves that the seal matches the backup. The data folder gets its final
+ * name only when it is complete, so bad input leaves nothing behind. Each later step can be repeated. The
+ * systemd unit is written last, so that systemd cannot start an incomplete server.
+ */
+
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, rmdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { isoTime } from '../../base/aws/operator-shapes.ts';
+import { printable } from '../../base/text/printable.ts';
+import { SealError } from '../../keys/seal/file/error.ts';
+import { type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../keys/seal/state.ts';
+import { BackupError } from '../../server/durability/backup/errors.ts';
+import { bucketRepository, type ObjectStore } from '../../server/durability/backup/repository/bucket.ts';
+import { RepositoryCipher } from '../../server/durability/backup/repository/cipher.ts';
+import { openCopyOfBucket } from '../../server/durability/backup/repository/off-site-runs.ts';
+import type { Repository } from '../../server/durability/backup/repository/repository.ts';
+import {
+  type PendingRestore,
+  readPendingRestore,
+} from '../../server/durability/backup/restore/pending-restore.ts';
+import { restoreBackup } from '../../server/durability/backup/restore/restore.ts';
+import { allTables } from '../../server/operator/subsystems.ts';
+import { BucketClient } from '../../server/platform/bucket/client.ts';
+import { checkSealOpens, fetchBackupKey } from '../../server/processes/key-host/commands.ts';
+import { contentBucketOf } from '../../server/services/s3/index.ts';
+import { backupBucket } from '../../server/settings/backup.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+import { DeclarationsFile } from '../installation/declarations-file.ts';
+import { setMachines } from '../installation/machine-settings.ts';
+import { describeUnusableCertificates } from '../setup/certificates.ts';
+import type { Answers } from '../setup/questions.ts';
+import { findKnownTheft, SEAL_COPY, SETTINGS_COPY } from '../setup/recovery-folder.ts';
+import { findServiceUser, giveToService } from '../setup/service.ts';
+import {
+  createRepository,
+  ensureFile,
+  makePrivate,
+  PRIVATE,
+  prepareFolders,
+  runSteps,
+  type Step,
+  serviceSteps,
+  userSteps,
+} from '../setup/steps.ts';
+import { readProgress } from './stolen/progress.ts';
+import { selectCommands, showSharedDisks, startCommand } from '../setup/summary.ts';
+import { EXIT_FAILURE, EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { print, printNotice, quoteForShell } from '../terminal/output.ts';
+import { recordChange } from '../terminal/partial-changes.ts';
+import { progressLine, readableSize } from '../terminal/progress.ts';
+import type { FindShares } from '../commands/backup/bucket.ts';
+import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from '../commands/backup/promote.ts';
+import { connectToRestore } from '../commands/backup/restore.ts';
+import { fetchKey } from '../commands/machine/add.ts';
+import { adoptKeys, type Codes } from '../setup/enrollments.ts';
+import { draftRestore, planRestore, type RestorePlan } from './plan.ts';
+
+export interface RestoreOptions {
+  readonly isDryRun: boolean;
+  /**
+   * The time to restore to, in milliseconds since the epoch. By default, the newest recovery point is
+   * restored.
+   */
+  readonly at: number | undefined;
+  /** The path of an off-site backup. It is restored instead of the server's repository, and is only read. */
+  readonly copy: string | undefined;
+  /** The one-time codes of `--machine`, which enroll hosts. */
+  readonly codes: Codes;
+  readonly findShares: FindShares;
+  /** The files that `findShares` reads. */
+  readonly shareFiles: readonly string[];
+}
+
+/** Checks a seal against the backup. Both methods reject if the seal cannot decrypt the recovery point. */
+export interface SealCheck {
+  /** Opens an encrypted repository: a bucket, or a copy of a bucket. Only the right seal can decrypt it. */
+  openEncrypted(store: ObjectStore): Promise<Repository>;
+  /** Checks the seal against a recovery point of a repository in a folder. */
+  checkPoint(point: SealedRecoveryPoint): Promise<void>;
+}
+
+/** Returns a SealCheck for the seal or the key host that the settings name. */
+export const checkOfSeal = (settings: Settings, findShares: FindShares): SealCheck => ({
+  openEncrypted: async (store) =>
+    bucketRepository(store, new RepositoryCipher(await fetchBackupKey(settings, findShares))),
+  checkPoint: async (point) => void (await checkSealOpens(settings, point, findShares)),
+});
+
+/**
+ * Restores a server, and prints the next steps. If it rejects, the error's message is meant for the operator.
+ * Invalid input changes nothing, but may use up the codes of `--machine`.
+ */
+export async function restoreServer(
+  recovery: string,
+  given: Answers,
+  options: RestoreOptions,
+): Promise<void> {
+  const draft = draftRestore(recovery, given, options.codes, options.copy);
+  const unfinished = await readProgress(draft.layout);
+  if (unfinished !== undefined)
+    throw new Failure(
+      `A restore with --stolen is not finished, so nothing was changed. If the server was not compromised, remove ${draft.layout.stolenRestore}. Otherwise continue:\n  ${unfinished.command}`,
+      EXIT_USAGE,
+    );
+  const plan = await planRestore(draft);
+  const { source, settings } = plan;
+  refuseSharesForKeyHost(settings, options);
+  const place = settings.store ?? settings.data;
+  const earlier = await readPendingRestore(settings.data);
+  if (source !== 'backup' && options.at !== undefined && !isRestoredTo(earlier, options.at))
+    throw new Failure(`${place} has data, so --at cannot apply. Nothing was changed.`, EXIT_USAGE);
+  // Refuse data that an earlier run restored from another source. That source may have been a repository that
+  // an attacker controlled.
+  if (earlier !== undefined && plan.copy !== undefined && earlier.path !== plan.copy)
+    throw new Failure(`${place} has data, so --from cannot apply. Nothing was changed.`, EXIT_USAGE);
+  if (earlier !== undefined)
+    print(
+      `An earlier run has restored the state of ${isoTime(earlier.time)} into ${place}, and that is kept.`,
+    );
+  if (source === 'survived') print(`${place} still has its data, so the backup is not restored.`);
+  // The service's user must be able to enter new folders. This exposes no secret, because each is written
+  // with an explicit mode.
+  process.umask(0o022);
+  if (!options.isDryRun) for (const { code, keyFile } of plan.enrollments) await fetchKey(code, keyFile);
+  if (source === 'backup' && options.isDryRun)
+    print(`The data would be restored from ${plan.copy ?? plan.backup}.`);
+  else if (source === 'backup')
+    await restoreData(plan, options, checkOfSeal(plan.readable, options.findShares)).catch(
+      (error: unknown) => {
+        throw isWrongSeal(error) && findKnownTheft(recovery) !== undefined
+          ? needsStolenSeal(recovery, error)
+          : error;
+      },
+    );
+  await runSteps(machineSteps(plan), options.isDryRun);
+  if (!options.isDryRun) {
+    await showNextSteps(plan);
+    showSharedDisks(plan);
+  }
+  reportUnusableCertificates(plan);
+}
+
+const isWrongSeal = (error: unknown): boolean =>
+  (error instanceof SealError && error.code === 'refused') ||
+  (error instanceof BackupError && error.code === 'seal');
+
+/** Replaces the advice to name an earlier seal, because that seal may be the stolen one. */
+const needsStolenSeal = (recovery: string, cause: unknown): Failure =>
+  new Failure(
+    `The seal does not open this backup, so nothing was restored. Check the seal in ${recovery}, and any shares. ` +
+      'That folder shows that the server was compromised. If the backup is from before then, it has the stolen access keys, so restore it with:\n' +
+      `  lockholm init --restore ${quoteForShell(recovery)} --from BACKUP --stolen`,
+    EXIT_FAILURE,
+    cause,
+  );
+
+/**
+ * Throws Failure if the operator has given Shamir shares, although the seal is on a key host, where they must
+ * be entered.
+ */
+export function refuseSharesForKeyHost({ keyHost }: Settings, { shareFiles }: RestoreOptions): void {
+  if (shareFiles.length > 0 && keyHost !== null) throw new Failure(SHARES_TO_KEY_HOST, EXIT_USAGE);
+}
+
+/**
+ * Reports expired or invalid certificates, and sets the exit code 3. They do not stop the restore, because
+ * the data must be recoverable without a CA.
+ */
+function reportUnusableCertificates({ layout, settings, readable }: RestorePlan): void {
+  const lines = describeUnusableCertificates(settings, readable);
+  if (lines.length === 0) return;
+  for (const line of lines) printNotice(`CERTIFICATE: ${line}`);
+  printNotice(
+    'Do that after the restore and before you start the service (docs/deployment/tls-certificates.md#use-your-own-certificate). Then run:\n' +
+      `  lockholm serve --check --config ${quoteForShell(layout.settings)}`,
+  );
+  process.exitCode = EXIT_INCOMPLETE;
+}
+
+/** Whether an earlier run has already done a point-in-time restore to `at`, or to an earlier time. */
+const isRestoredTo = (pending: PendingRestore | undefined, at: number): boolean =>
+  pending?.newestPoint === null && pending.time <= at;
+
+/**
+ * Restores the backup into the data folder, and into the database if there is one. Prints the items that the
+ * backup lacks, and returns their number.
+ */
+export async function restoreData(
+  { readable, backup, copy, recovery }: RestorePlan,
+  { at, isStolen = false }: Pick<RestoreOptions, 'at'> & { readonly isStolen?: boolean },
+  seal: SealCheck,
+): Promise<number> {
+  const { data, store, storePasswordFile } = readable;
+  await using closing = new AsyncDisposableStack();
+  const postgres =
+    store === null
+      ? undefined
+      : closing.adopt(await connectToRestore(store, storePasswordFile), (open) => open.close());
+  const bucket = backupBucket(readable);
+  const client =
+    copy === undefined
+      ? bucket && closing.adopt(new BucketClient(bucket), (open) => open.close())
+      : await openCopyOfBucket(copy);
+  const repository = client && (await seal.openEncrypted(client));
+  const line = progressLine();
+  const { pendingRestore, losses, volumeTimes } = await withParentOf(data, () =>
+    restoreBackup({
+      backup: copy ?? backup,
+      repository,
+      isCopy: copy !== undefined,
+      isStolen,
+      knownTheft: findKnownTheft(recovery),
+      data,
+      at,
+      tables: allTables,
+      objectBucket: contentBucketOf(readable),
+      database: postgres?.database,
+      needsNewest: at === undefined,
+      // A repository in a bucket is encrypted, so opening it has already checked the seal.
+      ...(!client && { checkSeal: seal.checkPoint }),
+      progress: (bytes) => line.show(`${readableSize(bytes)} read`),
+    }),
+  ).finally(() => line.end());
+  recordChange(`The data in ${store ?? data}`, 'is restored. Repeat the command to finish the setup.');
+  print(`Restored the state of ${isoTime(pendingRestore.time)} into ${store ?? data}.`);
+  for (const [id, time] of Object.entries(volumeTimes ?? {}))
+    print(`${printable(id)} is detached, and has its content of ${isoTime(time)}.`);
+  for (const loss of losses) printNotice(`LOST: ${printable(loss)}`);
+  if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+  return losses.length;
+}
+
+/** Creates the folders above `path`, and removes them again if `work` fails. */
+async function withParentOf<T>(path: string, work: () => Promise<T>): Promise<T> {
+  const first = await mkdir(dirname(path), { recursive: true, mode: 0o755 });
+  try {
+    return await work();
+  } catch (error) {
+    for (let made = dirname(path); first && made.length >= first.length; made = dirname(made))
+      await rmdir(made).catch(() => undefined);
+    throw error;
+  }
+}
+
+/**
+ * Returns the steps that set up the machine after the data is restored. `sealCopy` is the name of the seal's
+ * file in the recovery folder.
+ */
+export function machineSteps(plan: RestorePlan, sealCopy = SEAL_COPY): readonly Step[] {
+  const { layout, settings, missingFiles } = plan;
+  const seal = settings.keyHost === null ? [{ copy: sealCopy, path: settings.seal }] : [];
+  // Install each file once, even if several settings name it.
+  const files = [...seal, ...missingFiles].filter(
+    ({ path }, index, all) => all.findIndex((file) => file.path === path) === index,
+  );
+  return [
+    ...userSteps(plan),
+    ['settings', layout.settings, () => writeSettings(plan)],
+    ...files.map(
+      ({ copy, path }): Step => [copy === sealCopy ? 'seal' : 'file', path, () => putBack(plan, copy, path)],
+    ),
+    ['data', settings.data, () => adoptKeys(plan, plan.enrollments).then(() => giveToService(plan))],
+    ...(plan.copy === undefined ? [] : [['backup', plan.backup, () => createRepository(plan)] as const]),
+    // Keep existing systemd units, as on a machine that has lost only a disk.
+    ...serviceSteps(plan).filter(([, where]) => !existsSync(where)),
+  ];
+}
+
+async function writeSettings(plan: RestorePlan): Promise<void> {
+  const { layout, recovery, changes } = plan;
+  if (!existsSync(layout.settings))
+    await ensureFile(layout.settings, await readFile(join(recovery, SETTINGS_COPY)), PRIVATE);
+  const file = await DeclarationsFile.open(layout.settings);
+  for (const [key, value] of Object.entries(changes)) file.set(key, value);
+  if (file.has('machines')) setMachines(file, plan.settings);
+  await file.write();
+  await prepareFolders(plan);
+}
+
+/**
+ * Installs a file from the recovery folder. An existing file is kept, because it may be newer than its copy.
+ */
+async function putBack(plan: RestorePlan, copy: string, path: string): Promise<void> {
+  if (!existsSync(path)) await ensureFile(path, await readFile(join(plan.recovery, copy)), PRIVATE);
+  await makePrivate(path, PRIVATE, findServiceUser(plan));
+}
+
+async function showNextSteps({ layout, settings, copy }: RestorePlan): Promise<void> {
+  const pending = await readPendingRestore(settings.data);
+  const request = join(layout.folder, `promote-${pending?.id.slice(0, 8)}.json`);
+  // `newestPoint` is null after a restore to an earlier time.
+  const isNewest = pending?.newestPoint !== null;
+  const lines = [
+    ...selectCommands(layout),
+    ...(isNewest || copy !== undefined
+      ? []
+      : ['lockholm backup init NEW-REPOSITORY && lockholm admin set backup=NEW-REPOSITORY']),
+    startCommand(layout),
+    ...(pending ? promotionCommands(pending, '', quoteForShell(request)) : []),
+  ];
+  print(`\nNext:\n  ${lines.join('\n  ')}`);
+  if (pending === undefined) return;
+  print(
+    isNewest
+      ? [
+          `Use --up-to-date only if no key or right was revoked after ${isoTime(pending.time)}, and the old server stays off.`,
+          ...UP_TO_DATE_ADVICE,
+        ].join('\n')
+      : 'This went back in time: revoked access and destroyed keys are back, and later keys and locks are gone.',
+  );
+  if (pending.predatesTheft) print(PREDATES_THEFT);
+  else if (copy !== undefined)
+    print('After an intrusion, resume no account before it is secured: docs/operations/incident-response.md');
+}

@@ -1,0 +1,248 @@
+/**
+ * Plans `lockholm init --restore` for a server. The restore starts from the *recovery folder*, which has
+ * copies of the seal, the configuration file and the files that it names. `draftRestore` only reads the
+ * recovery folder and the flags, so that the operator can review an untrusted folder. `planRestore` then
+ * inspects this machine, its database and its buckets. Neither function changes anything.
+ */
+
+import { existsSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { databasePath } from '../../base/files/data-files.ts';
+import { isMountPoint } from '../../base/files/disks.ts';
+import { refuseDevelopmentBackup } from '../../server/durability/backup/development-backup.ts';
+import { IDENTITY_FILE } from '../../server/durability/backup/repository/identity.ts';
+import {
+  isOffSiteRun,
+  openCopyOfBucket,
+} from '../../server/durability/backup/repository/off-site-runs.ts';
+import { readPendingRestore } from '../../server/durability/backup/restore/pending-restore.ts';
+import { BucketClient } from '../../server/platform/bucket/client.ts';
+import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
+import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
+import { backupBucket } from '../../server/settings/backup.ts';
+import { hostsIn } from '../../server/settings/machine-entries.ts';
+import { loadSettings, type Settings } from '../../server/settings/settings.ts';
+import { layoutFor } from '../installation/layout.ts';
+import { asUsageError } from '../installation/settings-file.ts';
+import { refuseDevelopmentData } from '../setup/development-data.ts';
+import { chooseOnDemandBackupFolder, findChosenOnDemandBackupFolder } from '../setup/on-demand-backups.ts';
+import type { Site } from '../setup/plan.ts';
+import { checkSite, requireFreePorts } from '../setup/preflight.ts';
+import { requirePrivateFile, withEnvironmentProxies } from '../setup/proxy.ts';
+import { type Answers, passedSettings } from '../setup/questions.ts';
+import {
+  type NamedFile,
+  recoveryFiles,
+  requireTrusted,
+  SEAL_COPY,
+  SETTINGS_COPY,
+} from '../setup/recovery-folder.ts';
+import { namesIn } from '../setup/service.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { type Codes, type HostEnrollment, planEnrollments } from '../setup/enrollments.ts';
+
+/**
+ * The configuration from the recovery folder and the flags, before anything that it names is run or
+ * contacted.
+ */
+export interface RestoreDraft extends Site {
+  readonly recovery: string;
+  /** The file from which the settings were read. */
+  readonly config: string;
+  /**
+   * The off-site copy to restore (`--from`). If it is set, the setting `backup` names a new repository for
+   * the restored server.
+   */
+  readonly copy: string | undefined;
+  /** The settings that must be changed in the configuration file, by their names in that file. */
+  readonly changes: Readonly<Record<string, string>>;
+  /**
+   * The hosts to enroll before the restore. Their new pre-shared keys are used instead of the copies in the
+   * recovery folder.
+   */
+  readonly enrollments: readonly HostEnrollment[];
+  /** The files that the settings name, and that this machine lacks. */
+  readonly missingFiles: readonly NamedFile[];
+  /**
+   * Like `settings`, but with the copies in the recovery folder in place of the files that this machine
+   * lacks.
+   */
+  readonly readable: Settings;
+}
+
+export interface RestorePlan extends RestoreDraft {
+  readonly backup: string;
+  /**
+   * The state of the server's data:
+   * - `backup`: it must be restored from the backup.
+   * - `restored`: an earlier run has restored it.
+   * - `survived`: a server has already run on it, so it is kept.
+   */
+  readonly source: 'backup' | 'restored' | 'survived';
+}
+
+export const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
+
+/** Reads the recovery folder and the flags. It runs no program, and opens no connection. Throws Failure. */
+export function draftRestore(
+  path: string,
+  { folder, ...given }: Answers,
+  codes: Codes,
+  copy: string | undefined,
+): RestoreDraft {
+  const layout = layoutFor(folder);
+  const recovery = resolve(path);
+  const other = Object.keys(given).find((key) => passedSettings.every((row) => row.key !== key));
+  if (other !== undefined) throw refusal(`--restore takes only settings, and --${other} is not one.`);
+  // This machine's own configuration file is preferred, because it is at least as new as the copy.
+  const config = existsSync(layout.settings) ? layout.settings : join(recovery, SETTINGS_COPY);
+  if (!existsSync(config))
+    throw refusal(
+      `${recovery} has no ${SETTINGS_COPY}: name the recovery folder that lockholm init wrote. For a tenant’s secrets without it, add --as tenant-hsm-host.`,
+    );
+  const changes: Record<string, string> = { 'recovery-folder': recovery };
+  // Use this environment's proxies, because the new machine may be in another network than the lost machine.
+  const answers = config === layout.settings ? given : withEnvironmentProxies(given);
+  if (config === layout.settings)
+    requirePrivateFile(config, [given['https-proxy'] ?? null, given['http-proxy'] ?? null]);
+  for (const [key, answer = ''] of Object.entries(answers)) changes[key] = answer;
+  const load = () => loadWithChanges(config, dirname(layout.settings), changes);
+  let settings = load();
+  const { entries, enrollments } = planEnrollments(codes, layout, hostsIn(settings));
+  if (enrollments.length > 0) {
+    changes.machines = JSON.stringify(entries);
+    settings = load();
+  }
+  // Restore into a subfolder of a mount point. The restore ends by renaming its folder, and a rename cannot
+  // replace a mount point.
+  if (isMountPoint(settings.data) && namesIn(settings.data).every(isOfNestedRestore)) {
+    changes.data = join(settings.data, 'data');
+    settings = load();
+  }
+  // If `init` chose the folder for on-demand backups and it is gone, choose a new folder beside the current
+  // repository.
+  const chosen = findChosenOnDemandBackupFolder(loadWithChanges(config, dirname(layout.settings), {}));
+  if (chosen !== undefined && chosen === settings.onDemandBackups && !existsSync(chosen)) {
+    const folder = (settings.backup && chooseOnDemandBackupFolder(settings.backup)) ?? '';
+    if (folder !== chosen) changes['on-demand-backups'] = folder;
+    settings = load();
+  }
+  const isMissing = (path: string) =>
+    !existsSync(path) && enrollments.every(({ keyFile }) => keyFile !== path);
+  if (settings.keyHost !== null && isMissing(settings.keyHostKey))
+    throw refusal(
+      'Run lockholm machine revoke-access on the key host, and then lockholm machine code. Then put echo CODE | before this command, and add --machine -.',
+    );
+  const missingFiles = recoveryFiles(settings).filter((file) => isMissing(file.path));
+  const readable = withCopies(settings, recovery, missingFiles);
+  requireTrusted(config);
+  return { layout, settings, recovery, config, copy, changes, enrollments, missingFiles, readable };
+}
+
+/**
+ * Rejects with Failure unless this machine, its database and its buckets allow the restore. `isContinued`
+ * means that an earlier run has restored the copy, and may have started and promoted the server.
+ */
+export async function planRestore(draft: RestoreDraft, isContinued = false): Promise<RestorePlan> {
+  const { layout, settings, copy, missingFiles, readable } = draft;
+  if (copy !== undefined) await refuseDevelopmentBackup(copy);
+  await refuseDevelopmentData(readable);
+  if (copy !== undefined && !isContinued && !namesIn(copy).includes('points'))
+    throw refusal(`${copy} has no backup: name one run of the off-site backup.`);
+  const backup = await requireBackup(settings, copy);
+  checkSite({ layout, settings: withoutFiles(settings, missingFiles) });
+  const source = await findSource(readable);
+  if (copy !== undefined && source === 'survived' && !isContinued)
+    throw refusal(`${settings.store ?? settings.data} has data, so --from cannot apply.`);
+  if (copy !== undefined && source !== 'survived') await requireUnusedRepository(readable, backup);
+  if (source === 'backup' || !existsSync(layout.unit)) await requireFreePorts({ layout, settings });
+  return { ...draft, backup, source };
+}
+
+/** Whether a file in a mount point was left by an earlier restore into its subfolder `data`. */
+const isOfNestedRestore = (name: string): boolean => name === 'data' || name.startsWith('.data.');
+
+function loadWithChanges(config: string, configFolder: string, changes: RestoreDraft['changes']): Settings {
+  const flags = Object.fromEntries(passedSettings.map(({ name, key }) => [name, changes[key]]));
+  return asUsageError(() => loadSettings({ flags: { ...flags, config }, env: {}, cwd: '/', configFolder }));
+}
+
+/**
+ * Returns the settings with each missing file replaced by its copy in the recovery folder. Throws Failure if
+ * a copy is missing too.
+ */
+function withCopies(settings: Settings, recovery: string, missing: readonly NamedFile[]): Settings {
+  const seal: NamedFile = { copy: SEAL_COPY, path: settings.seal, setting: 'seal' };
+  const files = [...(settings.keyHost !== null || existsSync(settings.seal) ? [] : [seal]), ...missing];
+  const lost = files.find(({ copy }) => !existsSync(join(recovery, copy)));
+  if (lost !== undefined)
+    throw refusal(`The settings name ${lost.path}, but neither it nor ${join(recovery, lost.copy)} exists.`);
+  const paths = files.flatMap(({ setting, copy }) => (setting ? [[setting, join(recovery, copy)]] : []));
+  return { ...settings, ...Object.fromEntries(paths) };
+}
+
+/**
+ * Returns the settings without the given files, so that the check of file access skips them. The restore
+ * writes those files and sets their owner.
+ */
+const withoutFiles = (settings: Settings, files: readonly NamedFile[]): Settings => ({
+  ...settings,
+  ...Object.fromEntries(files.flatMap(({ setting }) => (setting ? [[setting, null]] : []))),
+  webIdentityKeys: settings.webIdentityKeys.filter(({ file }) => files.every(({ path }) => path !== file)),
+});
+
+async function requireBackup({ backup }: Settings, copy: string | undefined): Promise<string> {
+  if (backup === null) throw refusal('The settings name no backup: give it with --backup.');
+  if (isBucketUrl(backup)) return backup;
+  if (isOffSiteRun(backup) || (await openCopyOfBucket(backup)))
+    throw refusal(`${backup} is a copy, which a server must not write to: name it with --from.`);
+  if (copy === undefined && namesIn(backup).length === 0)
+    throw refusal(`${backup} has no backup: mount its disk, or name its place with --backup.`);
+  return backup;
+}
+
+/**
+ * Rejects with Failure unless the location of the backup is empty, or has only the empty repository of an
+ * interrupted run.
+ */
+async function requireUnusedRepository(settings: Settings, backup: string): Promise<void> {
+  const isUsed = (name: string) => name !== IDENTITY_FILE && !/^(?:partial$|probe\/)/.test(name);
+  const used = refusal(
+    `The server needs a new repository, but ${backup} is not empty: name another place with --backup.`,
+  );
+  const bucket = backupBucket(settings);
+  if (!bucket && namesIn(backup).some(isUsed)) throw used;
+  if (!bucket) return;
+  const client = new BucketClient(bucket);
+  try {
+    for await (const { key } of client.list()) if (isUsed(key)) throw used;
+  } finally {
+    client.close();
+  }
+}
+
+async function findSource(settings: Settings): Promise<RestorePlan['source']> {
+  const { data, store, storePasswordFile } = settings;
+  if ((await readPendingRestore(data)) !== undefined) return 'restored';
+  const hasSurvived =
+    store === null ? existsSync(databasePath(data)) : await isInUse(store, storePasswordFile, data);
+  if (hasSurvived) return 'survived';
+  if (namesIn(data).length > 0)
+    throw refusal(`${data} is not empty: stop the server, and move that folder away.`);
+  return 'backup';
+}
+
+/**
+ * Whether the database has the rows of a server, other than those that an interrupted restore into `data` has
+ * loaded.
+ */
+const isInUse = (url: string, passwordFile: string | null, data: string): Promise<boolean> =>
+  connectToStore(url, passwordFile, async (address) => {
+    const { isNewDatabase } = await import('../../server/platform/database/postgres/migrate.ts');
+    const { Database } = await import('../../server/platform/database/postgres/database.ts');
+    const { hasData } = await import('../../server/platform/database/postgres/loader.ts');
+    const { partialFolder } = await import('../../server/durability/backup/restore/partial-folder.ts');
+    if (existsSync(partialFolder(data)) || (await isNewDatabase(address))) return false;
+    const database = new Database(address);
+    return hasData(database).finally(() => database.close());
+  });

@@ -1,0 +1,74 @@
+/**
+ * Implements `lockholm init --machine`, which enrolls key, HSM and volume hosts before the server exists,
+ * when `machine add` cannot be run yet. Each host prints a one-time code, with which the server fetches the
+ * pre-shared key of that host.
+ */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { isWithin } from '../../base/files/disks.ts';
+import { type HostEntry, hostsIn } from '../../server/settings/machine-entries.ts';
+import type { Layout } from '../installation/layout.ts';
+import { listOf } from '../declarations/answers.ts';
+import type { Site } from './plan.ts';
+import { findServiceUser } from './service.ts';
+import { makePrivate, PRIVATE, type Step } from './steps.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { entryFor, fetchKey, type MachineCode, parseCode, readCodes, withMachine } from '../commands/machine/add.ts';
+
+/** The values of `--machine` and `--key-file`. */
+export interface Codes {
+  readonly codes: readonly MachineCode[];
+  readonly keyFile: string | undefined;
+}
+
+/** The enrollment of one host: its code, and the file for the pre-shared key that the code fetches. */
+export interface HostEnrollment {
+  readonly code: MachineCode;
+  readonly keyFile: string;
+  /** The host's previous entry in the setting `machines`, if there was one. */
+  readonly replaced: HostEntry | undefined;
+}
+
+/**
+ * Parses `--machine` and `--key-file`. For `-`, it reads the codes from standard input. Rejects with Failure.
+ */
+export async function givenCodes(text: string | undefined, keyFile: string | undefined): Promise<Codes> {
+  const codes = listOf(text && (await readCodes(text))).map(parseCode);
+  if (keyFile !== undefined && codes.length !== 1)
+    throw new Failure('--key-file needs --machine with one code.', EXIT_USAGE);
+  return { codes, keyFile };
+}
+
+/**
+ * Returns the entries of the setting `machines` with the new hosts added, and the enrollment of each new
+ * host. It does not use up the one-time codes.
+ */
+export function planEnrollments({ codes, keyFile }: Codes, layout: Layout, known: readonly HostEntry[] = []) {
+  let entries = known;
+  const enrollments = codes.map((code): HostEnrollment => {
+    const next = withMachine(entries, entryFor(code, layout), keyFile === undefined ? {} : { key: keyFile });
+    entries = next.entries;
+    return { code, keyFile: next.entry.key, replaced: next.earlier };
+  });
+  return { entries, enrollments };
+}
+
+/** Whether one of the codes enrolls a key host. */
+export const enrollsKeyHost = (enrollments: readonly HostEnrollment[]): boolean =>
+  enrollments.some(({ code }) => code.kind === 'key-host');
+
+/** Returns the steps that fetch the pre-shared keys, which uses up the codes. */
+export const enrollmentSteps = (enrollments: readonly HostEnrollment[]): readonly Step[] =>
+  enrollments.map(({ code, keyFile, replaced }) => ['key', keyFile, () => fetchKey(code, keyFile, replaced)]);
+
+/**
+ * Makes the service's user the owner of the pre-shared keys, whether they were fetched here or copied from
+ * another node.
+ */
+export async function adoptKeys(site: Site, enrollments: readonly HostEnrollment[]): Promise<void> {
+  const copied = hostsIn(site.settings).filter(({ key }) =>
+    isWithin(key, join(site.layout.folder, 'machines')),
+  );
+  const files = [...enrollments.map(({ keyFile }) => keyFile), ...copied.map(({ key }) => key)];
+  for (const file of files.filter(existsSync)) await makePrivate(file, PRIVATE, findServiceUser(site));
+}
