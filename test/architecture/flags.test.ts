@@ -55,7 +55,7 @@ test('no interface repeats the flags of a command', () => {
       // These three are not about flags.
       'src/cli/pkcs11-bridge/cluster.ts',
       'src/cli/restore/lost-server.ts',
-      'src/cli/commands/machine/tenant/options.ts',
+      'src/cli/enrollment/tenant-host.ts',
     ].toSorted(),
   );
 });

@@ -72,7 +72,6 @@ const rules: readonly Rule[] = [
       'base/crypto/public-key.ts',
       'base/files/trust/',
       'cli/doctor/checks/access.ts',
-      'cli/setup/server/issuer-check.ts',
       'cli/setup/',
       'server/platform/service/issuer-route.ts',
       'server/services/kms/attestation/recipients.ts',

@@ -27,8 +27,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'client/',
     'hsm-client/',
     'pkcs11-bridge/',
+    'declarations/',
+    'enrollment/',
     'setup/',
+    'restore/',
     'off-site-backup/',
+    'doctor/',
     'commands/',
   ],
   'server/': [

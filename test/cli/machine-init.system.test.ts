@@ -6,7 +6,7 @@ import { type TestContext, test } from 'node:test';
 import type { Command } from 'commander';
 import { registerDoctor } from '../../src/cli/commands/doctor/index.ts';
 import { registerInit } from '../../src/cli/commands/init/index.ts';
-import { parseCode } from '../../src/cli/commands/machine/add.ts';
+import { parseCode } from '../../src/cli/enrollment/redeem-code.ts';
 import { loadSettingsFile } from '../../src/cli/installation/machine-settings.ts';
 import { machineKinds } from '../../src/server/platform/machines/kinds.ts';
 import { kindNames } from '../../src/server/platform/machines/names.ts';

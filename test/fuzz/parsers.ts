@@ -31,7 +31,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'cli/client/key-alias.ts',
     'cli/hsm-client/',
     'cli/terminal/secrets-file.ts',
-    'cli/commands/machine/add.ts',
+    'cli/enrollment/redeem-code.ts',
     'cli/terminal/path-argument.ts',
     'cli/commands/xks/',
     'base/crypto/pkcs11-uri.ts',

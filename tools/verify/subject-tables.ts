@@ -28,16 +28,27 @@ const cli = (...paths: readonly string[]) => paths.map((path) => `src/cli/${path
 
 /** Maps commands to the parts of their implementation that are outside src/cli/commands/. */
 export const COMMAND_CODE: Readonly<Record<string, readonly string[]>> = {
-  account: cli('client/access-key-options', 'client/join-profiles', 'client/new-access-key'),
-  backup: cli('terminal/backup-pause'),
+  account: cli(
+    'client/access-key-options',
+    'client/join-profiles',
+    'client/new-access-key',
+    'client/recovery-steps',
+  ),
+  backup: cli('restore/data-folder', 'restore/promotion', 'terminal/backup-pause'),
   custodians: cli('client/approval-'),
-  custody: cli('client/custody-', 'installation/declarations-file', 'setup/declared-', 'setup/hosted-'),
+  custody: cli('client/custody-', 'installation/declarations-file', 'declarations/'),
+  doctor: cli('doctor/'),
   hsm: cli('hsm-client/', 'terminal/file-arguments', 'terminal/secret'),
-  init: cli('installation/', 'off-site-backup/', 'setup/'),
+  init: cli('declarations/', 'enrollment/', 'installation/', 'off-site-backup/', 'restore/', 'setup/'),
   key: cli('client/key-alias', 'client/key-material', 'client/named-key'),
   'key-store': cli('hsm-client/', 'terminal/secret'),
   login: cli('client/join-profiles', 'client/login-redirect'),
-  machine: cli('client/key-host-client', 'installation/machine-settings', 'installation/this-machine'),
+  machine: cli(
+    'client/key-host-client',
+    'enrollment/',
+    'installation/machine-settings',
+    'installation/this-machine',
+  ),
   seal: cli('client/seal-'),
 };
 

@@ -1,10 +1,18 @@
+/** Waits for the phases of a seal rotation on a running server. */
+
 import { setTimeout as delay } from 'node:timers/promises';
-import { callOperator } from './operator-client.ts';
+import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
 import { Failure } from '../terminal/failure.ts';
 import { progressLine } from '../terminal/progress.ts';
+import { callOperator, callOperatorIfRunning } from './operator-client.ts';
 
 const POLL_MS = 200;
-const WAIT_MS = 60_000;
+const RENEWAL_MS = 60_000;
+/**
+ * How long to wait for a rotation. The server's operator socket is closed while it rotates, so a command
+ * cannot distinguish a rotation from a crash.
+ */
+const ROTATION_MS = 15 * 60_000;
 
 /**
  * Waits until the server has replaced its own secrets, such as its S3 keys, after a rotation of the seal.
@@ -13,7 +21,7 @@ const WAIT_MS = 60_000;
 export async function waitForRenewal(data: string): Promise<void> {
   const line = progressLine();
   try {
-    for (const deadline = performance.now() + WAIT_MS; ; await delay(POLL_MS)) {
+    for (const deadline = performance.now() + RENEWAL_MS; ; await delay(POLL_MS)) {
       const { PendingRenewal } = await callOperator(data, 'DescribeDomain', {});
       if (PendingRenewal === undefined) return;
       if (performance.now() > deadline)
@@ -27,4 +35,15 @@ export async function waitForRenewal(data: string): Promise<void> {
   } finally {
     line.end();
   }
+}
+
+/** Returns the server's status once it serves requests and no rotation runs. Rejects with Failure. */
+export async function waitUntilServing(data: string): Promise<OperatorOutput<'GetStatus'>> {
+  for (const deadline = performance.now() + ROTATION_MS; performance.now() < deadline; await delay(POLL_MS)) {
+    const status = await callOperatorIfRunning(data, 'GetStatus', {}).catch(() => undefined);
+    if (status?.SealState.Rotating === false && status.Endpoint !== '') return status;
+  }
+  throw new Failure(
+    'The server has not answered yet. Read the server log, and check later with: lockholm seal show',
+  );
 }

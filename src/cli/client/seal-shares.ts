@@ -31,3 +31,6 @@ export async function decryptShares(
     );
   return own;
 }
+
+/** Returns the decrypted Shamir shares that the user has supplied to unseal the root key. */
+export type FindShares = (state: SealState) => Promise<readonly string[]>;

@@ -19,10 +19,22 @@ import type { HostFolder, RunningHost } from '../../server/processes/supervisor/
 import { ApiClient, ApiFailure } from '../client/api-client.ts';
 import { commandLine } from '../client/command-line.ts';
 import { ignoreError } from '../client/task.ts';
+import { providerIn } from '../declarations/provider.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { printNotice } from '../terminal/output.ts';
-import { providerIn } from '../commands/custody/declare-tenant.ts';
-import type { AddOptions } from '../commands/machine/tenant/options.ts';
+
+/** How a machine registers itself in an account. The values come from its settings, or from `init`. */
+export interface AddOptions {
+  readonly data: string;
+  readonly profile?: string;
+  /** The machine's hosting provider. `providerJurisdiction` lists its jurisdictions. */
+  readonly provider?: string;
+  readonly providerJurisdiction?: string;
+  /** Where the server reaches this machine, if not at the address on which it listens. */
+  readonly address?: string;
+  /** The Availability Zones whose HSMs the machine runs, separated by commas. The default is all zones. */
+  readonly zones?: string;
+}
 
 /** The step of `--restore` that marks the old host as lost, before this host is registered. */
 interface Replacement {

@@ -8,10 +8,10 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { readFileIfExists, replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
-import { refusal } from '../setup/host/plan.ts';
 import { PRIVATE } from '../setup/steps.ts';
 import { EXIT_INCOMPLETE, Failure } from '../terminal/failure.ts';
 import { print } from '../terminal/output.ts';
+import { refusal } from '../terminal/refusal.ts';
 import { OFF_SITE_BACKUP } from './code.ts';
 import { askForKey } from './prompts.ts';
 import {

@@ -5,8 +5,8 @@
 import { mkdir, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { readFileIfExists, syncFolder } from '../../base/files/durable-file.ts';
-import { refusal } from '../setup/host/plan.ts';
 import { quoteForShell } from '../terminal/output.ts';
+import { refusal } from '../terminal/refusal.ts';
 import { SSH_KEY_TYPE } from './code.ts';
 
 /**

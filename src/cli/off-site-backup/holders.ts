@@ -10,21 +10,21 @@ import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { backupName, OFF_SITE_BACKUP } from '../../custody/names.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { callOperator, OperatorFailure } from '../client/operator-client.ts';
+import { jurisdictionsIn, listOf } from '../declarations/answers.ts';
+import { DeclaredNames, OURSELVES } from '../declarations/names.ts';
+import { addedCopy } from '../declarations/off-site-backup.ts';
 import {
   DeclarationsFile,
   type DeclaredItem,
   hasAll,
   type Replacement,
 } from '../installation/declarations-file.ts';
-import { jurisdictionsIn, listOf } from '../declarations/answers.ts';
-import { DeclaredNames, OURSELVES } from '../declarations/names.ts';
-import { addedCopy } from '../declarations/off-site-backup.ts';
-import { refusal } from '../setup/host/plan.ts';
 import type { Answers, Question } from '../setup/questions.ts';
 import { SETTINGS_COPY } from '../setup/recovery-folder.ts';
 import { Failure } from '../terminal/failure.ts';
 import { print, printNotice } from '../terminal/output.ts';
 import { recordChange } from '../terminal/partial-changes.ts';
+import { refusal } from '../terminal/refusal.ts';
 
 const companiesIn = (answer: string | undefined): readonly string[] =>
   listOf(answer).filter((name) => name !== OURSELVES && name !== OWN_HARDWARE);

@@ -13,12 +13,12 @@ import { assertDefined } from '../../base/ids.ts';
 import { programFolder } from '../../base/program-file.ts';
 import { SYSTEM_FILE } from '../installation/settings-file.ts';
 import type { Flags } from '../program/program.ts';
-import { refusal } from '../setup/host/plan.ts';
 import type { Question } from '../setup/questions.ts';
 import { ensureFile, makePrivate, PRIVATE, runSteps, type Step } from '../setup/steps.ts';
 import { hasSystemd } from '../setup/summary.ts';
 import { Failure } from '../terminal/failure.ts';
 import { print } from '../terminal/output.ts';
+import { refusal } from '../terminal/refusal.ts';
 import { formatEnrollmentCode, OFF_SITE_BACKUP } from './code.ts';
 import { askQuestions } from './prompts.ts';
 import {

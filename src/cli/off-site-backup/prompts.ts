@@ -2,9 +2,9 @@
 import { messageOf } from '../../base/errors.ts';
 import { readText } from '../client/approval-files.ts';
 import { completeAnswers } from '../setup/answers.ts';
-import { refusal } from '../setup/host/plan.ts';
 import type { Answers, Question } from '../setup/questions.ts';
 import { askHidden, askOnControllingTerminal, terminal } from '../terminal/prompt.ts';
+import { refusal } from '../terminal/refusal.ts';
 import { type CodeIssuer, parseEnrollmentCode } from './code.ts';
 
 /**

@@ -31,9 +31,12 @@ import { checkSealOpens, fetchBackupKey } from '../../server/processes/key-host/
 import { contentBucketOf } from '../../server/services/s3/index.ts';
 import { backupBucket } from '../../server/settings/backup.ts';
 import type { Settings } from '../../server/settings/settings.ts';
+import type { FindShares } from '../client/seal-shares.ts';
+import { fetchKey } from '../enrollment/redeem-code.ts';
 import { DeclarationsFile } from '../installation/declarations-file.ts';
 import { setMachines } from '../installation/machine-settings.ts';
 import { describeUnusableCertificates } from '../setup/certificates.ts';
+import { adoptKeys, type Codes } from '../setup/enrollments.ts';
 import type { Answers } from '../setup/questions.ts';
 import { findKnownTheft, SEAL_COPY, SETTINGS_COPY } from '../setup/recovery-folder.ts';
 import { findServiceUser, giveToService } from '../setup/service.ts';
@@ -48,18 +51,15 @@ import {
   serviceSteps,
   userSteps,
 } from '../setup/steps.ts';
-import { readProgress } from './stolen/progress.ts';
 import { selectCommands, showSharedDisks, startCommand } from '../setup/summary.ts';
 import { EXIT_FAILURE, EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { print, printNotice, quoteForShell } from '../terminal/output.ts';
 import { recordChange } from '../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../terminal/progress.ts';
-import type { FindShares } from '../commands/backup/bucket.ts';
-import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from '../commands/backup/promote.ts';
-import { connectToRestore } from '../commands/backup/restore.ts';
-import { fetchKey } from '../commands/machine/add.ts';
-import { adoptKeys, type Codes } from '../setup/enrollments.ts';
+import { connectToRestore } from './data-folder.ts';
 import { draftRestore, planRestore, type RestorePlan } from './plan.ts';
+import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from './promotion.ts';
+import { readProgress } from './stolen/progress.ts';
 
 export interface RestoreOptions {
   readonly isDryRun: boolean;

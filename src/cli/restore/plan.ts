@@ -11,10 +11,7 @@ import { databasePath } from '../../base/files/data-files.ts';
 import { isMountPoint } from '../../base/files/disks.ts';
 import { refuseDevelopmentBackup } from '../../server/durability/backup/development-backup.ts';
 import { IDENTITY_FILE } from '../../server/durability/backup/repository/identity.ts';
-import {
-  isOffSiteRun,
-  openCopyOfBucket,
-} from '../../server/durability/backup/repository/off-site-runs.ts';
+import { isOffSiteRun, openCopyOfBucket } from '../../server/durability/backup/repository/off-site-runs.ts';
 import { readPendingRestore } from '../../server/durability/backup/restore/pending-restore.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
@@ -25,6 +22,7 @@ import { loadSettings, type Settings } from '../../server/settings/settings.ts';
 import { layoutFor } from '../installation/layout.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { refuseDevelopmentData } from '../setup/development-data.ts';
+import { type Codes, type HostEnrollment, planEnrollments } from '../setup/enrollments.ts';
 import { chooseOnDemandBackupFolder, findChosenOnDemandBackupFolder } from '../setup/on-demand-backups.ts';
 import type { Site } from '../setup/plan.ts';
 import { checkSite, requireFreePorts } from '../setup/preflight.ts';
@@ -38,8 +36,7 @@ import {
   SETTINGS_COPY,
 } from '../setup/recovery-folder.ts';
 import { namesIn } from '../setup/service.ts';
-import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
-import { type Codes, type HostEnrollment, planEnrollments } from '../setup/enrollments.ts';
+import { refusal } from '../terminal/refusal.ts';
 
 /**
  * The configuration from the recovery folder and the flags, before anything that it names is run or
@@ -80,8 +77,6 @@ export interface RestorePlan extends RestoreDraft {
    */
   readonly source: 'backup' | 'restored' | 'survived';
 }
-
-export const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
 
 /** Reads the recovery folder and the flags. It runs no program, and opens no connection. Throws Failure. */
 export function draftRestore(

@@ -7,13 +7,21 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isWithin } from '../../base/files/disks.ts';
 import { type HostEntry, hostsIn } from '../../server/settings/machine-entries.ts';
-import type { Layout } from '../installation/layout.ts';
 import { listOf } from '../declarations/answers.ts';
+import {
+  entryFor,
+  fetchKey,
+  type MachineCode,
+  parseCode,
+  readCodes,
+  withMachine,
+} from '../enrollment/redeem-code.ts';
+import type { Layout } from '../installation/layout.ts';
+import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import type { Site } from './plan.ts';
+import { checkKeyHost } from './preflight.ts';
 import { findServiceUser } from './service.ts';
 import { makePrivate, PRIVATE, type Step } from './steps.ts';
-import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
-import { entryFor, fetchKey, type MachineCode, parseCode, readCodes, withMachine } from '../commands/machine/add.ts';
 
 /** The values of `--machine` and `--key-file`. */
 export interface Codes {
@@ -58,7 +66,7 @@ export const enrollsKeyHost = (enrollments: readonly HostEnrollment[]): boolean 
   enrollments.some(({ code }) => code.kind === 'key-host');
 
 /** Returns the steps that fetch the pre-shared keys, which uses up the codes. */
-export const enrollmentSteps = (enrollments: readonly HostEnrollment[]): readonly Step[] =>
+const enrollmentSteps = (enrollments: readonly HostEnrollment[]): readonly Step[] =>
   enrollments.map(({ code, keyFile, replaced }) => ['key', keyFile, () => fetchKey(code, keyFile, replaced)]);
 
 /**
@@ -71,4 +79,17 @@ export async function adoptKeys(site: Site, enrollments: readonly HostEnrollment
   );
   const files = [...enrollments.map(({ keyFile }) => keyFile), ...copied.map(({ key }) => key)];
   for (const file of files.filter(existsSync)) await makePrivate(file, PRIVATE, findServiceUser(site));
+}
+
+/**
+ * Returns the steps that enroll the hosts. The last step checks a newly enrolled key host, which cannot be
+ * reached until its one-time code has been exchanged for the pre-shared key.
+ */
+export function keySteps(site: Site, enrollments: readonly HostEnrollment[]): readonly Step[] {
+  const finish = async (): Promise<void> => {
+    await adoptKeys(site, enrollments);
+    if (enrollsKeyHost(enrollments)) await checkKeyHost(site);
+  };
+  const hosts = hostsIn(site.settings).map(({ address }) => address);
+  return hosts.length === 0 ? [] : [...enrollmentSteps(enrollments), ['machines', hosts.join(', '), finish]];
 }

@@ -6,12 +6,7 @@
 
 import { type Command, type CommandUnknownOpts, Option } from 'commander';
 import type { Proxies } from '../../../base/net/proxy.ts';
-import {
-  type BackupKey,
-  type SealedRecoveryPoint,
-  type SealState,
-  SHARES_TO_KEY_HOST,
-} from '../../../keys/seal/state.ts';
+import { type BackupKey, type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
 import type { ObjectStore } from '../../../server/durability/backup/repository/bucket.ts';
 import { RepositoryCipher } from '../../../server/durability/backup/repository/cipher.ts';
 import { folderReader } from '../../../server/durability/backup/repository/folder-reader.ts';
@@ -24,15 +19,13 @@ import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { type BucketSettings, isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { readText } from '../../client/approval-files.ts';
 import type { StoreSettings } from '../../client/database.ts';
+import type { FindShares } from '../../client/seal-shares.ts';
 import { decryptShares } from '../../client/seal-shares.ts';
 import { type Flags, givenFlags } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../../terminal/options.ts';
 import { printNotice, quoteForShell } from '../../terminal/output.ts';
 import type { ServeFlag } from '../serve.ts';
-
-/** Returns the decrypted Shamir shares that the user has supplied to unseal the root key. */
-export type FindShares = (state: SealState) => Promise<readonly string[]>;
 
 /** The server's settings that commands need. Each function merges flags, environment and settings file. */
 export interface BackupSettings {

@@ -14,11 +14,12 @@ import { bucketRepository } from '../../../server/durability/backup/repository/b
 import { isOffSiteRun } from '../../../server/durability/backup/repository/off-site-runs.ts';
 import type { PendingRestore } from '../../../server/durability/backup/restore/pending-restore.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
-import { connectToStore } from '../../../server/platform/database/postgres/connect.ts';
 import { addStoreOptions } from '../../client/database.ts';
 import { filesBeside, findInstalledFile } from '../../installation/layout.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import { findSettingsFile, SYSTEM_FILE } from '../../installation/settings-file.ts';
+import { connectToRestore } from '../../restore/data-folder.ts';
+import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from '../../restore/promotion.ts';
 import { findKnownTheft } from '../../setup/recovery-folder.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -36,7 +37,6 @@ import {
   settingFlags,
 } from './bucket.ts';
 import { addObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
-import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from './promote.ts';
 
 function defineCommand(backup: Command, settings: BackupSettings) {
   const command = addSealOptions(addBucketOptions(backup.command('restore'), settings), settings)
@@ -157,12 +157,6 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
   });
 }
-
-/** Opens the database that a restore fills, and creates its schema. */
-export const connectToRestore = (url: string, passwordFile: string | null) =>
-  connectToStore(url, passwordFile, async (address) =>
-    (await import('../../../server/platform/database/postgres/store.ts')).openPostgresStore(address),
-  );
 
 /** Parses the value of `--at` into milliseconds since the epoch. Throws InvalidArgumentError. */
 export function parseInstant(given: string): number {

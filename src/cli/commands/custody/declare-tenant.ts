@@ -9,6 +9,7 @@ import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import type { TaskOptions } from '../../client/task.ts';
 import { type Answers, answered, jurisdictionsIn } from '../../declarations/answers.ts';
+import { providerIn } from '../../declarations/provider.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
@@ -17,21 +18,6 @@ import { ask, type Terminal } from '../../terminal/prompt.ts';
 type Options = Answers & TaskOptions & { readonly machine: string | undefined };
 
 const FOR_TENANTS: readonly (keyof Answers)[] = ['jurisdiction', 'provider', 'providerJurisdiction'];
-
-/**
- * Parses `--provider` and `--provider-jurisdiction`, or returns undefined without a provider. Throws Failure
- * if they are invalid.
- */
-export function providerIn({
-  provider,
-  providerJurisdiction,
-}: Pick<Answers, 'provider' | 'providerJurisdiction'>) {
-  const Provider = String(provider ?? '').trim();
-  const Jurisdictions = jurisdictionsIn(String(providerJurisdiction ?? ''));
-  if (Jurisdictions.length > 0 && ['', OWN_HARDWARE].includes(Provider))
-    throw new Failure('--provider-jurisdiction needs --provider with a name.', EXIT_USAGE);
-  return Provider === '' ? undefined : { Provider, Jurisdictions };
-}
 
 export async function declareAsTenant(options: Options, on: Terminal): Promise<void> {
   const jurisdictions = [options.jurisdiction ?? []].flat().join();

@@ -1,10 +1,8 @@
-/**
- * The interface between the common code of `lockholm init --as` (machine.ts) and the code for each kind of
- * host (kinds.ts).
- */
-import type { ListenAddress } from '../../../server/settings/settings.ts';
-import type { HostPlan } from '../../setup/host/plan.ts';
-import type { Step } from '../../setup/steps.ts';
+/** The flags of `lockholm init --as` for each kind of host, and the function that prepares its setup. */
+
+import type { KindName } from '../../../server/platform/machines/names.ts';
+import { prepareHsmHost, prepareKeyHost, prepareVolumeHost } from '../../setup/host/kinds.ts';
+import type { HostPlan, SetUp } from '../../setup/host/plan.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { addBackupOptions } from '../machine/tenant/options.ts';
@@ -28,26 +26,8 @@ export const addMachineOptions = optionGroup((command) =>
 
 export type MachineOptions = OptionsOf<typeof addMachineOptions>;
 
-/** The work of one run of `init` on a host. Every step can be repeated. */
-export interface SetUp {
-  /** The address on which the host will listen, if its settings do not specify an address. */
-  readonly listen?: ListenAddress;
-  /**
-   * The steps that write the configuration file and fill the data folder, before the systemd unit is written.
-   */
-  readonly beforeService: readonly Step[];
-  /** The steps that apply the flags to a host that is already set up. */
-  readonly changes: readonly Step[];
-  /**
-   * Completes the setup after the attempt to start the service. Returns the commands that the user runs next.
-   */
-  afterStart(isRunning: boolean): Promise<readonly string[]>;
-  /** Advice that is printed last. */
-  readonly notes: readonly string[];
-}
-
 /** The parts of `init` that are specific to one kind of host. */
-export interface LifeCycle {
+interface LifeCycle {
   /** The options that this kind takes, besides `--restore` and `--dry-run`. */
   readonly options: readonly (keyof MachineOptions)[];
   /**
@@ -56,3 +36,20 @@ export interface LifeCycle {
    */
   prepare(plan: HostPlan, options: MachineOptions, isSetUp: boolean): Promise<SetUp>;
 }
+
+export const lifeCycles: Readonly<Record<KindName, LifeCycle>> = {
+  'key-host': {
+    options: ['existingSeal'],
+    prepare: (plan, { restore, existingSeal }, isSetUp) =>
+      prepareKeyHost(plan, { restore, existingSeal }, isSetUp),
+  },
+  'hsm-host': {
+    options: ['backupToServer'],
+    prepare: (plan, { backupToServer = false }) => prepareHsmHost(plan, backupToServer),
+  },
+  'tenant-hsm-host': {
+    options: ['recoveryKey', 'backupFolder', 'from', 'user', 'yes'],
+    prepare: async (plan, options) => (await import('./tenant-hsm-host.ts')).prepareTenantHost(plan, options),
+  },
+  'volume-host': { options: [], prepare: prepareVolumeHost },
+};

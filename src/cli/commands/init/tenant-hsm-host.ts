@@ -14,13 +14,8 @@ import { writeBackupTarget } from '../../../keys/hsm-host/backup-target.ts';
 import { hostAndPort } from '../../../server/processes/startup/endpoint.ts';
 import { inspectHostFolder } from '../../../server/processes/supervisor/serve-hsms.ts';
 import { listenAddress } from '../../../server/settings/parsers.ts';
-import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
-import { whileRunning } from '../../setup/child-commands.ts';
-import { type HostPlan, keyFileOf } from '../../setup/host/plan.ts';
-import { prepareRecoveryFolder, type Step, writeSettings } from '../../setup/steps.ts';
-import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { print, quoteForShell } from '../../terminal/output.ts';
-import { providerIn } from '../custody/declare-tenant.ts';
+import { providerIn } from '../../declarations/provider.ts';
+import type { AddOptions } from '../../enrollment/tenant-host.ts';
 import {
   awaitServer,
   custodyNotes,
@@ -31,10 +26,16 @@ import {
   type Registered,
   registerMachine,
 } from '../../enrollment/tenant-host.ts';
+import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
+import { whileRunning } from '../../setup/child-commands.ts';
+import type { SetUp } from '../../setup/host/plan.ts';
+import { type HostPlan, keyFileOf } from '../../setup/host/plan.ts';
+import { prepareRecoveryFolder, type Step, writeSettings } from '../../setup/steps.ts';
+import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { print, quoteForShell } from '../../terminal/output.ts';
 import { backupTargetText, chooseBackupTarget } from '../machine/tenant/backup-target.ts';
-import type { AddOptions } from '../machine/tenant/options.ts';
 import { planMachineRestore } from '../machine/tenant/restore.ts';
-import type { MachineOptions, SetUp } from './host-kinds.ts';
+import type { MachineOptions } from './host-kinds.ts';
 
 /**
  * Returns the setup of a tenant's HSM host. It loads the tenant's AWS profile and, for a restore, checks the

@@ -1,40 +1,21 @@
 /** `lockholm machine code`: issues a one-time code with which a server enrolls this host. */
 
-import { hostname } from 'node:os';
 import type { Command } from 'commander';
 import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
-import { actAsOwner } from '../../../base/files/folder-owner.ts';
-import { createCode } from '../../../keys/hosts/enrollment.ts';
-import { addressText } from '../../../keys/hsm/client/address.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';
 import { findFolderUser } from '../../../server/processes/supervisor/claim-folder.ts';
-import { listenAddress } from '../../../server/settings/parsers.ts';
-import type { ListenAddress, Settings } from '../../../server/settings/settings.ts';
-import { describeMachine } from '../../client/key-host-client.ts';
+import type { Settings } from '../../../server/settings/settings.ts';
+import {
+  ADD_MACHINE,
+  commandWithCode,
+  issueCode,
+  reachedHost,
+  runningAddress,
+} from '../../enrollment/issue-code.ts';
 import { addServerOptions, type Flags, givenFlags } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { print, printJson, quoteForShell } from '../../terminal/output.ts';
-
-/**
- * Returns the host name by which other machines probably reach this machine, given the address that it
- * listens on.
- */
-export const reachedHost = ({ host }: ListenAddress): string =>
-  ['0.0.0.0', '::'].includes(host) ? hostname() : host;
-
-const runningAddress = async (data: string): Promise<ListenAddress> =>
-  listenAddress((await describeMachine(data)).Address);
-
-/**
- * Stores a new code in the machine's data folder, and returns it as `KIND@HOST:PORT/SECRET`. The code works
- * once, within an hour. If the configured port is 0, the machine must be running.
- */
-export async function issueCode({ data, listen }: Settings, kind: KindName, host: string): Promise<string> {
-  const port = listen.port || (await runningAddress(data)).port;
-  using _owner = actAsOwner(data);
-  return `${kind}@${addressText({ host, port })}/${await createCode(data)}`;
-}
+import { print, printJson } from '../../terminal/output.ts';
 
 export function registerCode(machine: Command, settingsFor: (flags: Flags) => Settings): void {
   const command = machine
@@ -63,16 +44,6 @@ export function registerCode(machine: Command, settingsFor: (flags: Flags) => Se
     else print(`Run this on one server, within an hour:\n  ${commandWithCode(Code, ADD_MACHINE)}`);
   });
 }
-
-/** The arguments of the command that enrolls a host on an existing server. */
-export const ADD_MACHINE = 'machine add -';
-
-/**
- * Returns a shell command that pipes a code to `lockholm`. `echo` is a shell builtin, so the code does not
- * appear in the process list.
- */
-export const commandWithCode = (code: string, words: string): string =>
-  `echo ${quoteForShell(code)} | lockholm ${words}`;
 
 /**
  * Returns the kind of this host. Throws Failure unless that kind is enrolled with a code. The kind is read

@@ -7,13 +7,13 @@ import { parseDocument } from 'yaml';
 import type { BackupTarget } from '../../../keys/hsm-host/backup-target.ts';
 import type { HostFolder, ServedHsms } from '../../../server/processes/supervisor/served-hsms.ts';
 import type { Settings } from '../../../server/settings/settings.ts';
+import type { AddOptions } from '../../enrollment/tenant-host.ts';
+import { addAtStart, defaultListen, openAccount } from '../../enrollment/tenant-host.ts';
 import type { Flags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';
 import { howToEnroll } from '../serve.ts';
-import { addAtStart, defaultListen, openAccount } from '../../enrollment/tenant-host.ts';
 import { backupTargetText, chooseBackupTarget } from './tenant/backup-target.ts';
-import type { AddOptions } from './tenant/options.ts';
 
 /**
  * The server functions that this command needs, which main.ts supplies. Errors of `start` are shown to the

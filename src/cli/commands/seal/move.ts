@@ -23,6 +23,8 @@ import { openCommandKeys, readSealState, useKeyHost } from '../../../server/proc
 import { requireReadable } from '../../../server/processes/supervisor/check.ts';
 import { hostsIn } from '../../../server/settings/machine-entries.ts';
 import type { Settings } from '../../../server/settings/settings.ts';
+import type { FindShares } from '../../client/seal-shares.ts';
+import { fetchKey, parseCode, readCodes } from '../../enrollment/redeem-code.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { filesBeside } from '../../installation/layout.ts';
 import { setMachines } from '../../installation/machine-settings.ts';
@@ -37,8 +39,7 @@ import { declareMachine } from '../../setup/summary.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
-import { addShareOption, type FindShares, givenShares } from '../backup/bucket.ts';
-import { fetchKey, parseCode, readCodes } from '../machine/add.ts';
+import { addShareOption, givenShares } from '../backup/bucket.ts';
 
 const refusal = (text: string): Failure => new Failure(`${text} The seal was not changed.`, EXIT_USAGE);
 

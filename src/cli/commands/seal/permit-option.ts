@@ -6,10 +6,10 @@
 import { PERMIT_MS } from '../../../keys/seal/permit.ts';
 import type { SealChange } from '../../../keys/seal/state.ts';
 import { permitChange } from '../../client/seal-permit.ts';
+import { describeSeal } from '../../client/seal-state.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { optionGroup } from '../../terminal/options.ts';
 import { print } from '../../terminal/output.ts';
-import { describeSeal } from './show.ts';
 
 export const withPermitOption = optionGroup((command) =>
   command.option(

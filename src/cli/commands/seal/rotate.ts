@@ -2,27 +2,18 @@
  * `lockholm seal rotate`: replaces the root key and the server's internal keys, and waits for the rotation to
  * finish. With `--stolen`, it also records a compromise, and prints the steps that secure each account.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { SealState } from '../../../keys/seal/state.ts';
-import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
-import { callOperator, callOperatorIfRunning } from '../../client/operator-client.ts';
+import { callOperator } from '../../client/operator-client.ts';
+import { describeSecuring, findStepsTarget } from '../../client/recovery-steps.ts';
+import { waitForRenewal, waitUntilServing } from '../../client/seal-rotation.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { describeUnfinishedRestore } from '../../restore/stolen/progress.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
-import { describeSecuring, findStepsTarget } from '../../client/recovery-steps.ts';
 import { permitForServer, withPermitOption } from './permit-option.ts';
-import { waitForRenewal } from '../../client/seal-rotation.ts';
 import { showChanged } from './show.ts';
-
-const POLL_MS = 200;
-/**
- * How long to wait for a rotation. The server's operator socket is closed while it rotates, so this command
- * cannot distinguish a rotation from a crash.
- */
-const WAIT_MS = 15 * 60_000;
 
 const STOLEN_WARNING =
   'Connections to volumes end, and every account is notified. That cannot be undone.\nTo confirm: lockholm seal rotate';
@@ -109,17 +100,6 @@ async function waitForRotation(data: string): Promise<SealState> {
   const { SealState } = await waitUntilServing(data);
   await waitForRenewal(data);
   return SealState;
-}
-
-/** Returns the server's status once it serves requests and no rotation runs. Rejects with Failure. */
-export async function waitUntilServing(data: string): Promise<OperatorOutput<'GetStatus'>> {
-  for (const deadline = performance.now() + WAIT_MS; performance.now() < deadline; await delay(POLL_MS)) {
-    const status = await callOperatorIfRunning(data, 'GetStatus', {}).catch(() => undefined);
-    if (status?.SealState.Rotating === false && status.Endpoint !== '') return status;
-  }
-  throw new Failure(
-    'The server has not answered yet. Read the server log, and check later with: lockholm seal show',
-  );
 }
 
 function showRotated(state: SealState): void {

@@ -3,10 +3,10 @@
  * encrypted to that person's age key.
  */
 import type { Command } from 'commander';
+import { describeSeal } from '../../client/seal-state.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print, printJson } from '../../terminal/output.ts';
-import { describeSeal } from './show.ts';
 
 export function registerShare(seal: Command): void {
   const command = seal

@@ -13,11 +13,12 @@ import { readText } from '../../client/approval-files.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { personalKeyPath } from '../../client/personal-key.ts';
 import { decryptShares, WITH_AGE } from '../../client/seal-shares.ts';
+import { describeSeal } from '../../client/seal-state.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
-import { describeSeal, slotText } from './show.ts';
+import { slotText } from './show.ts';
 
 export function registerUnseal(program: Command): void {
   const command = program

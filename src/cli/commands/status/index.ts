@@ -13,6 +13,7 @@ import {
   findOutage,
   OperatorFailure,
 } from '../../client/operator-client.ts';
+import { sealAdvice } from '../../client/seal-state.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_FAILURE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -20,7 +21,6 @@ import { printFacts, printJson } from '../../terminal/output.ts';
 import { readableSize } from '../../terminal/progress.ts';
 import { rotationLines } from '../admin/domain/progress.ts';
 import { checkpointLines } from '../audit/checkpoint.ts';
-import { sealAdvice } from '../seal/show.ts';
 import { clustersText, keyStoresText } from './hsms.ts';
 
 const defineCommand = (program: Command) =>

@@ -23,17 +23,8 @@ import { fetchCustodians } from '../../client/approval-request.ts';
 import { filesBeside } from '../../installation/layout.ts';
 import { changeOfKeyHost } from '../../installation/machine-settings.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import {
-  type Check,
-  type DoctorContext,
-  fault,
-  NEEDS_SERVER,
-  note,
-  PASSED,
-  passUnless,
-  problem,
-  skipped,
-} from '../check.ts';
+import { type Check, fault, NEEDS_SERVER, note, PASSED, passUnless, problem, skipped } from '../check.ts';
+import type { DoctorContext } from '../examine.ts';
 import { checkProviderConnection } from './connections.ts';
 
 /** Checks that no root access key is stored on the same disk as the data. */

@@ -5,15 +5,8 @@ import type { Dependency } from '../../../server/operator/dependencies.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import { exposesPassword } from '../../setup/proxy.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import {
-  type Check,
-  type DoctorContext,
-  fault,
-  NEEDS_SERVER,
-  passUnless,
-  problem,
-  skipped,
-} from '../check.ts';
+import { type Check, fault, NEEDS_SERVER, passUnless, problem, skipped } from '../check.ts';
+import type { DoctorContext } from '../examine.ts';
 
 const describe = ({ Setting, Target, Problem = '' }: Dependency): string =>
   `The server cannot use ${Target} (${Setting}): ${Problem.replace(/\.$/, '')}. ` +

@@ -19,17 +19,8 @@ import { findRenewedCertificates, type RenewedCertificate } from '../../setup/ce
 import { findSettingsCopy, recoveryFiles, SEAL_COPY, settingsCopyFor } from '../../setup/recovery-folder.ts';
 import { copiesSeal } from '../../setup/service.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import {
-  type Check,
-  type DoctorContext,
-  fault,
-  NEEDS_SERVER,
-  note,
-  PASSED,
-  passUnless,
-  problem,
-  skipped,
-} from '../check.ts';
+import { type Check, fault, NEEDS_SERVER, note, PASSED, passUnless, problem, skipped } from '../check.ts';
+import type { DoctorContext } from '../examine.ts';
 
 /** The longest acceptable time since the last restore drill. */
 const DRILL_DAYS = 90;

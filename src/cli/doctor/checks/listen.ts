@@ -5,7 +5,8 @@ import { networkInterfaces } from 'node:os';
 import { isLoopback } from '../../../base/net/loopback.ts';
 import type { ListenAddress } from '../../../server/settings/settings.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import { type Check, type DoctorContext, type Finding, passUnless, problem, skipped } from '../check.ts';
+import { type Check, type Finding, passUnless, problem, skipped } from '../check.ts';
+import type { DoctorContext } from '../examine.ts';
 
 interface Listener {
   /** The name of the setting that specifies `address`. */

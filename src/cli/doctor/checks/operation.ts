@@ -12,17 +12,8 @@ import { writtenFolders } from '../../../server/settings/written-folders.ts';
 import { CHECKS, filesBeside } from '../../installation/layout.ts';
 import { enableChecksLine } from '../../setup/routine-checks.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import {
-  type Check,
-  type DoctorContext,
-  fault,
-  NEEDS_SERVER,
-  note,
-  PASSED,
-  passUnless,
-  problem,
-  skipped,
-} from '../check.ts';
+import { type Check, fault, NEEDS_SERVER, note, PASSED, passUnless, problem, skipped } from '../check.ts';
+import type { DoctorContext } from '../examine.ts';
 
 /** Returns the properties of a systemd unit. The result is empty without systemd. */
 export function showUnit(

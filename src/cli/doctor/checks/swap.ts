@@ -6,7 +6,8 @@
  */
 import { describeMachine } from '../../client/key-host-client.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import { type DoctorContext, type Finding, PASSED, problem, skipped } from '../check.ts';
+import { type Finding, PASSED, problem, skipped } from '../check.ts';
+import type { DoctorContext } from '../examine.ts';
 import { showUnit, systemctl } from './operation.ts';
 import { findUnencryptedSwap, readSwapLimit } from './swap-state.ts';
 

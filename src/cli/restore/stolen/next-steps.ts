@@ -5,14 +5,14 @@
 import { join } from 'node:path';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { loginLine } from '../../../server/operator/tls/login-line.ts';
+import { describeSecuring } from '../../client/recovery-steps.ts';
 import type { Layout } from '../../installation/layout.ts';
-import type { Progress } from './progress.ts';
 import { hasSystemd, showSharedDisks, startCommand } from '../../setup/summary.ts';
 import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';
-import { describeSecuring } from '../../client/recovery-steps.ts';
-import { describeLockedKeyStores } from '../../commands/backup/promote.ts';
 import type { RestorePlan } from '../plan.ts';
+import { describeLockedKeyStores } from '../promotion.ts';
+import type { Progress } from './progress.ts';
 import { rootProfileOf } from './recovery-update.ts';
 import type { Completion, Pause } from './secure-server.ts';
 

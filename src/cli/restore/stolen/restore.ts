@@ -24,17 +24,18 @@ import { randomUUID } from '../../../base/crypto/random.ts';
 import { isWithin } from '../../../base/files/disks.ts';
 import { readPendingRestore } from '../../../server/durability/backup/restore/pending-restore.ts';
 import { readSealState } from '../../../server/processes/key-host/commands.ts';
+import { fetchKey } from '../../enrollment/redeem-code.ts';
 import { describeUnusableCertificates } from '../../setup/certificates.ts';
 import { whileServing } from '../../setup/child-commands.ts';
+import { adoptKeys } from '../../setup/enrollments.ts';
 import type { Answers } from '../../setup/questions.ts';
 import { namesIn, writtenFolders } from '../../setup/service.ts';
+import { canStart, isRunning, startService } from '../../setup/start-service.ts';
 import { listStep, runStep, runSteps } from '../../setup/steps.ts';
-import { type Progress, readProgress, saveProgress } from './progress.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';
-import { fetchKey } from '../../commands/machine/add.ts';
-import { adoptKeys } from '../../setup/enrollments.ts';
+import { refusal } from '../../terminal/refusal.ts';
 import {
   checkOfSeal,
   machineSteps,
@@ -42,9 +43,9 @@ import {
   refuseSharesForKeyHost,
   restoreData,
 } from '../lost-server.ts';
-import { draftRestore, planRestore, type RestoreDraft, type RestorePlan, refusal } from '../plan.ts';
-import { canStart, isRunning, startService } from '../../setup/start-service.ts';
+import { draftRestore, planRestore, type RestoreDraft, type RestorePlan } from '../plan.ts';
 import { repeatCommand, showCompletion, showPause } from './next-steps.ts';
+import { type Progress, readProgress, saveProgress } from './progress.ts';
 import { describeRecoveryFolder } from './review.ts';
 import { selectSeal } from './seals.ts';
 import { findStolenSecrets } from './secrets.ts';

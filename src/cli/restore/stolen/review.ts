@@ -10,7 +10,8 @@ import { unpadded } from '../../../base/text/printable.ts';
 import { type SlotState, slotDescription } from '../../../keys/seal/state.ts';
 import { hideProxyCredentials } from '../../setup/proxy.ts';
 import { namesIn } from '../../setup/service.ts';
-import { type RestoreDraft, refusal } from '../plan.ts';
+import { refusal } from '../../terminal/refusal.ts';
+import type { RestoreDraft } from '../plan.ts';
 import { listSeals } from './seals.ts';
 
 /** The settings that run a program, load a library, or create users and access keys. */

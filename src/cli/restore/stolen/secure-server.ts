@@ -10,19 +10,18 @@ import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { type SealState, waitingFor } from '../../../keys/seal/state.ts';
 import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
 import { callOperator, callOperatorIfRunning } from '../../client/operator-client.ts';
-import { runAsOperator } from '../../setup/child-commands.ts';
-import { SEAL_COPY } from '../../setup/recovery-folder.ts';
-import { prepareRecoveryFolder, runStep } from '../../setup/steps.ts';
-import { Failure } from '../../terminal/failure.ts';
-import { quoteForShell } from '../../terminal/output.ts';
 import {
   findStepsTarget,
   requestFlags,
   rotateStolenCommand,
   type StepsTarget,
 } from '../../client/recovery-steps.ts';
-import { waitForRenewal } from '../../client/seal-rotation.ts';
-import { waitUntilServing } from '../../commands/seal/rotate.ts';
+import { waitForRenewal, waitUntilServing } from '../../client/seal-rotation.ts';
+import { runAsOperator } from '../../setup/child-commands.ts';
+import { SEAL_COPY } from '../../setup/recovery-folder.ts';
+import { prepareRecoveryFolder, runStep } from '../../setup/steps.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { quoteForShell } from '../../terminal/output.ts';
 import type { RestorePlan } from '../plan.ts';
 import { replaceProfiles, saveSeals, saveSettings, saveTheftTime } from './recovery-update.ts';
 

@@ -1,6 +1,6 @@
 /**
  * The parts of `lockholm init --as` that are specific to key hosts, HSM hosts and volume hosts. The common
- * part is in machine.ts, and is driven by the declarations in server/platform/machines/kinds.ts.
+ * part is in set-up.ts, and is driven by the declarations in server/platform/machines/kinds.ts.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -8,34 +8,15 @@ import { join, resolve } from 'node:path';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
 import { writeBackupTarget } from '../../../keys/hsm-host/backup-target.ts';
 import { hsmsPath } from '../../../keys/hsm-host/files.ts';
-import type { KindName } from '../../../server/platform/machines/names.ts';
 import { readSealState } from '../../../server/processes/key-host/commands.ts';
+import { listOf } from '../../declarations/answers.ts';
+import { ADD_MACHINE, commandWithCode, issueCode, reachedHost } from '../../enrollment/issue-code.ts';
 import { LIMIT_OF_KEY_HOST } from '../../installation/this-machine.ts';
 import { whileServing } from '../child-commands.ts';
-import { listOf } from '../../declarations/answers.ts';
-import type { HostPlan } from './plan.ts';
 import { SEAL_COPY } from '../recovery-folder.ts';
-import {
-  adoptSealFiles,
-  ensureFile,
-  PRIVATE,
-  refuseLostSeal,
-  type Step,
-  writeSettings,
-} from '../steps.ts';
+import { adoptSealFiles, ensureFile, PRIVATE, refuseLostSeal, type Step, writeSettings } from '../steps.ts';
 import { declareMachine } from '../summary.ts';
-import { ADD_MACHINE, commandWithCode, issueCode, reachedHost } from '../../commands/machine/code.ts';
-import type { LifeCycle, MachineOptions, SetUp } from '../../commands/init/host-kinds.ts';
-
-export const lifeCycles: Readonly<Record<KindName, LifeCycle>> = {
-  'key-host': { options: ['existingSeal'], prepare: prepareKeyHost },
-  'hsm-host': { options: ['backupToServer'], prepare: prepareHsmHost },
-  'tenant-hsm-host': {
-    options: ['recoveryKey', 'backupFolder', 'from', 'user', 'yes'],
-    prepare: async (plan, options) => (await import('../../commands/init/tenant-hsm-host.ts')).prepareTenantHost(plan, options),
-  },
-  'volume-host': { options: [], prepare: async (plan) => withCodes(plan) },
-};
+import type { HostPlan, SetUp } from './plan.ts';
 
 const settingsStep = (plan: HostPlan): Step => ['settings', plan.layout.settings, () => writeSettings(plan)];
 
@@ -69,12 +50,15 @@ function withCodes(plan: HostPlan, words = ADD_MACHINE): SetUp {
   };
 }
 
+/** Returns the setup of a volume host, which has no steps of its own. */
+export const prepareVolumeHost = async (plan: HostPlan): Promise<SetUp> => withCodes(plan);
+
 /**
  * Returns the setup of an HSM host. A new host sends its backups to the server. A host that has already run
  * HSMs keeps its current backup destination unless `--backup-to-server` is given, so that no key enters a
  * backup without consent.
  */
-async function prepareHsmHost(plan: HostPlan, { backupToServer }: MachineOptions): Promise<SetUp> {
+export async function prepareHsmHost(plan: HostPlan, backupToServer: boolean): Promise<SetUp> {
   const { data } = plan.settings;
   const sendBackups = async (): Promise<void> => {
     using _owner = actAsOwner(data);
@@ -92,13 +76,21 @@ async function prepareHsmHost(plan: HostPlan, { backupToServer }: MachineOptions
   };
 }
 
+/** Where a key host gets its seal. If neither path is set, the host creates a new seal. */
+interface SealSource {
+  /** The recovery folder of a lost key host. */
+  readonly restore: string | undefined;
+  /** The seal of a server that moves to this key host. */
+  readonly existingSeal: string | undefined;
+}
+
 /**
  * Returns the setup of a key host. Its seal is restored, copied from `--existing-seal`, or new. A new seal
  * records that it has never been on a server.
  */
-async function prepareKeyHost(
+export async function prepareKeyHost(
   plan: HostPlan,
-  { restore, existingSeal }: MachineOptions,
+  { restore, existingSeal }: SealSource,
   isSetUp: boolean,
 ): Promise<SetUp> {
   const { settings, recovery } = plan;

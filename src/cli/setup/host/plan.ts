@@ -8,16 +8,18 @@ import { Document } from 'yaml';
 import { assertDefined } from '../../../base/ids.ts';
 import { commonSettings, type MachineKind, machineKinds } from '../../../server/platform/machines/kinds.ts';
 import type { KindName } from '../../../server/platform/machines/names.ts';
+import type { ListenAddress } from '../../../server/settings/settings.ts';
 import { loadSettings } from '../../../server/settings/settings.ts';
+import { listOf } from '../../declarations/answers.ts';
 import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
 import { defaultInstallPaths, type Layout } from '../../installation/layout.ts';
 import { asUsageError } from '../../installation/settings-file.ts';
-import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
+import { refusal } from '../../terminal/refusal.ts';
 import { readAnswers } from '../answers.ts';
-import { listOf } from '../../declarations/answers.ts';
 import type { MachinePlan } from '../plan.ts';
 import { writtenSettings } from '../preflight.ts';
 import { type Answers, passedSettings } from '../questions.ts';
+import type { Step } from '../steps.ts';
 
 export interface HostPlan extends MachinePlan {
   /** The kind of host, such as `key-host`, and its definition. */
@@ -34,8 +36,6 @@ const SERVER_ANSWERS: Readonly<Record<MachineKind['enrollment'], readonly string
   code: ['server', 'address'],
   profile: ['profile', 'zones', 'address', 'provider', 'provider-jurisdiction'],
 };
-
-export const refusal = (text: string): Failure => new Failure(`${text} Nothing was changed.`, EXIT_USAGE);
 
 /** Returns the keys of the answers that `init` takes for this kind. */
 export const answerKeys = ({ settings, enrollment }: MachineKind): readonly string[] => [
@@ -133,4 +133,22 @@ function serverEntry(kind: MachineKind, answers: Answers) {
     ...(zones !== undefined && { zones: listOf(zones) }),
     ...(address !== undefined && { address }),
   };
+}
+
+/** The work of one run of `init` on a host. Every step can be repeated. */
+export interface SetUp {
+  /** The address on which the host will listen, if its settings do not specify an address. */
+  readonly listen?: ListenAddress;
+  /**
+   * The steps that write the configuration file and fill the data folder, before the systemd unit is written.
+   */
+  readonly beforeService: readonly Step[];
+  /** The steps that apply the flags to a host that is already set up. */
+  readonly changes: readonly Step[];
+  /**
+   * Completes the setup after the attempt to start the service. Returns the commands that the user runs next.
+   */
+  afterStart(isRunning: boolean): Promise<readonly string[]>;
+  /** Advice that is printed last. */
+  readonly notes: readonly string[];
 }

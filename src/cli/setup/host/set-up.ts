@@ -14,18 +14,11 @@ import { shareDisk } from '../../../base/files/disks.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import type { KindName } from '../../../server/platform/machines/names.ts';
 import { refuseDevelopmentHost } from '../../../server/processes/supervisor/development-host.ts';
+import { listOf } from '../../declarations/answers.ts';
 import { type Layout, layoutFor } from '../../installation/layout.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
-import { listOf } from '../../declarations/answers.ts';
-import {
-  answerKeys,
-  answersInFile,
-  type HostPlan,
-  isFolderOf,
-  keyFileOf,
-  planMachine,
-  refusal,
-} from './plan.ts';
+import { print } from '../../terminal/output.ts';
+import { refusal } from '../../terminal/refusal.ts';
 import {
   checkFolderLayout,
   checkSite,
@@ -36,6 +29,7 @@ import {
 import type { Answers } from '../questions.ts';
 import { requireTrusted, settingsCopyFor } from '../recovery-folder.ts';
 import { giveToService } from '../service.ts';
+import { canStart, isRunning, startService } from '../start-service.ts';
 import {
   ensureFile,
   PRIVATE,
@@ -47,28 +41,35 @@ import {
   userSteps,
 } from '../steps.ts';
 import { selectCommands, startCommand, systemctlLine } from '../summary.ts';
-import { print } from '../../terminal/output.ts';
-import { lifeCycles } from './kinds.ts';
-import type { MachineOptions, SetUp } from '../../commands/init/host-kinds.ts';
-import { canStart, isRunning, startService } from '../start-service.ts';
+import type { SetUp } from './plan.ts';
+import { answerKeys, answersInFile, type HostPlan, isFolderOf, keyFileOf, planMachine } from './plan.ts';
+
+/** The inputs of one run that, unlike the answers, are not stored. */
+interface HostRun {
+  /** The recovery folder of the lost host that this machine replaces. */
+  readonly restore: string | undefined;
+  readonly isDryRun: boolean;
+  /** Returns the steps that are specific to this kind of host, such as those in kinds.ts. */
+  prepare(plan: HostPlan, isSetUp: boolean): Promise<SetUp>;
+}
 
 /** Sets up a host, or continues an earlier run. Rejects with Failure. */
-export async function setUpMachine(name: KindName, given: Answers, options: MachineOptions): Promise<void> {
-  const { restore, dryRun = false } = options;
+export async function setUpMachine(name: KindName, given: Answers, run: HostRun): Promise<void> {
+  const { restore, isDryRun } = run;
   const plan = planFor(name, given, restore);
   const { kind, layout, settings } = plan;
   refuseDevelopmentHost(settings);
   const isSetUp = restore === undefined ? existsSync(layout.unit) : neededFiles(plan).every(existsSync);
   if (!isSetUp) checkMachine(plan, restore !== undefined);
-  const setUp = await lifeCycles[name].prepare(plan, options, isSetUp);
+  const setUp = await run.prepare(plan, isSetUp);
   if (!isSetUp)
     await requireFreePorts({ layout, settings: { ...settings, listen: setUp.listen ?? settings.listen } });
   const isStarted = given.folder === undefined && canStart(layout);
-  if (isSetUp && restore === undefined) return applyChanges(plan, setUp, isStarted, dryRun);
+  if (isSetUp && restore === undefined) return applyChanges(plan, setUp, isStarted, isDryRun);
   const start: Step = ['start', startCommand(layout), () => startService(plan)];
   const steps = isSetUp ? setUp.changes : firstSteps(plan, setUp, restore !== undefined);
-  await runSteps([...steps, ...(isStarted ? [start] : [])], dryRun);
-  if (dryRun) return print(`\n${plan.settingsText.trimEnd()}`);
+  await runSteps([...steps, ...(isStarted ? [start] : [])], isDryRun);
+  if (isDryRun) return print(`\n${plan.settingsText.trimEnd()}`);
   const isUp = await isRunning(settings.data);
   const next = await setUp.afterStart(isUp);
   const lines = [...selectCommands(layout), ...(isUp ? [] : [startCommand(layout)]), ...next];

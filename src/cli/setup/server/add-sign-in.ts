@@ -20,9 +20,11 @@ import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import type { Layout } from '../../installation/layout.ts';
 import { asUsageError } from '../../installation/settings-file.ts';
+import { print, quoteForShell } from '../../terminal/output.ts';
+import { terminal } from '../../terminal/prompt.ts';
+import { refusal } from '../../terminal/refusal.ts';
 import { completeAnswers } from '../answers.ts';
 import { openAsRoot } from '../company.ts';
-import { refusal } from '../host/plan.ts';
 import { declareIssuer } from '../plan.ts';
 import { writtenSettings } from '../preflight.ts';
 import { directHosts, proxyAnswers, requirePrivateFile } from '../proxy.ts';
@@ -37,12 +39,10 @@ import {
   showAdministrators,
   showLoginLine,
 } from '../sign-in.ts';
+import { isRunning } from '../start-service.ts';
 import { PRIVATE, runSteps } from '../steps.ts';
 import { systemctlLine } from '../summary.ts';
-import { print, quoteForShell } from '../../terminal/output.ts';
-import { terminal } from '../../terminal/prompt.ts';
 import { checkIssuer } from './issuer-check.ts';
-import { isRunning } from '../start-service.ts';
 
 const signInSettings = settingRows.filter(({ name }) => name in signInRows);
 

@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import { shareDisk } from '../../../../base/files/disks.ts';
 import type { BackupTarget } from '../../../../keys/hsm-host/backup-target.ts';
 import type { HostFolder } from '../../../../server/processes/supervisor/served-hsms.ts';
+import type { AddOptions } from '../../../enrollment/tenant-host.ts';
 import {
   createRecoveryKey,
   defaultSecretsFolder,
@@ -18,7 +19,7 @@ import {
   readRecoveryKey,
 } from '../../../hsm-client/recovery-key.ts';
 import { printNotice } from '../../../terminal/output.ts';
-import type { AddOptions, RecoveryOptions } from './options.ts';
+import type { RecoveryOptions } from './options.ts';
 
 export type BackupOptions = RecoveryOptions & Pick<AddOptions, 'profile'>;
 

@@ -5,19 +5,6 @@ import { type OptionsOf, optionGroup } from '../../../terminal/options.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
 import { USER_HELP } from '../../key-store/options.ts';
 
-/** How a machine registers itself in an account. The values come from its settings, or from `init`. */
-export interface AddOptions {
-  readonly data: string;
-  readonly profile?: string;
-  /** The machine's hosting provider. `providerJurisdiction` lists its jurisdictions. */
-  readonly provider?: string;
-  readonly providerJurisdiction?: string;
-  /** Where the server reaches this machine, if not at the address on which it listens. */
-  readonly address?: string;
-  /** The Availability Zones whose HSMs the machine runs, separated by commas. The default is all zones. */
-  readonly zones?: string;
-}
-
 /** Adds the options of `lockholm init` for backups and their restore, except `--restore`. */
 export const addBackupOptions = optionGroup((command) =>
   command

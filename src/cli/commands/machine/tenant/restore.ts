@@ -14,6 +14,8 @@ import type { HostFolder } from '../../../../server/processes/supervisor/served-
 import { ApiClient } from '../../../client/api-client.ts';
 import { commandLine } from '../../../client/command-line.ts';
 import { showStep } from '../../../client/task.ts';
+import type { AddOptions } from '../../../enrollment/tenant-host.ts';
+import { isSameMachine } from '../../../enrollment/tenant-host.ts';
 import { ApprovalNeeded } from '../../../hsm-client/approval-needed.ts';
 import { describeCluster, listClusters } from '../../../hsm-client/cluster.ts';
 import { createPrivateFolder } from '../../../installation/user-state.ts';
@@ -30,8 +32,7 @@ import {
   restoreCluster,
 } from '../../key-store/restore.ts';
 import { hasSecretsOf } from '../../key-store/secrets.ts';
-import { isSameMachine } from '../../../enrollment/tenant-host.ts';
-import type { AddOptions, RecoveryOptions } from './options.ts';
+import type { RecoveryOptions } from './options.ts';
 
 export type MachineRestoreOptions = AddOptions & RecoveryOptions & Required<Pick<RecoveryOptions, 'restore'>>;
 

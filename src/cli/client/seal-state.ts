@@ -1,0 +1,38 @@
+/** Reads the state of a running machine's seal, and derives advice for the operator from it. */
+
+import type { SealState } from '../../keys/seal/state.ts';
+import { callOperator } from './operator-client.ts';
+
+export const describeSeal = (data: string): Promise<SealState> => callOperator(data, 'DescribeSeal', {});
+
+/** Returns the actions that the operator should take for this seal, one line for each. */
+export function sealAdvice({ Slots, RemovedSlots, Retired, Generation, Next }: SealState): readonly string[] {
+  const [only] = Slots.length === 1 ? Slots : [];
+  return [
+    ...(Next === undefined ? [] : nextSteps(Next, Generation)),
+    ...Slots.flatMap(({ Id, Proved, Threshold, Problem }) => [
+      ...(Proved
+        ? []
+        : [`${Id} has not been verified: ${Threshold} of its share holders must run lockholm seal unseal`]),
+      ...(Problem === undefined ? [] : [`${Id} does not open: ${Problem}`]),
+    ]),
+    ...(only?.Kind === 'command' || only?.Kind === 'pkcs11'
+      ? [`if ${only.Id} stops working, all data is lost: lockholm seal add quorum`]
+      : []),
+    ...RemovedSlots.filter((slot) => slot.Generation === Generation).map(
+      ({ Id }) =>
+        `older copies of the seal can still be unsealed with the removed slot ${Id}: lockholm seal rotate`,
+    ),
+    ...Retired.map(
+      ({ Path }) => `${Path} opens earlier backups: move it off this machine, and destroy it after them`,
+    ),
+  ];
+}
+
+const nextSteps = ({ Path, Generation, Slots }: NonNullable<SealState['Next']>, inForce: number) => [
+  `${Path} is not in force yet: generation ${Generation}, slots ${Slots.map(({ Id }) => Id).join(', ')}`,
+  'copy it to where you keep the seal, before this node restarts or makes another change',
+  Generation > inForce
+    ? 'keep the present seal for earlier backups; stop all nodes, then start them with the new one, which rotates'
+    : 'then restart the nodes with it, one at a time',
+];

@@ -1,0 +1,69 @@
+/** The commands and advice for *promoting* a restored server, which puts it into production. */
+
+import { printable } from '../../base/text/printable.ts';
+import { restoreCommand } from '../../keys/hsm/client/address.ts';
+import type { PendingRestore } from '../../server/durability/backup/restore/pending-restore.ts';
+import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
+import { quoteForShell } from '../terminal/output.ts';
+
+/**
+ * Returns the shell commands that promote a restored server. If the server requires multi-party approval, the
+ * commands write a request and have the approvers (custodians) sign it.
+ *
+ * @param flags The flags that select the server, quoted for a shell, with a leading space.
+ * @param request The name of the request file, quoted for a shell.
+ */
+export function promotionCommands(
+  { newestPoint, custodians = [] }: PendingRestore,
+  flags: string,
+  request: string,
+): readonly string[] {
+  // `newestPoint` is null if the restore went back to an earlier recovery point, so the server is not up to
+  // date.
+  const promote = `lockholm backup promote${newestPoint === null ? '' : ' --up-to-date'}${flags}`;
+  // Sanitize the names, because they come from the backup and have not been authenticated yet.
+  const [first, ...others] = custodians.map((name) => quoteForShell(printable(name)));
+  if (first === undefined) return [promote];
+  const approve = `lockholm custodians approve ${request} --key SSH-KEY`;
+  return [
+    `${promote} --request ${request} --by ${first} --reason 'Restore from the backup'  # or by ${others.join(', ')}`,
+    `${approve}  # the requester, and each approver but the last`,
+    `${approve} --run${flags}  # the last approver`,
+  ];
+}
+
+/**
+ * Advice on how to check that nothing was revoked after the restored time, which `--up-to-date` asserts. A
+ * recent recovery point does not prove that, because a revocation does not wait for a repository that is slow
+ * or unavailable.
+ */
+export const UP_TO_DATE_ADVICE = [
+  'To check, search the old server’s log from that time on: it must not contain "acknowledged without a backup".',
+  'If it does, or if the log is incomplete, leave out --up-to-date: see docs/operations/backup-and-restore.md.',
+  'After an intrusion, never use --up-to-date, because stolen access keys would work again: see docs/operations/incident-response.md.',
+];
+
+/** The warning that a restore prints if its state is from before a reported theft. */
+export const PREDATES_THEFT =
+  'This state is from before a reported theft, so it has the stolen seal and access keys. The promotion records the theft again, and no account can be resumed until it is secured: see docs/operations/incident-response.md.';
+
+/**
+ * Returns the commands with which the owners of custom key stores unlock their restored HSMs. Lists only the
+ * HSM clusters on this machine that need a manual unlock.
+ */
+export function describeLockedKeyStores({
+  HsmClusters,
+  KeyStores,
+}: OperatorOutput<'GetStatus'>): readonly string[] {
+  const waiting = HsmClusters.filter(
+    ({ ClusterId, Elsewhere, Start }) =>
+      !Elsewhere && Start === 'manual' && KeyStores.some((store) => store.ClusterId === ClusterId),
+  );
+  if (waiting.length === 0) return [];
+  return [
+    'The owner of each key store opens its HSMs on this machine, and adds its --profile:',
+    ...waiting.map(
+      ({ ClusterId, AccountId, Region }) => `  ${restoreCommand(ClusterId, Region)}  # account ${AccountId}`,
+    ),
+  ];
+}
