@@ -194,8 +194,8 @@ const rules: readonly Rule[] = [
       'keys/hsm/protocol/error-details.ts',
       // Errors of AWS, of its SDK, and of other S3 stores.
       'client-tools/aws-report/collect/',
-      'cli/commands/migrate/objects/errors.ts',
-      'cli/commands/migrate/sides.ts',
+      'client-tools/copier/objects/errors.ts',
+      'client-tools/migration/sides.ts',
       // Errors of the PostgreSQL driver.
       'server/platform/database/postgres/failures.ts',
       // It removes a caller's ARN from a message, whatever the message says.

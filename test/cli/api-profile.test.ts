@@ -7,8 +7,8 @@ import { rootCertificates } from 'node:tls';
 import { noProfiles } from '../../src/base/aws/profiles/files.ts';
 import { resolveProfile } from '../../src/base/aws/profiles/resolve.ts';
 import { findServer, loadProfile, untrustedAdvice } from '../../src/cli/client/api-profile.ts';
-import { resolveSource } from '../../src/cli/commands/migrate/source-profile.ts';
-import { connectProfile } from '../../src/client-tools/aws-report/collect/profile.ts';
+import { resolveSource } from '../../src/client-tools/migration/source-profile.ts';
+import { connectProfile } from '../../src/client-tools/sdk/profile.ts';
 
 test('the advice for an unknown CA overwrites a file with one certificate, but never a trust store', async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-ca-'));

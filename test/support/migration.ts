@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import type { ListObjectVersionsOutput, S3 } from '@aws-sdk/client-s3';
 import * as model from '../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
-import type { CallLockholm, CopyJob, Endpoint, Problem } from '../../src/cli/commands/migrate/contract.ts';
+import type { CallLockholm, CopyJob, Endpoint, Problem } from '../../src/client-tools/copier/contract.ts';
 import type { Credentials } from '../system/clients/environment.ts';
 import type { Random } from './random.ts';
 

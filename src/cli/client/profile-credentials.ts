@@ -40,7 +40,7 @@ export function renewingCredentials(
  * must not receive a token of IAM Identity Center.
  */
 async function openAtAws(profile: ResolvedProfile, source: SdkSource): Promise<Session> {
-  const { connectProfile } = await import('../../client-tools/aws-report/collect/profile.ts');
+  const { connectProfile } = await import('../../client-tools/sdk/profile.ts');
   const atAws = await connectProfile({ ...profile, endpointOf: () => undefined }, undefined, askMfaCode);
   return atAws.openWithSdk(source).catch((error: unknown) => {
     throw new Failure(`The profile ${source.profile} gave no credentials: ${messageOf(error)}`);

@@ -1,7 +1,7 @@
 /** The wording of the plan and the result of `lockholm migrate`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Problems } from '../../../src/cli/commands/migrate/problems.ts';
+import { Problems } from '../../../src/client-tools/migration/problems.ts';
 import {
   type Outcome,
   planLines,

@@ -1,13 +1,13 @@
 /** What a migration reads: the listings of another store, and files that may hold KMS ciphertexts. */
-import type { FoundBlob } from '../../../src/cli/commands/migrate/ciphertexts/blob.ts';
-import { parseSdkMessage } from '../../../src/cli/commands/migrate/ciphertexts/encryption-sdk.ts';
-import { parseExampleFile } from '../../../src/cli/commands/migrate/ciphertexts/example-files.ts';
+import type { FoundBlob } from '../../../src/client-tools/migration/ciphertexts/blob.ts';
+import { parseSdkMessage } from '../../../src/client-tools/migration/ciphertexts/encryption-sdk.ts';
+import { parseExampleFile } from '../../../src/client-tools/migration/ciphertexts/example-files.ts';
 import {
   parseClientMetadata,
   parseInstructionFile,
-} from '../../../src/cli/commands/migrate/ciphertexts/s3-client.ts';
-import { parseSopsFile } from '../../../src/cli/commands/migrate/ciphertexts/sops.ts';
-import { parseVersionPage } from '../../../src/cli/commands/migrate/objects/page.ts';
+} from '../../../src/client-tools/migration/ciphertexts/s3-client.ts';
+import { parseSopsFile } from '../../../src/client-tools/migration/ciphertexts/sops.ts';
+import { parseVersionPage } from '../../../src/client-tools/copier/objects/page.ts';
 import { errorNamed, neverThrows, ofBytes, type Targets } from '../target.ts';
 
 const finder = (

@@ -13,7 +13,7 @@ import { STS } from '@aws-sdk/client-sts';
 import { messageOf } from '../../../src/base/errors.ts';
 import type { Outcome } from '../../../src/cli/commands/migrate/text.ts';
 import { askMfaCode } from '../../../src/cli/terminal/mfa-prompt.ts';
-import { openProfile } from '../../../src/client-tools/aws-report/collect/profile.ts';
+import { openProfile } from '../../../src/client-tools/sdk/profile.ts';
 import { errorName } from '../../../src/client-tools/aws-report/collect/recording.ts';
 import type { AwsReport } from '../../../src/client-tools/aws-report/evaluate/report.ts';
 import { readArguments } from '../../bootstrap/arguments.ts';

@@ -12,19 +12,19 @@ import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts'
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { ask } from '../../terminal/prompt.ts';
-import { Applier } from './apply.ts';
-import type { Totals } from './contract.ts';
-import { checkCutover, findMirrored, openResources, settleCutovers } from './cutover.ts';
-import { DataMover } from './data.ts';
-import { acceptanceOf, type Decision } from './decisions.ts';
-import { estimateFees } from './fees.ts';
-import { kinds } from './kinds.ts';
+import { Applier } from '../../../client-tools/migration/apply.ts';
+import type { Totals } from '../../../client-tools/copier/contract.ts';
+import { checkCutover, findMirrored, openResources, settleCutovers } from '../../../client-tools/migration/cutover.ts';
+import { DataMover } from '../../../client-tools/migration/data.ts';
+import { acceptanceOf, type Decision } from '../../../client-tools/migration/decisions.ts';
+import { estimateFees } from '../../../client-tools/migration/fees.ts';
+import { kinds } from '../../../client-tools/migration/kinds.ts';
 import type { MigrateOptions } from './options.ts';
-import { makePlan, type Plan } from './plan.ts';
-import { Problems } from './problems.ts';
-import { Records } from './records.ts';
-import { Selection } from './selection.ts';
-import { openSides, type Sides } from './sides.ts';
+import { makePlan, type Plan } from '../../../client-tools/migration/plan.ts';
+import { Problems } from '../../../client-tools/migration/problems.ts';
+import { Records } from '../../../client-tools/migration/records.ts';
+import { Selection } from '../../../client-tools/migration/selection.ts';
+import { openSides, type Sides } from '../../../client-tools/migration/sides.ts';
 import {
   decisionLines,
   type Outcome,

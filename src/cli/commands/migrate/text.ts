@@ -7,9 +7,9 @@
 import { backupBytesOf } from '../../../base/aws/bulk-work.ts';
 import { printable, unpadded } from '../../../base/text/printable.ts';
 import { readableSize } from '../../terminal/progress.ts';
-import type { Totals } from './contract.ts';
-import type { Decision } from './decisions.ts';
-import type { ProblemGroup } from './problems.ts';
+import type { Totals } from '../../../client-tools/copier/contract.ts';
+import type { Decision } from '../../../client-tools/migration/decisions.ts';
+import type { ProblemGroup } from '../../../client-tools/migration/problems.ts';
 
 export interface PlanSummary {
   /** The number of things that this run writes, by their kind in the plural, such as `users`. */

@@ -10,7 +10,7 @@ import { isUntrusted } from '../../../base/net/connection-error.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { isObject } from '../../../base/text/json.ts';
 import { clients, commands, serviceIdOf } from './commands.ts';
-import { type AskCode, type AwsProfile, openProfile, SESSION_NAME, sessionOf } from './profile.ts';
+import { type AskCode, type AwsProfile, openProfile, SESSION_NAME, sessionOf } from '../../sdk/profile.ts';
 import { type AwsAccount, type AwsRequest, errorName, isNetworkError, type SendToAws } from './recording.ts';
 
 export interface SignIn {

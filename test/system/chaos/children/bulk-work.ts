@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { copyBucket } from '../../../../src/cli/commands/migrate/objects/copy.ts';
+import { copyBucket } from '../../../../src/client-tools/copier/objects/copy.ts';
 import { initRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
 import { restoreBackup } from '../../../../src/server/durability/backup/restore/restore.ts';
 import type { Status } from '../../../../src/server/operator/operations/get-status.ts';

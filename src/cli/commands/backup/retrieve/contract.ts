@@ -1,6 +1,6 @@
 /** The types that the parts of `lockholm backup retrieve` share. */
 import type { RetrievalCopy, RetrievalOptions } from '../../../../server/processes/drill/contract.ts';
-import type { OpenJob } from '../../migrate/objects/connection.ts';
+import type { OpenJob } from '../../../../client-tools/copier/objects/connection.ts';
 
 export type ObjectSelection = Pick<RetrievalOptions, 'bucket' | 'path'>;
 

@@ -28,16 +28,16 @@ import { EXIT_INCOMPLETE, Failure } from '../../../terminal/failure.ts';
 import { printJson, printLines, printNotice } from '../../../terminal/output.ts';
 import { recordChange } from '../../../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../../../terminal/progress.ts';
-import type { CopyJob } from '../../migrate/contract.ts';
-import { withConnections } from '../../migrate/objects/connection.ts';
-import { Problems } from '../../migrate/problems.ts';
-import { type Destination as LiveServer, openDestination } from '../../migrate/sides.ts';
+import type { CopyJob } from '../../../../client-tools/copier/contract.ts';
+import { withConnections } from '../../../../client-tools/copier/objects/connection.ts';
+import { Problems } from '../../../../client-tools/migration/problems.ts';
+import { type Destination as LiveServer, openDestination } from '../../../../client-tools/migration/sides.ts';
 import { problemLines } from '../../migrate/text.ts';
 import type { ObjectSelection, OpenRetrieval } from './contract.ts';
-import { copySelection } from './copy.ts';
-import { checkExpiry, createBucket, finishBucket, readRules } from './destination.ts';
+import { copySelection } from '../../../../client-tools/copier/retrieval/copy.ts';
+import { checkExpiry, createBucket, finishBucket, readRules } from '../../../../client-tools/copier/retrieval/bucket.ts';
 import type { RetrieveOptions } from './options.ts';
-import { withRetrievalAdvice } from './problems.ts';
+import { withRetrievalAdvice } from '../../../../client-tools/copier/retrieval/problems.ts';
 
 /** The result, as `--json` prints it. */
 interface Retrieved {

@@ -30,7 +30,7 @@ import { levelStyles } from '../../../../custody/levels.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { printJson, printLines, printNotice } from '../../../terminal/output.ts';
 import type { AwsOptions } from './options.ts';
-import { awsSummary } from './summary.ts';
+import { awsSummary } from '../../../../client-tools/aws-report/render/summary.ts';
 
 /** The line width if the output is not a terminal. */
 const PIPE_WIDTH = 100;
@@ -88,7 +88,7 @@ async function examine(options: AwsOptions): Promise<{ recording: Recording; rep
   const { recording, surveys } =
     options.demo || options.from
       ? await replay(options.from ? await readRecording(options.from) : demoRecording())
-      : await (await import('./live.ts')).examineLive(options, reading);
+      : await (await import('../../../../client-tools/aws-report/collect/live.ts')).examineLive(options, reading);
   return { recording, report: buildAwsReport(recording.head, surveys, { selection, baseline }) };
 }
 

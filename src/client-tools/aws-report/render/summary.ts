@@ -1,0 +1,141 @@
+/** The summary of the report on AWS accounts, for the terminal. It shows one example of each finding. */
+
+import { findingKinds, findingRows } from '../evaluate/findings.ts';
+import type { AwsReport } from '../evaluate/report.ts';
+import {
+  changesTitle,
+  changeText,
+  costText,
+  groupMoves,
+  migrationText,
+  unmovedTexts,
+} from './plan.ts';
+import {
+  answerReason,
+  answerText,
+  count,
+  findingText,
+  groupGaps,
+  nextStep,
+  notAwsNotes,
+  QUESTION,
+  scopeText,
+  selectionNotes,
+  some,
+} from './text.ts';
+import { type Level, levels } from '../../../custody/levels.ts';
+import { paragraph, wrapText } from '../../../cli/terminal/text-layout.ts';
+
+const MOST_CHANGES = 3;
+const MOST_NAMES = 3;
+const NARROWEST = 80;
+const WIDEST = 120;
+
+/** Returns the lines of the summary. `page` is the file to which the whole report was written. */
+export function awsSummary(report: AwsReport, columns: number, page?: string): readonly string[] {
+  const width = Math.min(Math.max(columns, NARROWEST), WIDEST);
+  const block = (...texts: readonly string[]) => [...texts.flatMap((text) => paragraph(text, width)), ''];
+  const list = (title: string, items: readonly string[]) => [
+    title,
+    ...items.flatMap((item) => wrapText(`- ${item}`, width)),
+    '',
+  ];
+  const { baseline } = report;
+  // When comparing with an earlier report (the baseline), show the changes instead of the recommendations.
+  const recommended = baseline ? [] : recommendations(report);
+  return [
+    ...block(...notAwsNotes(report), scopeText(report), ...selectionNotes(report)),
+    ...block(QUESTION, `${answerText(report)}. ${answerReason(report)}`),
+    ...(report.resources.length > 0 ? block(statedText(report)) : []),
+    ...list('Findings', findingTexts(report)),
+    ...(baseline
+      ? list(`${changesTitle(baseline)}.`, baseline.changes.slice(0, MOST_CHANGES).map(changeText))
+      : []),
+    ...(recommended.length > 0 ? list('Recommendations', recommended) : []),
+    ...block(`Next: ${nextStep(report)}`),
+    ...block(gapsText(report)),
+    ...paragraph(
+      `For all steps, the evidence and what was not examined, ${page ? `open ${page}` : 'add --html FILE'}.`,
+      width,
+    ),
+  ];
+}
+
+const statedAccess: Readonly<Record<Exclude<Level, 'not-known'>, string>> = {
+  permanently: 'permanent access',
+  'until-revoked': 'revocable access',
+
+  'only-through': 'access only through you',
+  no: 'no access',
+};
+
+/**
+ * Returns a sentence that counts the resources by AWS's level of access, assuming that AWS's statements about
+ * its own staff are true.
+ */
+function statedText({ resources }: AwsReport): string {
+  const at = (level: Level) => resources.filter(({ ifStatementsHold }) => ifStatementsHold === level).length;
+  const known = levels.flatMap((level) =>
+    level === 'not-known' || at(level) === 0
+      ? []
+      : `${statedAccess[level]} to ${count(at(level), 'resource')}`,
+  );
+  const unknown =
+    at('not-known') > 0 ? [`the answer is not known for ${count(at('not-known'), 'resource')}`] : [];
+  const access = known.length > 0 ? [`AWS has ${new Intl.ListFormat('en').format(known)}`] : [];
+  return (
+    'AWS says that its staff have no access to KMS, Lambda, EKS or Nitro. If you accept that, and AWS does not ' +
+    `change its software, ${[...access, ...unknown].join('; ')}.`
+  );
+}
+
+/** Returns the recommendations, with the step for the most important group of resources. */
+function recommendations(report: AwsReport): readonly string[] {
+  const { plan } = report;
+  const first = groupMoves(plan)
+    .slice(0, 1)
+    .flatMap(({ kind, moves, step }) => {
+      const names = moves.map(({ name }) => name);
+      return [
+        costText(plan),
+        `Start with ${count(moves.length, kind)} (${some(names, MOST_NAMES)}). ${step}`,
+      ];
+    });
+  return [migrationText(report) ?? [], first, unmovedTexts(plan)].flat();
+}
+
+/**
+ * Returns a text for each kind of finding that occurs, the most important first, and then lists the kinds
+ * that do not occur.
+ */
+function findingTexts({ findings, mayHide }: AwsReport): readonly string[] {
+  const byKind = Map.groupBy(findings, ({ kind }) => kind);
+  const texts = [...byKind].map(
+    ([kind, all]) =>
+      `${findingRows[kind].title} (${all.length})${all.length > 1 ? ', for example' : ''}: ${all.slice(0, 1).map((first) => findingText(first, 1))}`,
+  );
+  for (const [words, isHidden] of [
+    ['None found', false],
+    ['None found, but not everything could be examined', true],
+  ] as const) {
+    const kinds = findingKinds.filter((kind) => !byKind.has(kind) && mayHide.includes(kind) === isHidden);
+    if (kinds.length > 0)
+      texts.push(
+        `${words}: ${kinds.map((kind) => findingRows[kind].title.replace(/^./, (first) => first.toLowerCase())).join('; ')}.`,
+      );
+  }
+  return texts;
+}
+
+/**
+ * Describes what could not be examined. It counts causes, because one missing permission can affect many
+ * resources.
+ */
+function gapsText({ gaps }: AwsReport): string {
+  const causes = groupGaps(gaps);
+  const [reason, affected] = causes[0] ?? [];
+  if (affected === undefined)
+    return 'Not examined: individual objects, other services, and some forms of sharing.';
+  const regions = some([...new Set(affected.map(({ region }) => region))], 2);
+  return `This report is incomplete. It has ${count(causes.length, 'gap')}${causes.length > 1 ? ', for example' : ','} in ${regions}: ${reason}.`;
+}

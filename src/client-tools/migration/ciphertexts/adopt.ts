@@ -1,0 +1,173 @@
+/**
+ * Adopts one KMS ciphertext blob, so that a ciphertext from the source of a migration also decrypts at the
+ * destination. The blob is decrypted at the source, and its plaintext is encrypted at the destination under
+ * the migrated key and the same encryption context. The server stores the new ciphertext as the replacement
+ * for the old ciphertext.
+ *
+ * The blob comes from a file that an attacker may have written, and is decrypted with the migrating user's
+ * permissions. So the file does not choose the new key: that is the migrated copy of the key in the source's
+ * Decrypt response. The encryption context is the one with which decryption succeeded. The adopted blob is
+ * then readable by the same principals as at the source.
+ *
+ * Another user may have adopted the blob first, under a key which that user controls. So an existing adoption
+ * is accepted only if its key is the key that the file names, or that the source's response names.
+ */
+import { hash, timingSafeEqual } from 'node:crypto';
+import { DecryptCommand, EncryptCommand, type KMSClient, KMSServiceException } from '@aws-sdk/client-kms';
+import type { EncryptionContext } from '../../../base/aws/encryption-context.ts';
+import { messageOf } from '../../../base/errors.ts';
+import { ApiFailure } from '../../../cli/client/api-client.ts';
+import { Failure } from '../../../cli/terminal/failure.ts';
+import type { AdoptJob } from '../../copier/contract.ts';
+import { isOutage } from '../../sdk/errors.ts';
+import { fromApiFailure, throwIfFatal } from '../../copier/objects/errors.ts';
+import type { FoundBlob } from './blob.ts';
+import * as problems from './problems.ts';
+import { CONTENT_ALGORITHM } from './s3-client.ts';
+
+const INVALID = 'InvalidCiphertextException';
+const LOGIN_CODES = ['ExpiredTokenException', 'UnrecognizedClientException', 'InvalidClientTokenId'];
+
+/** A decrypted blob. */
+interface Opened {
+  readonly keyArn: string;
+  readonly context: EncryptionContext;
+  readonly plaintext: Uint8Array;
+}
+
+/**
+ * Adopts a blob unless it already decrypts at the destination.
+ * @returns The destination key's ARN if this call adopted the blob, undefined if there was nothing to do, or
+ *   the problem that prevented the adoption.
+ * @throws Failure if the source or the destination cannot be used at all.
+ */
+export async function adoptBlob(
+  job: AdoptJob,
+  blob: FoundBlob,
+): Promise<string | problems.Outcome | undefined> {
+  // The key's ARN, if the file has one.
+  const named = blob.keyName?.startsWith('arn:') && blob.keyName.includes(':key/') ? blob.keyName : undefined;
+  const adoptedUnder = await findAdoptedKey(job, blob).catch((error: unknown) =>
+    problems.notAdopted(refusalOf('destination', error)),
+  );
+  if (typeof adoptedUnder === 'object') return adoptedUnder;
+  if (named !== undefined && idOf(named) === adoptedUnder) return undefined;
+  if (named !== undefined && job.keyFor(named) === undefined) return problems.otherKey;
+  if (Object.keys(blob.context ?? {}).some(isReserved)) return problems.serviceContext;
+  const regions = job.regions.filter((region) => named === undefined || region === regionOf(named));
+  if (regions.length === 0) return problems.otherKey;
+  const contexts = blob.context === undefined ? [{}, ...job.contexts] : [blob.context];
+  const opened = await decrypt(
+    'source',
+    regions.map((region) => job.sourceKms(region)),
+    blob,
+    contexts,
+  );
+  if (typeof opened === 'string') {
+    if (adoptedUnder !== undefined) return problems.notDecrypted(opened);
+    // The source cannot decrypt the blob, so try the destination. An application that has already switched
+    // writes blobs that only the destination can decrypt, and those need no adoption.
+    const native = await decrypt(
+      'destination',
+      regions.map((region) => job.kms(region)),
+      blob,
+      contexts,
+    );
+    if (typeof native === 'string') return problems.notDecrypted(opened);
+    native.plaintext.fill(0);
+    return undefined;
+  }
+  try {
+    if (adoptedUnder !== undefined)
+      return adoptedUnder === idOf(opened.keyArn) ? undefined : problems.otherMeaning;
+    const keyArn = job.keyFor(opened.keyArn);
+    return keyArn === undefined ? problems.otherKey : await store(job, blob, { ...opened, keyArn });
+  } catch (error) {
+    return problems.notAdopted(refusalOf('destination', error));
+  } finally {
+    opened.plaintext.fill(0);
+  }
+}
+
+/**
+ * Whether a name in an encryption context marks the data key of an AWS service, which no application
+ * decrypts.
+ */
+const isReserved = (name: string): boolean =>
+  name.toLowerCase().startsWith('aws:') && name !== CONTENT_ALGORITHM;
+
+const regionOf = (arn: string): string => arn.split(':')[3] ?? '';
+
+/** Returns the key id in an ARN. A key keeps its id in a migration, and its replicas share that id. */
+const idOf = (arn: string): string => arn.slice(arn.lastIndexOf('/') + 1);
+
+/** Returns the id of the key under which the blob is adopted, or undefined if it is not adopted. */
+async function findAdoptedKey(job: AdoptJob, { ciphertext }: FoundBlob): Promise<string | undefined> {
+  const { Adopted } = await job.lockholm('ListAdoptedCiphertexts', { Hashes: [hash('sha256', ciphertext)] });
+  return Adopted[0]?.KeyId;
+}
+
+/**
+ * Tries to decrypt the blob with each client and context. If all fail, returns the most specific error code.
+ */
+async function decrypt(
+  side: string,
+  clients: readonly KMSClient[],
+  { ciphertext }: FoundBlob,
+  contexts: readonly EncryptionContext[],
+): Promise<Opened | string> {
+  const codes = new Set<string>();
+  for (const client of clients)
+    for (const context of contexts) {
+      try {
+        const request = { CiphertextBlob: ciphertext, EncryptionContext: context };
+        const { KeyId, Plaintext } = await client.send(new DecryptCommand(request));
+        if (KeyId !== undefined && Plaintext !== undefined)
+          return { keyArn: KeyId, context, plaintext: Plaintext };
+      } catch (error) {
+        codes.add(refusalOf(side, error));
+      }
+    }
+  // Prefer other codes to these two. A wrong encryption context gives the first, and a Region that lacks the
+  // key gives the second.
+  const vague = [INVALID, 'AccessDeniedException'];
+  return [...codes].find((code) => !vague.includes(code)) ?? vague.find((code) => codes.has(code)) ?? INVALID;
+}
+
+async function store(job: AdoptJob, blob: FoundBlob, { keyArn, context, plaintext }: Opened) {
+  const kms = job.kms(regionOf(keyArn));
+  const request = { KeyId: keyArn, Plaintext: plaintext, EncryptionContext: context };
+  const { CiphertextBlob = new Uint8Array() } = await kms.send(new EncryptCommand(request));
+  try {
+    await job.lockholm('AdoptCiphertext', { SourceCiphertextBlob: blob.ciphertext, CiphertextBlob });
+    return keyArn;
+  } catch (error) {
+    if (!(error instanceof ApiFailure && error.code === 'AlreadyExistsException')) throw error;
+  }
+  // Another run adopted the blob first. Encryption is randomized, so compare the keys and the plaintexts.
+  const adoptedUnder = await findAdoptedKey(job, blob);
+  if (adoptedUnder !== undefined && adoptedUnder !== idOf(keyArn)) return problems.otherMeaning;
+  const stored = await decrypt('destination', [kms], blob, [context]);
+  if (typeof stored === 'string') return stored === INVALID ? problems.otherMeaning : undefined;
+  const isSame = stored.plaintext.length === plaintext.length && timingSafeEqual(stored.plaintext, plaintext);
+  stored.plaintext.fill(0);
+  return isSame ? undefined : problems.otherMeaning;
+}
+
+/**
+ * Returns the error code of a refused call. Throws Failure if the error ends the run: there was no response,
+ * the credentials are invalid, or the disk is full.
+ */
+function refusalOf(side: string, error: unknown): string {
+  if (error instanceof ApiFailure) throwIfFatal(fromApiFailure(error));
+  const code = error instanceof ApiFailure ? error.code : error instanceof KMSServiceException && error.name;
+  if (code === false || isOutage(error))
+    throw error instanceof Failure
+      ? error
+      : new Failure(`A call to the ${side}'s KMS failed: ${messageOf(error)}`);
+  if (LOGIN_CODES.includes(code))
+    throw new Failure(
+      `The login for the ${side} is not valid any more (${code}). Renew it, and run the command again.`,
+    );
+  return /^\w{1,64}$/.test(code) ? code : 'Unknown';
+}

@@ -1,0 +1,308 @@
+/**
+ * Runs the data stages of a migration: it counts, copies and compares the objects of the selected buckets,
+ * and adopts the source's KMS ciphertexts so that they decrypt at the destination.
+ *
+ * Until its *cutover*, a bucket is a mirror of the source that applications cannot use. A *decision* is a
+ * question that the user must accept explicitly, by its ID. *Records* are the migration's state, which the
+ * destination stores. The *details* of a version are its tags, locks and ACL.
+ */
+
+import { closeSync, openSync, writeFileSync } from 'node:fs';
+import { announcePause } from '../../cli/terminal/backup-pause.ts';
+import { progressLine, readableSize } from '../../cli/terminal/progress.ts';
+import { Adopter } from './ciphertexts/adopter.ts';
+import type { CopyJob, Report, Totals } from '../copier/contract.ts';
+import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
+import { findSourceKey } from './desired-state.ts';
+import { type Item, lastPartOf, ofKind } from './items.ts';
+import { checkAfterCutover } from '../copier/objects/after-cutover.ts';
+import { compareBucket } from '../copier/objects/compare.ts';
+import { copyBucket } from '../copier/objects/copy.ts';
+import { type Survey, surveyBucket } from '../copier/objects/survey.ts';
+import type { MigrateOptions } from '../../cli/commands/migrate/options.ts';
+import type { Plan } from './plan.ts';
+import { problemOf } from './problems.ts';
+import type { Sides } from './sides.ts';
+
+const noTotals = (): Totals => ({ versions: 0, markers: 0, bytes: 0, archived: 0 });
+
+function addTotals(sum: Totals, more: Totals): void {
+  for (const name of ['versions', 'markers', 'bytes', 'archived'] as const) sum[name] += more[name];
+}
+
+/**
+ * Returns the decision whether to skip a bucket's archived noncurrent versions. Its id depends only on the
+ * bucket, because lifecycle rules archive more versions between two runs.
+ */
+const skipDecisionOf = ({ arn }: Item): Decision =>
+  newDecision(
+    `${arn}#archived`,
+    'It has noncurrent versions in GLACIER or DEEP_ARCHIVE. Until you restore them, the newer versions of their objects ' +
+      'are not copied. If you accept, this run and later runs skip all such versions of this bucket, restored or not. ' +
+      'A skipped version cannot be added later, and is lost when you delete the source.',
+    undefined,
+    false,
+  );
+
+/** Returns how many copies a run may delete without a decision. */
+const routineDeletions = ({ copies }: Survey): number => Math.floor(copies / 2);
+
+/**
+ * Returns the decision whether to mirror a large deletion. Its id depends on the number of deletions, so an
+ * answer does not cover a later, larger loss.
+ */
+const deletionDecisionOf = ({ arn }: Item, { copies, toDelete }: Survey): Decision =>
+  newDecision(
+    `${arn}#deletions`,
+    `The source no longer lists ${toDelete} of the versions and delete markers that were copied. That is most of the ` +
+      'bucket. If you accept, they are permanently deleted here.',
+    { toDelete, isAll: toDelete === copies },
+    false,
+  );
+
+/** Returns the name prefix of the records that list the KMS keys used by a bucket's copied objects. */
+export const keyUsesOf = (bucketArn: string): string => `uses ${bucketArn} `;
+
+/** Returns the name of the record that stores when the last full comparison of a bucket's details began. */
+export const comparisonOf = (bucketArn: string): string => `${bucketArn}#compared`;
+
+/** Moves the objects and ciphertexts of one run, and keeps the run's totals. Call `survey` before `copy`. */
+export class DataMover {
+  /** The buckets that are mirrored. */
+  readonly buckets: readonly Item[];
+  /**
+   * The selected buckets that an earlier run has cut over, without those that were deleted at the
+   * destination.
+   */
+  readonly cutOver: readonly Item[];
+  /** The numbers of versions and delete markers that the plan deletes, by the ARN of their bucket. */
+  readonly toDelete = new Map<string, number>();
+  /** The number of copies that this run has deleted. */
+  deleted = 0;
+  /** The number of updates to the tags and locks of earlier copies. */
+  updated = 0;
+  readonly copied = noTotals();
+  /** The decisions that the survey has found. */
+  readonly decisions: Decision[] = [];
+  /** The ids of the decisions that the user has accepted in this run. */
+  readonly #accepted: Set<string>;
+  /** The accounts of `--keep-account`, whose keys have the same ARNs at the destination. */
+  readonly #keptAccounts: readonly string[];
+  readonly #sides: Sides;
+  readonly #plan: Plan;
+  readonly #report: Report;
+  readonly #options: MigrateOptions;
+  readonly #surveys = new Map<Item, Survey>();
+  /** The destination ARNs of the migrated keys, by source ARN. */
+  readonly #keys: Map<string, string>;
+  readonly #adopter: Adopter;
+
+  constructor(sides: Sides, plan: Plan, options: MigrateOptions, report: Report) {
+    const { context, accept, keepAccount = [] } = options;
+    const coming = plan.steps.filter(
+      ({ item, verdict }) => item.value !== undefined && verdict !== 'removed-here',
+    );
+    const keys = coming.filter(({ item }) => item.kind === 'key');
+    const buckets = coming.flatMap(({ item }) => (item.kind === 'bucket' ? item : []));
+    this.buckets = buckets.filter(({ arn }) => !plan.phases.cutOver.has(arn));
+    this.cutOver = buckets.filter(({ arn }) => plan.phases.cutOver.has(arn));
+    this.#accepted = new Set(accept);
+    this.#keptAccounts = keepAccount.filter((account) => account !== sides.from.identity?.account);
+    this.#sides = sides;
+    this.#plan = plan;
+    this.#report = report;
+    this.#options = options;
+    this.#keys = new Map(keys.map(({ sourceName, item }) => [sourceName, item.arn]));
+    this.#adopter = new Adopter({
+      sourceKms: sides.from.kms,
+      kms: sides.to.kms,
+      regions: [...new Set(keys.flatMap(({ item }) => item.region ?? []))],
+      keyFor: (arn) => this.#keys.get(arn),
+      contexts: context === undefined ? [] : [context],
+      lockholm: sides.to.lockholm,
+      report,
+    });
+  }
+
+  /** The number of KMS ciphertexts that were adopted, by the ARN of their key. */
+  get adopted(): ReadonlyMap<string, number> {
+    return this.#adopter.counts;
+  }
+
+  /**
+   * Forgets the keys that could not be created, or closed to applications, so that nothing is encrypted under
+   * them.
+   */
+  dropKeys(isMissing: (arn: string) => boolean): void {
+    for (const [sourceArn, arn] of this.#keys) if (isMissing(arn)) this.#keys.delete(sourceArn);
+  }
+
+  /** Counts what is still to be copied or deleted. */
+  async survey(): Promise<Totals> {
+    const totals = noTotals();
+    const progress = progressLine();
+    for (const bucket of this.buckets) {
+      progress.show(`Listing ${lastPartOf(bucket.arn)}`);
+      const survey = await surveyBucket(this.#job(bucket)).finally(progress.end);
+      this.#surveys.set(bucket, survey);
+      addTotals(totals, survey.toCopy);
+      if (survey.canSkip) this.decisions.push(skipDecisionOf(bucket));
+      if (survey.toDelete > 0) this.toDelete.set(bucket.arn, survey.toDelete);
+      if (survey.toDelete > routineDeletions(survey)) this.decisions.push(deletionDecisionOf(bucket, survey));
+    }
+    return totals;
+  }
+
+  /** Accepts all of this mover's decisions, except those that are still unanswered (`open`). */
+  acceptAllBut(open: readonly Decision[]): void {
+    for (const decision of this.decisions) if (!open.includes(decision)) this.#accepted.add(decision.id);
+  }
+
+  /**
+   * Returns how many copies this run may delete. The limit also applies to deletions that the source makes
+   * after the survey.
+   */
+  #maxDeletions(bucket: Item): number {
+    const survey = this.#surveys.get(bucket);
+    if (survey === undefined) return 0;
+    const routine = routineDeletions(survey);
+    if (survey.toDelete <= routine) return routine;
+    return this.#accepted.has(deletionDecisionOf(bucket, survey).id) ? survey.toDelete : 0;
+  }
+
+  /**
+   * Returns which details of earlier copies to compare. `--compare-details` selects all. A cutover always
+   * compares locks, and also tags if a lifecycle rule or a policy depends on them.
+   */
+  #detailsOf({ arn }: Item): NonNullable<CopyJob['details']> {
+    const { cutover = false, compareDetails = false } = this.#options;
+    if (compareDetails || !cutover)
+      return { tags: compareDetails, locks: compareDetails, acls: compareDetails };
+    const items = this.#plan.steps.map(({ item }) => item);
+    const hasTagRule = ofKind(items, 'lifecycle')
+      .flatMap((item) => (item.arn === arn ? (item.value ?? []) : []))
+      .some(({ Filter }) => Filter?.Tag ?? Filter?.And?.Tags?.length);
+    const hasTagCondition = [...items, ...this.#plan.here.items.values()]
+      .filter((item) => item.kind !== 'bucket-policy' || item.arn === arn)
+      .some(({ value }) => JSON.stringify(value)?.toLowerCase().includes('s3:existingobjecttag'));
+    return { tags: hasTagRule || hasTagCondition, locks: true, acls: false };
+  }
+
+  /** Mirrors a bucket. `planned` is the result of the survey. */
+  async copy(bucket: Item, planned: Totals): Promise<void> {
+    const began = new Date().toISOString();
+    // Record the decision, or a later run would treat the skipped versions as missing.
+    const skip = skipDecisionOf(bucket);
+    if (this.#accepted.has(skip.id)) await this.#plan.records.put(acceptanceOf(skip), true);
+    const progress = progressLine();
+    let { bytes } = this.copied;
+    let count = this.copied.versions + this.copied.markers;
+    let isComplete = true;
+    const totals = await copyBucket({
+      ...this.#job(bucket),
+      maxDeletions: this.#maxDeletions(bucket),
+      details: this.#detailsOf(bucket),
+      onUpdated: () => this.updated++,
+      report: (problem) => {
+        isComplete &&= !problem.isIncomplete;
+        this.#report(problem);
+      },
+      onCopied(version) {
+        bytes += version.bytes;
+        count++;
+        const sizes = `${readableSize(bytes)} of ${readableSize(planned.bytes)}`;
+        progress.show(
+          `Copying ${lastPartOf(bucket.arn)}: ${count} of ${planned.versions + planned.markers} versions, ${sizes}`,
+        );
+      },
+    }).finally(progress.end);
+    addTotals(this.copied, totals);
+    this.deleted += totals.deleted;
+    if (isComplete && this.#options.compareDetails)
+      await this.#plan.records.put(comparisonOf(bucket.arn), began);
+  }
+
+  async adopt({ scan = [], stdin }: MigrateOptions): Promise<void> {
+    for (const folder of scan) await this.#adopter.scanFolder(folder);
+    if (stdin) await this.#adopter.readLines(process.stdin);
+  }
+
+  /**
+   * Compares the buckets' versions, and writes their old and new ids to the file of `--version-ids`. The
+   * buckets that are already cut over are compared only with `--cutover` or `--compare-details`, because they
+   * are expected to diverge once they are in use. Their problems go to `reportLater`.
+   */
+  async compare(buckets: readonly Item[], reportLater: Report): Promise<void> {
+    const { versionIds: file, cutover, compareDetails } = this.#options;
+    const table = file === undefined ? undefined : openSync(file, 'w', 0o600);
+    const progress = progressLine();
+    const addRow = (...cells: readonly string[]) => {
+      if (table !== undefined)
+        writeFileSync(table, `${cells.map((cell) => `"${cell.replaceAll('"', '""')}"`)}\n`);
+    };
+    try {
+      addRow('bucket', 'key', 'old', 'new');
+      // Compare the mirrored buckets last, so that their comparison is as recent as possible at the cutover.
+      for (const bucket of [...this.cutOver, ...buckets]) {
+        const name = lastPartOf(bucket.arn);
+        progress.show(`Comparing ${name}`);
+        const job = this.#job(bucket);
+        const onPair = file === undefined ? undefined : (...ids: readonly string[]) => addRow(name, ...ids);
+        if (buckets.includes(bucket)) await compareBucket(job, onPair);
+        else {
+          const comparison = (cutover || compareDetails) && { details: this.#detailsOf(bucket) };
+          await checkAfterCutover({ ...job, ...comparison, report: reportLater }, onPair);
+        }
+      }
+    } finally {
+      progress.end();
+      if (table !== undefined) closeSync(table);
+    }
+  }
+
+  #job(bucket: Item): CopyJob {
+    const { arn, region = 'us-east-1' } = bucket;
+    const skip = skipDecisionOf(bucket);
+    const { from, to } = this.#sides;
+    const { records } = this.#plan;
+    const used = new Map<string, Promise<boolean>>();
+    const found = new Map<string, string | undefined>();
+    return {
+      from: { ...from.endpoint, region },
+      to: { ...to.endpoint, region },
+      bucket: lastPartOf(arn),
+      toBucket: lastPartOf(arn),
+      toAccount: to.identity.account,
+      isSharedBucket: records.get(arn)?.state === 'kept',
+      onKeyUsed: (key) =>
+        used.getOrInsertComputed(
+          keyUsesOf(arn) + key,
+          async (name) => records.has(name) || records.put(name, true),
+        ),
+      prefix: '',
+      source: from.name,
+      isSourceLockholm: from.isLockholm,
+      keyFor: (name) => {
+        // A source without an AWS identity, such as MinIO, has no KMS API through which to migrate its keys.
+        // Use the AWS managed key instead.
+        if (from.identity === undefined) {
+          this.#report(problemOf('store-key', name));
+          return 'aws/s3';
+        }
+        // A key of another account was migrated with that account, and has kept its ARN.
+        const [, , service, keyRegion, account = '', resource] = name.split(':');
+        if (service === 'kms' && this.#keptAccounts.includes(account))
+          return `arn:aws:kms:${keyRegion}:${account}:${resource}`;
+        const key = found.getOrInsertComputed(name, () => findSourceKey(name, region, this.#plan.source));
+        return key === 'aws/s3' ? key : this.#keys.get(key ?? '');
+      },
+      skipsArchived: this.#accepted.has(skip.id) || this.#plan.records.has(acceptanceOf(skip)),
+      ...(from.identity && { scanner: this.#adopter }),
+      lockholm: to.lockholm,
+      report: this.#report,
+      onCopied: () => {},
+      onPause: announcePause,
+      signal: new AbortController().signal,
+    };
+  }
+}
