@@ -3,10 +3,10 @@
  * copies and scans, and compares. The time is that of these steps, without the start of the process.
  */
 import assert from 'node:assert/strict';
-import { Adopter } from '../src/client-tools/migration/ciphertexts/adopter.ts';
 import { compareBucket } from '../src/client-tools/copier/objects/compare.ts';
 import { copyBucket } from '../src/client-tools/copier/objects/copy.ts';
 import { surveyBucket } from '../src/client-tools/copier/objects/survey.ts';
+import { Adopter } from '../src/client-tools/migration/ciphertexts/adopter.ts';
 import { copyJob, lockholmOf, type Store } from '../test/support/migration.ts';
 
 export interface CopierOrder {

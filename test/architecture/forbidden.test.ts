@@ -196,6 +196,7 @@ const rules: readonly Rule[] = [
       'client-tools/aws-report/collect/',
       'client-tools/copier/objects/errors.ts',
       'client-tools/migration/sides.ts',
+      'client-tools/sdk/error-name.ts',
       // Errors of the PostgreSQL driver.
       'server/platform/database/postgres/failures.ts',
       // It removes a caller's ARN from a message, whatever the message says.

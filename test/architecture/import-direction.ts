@@ -3,7 +3,7 @@
 import { posix } from 'node:path';
 import { services } from '../../src/server/services/index.ts';
 
-/** The seven folders of src/, each with the others that it may import. */
+/** The eight folders of src/, each with the others that it may import. */
 export const folders: Readonly<Record<string, readonly string[]>> = {
   base: [],
   keys: ['base'],
@@ -11,7 +11,8 @@ export const folders: Readonly<Record<string, readonly string[]>> = {
   verify: ['base'],
   custody: ['base', 'policy'],
   server: ['base', 'keys', 'policy', 'verify', 'custody'],
-  cli: ['base', 'keys', 'policy', 'verify', 'custody', 'server'],
+  'client-tools': ['base', 'policy', 'custody', 'server'],
+  cli: ['base', 'keys', 'policy', 'verify', 'custody', 'server', 'client-tools'],
 };
 
 /**

@@ -127,7 +127,7 @@ test('commands make unchecked calls only to draft a request, to run one, and to 
   );
 });
 
-test('src/ has the seven folders, each with a README, and one entry point', () => {
+test('src/ has the eight folders, each with a README, and one entry point', () => {
   const names = projectFiles()
     .filter((path) => path.startsWith('src/'))
     .map((path) => path.split('/')[1]);
@@ -163,6 +163,8 @@ test('an import against the layout is refused', () => {
     ['server/custody/ask/x.ts', 'server/custody/report/x.ts'],
     ['cli/client/x.ts', 'cli/commands/serve.ts'],
     ['cli/terminal/x.ts', 'cli/client/api-client.ts'],
+    ['server/operator/x.ts', 'client-tools/copier/contract.ts'],
+    ['client-tools/migration/x.ts', 'cli/terminal/output.ts'],
     ['cli/x.ts', 'base/ids.ts'],
     ['unknown/x.ts', 'base/ids.ts'],
     ['server/unknown/x.ts', 'base/ids.ts'],

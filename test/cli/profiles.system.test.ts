@@ -12,14 +12,10 @@ import { rootCertificates } from 'node:tls';
 import { promisify } from 'node:util';
 import { ProfileError } from '../../src/base/aws/profiles/errors.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
-import { resolveSource } from '../../src/client-tools/migration/source-profile.ts';
 import { Failure } from '../../src/cli/terminal/failure.ts';
 import { clients, serviceIdOf } from '../../src/client-tools/aws-report/collect/commands.ts';
-import {
-  type AwsProfile,
-  connectProfile,
-  openProfile,
-} from '../../src/client-tools/sdk/profile.ts';
+import { resolveSource } from '../../src/client-tools/migration/source-profile.ts';
+import { type AwsProfile, connectProfile, openProfile } from '../../src/client-tools/sdk/profile.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { aws } from '../system/clients/environment.ts';

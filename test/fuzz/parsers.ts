@@ -37,7 +37,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'base/crypto/pkcs11-uri.ts',
     'base/net/proxy.ts',
     'client-tools/aws-report/evaluate/report.ts',
-    'client-tools/aws-report/evaluate/selection.ts',
+    'client-tools/selectors.ts',
     'custody/facts-file.ts',
     'server/custody/evaluate/rate/fail-if.ts',
     'keys/seal/file/',

@@ -3,7 +3,8 @@ import { hash } from 'node:crypto';
 import type { ListObjectVersionsOutput, S3 } from '@aws-sdk/client-s3';
 import * as model from '../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
-import type { CallLockholm, CopyJob, Endpoint, Problem } from '../../src/client-tools/copier/contract.ts';
+import type { CallLockholm, CopyJob, Problem } from '../../src/client-tools/copier/contract.ts';
+import type { Endpoint } from '../../src/client-tools/sdk/clients.ts';
 import type { Credentials } from '../system/clients/environment.ts';
 import type { Random } from './random.ts';
 

@@ -4,6 +4,7 @@
  */
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import aws4 from 'aws4';
+import { ApiFailure } from '../../base/aws/api-failure.ts';
 import {
   type ApiKind,
   describesObject,
@@ -28,17 +29,7 @@ const IDLE_MS = 300_000;
 /** An unused connection is closed after five seconds, and does not keep the command running. */
 const POOL = { keepAlive: true, timeout: 5000 };
 
-/** A call that the server refused. */
-export class ApiFailure extends Failure {
-  /** AWS's error code, or the HTTP status if the response has none. */
-  readonly code: string;
-  readonly status: number;
-  constructor(status: number, code: string = String(status), message?: string) {
-    super(message ? `${code}: ${message}` : `The server answered ${code}.`);
-    this.code = code;
-    this.status = status;
-  }
-}
+export { ApiFailure };
 
 export interface S3Request {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';

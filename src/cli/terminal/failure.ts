@@ -3,22 +3,7 @@ import { getSystemErrorMessage, inspect } from 'node:util';
 import { messageOf } from '../../base/errors.ts';
 import { printableLines } from '../../base/text/printable.ts';
 
-export const EXIT_FAILURE = 1;
-export const EXIT_USAGE = 2;
-/** The command finished, but its result is incomplete, as when a backup or a migration lacks some objects. */
-export const EXIT_INCOMPLETE = 3;
-
-/**
- * An expected error of a command. Its message is shown to the user, and the process exits with `exitCode`.
- */
-export class Failure extends Error {
-  override readonly name = 'Failure';
-  readonly exitCode: number;
-  constructor(message: string, exitCode: number = EXIT_FAILURE, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.exitCode = exitCode;
-  }
-}
+export { EXIT_FAILURE, EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../base/failure.ts';
 
 /** Prints an error to standard error. `debug` (LOCKHOLM_DEBUG=1) adds its stack and causes. */
 export function report(error: unknown, debug: boolean): void {

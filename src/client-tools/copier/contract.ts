@@ -1,24 +1,7 @@
-/**
- * The interfaces between `lockholm migrate` and its two parts that handle data. `objects/` copies buckets.
- * `ciphertexts/` finds the source's KMS ciphertexts (blobs) and adopts them, so that they also decrypt at the
- * destination. Neither part prints results or reads a profile.
- */
-import type { KMSClient } from '@aws-sdk/client-kms';
+/** The job that a caller gives to the object copier, and the problems and totals that the copier reports. */
 import type * as model from '../../base/aws/shapes/lockholm.ts';
 import type { InputOf, NameIn, OutputOf } from '../../base/aws/shapes/operation-model.ts';
-
-/** How to reach the S3 API of the source or the destination. */
-export interface Endpoint {
-  /** If this is undefined, calls go to AWS's own endpoint for the Region. */
-  readonly url: URL | undefined;
-  /** If this is set, connections go to this Unix socket. */
-  readonly socketPath?: string;
-  readonly region: string;
-  /** The certificates to trust instead of the system's, in PEM. */
-  readonly ca: string | undefined;
-  /** Returns the credentials. Every request calls this, so it must cache. A rejection ends the run. */
-  credentials(): Promise<{ accessKeyId: string; secretAccessKey: string; sessionToken?: string | undefined }>;
-}
+import type { Endpoint } from '../sdk/clients.ts';
 
 /** Something that was not migrated, or that differs between the source and the destination. */
 export interface Problem {
@@ -58,7 +41,7 @@ export interface Scanner {
   scan(subject: string, head: Uint8Array, metadata: Readonly<Record<string, string>>): Promise<boolean>;
 }
 
-/** Calls Lockholm's own API at the destination, with retries. Rejects with ApiFailure after a refusal. */
+/** Calls Lockholm's own API. Rejects with ApiFailure after a refusal. */
 export type CallLockholm = <N extends NameIn<typeof model>>(
   name: N,
   input: InputOf<typeof model, N>,
@@ -108,6 +91,7 @@ export interface CopyJob {
   onUpdated?(): void;
   /** Called and awaited before a version is written under this customer managed key of the destination. */
   onKeyUsed?(keyArn: string): Promise<unknown>;
+  /** Calls the destination, with retries. */
   readonly lockholm: CallLockholm;
   readonly scanner?: Scanner;
   readonly report: Report;
@@ -119,18 +103,4 @@ export interface CopyJob {
    */
   onPause?(reason: string): void;
   readonly signal: AbortSignal;
-}
-
-/** The clients and parameters for adopting blobs. */
-export interface AdoptJob {
-  sourceKms(region: string): KMSClient;
-  kms(region: string): KMSClient;
-  /** The Regions of the selected keys. Each is tried for a blob that names no key. */
-  readonly regions: readonly string[];
-  /** Returns the ARN that a source key has at the destination, or undefined if the key was not migrated. */
-  keyFor(sourceKeyArn: string): string | undefined;
-  /** The encryption contexts to try, after the empty context, for files that do not store their context. */
-  readonly contexts: readonly Readonly<Record<string, string>>[];
-  readonly lockholm: CallLockholm;
-  readonly report: Report;
 }

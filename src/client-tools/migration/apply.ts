@@ -6,8 +6,8 @@
  * In names, `here` means the destination.
  */
 import type { Report } from '../copier/contract.ts';
-import { acceptanceOf, type Decision } from './decisions.ts';
 import { describeError, statusOf, throwIfFatal } from '../sdk/errors.ts';
+import { acceptanceOf, type Decision } from './decisions.ts';
 import { digestOf, type ItemOf, type Kind, ownerOf } from './items.ts';
 import { hasInterimPolicy } from './kinds.ts';
 import type { Plan } from './plan.ts';

@@ -6,6 +6,8 @@
  * The destination keeps *records* of the migration, including each resource's state: `mirror`, `opening` or
  * `open`.
  */
+
+import type { Identity } from '../sdk/identity.ts';
 import type { Applier } from './apply.ts';
 import { comparisonOf, keyUsesOf } from './data.ts';
 import { kinds } from './kinds.ts';
@@ -13,7 +15,6 @@ import { migratorIdOf } from './permissions/interim.ts';
 import { IDENTITIES_CUTOVER, openerOf } from './phases.ts';
 import type { Plan } from './plan.ts';
 import type { Note } from './problems.ts';
-import type { Identity } from './sides.ts';
 import { closingOf } from './steps.ts';
 
 /** Returns the selected keys and buckets that are not cut over yet. */

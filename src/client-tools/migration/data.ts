@@ -8,18 +8,13 @@
  */
 
 import { closeSync, openSync, writeFileSync } from 'node:fs';
-import { announcePause } from '../../cli/terminal/backup-pause.ts';
-import { progressLine, readableSize } from '../../cli/terminal/progress.ts';
-import { Adopter } from './ciphertexts/adopter.ts';
 import type { CopyJob, Report, Totals } from '../copier/contract.ts';
+import { checkAfterCutover, compareBucket, copyBucket, type Survey, surveyBucket } from '../copier/mirror.ts';
+import { Adopter } from './ciphertexts/adopter.ts';
+import type { MigrationListener, MigrationOptions } from './contract.ts';
 import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
 import { findSourceKey } from './desired-state.ts';
 import { type Item, lastPartOf, ofKind } from './items.ts';
-import { checkAfterCutover } from '../copier/objects/after-cutover.ts';
-import { compareBucket } from '../copier/objects/compare.ts';
-import { copyBucket } from '../copier/objects/copy.ts';
-import { type Survey, surveyBucket } from '../copier/objects/survey.ts';
-import type { MigrateOptions } from '../../cli/commands/migrate/options.ts';
 import type { Plan } from './plan.ts';
 import { problemOf } from './problems.ts';
 import type { Sides } from './sides.ts';
@@ -91,13 +86,20 @@ export class DataMover {
   readonly #sides: Sides;
   readonly #plan: Plan;
   readonly #report: Report;
-  readonly #options: MigrateOptions;
+  readonly #options: MigrationOptions;
+  readonly #listener: MigrationListener;
   readonly #surveys = new Map<Item, Survey>();
   /** The destination ARNs of the migrated keys, by source ARN. */
   readonly #keys: Map<string, string>;
   readonly #adopter: Adopter;
 
-  constructor(sides: Sides, plan: Plan, options: MigrateOptions, report: Report) {
+  constructor(
+    sides: Sides,
+    plan: Plan,
+    options: MigrationOptions,
+    report: Report,
+    listener: MigrationListener,
+  ) {
     const { context, accept, keepAccount = [] } = options;
     const coming = plan.steps.filter(
       ({ item, verdict }) => item.value !== undefined && verdict !== 'removed-here',
@@ -112,6 +114,7 @@ export class DataMover {
     this.#plan = plan;
     this.#report = report;
     this.#options = options;
+    this.#listener = listener;
     this.#keys = new Map(keys.map(({ sourceName, item }) => [sourceName, item.arn]));
     this.#adopter = new Adopter({
       sourceKms: sides.from.kms,
@@ -140,9 +143,9 @@ export class DataMover {
   /** Counts what is still to be copied or deleted. */
   async survey(): Promise<Totals> {
     const totals = noTotals();
-    const progress = progressLine();
+    const progress = this.#listener.startProgress();
     for (const bucket of this.buckets) {
-      progress.show(`Listing ${lastPartOf(bucket.arn)}`);
+      progress.show({ task: 'listing', bucket: lastPartOf(bucket.arn) });
       const survey = await surveyBucket(this.#job(bucket)).finally(progress.end);
       this.#surveys.set(bucket, survey);
       addTotals(totals, survey.toCopy);
@@ -194,7 +197,7 @@ export class DataMover {
     // Record the decision, or a later run would treat the skipped versions as missing.
     const skip = skipDecisionOf(bucket);
     if (this.#accepted.has(skip.id)) await this.#plan.records.put(acceptanceOf(skip), true);
-    const progress = progressLine();
+    const progress = this.#listener.startProgress();
     let { bytes } = this.copied;
     let count = this.copied.versions + this.copied.markers;
     let isComplete = true;
@@ -210,10 +213,7 @@ export class DataMover {
       onCopied(version) {
         bytes += version.bytes;
         count++;
-        const sizes = `${readableSize(bytes)} of ${readableSize(planned.bytes)}`;
-        progress.show(
-          `Copying ${lastPartOf(bucket.arn)}: ${count} of ${planned.versions + planned.markers} versions, ${sizes}`,
-        );
+        progress.show({ task: 'copying', bucket: lastPartOf(bucket.arn), count, bytes, planned });
       },
     }).finally(progress.end);
     addTotals(this.copied, totals);
@@ -222,9 +222,11 @@ export class DataMover {
       await this.#plan.records.put(comparisonOf(bucket.arn), began);
   }
 
-  async adopt({ scan = [], stdin }: MigrateOptions): Promise<void> {
+  /** Adopts the ciphertexts that the user has supplied, as opposed to those in objects. */
+  async adopt(): Promise<void> {
+    const { scan = [], ciphertexts } = this.#options;
     for (const folder of scan) await this.#adopter.scanFolder(folder);
-    if (stdin) await this.#adopter.readLines(process.stdin);
+    if (ciphertexts) await this.#adopter.readLines(ciphertexts);
   }
 
   /**
@@ -235,7 +237,7 @@ export class DataMover {
   async compare(buckets: readonly Item[], reportLater: Report): Promise<void> {
     const { versionIds: file, cutover, compareDetails } = this.#options;
     const table = file === undefined ? undefined : openSync(file, 'w', 0o600);
-    const progress = progressLine();
+    const progress = this.#listener.startProgress();
     const addRow = (...cells: readonly string[]) => {
       if (table !== undefined)
         writeFileSync(table, `${cells.map((cell) => `"${cell.replaceAll('"', '""')}"`)}\n`);
@@ -245,7 +247,7 @@ export class DataMover {
       // Compare the mirrored buckets last, so that their comparison is as recent as possible at the cutover.
       for (const bucket of [...this.cutOver, ...buckets]) {
         const name = lastPartOf(bucket.arn);
-        progress.show(`Comparing ${name}`);
+        progress.show({ task: 'comparing', bucket: name });
         const job = this.#job(bucket);
         const onPair = file === undefined ? undefined : (...ids: readonly string[]) => addRow(name, ...ids);
         if (buckets.includes(bucket)) await compareBucket(job, onPair);
@@ -301,7 +303,7 @@ export class DataMover {
       lockholm: to.lockholm,
       report: this.#report,
       onCopied: () => {},
-      onPause: announcePause,
+      onPause: this.#listener.onPause,
       signal: new AbortController().signal,
     };
   }

@@ -9,6 +9,7 @@
 import type { ServerSideEncryptionRule } from '@aws-sdk/client-s3';
 import { providerName } from '../../base/aws/issuers.ts';
 import { isObject } from '../../base/text/json.ts';
+import type { Identity } from '../sdk/identity.ts';
 import { type Decision, newDecision } from './decisions.ts';
 import {
   digestOf,
@@ -37,7 +38,6 @@ import { isAllow, statementsOf, stringsOf, translatePolicy } from './permissions
 import { accountBlockName } from './read/account.ts';
 import type { Inventory } from './read/inventory.ts';
 import { aliasesIn, grantName, isPendingDeletion, isReplica, isSymmetric } from './read/keys.ts';
-import type { Identity } from './sides.ts';
 
 export interface DesiredState {
   /** The item, with the destination's names. */

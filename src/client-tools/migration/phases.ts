@@ -4,12 +4,13 @@
  *
  * The destination stores *records* of the migration's progress. In names, `here` means the destination.
  */
+
+import type { Identity } from '../sdk/identity.ts';
 import type { Item } from './items.ts';
 import { hasInterimPolicy, kinds } from './kinds.ts';
 import { migratorIdOf } from './permissions/interim.ts';
 import type { Inventory } from './read/inventory.ts';
 import type { Records } from './records.ts';
-import type { Identity } from './sides.ts';
 
 /** The name of the cutover record that covers users, groups, roles, policies and providers. */
 export const IDENTITIES_CUTOVER = 'identities';

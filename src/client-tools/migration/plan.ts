@@ -8,12 +8,12 @@
  * user must accept before the run can continue.
  */
 
-import { Failure } from '../../cli/terminal/failure.ts';
+import { Failure } from '../../base/failure.ts';
+import type { MigrationOptions } from './contract.ts';
 import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
 import { type DesiredScope, findDesired, renameItem } from './desired-state.ts';
 import { digestOf, type Item } from './items.ts';
 import { hasInterimPolicy } from './kinds.ts';
-import type { MigrateOptions } from '../../cli/commands/migrate/options.ts';
 import { addAwsPolicies } from './permissions/aws-policies.ts';
 import { lacksRestriction } from './permissions/existing.ts';
 import { chooseIdentities, isIdentity } from './permissions/identities.ts';
@@ -67,7 +67,7 @@ export interface Plan {
 export async function makePlan(
   sides: Sides,
   selection: Selection,
-  options: MigrateOptions,
+  options: MigrationOptions,
   note: Note,
 ): Promise<Plan> {
   const { from, to } = sides;
@@ -233,7 +233,7 @@ const findExisting = (steps: readonly Step[], records: Records): ReadonlySet<str
 const hasKeys = (source: Inventory, region: string): boolean =>
   source.keys.keys().some((arn) => arn.split(':')[3] === region);
 
-function isInScope(item: Item, selection: Selection, { region }: MigrateOptions): boolean {
+function isInScope(item: Item, selection: Selection, { region }: MigrationOptions): boolean {
   if (region !== undefined && item.region !== undefined && !region.includes(item.region)) return false;
   if (isIdentity(item)) return selection.includes({ kind: item.kind, arn: item.arn, tags: item.value?.tags });
   return (item.kind !== 'key' && item.kind !== 'bucket') || selection.includes({ ...item, tags: undefined });

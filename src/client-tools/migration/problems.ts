@@ -1,10 +1,8 @@
-/**
- * Collects the problems and notes of a `lockholm migrate` run, and groups them by cause for the final report.
- */
+/** The causes of the problems and notes that a migration reports. */
 import type { Problem, Report } from '../copier/contract.ts';
 
 /**
- * The advice for each cause, and whether the cause leaves the migration incomplete. `objects/` and
+ * The advice for each cause, and whether the cause leaves the migration incomplete. The copier and
  * `ciphertexts/` define further causes.
  */
 const causes = {
@@ -151,52 +149,8 @@ export function problemOf(cause: Cause, subject: string): Problem {
   return { cause, subject, advice, isIncomplete };
 }
 
-export interface ProblemGroup extends Omit<Problem, 'subject' | 'command'> {
-  count: number;
-  /**
-   * The first MAX_SUBJECTS subjects. The rest are only counted, because a bucket can have millions of
-   * objects.
-   */
-  readonly subjects: string[];
-  /** The command for each of `subjects`, if the cause has commands. */
-  commands?: string[];
-}
-
-const MAX_SUBJECTS = 1000;
-
-/** The problems that were reported so far, grouped by cause. */
-export class Problems {
-  readonly #groups = new Map<string, ProblemGroup>();
-
-  readonly report: Report = ({ subject, command, ...problem }) => {
-    const group = this.#groups.getOrInsert(problem.cause, { ...problem, count: 0, subjects: [] });
-    if (group.subjects.includes(subject)) return;
-    group.count++;
-    if (group.subjects.length >= MAX_SUBJECTS) return;
-    group.subjects.push(subject);
-    if (command !== undefined) group.commands = [...(group.commands ?? []), command];
-  };
-
-  readonly note: Note = (cause, subject) => this.report(problemOf(cause, subject));
-
-  addAll(other: Problems): void {
-    for (const { subjects, count, commands, ...problem } of other.groups) {
-      subjects.forEach((subject, i) => {
-        this.report({ ...problem, subject, ...(commands?.[i] && { command: commands[i] }) });
-      });
-      const group = this.#groups.get(problem.cause);
-      if (group !== undefined) group.count += count - subjects.length;
-    }
-  }
-
-  /**
-   * The groups. Those that leave the migration incomplete come last, where they stay visible in a terminal.
-   */
-  get groups(): readonly ProblemGroup[] {
-    return [...this.#groups.values()].sort((a, b) => Number(a.isIncomplete) - Number(b.isIncomplete));
-  }
-
-  get isIncomplete(): boolean {
-    return this.groups.some(({ isIncomplete }) => isIncomplete);
-  }
-}
+/** Returns a function that reports a problem with the advice for its cause. */
+export const noteTo =
+  (report: Report): Note =>
+  (cause, subject) =>
+    report(problemOf(cause, subject));

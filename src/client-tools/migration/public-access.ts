@@ -3,11 +3,11 @@
  */
 import { parsePolicy } from '../../policy/document.ts';
 import { isPublicStatement } from '../../policy/public.ts';
-import { awsCommand } from './aws-command.ts';
+import type { Destination } from '../copier/destination.ts';
 import { ignoring } from '../sdk/errors.ts';
+import { awsCommand } from './aws-command.ts';
 import { type Item, lastPartOf, ofKind } from './items.ts';
 import type { Inventory } from './read/inventory.ts';
-import type { Destination } from './sides.ts';
 import { policyText } from './write/writer.ts';
 
 /** These settings allow a public policy, and still block public ACLs. */

@@ -6,13 +6,13 @@
  * In this file, *here* means the destination. A *cutover* opens a copied key or bucket to applications.
  */
 
+import { ApiFailure } from '../../base/aws/api-failure.ts';
 import { CUTOVER_PREFIX, type CutoverState } from '../../base/aws/migration.ts';
 import { developmentDataMessage } from '../../base/development-data.ts';
+import { Failure } from '../../base/failure.ts';
 import { isObject } from '../../base/text/json.ts';
-import { parseJson } from '../aws-report/collect/fields.ts';
-import { ApiFailure } from '../../cli/client/api-client.ts';
-import { Failure } from '../../cli/terminal/failure.ts';
 import type { CallLockholm } from '../copier/contract.ts';
+import { parseJson } from '../parse-json.ts';
 import { ABSENT } from './items.ts';
 
 /**

@@ -3,13 +3,9 @@
  * custody aws`. `--only` applies to buckets alone, because any key may protect older objects of a selected
  * bucket, and any identity may read them.
  */
-import {
-  matchesPattern,
-  parseSelector,
-  SelectionError,
-  type Selector,
-} from '../aws-report/evaluate/selection.ts';
-import { EXIT_USAGE, Failure } from '../../cli/terminal/failure.ts';
+
+import { EXIT_USAGE, Failure } from '../../base/failure.ts';
+import { matchesPattern, parseSelector, SelectionError, type Selector } from '../selectors.ts';
 import type { Tags } from './items.ts';
 
 const kindNames = {

@@ -10,14 +10,10 @@ import {
   readProfiles,
   settingsOf,
 } from '../../base/aws/profiles/files.ts';
-import {
-  type ResolvedProfile,
-  resolveProfile,
-  withoutVariables,
-} from '../../base/aws/profiles/resolve.ts';
+import { type ResolvedProfile, resolveProfile, withoutVariables } from '../../base/aws/profiles/resolve.ts';
 import { firstSourceOf } from '../../base/aws/profiles/source.ts';
 import { requireTrustedFiles } from '../../base/aws/profiles/trust.ts';
-import { EXIT_USAGE, Failure } from '../../cli/terminal/failure.ts';
+import { EXIT_USAGE, Failure } from '../../base/failure.ts';
 
 export interface SourceProfile {
   readonly profile: ResolvedProfile;

@@ -10,6 +10,7 @@
  * destination before the migration.
  */
 
+import type { Identity } from '../sdk/identity.ts';
 import { type Decision, newDecision } from './decisions.ts';
 import type { DesiredState } from './desired-state.ts';
 import { ABSENT, digestOf, type Item, ownerOf } from './items.ts';
@@ -23,7 +24,6 @@ import type { Inventory } from './read/inventory.ts';
 import { isPendingDeletion } from './read/keys.ts';
 import { reconcileInUse, reconcileMirrored, type Verdict } from './reconcile.ts';
 import type { Records } from './records.ts';
-import type { Identity } from './sides.ts';
 
 const ADMINISTRATOR = 'arn:aws:iam::aws:policy/AdministratorAccess';
 

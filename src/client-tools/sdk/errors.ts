@@ -5,11 +5,11 @@
 import { UNEXPECTED_REPLY } from '../../base/aws/evidence.ts';
 import { ProfileError } from '../../base/aws/profiles/errors.ts';
 import { messageOf } from '../../base/errors.ts';
+import { Failure } from '../../base/failure.ts';
 import { isUntrusted } from '../../base/net/connection-error.ts';
 import { isObject } from '../../base/text/json.ts';
 import { printable } from '../../base/text/printable.ts';
-import { errorName, isNetworkError } from '../aws-report/collect/recording.ts';
-import { Failure } from '../../cli/terminal/failure.ts';
+import { errorName, isNetworkError } from './error-name.ts';
 
 const LOGIN_ERRORS = new Set([
   'CredentialsProviderError',

@@ -29,9 +29,9 @@ import {
 import { noCredentials, type Role, type SdkSource } from '../../base/aws/profiles/source.ts';
 import { requireTrustedFiles } from '../../base/aws/profiles/trust.ts';
 import { commandRoute } from '../../base/net/outgoing.ts';
-import { SdkHandler } from './handler.ts';
 import { isObject } from '../../base/text/json.ts';
-import { parseJson } from '../aws-report/collect/fields.ts';
+import { parseJson } from '../parse-json.ts';
+import { SdkHandler } from './handler.ts';
 
 export type AskCode = SessionProviders['askCode'];
 

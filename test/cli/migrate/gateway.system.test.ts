@@ -7,7 +7,6 @@ import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import { DIRECT } from '../../../src/base/net/outgoing.ts';
-import { SdkHandler } from '../../../src/client-tools/sdk/handler.ts';
 import { ApiClient } from '../../../src/cli/client/api-client.ts';
 import {
   BucketConnection,
@@ -15,6 +14,7 @@ import {
   type WriteRequest,
 } from '../../../src/client-tools/copier/objects/connection.ts';
 import { allPages } from '../../../src/client-tools/migration/read/inventory.ts';
+import { SdkHandler } from '../../../src/client-tools/sdk/handler.ts';
 import { GATEWAY_FAULTS, type GatewayFault, startFaultyProxy } from '../../support/faulty-proxy.ts';
 import { newAccount, servers, signIn } from './two-accounts.ts';
 

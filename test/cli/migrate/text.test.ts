@@ -1,16 +1,14 @@
 /** The wording of the plan and the result of `lockholm migrate`. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Problems } from '../../../src/client-tools/migration/problems.ts';
-import {
-  type Outcome,
-  planLines,
-  problemLines,
-  resultLines,
-} from '../../../src/cli/commands/migrate/text.ts';
+import { planLines, resultLines } from '../../../src/cli/commands/migrate/text.ts';
+import { problemLines } from '../../../src/cli/terminal/copy-problems.ts';
+import { Problems } from '../../../src/client-tools/copier/problems.ts';
+import type { Outcome } from '../../../src/client-tools/migration/contract.ts';
+import { problemOf } from '../../../src/client-tools/migration/problems.ts';
 
 const problems = new Problems();
-problems.note('cut-over', 'arn:aws:s3:::open');
+problems.report(problemOf('cut-over', 'arn:aws:s3:::open'));
 const plan = { comes: {}, deletions: {}, removals: [], isCutover: false, mirrored: 0, bytes: 0, feesUsd: 0 };
 const outcome: Outcome = {
   plan,

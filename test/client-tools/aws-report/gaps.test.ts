@@ -1,7 +1,7 @@
 /** One cause is one gap, and spoils only the checks that depend on it. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { awsSummary } from '../../../src/client-tools/aws-report/render/summary.ts';
+import { awsSummary } from '../../../src/cli/commands/custody/aws/summary.ts';
 import { callRow } from '../../../src/client-tools/aws-report/collect/calls.ts';
 import { type AwsRequest, Recording } from '../../../src/client-tools/aws-report/collect/recording.ts';
 import {

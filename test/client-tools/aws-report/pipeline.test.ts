@@ -15,7 +15,7 @@ import {
   buildAwsReport,
   runAwsCheck,
 } from '../../../src/client-tools/aws-report/evaluate/report.ts';
-import { parseSelector } from '../../../src/client-tools/aws-report/evaluate/selection.ts';
+import { parseSelector } from '../../../src/client-tools/selectors.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 import { type Answers, keyArn, OTHER, OWN, REGION, refuse, reportWith } from './support.ts';
 

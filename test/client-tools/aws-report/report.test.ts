@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { awsSummary } from '../../../src/client-tools/aws-report/render/summary.ts';
+import { awsSummary } from '../../../src/cli/commands/custody/aws/summary.ts';
 import { Recording } from '../../../src/client-tools/aws-report/collect/recording.ts';
 import { answerAsDemo, demoRecording } from '../../../src/client-tools/aws-report/demo.ts';
 import { evaluateEncryptionSetup } from '../../../src/client-tools/aws-report/evaluate/encryption-setups.ts';

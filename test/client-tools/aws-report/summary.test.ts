@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { awsSummary } from '../../../src/client-tools/aws-report/render/summary.ts';
+import { awsSummary } from '../../../src/cli/commands/custody/aws/summary.ts';
 import type { AwsReport } from '../../../src/client-tools/aws-report/evaluate/report.ts';
 import { awsPage } from '../../../src/client-tools/aws-report/render/page.ts';
 import { MOVES_TITLE } from '../../../src/client-tools/aws-report/render/plan.ts';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ApiFailure } from '../../../src/cli/client/api-client.ts';
-import { throwIfFatal } from '../../../src/client-tools/sdk/errors.ts';
 import { isTransient, RequestError } from '../../../src/client-tools/copier/objects/errors.ts';
+import { throwIfFatal } from '../../../src/client-tools/sdk/errors.ts';
 import { retryPolicy } from '../../../src/client-tools/sdk/retries.ts';
 
 /**

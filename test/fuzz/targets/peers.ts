@@ -13,7 +13,7 @@ import { template, wanted } from '../../../src/cli/pkcs11-bridge/rpc/attributes.
 import { mechanism } from '../../../src/cli/pkcs11-bridge/rpc/mechanisms.ts';
 import type { Argument } from '../../../src/cli/pkcs11-bridge/rpc/values.ts';
 import { Failure } from '../../../src/cli/terminal/failure.ts';
-import { parseJson } from '../../../src/client-tools/aws-report/collect/fields.ts';
+import { parseJson } from '../../../src/client-tools/parse-json.ts';
 import { decodeBinding, encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { messages as engineMessages } from '../../../src/keys/engine/protocol/messages.ts';
 import { peerMessages as enginePeerMessages } from '../../../src/keys/engine/protocol/peer.ts';

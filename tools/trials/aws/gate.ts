@@ -15,7 +15,7 @@ import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
 import { HttpRequest } from '@smithy/core/protocols';
 import type { NodeHttpHandler } from '@smithy/node-http-handler';
 import aws4 from 'aws4';
-import { errorName } from '../../../src/client-tools/aws-report/collect/recording.ts';
+import { errorName } from '../../../src/client-tools/sdk/error-name.ts';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { openLocalAuthority } from '../../../src/server/operator/tls/local-authority.ts';
 import { type AwsRequest, evaluateRequest, type OwnContent } from './reads.ts';

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { KMS, type KMSClientConfig } from '@aws-sdk/client-kms';
 import { type BucketLocationConstraint, S3, type S3ClientConfig } from '@aws-sdk/client-s3';
-import type { Outcome } from '../../../src/cli/commands/migrate/text.ts';
+import type { Outcome } from '../../../src/client-tools/migration/contract.ts';
 import type { Commands } from './commands.ts';
 import type { Gate } from './gate.ts';
 

@@ -4,6 +4,7 @@
  */
 
 import type { Command } from 'commander';
+import { retryWhilePaused } from '../../../base/aws/backup-pause.ts';
 import { isComplete, type RequestPage, rekeyLines, rekeyRequest, runRekey } from '../../../base/aws/rekey.ts';
 import { exponentialBackoff, retry } from '../../../base/scheduling/retry.ts';
 import { parseLongXml, type XmlNode } from '../../../server/platform/api/rest-xml/xml.ts';
@@ -12,7 +13,7 @@ import { addProfileOptions } from '../../client/api-profile.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';
 import { addServerOptions } from '../../program/program.ts';
-import { announcePause, retryWhilePaused } from '../../terminal/backup-pause.ts';
+import { announcePause } from '../../terminal/backup-pause.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { printJson, printLines, printNotice } from '../../terminal/output.ts';

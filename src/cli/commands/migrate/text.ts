@@ -6,46 +6,10 @@
  */
 import { backupBytesOf } from '../../../base/aws/bulk-work.ts';
 import { printable, unpadded } from '../../../base/text/printable.ts';
+import type { ProblemGroup } from '../../../client-tools/copier/problems.ts';
+import type { Decision, Outcome, PlanSummary, Progress } from '../../../client-tools/migration/contract.ts';
+import { problemLines } from '../../terminal/copy-problems.ts';
 import { readableSize } from '../../terminal/progress.ts';
-import type { Totals } from '../../../client-tools/copier/contract.ts';
-import type { Decision } from '../../../client-tools/migration/decisions.ts';
-import type { ProblemGroup } from '../../../client-tools/migration/problems.ts';
-
-export interface PlanSummary {
-  /** The number of things that this run writes, by their kind in the plural, such as `users`. */
-  readonly comes: Readonly<Record<string, number>>;
-  /** The numbers of versions and delete markers that this run deletes, by the ARN of their bucket. */
-  readonly deletions: Readonly<Record<string, number>>;
-  /** The names of the identities and settings that this run removes, and of the keys that it disables. */
-  readonly removals: readonly string[];
-  readonly isCutover: boolean;
-  /** The number of selected keys and buckets that were not cut over before this run. */
-  readonly mirrored: number;
-  readonly bytes: number;
-  /** The estimated fees in US dollars, or 0 unless the source is AWS. */
-  readonly feesUsd: number;
-}
-
-/** The result, as `--json` prints it. */
-export interface Outcome {
-  readonly plan: PlanSummary;
-  /** The questions that the user has not accepted. */
-  readonly decisions: readonly Decision[];
-  readonly copied: Totals;
-  /** The number of versions and delete markers that were deleted. */
-  readonly deleted: number;
-  /** The number of updates to the tags and locks of versions that earlier runs copied. */
-  readonly updated: number;
-  /** The ARNs of the keys and buckets that this run has cut over. */
-  readonly opened: readonly string[];
-  /** The number of the source's KMS ciphertexts that were made decryptable at the destination, by key ARN. */
-  readonly adopted: Readonly<Record<string, number>>;
-  readonly problems: readonly ProblemGroup[];
-  /** The ARNs of the source's keys that must not be deleted yet. */
-  readonly keysToKeep: readonly string[];
-}
-
-const SHOWN_SUBJECTS = 5;
 
 export function planLines(
   from: string,
@@ -79,21 +43,25 @@ export function planLines(
 const backupLine = (bytes: number): string =>
   `The server’s backup, if it has one, needs about ${readableSize(bytes)} more, and stores objects up to 64 KiB again each day.`;
 
-export const problemLines = (groups: readonly ProblemGroup[]): readonly string[] =>
-  groups.flatMap(({ advice, count, subjects, commands, isIncomplete }) => [
-    '',
-    `${isIncomplete ? 'Incomplete' : 'Note'}: ${printable(advice)}`,
-    ...subjects
-      .slice(0, SHOWN_SUBJECTS)
-      .flatMap((subject, i) => [`  ${unpadded(subject)}`, ...(commands ? [`    ${commands[i]}`] : [])]),
-    ...(count > SHOWN_SUBJECTS ? [`  and ${count - SHOWN_SUBJECTS} more; --json lists more of them`] : []),
-  ]);
-
 export const decisionLines = ({ id, subject, text }: Decision): readonly string[] => [
   '',
   `Decision ${id}: ${unpadded(subject)}`,
   `  ${unpadded(text)}`,
 ];
+
+export function progressText(progress: Progress): string {
+  switch (progress.task) {
+    case 'listing':
+      return `Listing ${progress.bucket}`;
+    case 'comparing':
+      return `Comparing ${progress.bucket}`;
+    case 'copying': {
+      const { bucket, count, bytes, planned } = progress;
+      const sizes = `${readableSize(bytes)} of ${readableSize(planned.bytes)}`;
+      return `Copying ${bucket}: ${count} of ${planned.versions + planned.markers} versions, ${sizes}`;
+    }
+  }
+}
 
 export function resultLines(
   { plan, copied, deleted, updated, opened, adopted, problems, keysToKeep }: Outcome,

@@ -2,8 +2,10 @@
  * Signs in to several AWS accounts for the custody report, by assuming roles. If a role cannot be assumed,
  * the report lists its account as not examined.
  */
+
+import { errorName } from '../../sdk/error-name.ts';
 import { type AwsConnection, connectToAws, type SignIn, SignInError } from './connection.ts';
-import { type AwsAccount, errorName, Recording } from './recording.ts';
+import { type AwsAccount, Recording } from './recording.ts';
 import { Scope } from './scope.ts';
 
 /** An account with its connection. The connection is missing if the account's role could not be assumed. */

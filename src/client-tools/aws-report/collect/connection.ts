@@ -9,9 +9,10 @@ import { messageOf } from '../../../base/errors.ts';
 import { isUntrusted } from '../../../base/net/connection-error.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { isObject } from '../../../base/text/json.ts';
-import { clients, commands, serviceIdOf } from './commands.ts';
+import { errorName, isNetworkError } from '../../sdk/error-name.ts';
 import { type AskCode, type AwsProfile, openProfile, SESSION_NAME, sessionOf } from '../../sdk/profile.ts';
-import { type AwsAccount, type AwsRequest, errorName, isNetworkError, type SendToAws } from './recording.ts';
+import { clients, commands, serviceIdOf } from './commands.ts';
+import type { AwsAccount, AwsRequest, SendToAws } from './recording.ts';
 
 export interface SignIn {
   /** The AWS profile. If undefined, the environment determines the credentials. */

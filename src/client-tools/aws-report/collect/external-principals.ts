@@ -24,7 +24,7 @@ import {
   isPublicStatement,
   namesEverybody,
 } from '../../../policy/public.ts';
-import { parseJson } from './fields.ts';
+import { parseJson } from '../../parse-json.ts';
 import type { Scope } from './scope.ts';
 
 /** A means of access for a principal outside the examined accounts. */

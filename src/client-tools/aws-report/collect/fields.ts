@@ -4,6 +4,7 @@
  * dropped, and counts as missing. The custody report applies this filter to every call.
  */
 import { isObject } from '../../../base/text/json.ts';
+import { parseJson } from '../../parse-json.ts';
 
 /**
  * An allowlist of fields. For an array, the fields of its items are given in brackets. `$json` marks a string
@@ -51,13 +52,4 @@ const isList = (fields: Fields): fields is readonly [Fields] => Array.isArray(fi
 function toTime(value: unknown): string | undefined {
   const time = typeof value === 'string' ? new Date(value) : value;
   return time instanceof Date && !Number.isNaN(time.getTime()) ? time.toISOString() : undefined;
-}
-
-/** Parses JSON, or returns undefined if the text is not JSON. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -3,8 +3,9 @@
  * failed. Failures with a common cause are merged into one gap. A gap affects only the answers that depend on
  * it.
  */
+
+import { DENIED_BY_SCP } from '../../sdk/error-name.ts';
 import type { Topic } from './calls.ts';
-import { DENIED_BY_SCP } from './recording.ts';
 
 /**
  * Something that could not be examined. Its topics are the parts of the report, such as `keys`, that it

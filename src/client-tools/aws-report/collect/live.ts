@@ -3,23 +3,31 @@
  * AWS SDK only through this file, so `--demo` and `--from` do not need it.
  */
 
-import {
-  type AccountEntry,
-  assumeRoles,
-  enterOrganization,
-  ROLE_ARN,
-} from './accounts.ts';
+import { EXIT_USAGE, Failure } from '../../../base/failure.ts';
+import type { AskCode } from '../../sdk/profile.ts';
+import { type AccountEntry, assumeRoles, enterOrganization, ROLE_ARN } from './accounts.ts';
 import { connectToAws } from './connection.ts';
 import { Recording, type SendToAws } from './recording.ts';
-import {
-  type AccountSurvey,
-  checkRegions,
-  surveyAccount,
-} from './survey.ts';
-import { EXIT_USAGE, Failure } from '../../../cli/terminal/failure.ts';
-import { askMfaCode } from '../../../cli/terminal/mfa-prompt.ts';
-import { type ProgressLine, progressLine } from '../../../cli/terminal/progress.ts';
-import type { LiveOptions } from '../../../cli/commands/custody/aws/options.ts';
+import { type AccountSurvey, checkRegions, surveyAccount } from './survey.ts';
+
+/** The options that choose the accounts and Regions to read. They are named after the command's flags. */
+export interface LiveOptions {
+  readonly profile?: readonly string[] | undefined;
+  /** The ARNs of the roles to assume with the profile. */
+  readonly role?: readonly string[] | undefined;
+  /** The name of the role to assume in each account of the profile's organization. */
+  readonly organization?: string | undefined;
+  readonly region?: readonly string[] | undefined;
+  /** The data folder of a local server, whose AWS files are not trusted. */
+  readonly data: string;
+}
+
+/** The callbacks through which the collector asks and informs the user. */
+export interface Interaction {
+  readonly askMfaCode: AskCode;
+  /** `end` is called after signing in, and again after reading. */
+  readonly progress: { show(text: string): void; end(): void };
+}
 
 /**
  * Collects the settings of the selected accounts. The accounts are read one at a time, which limits the
@@ -27,13 +35,14 @@ import type { LiveOptions } from '../../../cli/commands/custody/aws/options.ts';
  */
 export async function examineLive(
   options: LiveOptions,
+  interaction: Interaction,
   { withTags = false } = {},
 ): Promise<{ recording: Recording; surveys: readonly AccountSurvey[] }> {
   checkOptions(options);
-  const progress = progressLine();
+  const { progress } = interaction;
   const entries = new Map<string, AccountEntry>();
   // An account that is named twice is examined once.
-  for (const entry of await signInToAll(options, progress).finally(progress.end))
+  for (const entry of await signInToAll(options, interaction).finally(progress.end))
     entries.getOrInsert(entry.account.id, entry);
   const accounts = [...entries.values()].map(({ account }) => account);
   const surveys: AccountSurvey[] = [];
@@ -79,7 +88,7 @@ function checkOptions({ profile = [], role = [], organization, region = [] }: Li
 /** Signs in to all accounts before any is read, so that a wrong profile fails at once. */
 async function signInToAll(
   { profile: profiles, role: roles, organization, region, data }: LiveOptions,
-  progress: ProgressLine,
+  { askMfaCode, progress }: Interaction,
 ): Promise<readonly AccountEntry[]> {
   const signIn = { profile: profiles?.[0], regions: [...new Set(region)], askCode: askMfaCode, data };
   // Show no progress during the first sign-in, which may prompt for an MFA code.

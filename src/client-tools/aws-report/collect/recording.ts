@@ -4,20 +4,15 @@
  * recording reproduces the report without credentials.
  */
 import { isObject } from '../../../base/text/json.ts';
+import { parseJson } from '../../parse-json.ts';
+import { errorName, isNetworkError } from '../../sdk/error-name.ts';
 import { type CallName, callRow } from './calls.ts';
-import { keepFields, parseJson } from './fields.ts';
+import { keepFields } from './fields.ts';
 
 const FORMAT = 'lockholm-aws-recording-1';
 
-/**
- * Replaces AWS's error code if the message mentions a service control policy, because messages are not kept.
- */
-export const DENIED_BY_SCP = 'DeniedByServiceControlPolicy';
-
 /** The first call in each Region, which tests that the Region is reachable. Its response is needed anyway. */
 export const PROBE = { call: 'kms:ListKeys', input: { Limit: 1000 } } as const;
-
-export const isNetworkError = (code: string): boolean => /^E[A-Z_]+$|^TimeoutError$/.test(code);
 
 export interface AwsAccount {
   readonly id: string;
@@ -187,14 +182,4 @@ function appendPage(earlier: Record<string, unknown> | undefined, page: Record<s
   if (earlier === undefined) return page;
   for (const [name, items] of Object.entries(page)) earlier[name] = [earlier[name] ?? [], items].flat();
   return earlier;
-}
-
-/** Returns AWS's code of an error, or Node's if the network failed. */
-export function errorName(error: unknown): string {
-  const { name, code, message }: Record<string, unknown> = isObject(error) ? error : { name: error };
-  if (typeof message === 'string' && message.includes('service control policy')) return DENIED_BY_SCP;
-  // SQS can report a denial under its code for a missing queue. Only the message distinguishes them.
-  if (typeof message === 'string' && message.includes('or you do not have access')) return 'NotFoundOrDenied';
-  const found = typeof code === 'string' && (name === 'Error' || name === 'AggregateError') ? code : name;
-  return typeof found === 'string' && /^[\w.]{1,80}$/.test(found) ? found : 'Error';
 }

@@ -9,16 +9,12 @@
  * may read them, so keys and roles stay unless `--except` names them. A key that a selected resource uses
  * always stays.
  */
+
+import { kindId, matchesPattern, SelectionError, type Selector } from '../../selectors.ts';
 import { EVERYTHING, type Gap } from '../collect/gaps.ts';
 import type { AccountSurvey } from '../collect/survey.ts';
 import { type RegionTags, tagIndex } from '../collect/tags.ts';
 import { type AwsInventory, hasUnknownKeys } from './inventory.ts';
-
-export type Selector = { readonly text: string } & (
-  | { readonly arn: string }
-  | { readonly kind: string }
-  | { readonly tag: string; readonly value: string }
-);
 
 /** Selects items that match one of `only` and none of `except`. An empty `only` matches everything. */
 export interface Selection {
@@ -26,41 +22,8 @@ export interface Selection {
   readonly except: readonly Selector[];
 }
 
-/** A selector is malformed, or matches nothing. */
-export class SelectionError extends Error {
-  override readonly name = 'SelectionError';
-}
-
-const kindId = (kind: string): string => kind.toLowerCase().replaceAll(' ', '-');
-
-/** Parses `arn:PATTERN`, `kind:PATTERN`, `tag:KEY` or `tag:KEY=PATTERN`. Throws SelectionError. */
-export function parseSelector(text: string): Selector {
-  const [, type, rest = ''] = /^(arn|kind|tag):([^=].*)$/.exec(text) ?? [];
-  if (type === 'arn') return { text, arn: text };
-  if (type === 'kind') return { text, kind: kindId(rest) };
-  const [tag = '', ...value] = rest.split('=');
-  if (type === 'tag') return { text, tag, value: value.length > 0 ? value.join('=') : '*' };
-  throw new SelectionError(
-    `"${text}" is not a selector, such as 'arn:aws:s3:::payroll-*', kind:s3-bucket or tag:data=secret.`,
-  );
-}
-
 export const needsTags = ({ only, except }: Selection): boolean =>
   [...only, ...except].some((selector) => 'tag' in selector);
-
-/** Whether the text matches the pattern, in which `*` stands for any text. */
-export function matchesPattern(pattern: string, text: string): boolean {
-  const [first = '', ...middle] = pattern.split('*');
-  const last = middle.pop();
-  if (last === undefined) return text === first;
-  let position = first.length;
-  for (const part of middle) {
-    const found = text.indexOf(part, position);
-    if (found === -1) return false;
-    position = found + part.length;
-  }
-  return text.startsWith(first) && text.slice(position).endsWith(last);
-}
 
 interface Candidate {
   readonly kind: string;

@@ -1,15 +1,9 @@
-/** The summary of the report on AWS accounts, for the terminal. It shows one example of each finding. */
+/** The summary of the report on AWS accounts. It shows one example of each finding. */
 
+import { type Level, levels } from '../../../custody/levels.ts';
 import { findingKinds, findingRows } from '../evaluate/findings.ts';
 import type { AwsReport } from '../evaluate/report.ts';
-import {
-  changesTitle,
-  changeText,
-  costText,
-  groupMoves,
-  migrationText,
-  unmovedTexts,
-} from './plan.ts';
+import { changesTitle, changeText, costText, groupMoves, migrationText, unmovedTexts } from './plan.ts';
 import {
   answerReason,
   answerText,
@@ -23,42 +17,39 @@ import {
   selectionNotes,
   some,
 } from './text.ts';
-import { type Level, levels } from '../../../custody/levels.ts';
-import { paragraph, wrapText } from '../../../cli/terminal/text-layout.ts';
 
 const MOST_CHANGES = 3;
 const MOST_NAMES = 3;
-const NARROWEST = 80;
-const WIDEST = 120;
 
-/** Returns the lines of the summary. `page` is the file to which the whole report was written. */
-export function awsSummary(report: AwsReport, columns: number, page?: string): readonly string[] {
-  const width = Math.min(Math.max(columns, NARROWEST), WIDEST);
-  const block = (...texts: readonly string[]) => [...texts.flatMap((text) => paragraph(text, width)), ''];
-  const list = (title: string, items: readonly string[]) => [
-    title,
-    ...items.flatMap((item) => wrapText(`- ${item}`, width)),
-    '',
-  ];
-  const { baseline } = report;
-  // When comparing with an earlier report (the baseline), show the changes instead of the recommendations.
-  const recommended = baseline ? [] : recommendations(report);
+/** Some paragraphs, or a list with a title. The texts are neither wrapped nor escaped. */
+export type SummarySection =
+  | { readonly paragraphs: readonly string[] }
+  | { readonly title: string; readonly items: readonly string[] };
+
+/** Returns the sections of the summary. `page` is the file to which the whole report was written. */
+export function summarySections(report: AwsReport, page?: string): readonly SummarySection[] {
+  const whereToFindMore = page ? `open ${page}` : 'add --html FILE';
   return [
-    ...block(...notAwsNotes(report), scopeText(report), ...selectionNotes(report)),
-    ...block(QUESTION, `${answerText(report)}. ${answerReason(report)}`),
-    ...(report.resources.length > 0 ? block(statedText(report)) : []),
-    ...list('Findings', findingTexts(report)),
-    ...(baseline
-      ? list(`${changesTitle(baseline)}.`, baseline.changes.slice(0, MOST_CHANGES).map(changeText))
-      : []),
-    ...(recommended.length > 0 ? list('Recommendations', recommended) : []),
-    ...block(`Next: ${nextStep(report)}`),
-    ...block(gapsText(report)),
-    ...paragraph(
-      `For all steps, the evidence and what was not examined, ${page ? `open ${page}` : 'add --html FILE'}.`,
-      width,
-    ),
+    { paragraphs: [...notAwsNotes(report), scopeText(report), ...selectionNotes(report)] },
+    { paragraphs: [QUESTION, `${answerText(report)}. ${answerReason(report)}`] },
+    ...(report.resources.length > 0 ? [{ paragraphs: [statedText(report)] }] : []),
+    { title: 'Findings', items: findingTexts(report) },
+    ...changesOrRecommendations(report),
+    { paragraphs: [`Next: ${nextStep(report)}`] },
+    { paragraphs: [gapsText(report)] },
+    { paragraphs: [`For all steps, the evidence and what was not examined, ${whereToFindMore}.`] },
   ];
+}
+
+/** Lists the changes since an earlier report (the baseline) if there is one, and else the recommendations. */
+function changesOrRecommendations(report: AwsReport): readonly SummarySection[] {
+  const { baseline } = report;
+  if (baseline) {
+    const changes = baseline.changes.slice(0, MOST_CHANGES);
+    return [{ title: `${changesTitle(baseline)}.`, items: changes.map(changeText) }];
+  }
+  const items = recommendations(report);
+  return items.length > 0 ? [{ title: 'Recommendations', items }] : [];
 }
 
 const statedAccess: Readonly<Record<Exclude<Level, 'not-known'>, string>> = {

@@ -20,8 +20,9 @@ import { messageOf } from '../../../base/errors.ts';
 import { commandRoute, createAgent, startRequest } from '../../../base/net/outgoing.ts';
 import { retry } from '../../../base/scheduling/retry.ts';
 import { parseXmlError, type S3Query, s3Path } from '../../../server/platform/bucket/s3-wire.ts';
-import type { CopyJob, Endpoint } from '../contract.ts';
+import type { Endpoint } from '../../sdk/clients.ts';
 import { retryPolicy } from '../../sdk/retries.ts';
+import type { CopyJob } from '../contract.ts';
 import { isTransient, RequestError, type Side } from './errors.ts';
 import { NULL_VERSION } from './page.ts';
 
@@ -81,7 +82,10 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
   retry<T>(attempt: () => Promise<T>): Promise<T> {
     this.#signal.throwIfAborted();
     const beforeRetry = () => this.#signal.throwIfAborted();
-    return retry(attempt, { ...retryPolicy(isTransient), beforeRetry });
+    return retry(attempt, {
+      ...retryPolicy(isTransient, { onOutage: this.#endpoint.onOutage }),
+      beforeRetry,
+    });
   }
 
   /** Sends a request with retries, and returns the body of its reply. Rejects with RequestError. */

@@ -6,8 +6,8 @@
  * destination keeps a *copy mark* for each object key, which records the newest version that was copied.
  */
 import type { IncomingHttpHeaders } from 'node:http';
+import { retryWhilePaused } from '../../../base/aws/backup-pause.ts';
 import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
-import { retryWhilePaused } from '../../../cli/terminal/backup-pause.ts';
 import type { CopyJob, Totals } from '../contract.ts';
 import { type Headers, type OpenJob, withConnections } from './connection.ts';
 import { Deletions, rewindMark } from './deletions.ts';

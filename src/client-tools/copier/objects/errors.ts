@@ -2,9 +2,10 @@
  * The errors that can occur while a bucket is copied. Most are reported as a problem of one object or bucket,
  * with advice for the user. Errors that would recur for every object end the run.
  */
+
+import { ApiFailure } from '../../../base/aws/api-failure.ts';
+import { Failure } from '../../../base/failure.ts';
 import { printable } from '../../../base/text/printable.ts';
-import { ApiFailure } from '../../../cli/client/api-client.ts';
-import { Failure } from '../../../cli/terminal/failure.ts';
 import type { CopyJob, Problem } from '../contract.ts';
 
 export type Side = 'source' | 'destination';
@@ -159,7 +160,10 @@ export function throwIfFatal({ side, status, code, message }: RequestError): voi
     throw new Failure(`Lockholm has no space left (${message}). Ask its operator for more. ${AGAIN}`);
 }
 
-export const fromApiFailure = ({ status, code, message }: ApiFailure) =>
+/** Throws Failure if a refusal by Lockholm's own API would recur for every later call. */
+export const throwIfFatalRefusal = (refusal: ApiFailure): void => throwIfFatal(fromApiFailure(refusal));
+
+const fromApiFailure = ({ status, code, message }: ApiFailure) =>
   new RequestError('destination', status, code, message);
 
 function causeOf({ side, status, code, message }: RequestError): Cause | undefined {

@@ -8,8 +8,9 @@
  * names the copy that it follows, and the server rejects the write unless that copy is still the newest
  * version. A stale plan therefore causes a rejected request, never a duplicate.
  */
+
+import { ApiFailure } from '../../../base/aws/api-failure.ts';
 import type { CopyMark } from '../../../base/aws/shapes/lockholm.ts';
-import { ApiFailure } from '../../../cli/client/api-client.ts';
 import type { OpenJob } from './connection.ts';
 import { type KeyPair, listPair, listPairs } from './listing.ts';
 import { type ListedVersion, NULL_VERSION, nameOf } from './page.ts';

@@ -8,7 +8,7 @@
  * its ciphertexts are adopted.
  */
 import { hash } from 'node:crypto';
-import { ApiFailure } from '../../../cli/client/api-client.ts';
+import { ApiFailure } from '../../../base/aws/api-failure.ts';
 import type { Scanner } from '../contract.ts';
 import type { OpenJob } from './connection.ts';
 import { addressOf } from './details.ts';

@@ -3,10 +3,10 @@
  * digest that the server verifies before it commits.
  */
 import type { IncomingHttpHeaders } from 'node:http';
+import { retryWhilePaused } from '../../../base/aws/backup-pause.ts';
 import { BULK_HEADER } from '../../../base/aws/bulk-work.ts';
 import { type Algorithm, newDigest } from '../../../server/platform/api/rest-xml/checksums.ts';
 import { parseXml, writeXml, type XmlElement } from '../../../server/platform/api/rest-xml/xml.ts';
-import { retryWhilePaused } from '../../../cli/terminal/backup-pause.ts';
 import type { Headers, OpenJob, WriteRequest } from './connection.ts';
 import type { VersionAddress } from './details.ts';
 import { Download } from './download.ts';

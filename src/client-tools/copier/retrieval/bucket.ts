@@ -3,19 +3,30 @@
  */
 import { rm } from 'node:fs/promises';
 import type { BucketLocationConstraint, S3 } from '@aws-sdk/client-s3';
+import { ApiFailure } from '../../../base/aws/api-failure.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { messageOf } from '../../../base/errors.ts';
+import { Failure } from '../../../base/failure.ts';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { parseLongXml } from '../../../server/platform/api/rest-xml/xml.ts';
 import type { BucketRow, Expirable, Expiry, LifecycleRule } from '../../../server/services/s3/index.ts';
-import { type ApiClient, ApiFailure } from '../../../cli/client/api-client.ts';
-import { Failure } from '../../../cli/terminal/failure.ts';
 import { addressOf, VersionDetails } from '../objects/details.ts';
 import type { ListedVersion } from '../objects/page.ts';
-import type { RetrievalJob } from '../../../cli/commands/backup/retrieve/contract.ts';
+import type { RetrievalJob } from './plan.ts';
 import { planRetrieval, type RetrievalPlan } from './plan.ts';
 
-export interface Destination {
+/** Reads a bucket's settings at the live server. It rejects with ApiFailure after a refusal. */
+interface BucketReader {
+  readonly region: string;
+  s3(request: {
+    readonly method: 'GET';
+    readonly bucket: string;
+    readonly query: Readonly<Record<string, string>>;
+    readonly headers: Readonly<Record<string, string>>;
+  }): Promise<{ readonly body: Buffer }>;
+}
+
+export interface TargetBucket {
   readonly Bucket: string;
   readonly ExpectedBucketOwner: string;
 }
@@ -34,8 +45,8 @@ const loadS3 = () => import('../../../server/services/s3/index.ts');
  * another Region or account, or if access is denied.
  */
 export async function readRules(
-  api: ApiClient,
-  { Bucket: bucket, ExpectedBucketOwner }: Destination,
+  api: BucketReader,
+  { Bucket: bucket, ExpectedBucketOwner }: TargetBucket,
 ): Promise<readonly LifecycleRule[] | undefined> {
   try {
     const headers = { 'x-amz-expected-bucket-owner': ExpectedBucketOwner };
@@ -116,7 +127,7 @@ async function findExpiry(
  */
 export async function createBucket(
   s3: S3,
-  { Bucket }: Destination,
+  { Bucket }: TargetBucket,
   { region, lock }: BucketRow,
   unfinished: string,
 ): Promise<void> {
@@ -140,7 +151,7 @@ export async function createBucket(
  * Applies the old bucket's default KMS key and versioning to a new bucket, unless they are already
  * configured.
  */
-export async function finishBucket(s3: S3, target: Destination, old: BucketRow): Promise<void> {
+export async function finishBucket(s3: S3, target: TargetBucket, old: BucketRow): Promise<void> {
   const { versioning, encryption } = old;
   try {
     if (encryption.algorithm !== 'AES256' && !(await hasDefaultKey(s3, target))) {
@@ -162,7 +173,7 @@ export async function finishBucket(s3: S3, target: Destination, old: BucketRow):
   }
 }
 
-async function hasDefaultKey(s3: S3, target: Destination): Promise<boolean> {
+async function hasDefaultKey(s3: S3, target: TargetBucket): Promise<boolean> {
   const [rule] = (await s3.getBucketEncryption(target)).ServerSideEncryptionConfiguration?.Rules ?? [];
   return rule?.ApplyServerSideEncryptionByDefault?.SSEAlgorithm !== 'AES256';
 }

@@ -11,7 +11,7 @@ import { isTransient, reportError } from '../objects/errors.ts';
 import { forEachPlan } from '../objects/for-each-key.ts';
 import { listPair } from '../objects/listing.ts';
 import { type ListedVersion, NULL_VERSION } from '../objects/page.ts';
-import type { RetrievalJob } from '../../../cli/commands/backup/retrieve/contract.ts';
+import type { RetrievalJob } from './plan.ts';
 import { needsVersioning, originOf, planKey, planRetrieval, type RetrievalPlan, readsAlike } from './plan.ts';
 import { reportSkipped } from './problems.ts';
 

@@ -8,14 +8,19 @@
  * version that it expects to be the newest. A stale plan therefore causes a refused request, and never a
  * duplicate.
  */
+
+import type { OpenJob } from '../objects/connection.ts';
 import { type KeyPair, listPair, listPairs } from '../objects/listing.ts';
 import { type ListedVersion, NULL_VERSION, nameOf } from '../objects/page.ts';
-import type { RetrievalJob } from '../../../cli/commands/backup/retrieve/contract.ts';
+
+/** A job that copies from the temporary copy to the live server. Its `prefix` is the selected path. */
+export interface RetrievalJob extends OpenJob {
+  readonly overwrites: boolean;
+}
 
 export interface RetrievalPlan extends KeyPair {
   /** The versions to write, oldest first. */
   readonly pending: readonly ListedVersion[];
-  /** Why other versions are not written. */
   /**
    * Why other versions are not written: the live object `exists`, or the missing versions are older than
    * versions that an earlier run restored (`below-newer`).

@@ -14,19 +14,33 @@
  */
 import { hash, timingSafeEqual } from 'node:crypto';
 import { DecryptCommand, EncryptCommand, type KMSClient, KMSServiceException } from '@aws-sdk/client-kms';
+import { ApiFailure } from '../../../base/aws/api-failure.ts';
 import type { EncryptionContext } from '../../../base/aws/encryption-context.ts';
 import { messageOf } from '../../../base/errors.ts';
-import { ApiFailure } from '../../../cli/client/api-client.ts';
-import { Failure } from '../../../cli/terminal/failure.ts';
-import type { AdoptJob } from '../../copier/contract.ts';
+import { Failure } from '../../../base/failure.ts';
+import type { CallLockholm, Report } from '../../copier/contract.ts';
+import { throwIfFatalRefusal } from '../../copier/mirror.ts';
 import { isOutage } from '../../sdk/errors.ts';
-import { fromApiFailure, throwIfFatal } from '../../copier/objects/errors.ts';
 import type { FoundBlob } from './blob.ts';
 import * as problems from './problems.ts';
 import { CONTENT_ALGORITHM } from './s3-client.ts';
 
 const INVALID = 'InvalidCiphertextException';
 const LOGIN_CODES = ['ExpiredTokenException', 'UnrecognizedClientException', 'InvalidClientTokenId'];
+
+/** The clients and parameters for adopting blobs. */
+export interface AdoptJob {
+  sourceKms(region: string): KMSClient;
+  kms(region: string): KMSClient;
+  /** The Regions of the selected keys. Each is tried for a blob that names no key. */
+  readonly regions: readonly string[];
+  /** Returns the ARN that a source key has at the destination, or undefined if the key was not migrated. */
+  keyFor(sourceKeyArn: string): string | undefined;
+  /** The encryption contexts to try, after the empty context, for files that do not store their context. */
+  readonly contexts: readonly Readonly<Record<string, string>>[];
+  readonly lockholm: CallLockholm;
+  readonly report: Report;
+}
 
 /** A decrypted blob. */
 interface Opened {
@@ -159,7 +173,7 @@ async function store(job: AdoptJob, blob: FoundBlob, { keyArn, context, plaintex
  * the credentials are invalid, or the disk is full.
  */
 function refusalOf(side: string, error: unknown): string {
-  if (error instanceof ApiFailure) throwIfFatal(fromApiFailure(error));
+  if (error instanceof ApiFailure) throwIfFatalRefusal(error);
   const code = error instanceof ApiFailure ? error.code : error instanceof KMSServiceException && error.name;
   if (code === false || isOutage(error))
     throw error instanceof Failure

@@ -2,11 +2,13 @@
  * Migrates references to AWS managed policies. Lockholm has only some of these policies, in the versions that
  * were current at its release. The others are copied as customer managed policies.
  */
+
+import type { Destination } from '../../copier/destination.ts';
 import { type Decision, newDecision } from '../decisions.ts';
 import type { PolicyJson } from '../items.ts';
 import { isAwsManaged, readAwsPolicy } from '../read/iam.ts';
 import { forEachConcurrently, type Inventory } from '../read/inventory.ts';
-import type { Destination, Source } from '../sides.ts';
+import type { Source } from '../sides.ts';
 import { allowsNoMore, hasDeniesOf } from './compare.ts';
 import { isOwnAction } from './conditions.ts';
 import { holderOf, referencesOf } from './identities.ts';

@@ -2,7 +2,7 @@
  * Compares IAM policies, so that a migration does not widen access unnoticed. The comparisons are syntactic
  * and conservative: if in doubt, a policy counts as allowing more.
  */
-import { matchesPattern } from '../../aws-report/evaluate/selection.ts';
+import { matchesPattern } from '../../selectors.ts';
 import { digestOf, type PolicyJson } from '../items.ts';
 import { mayOverlap } from './conditions.ts';
 import { isAllow, statementsOf, stringsOf } from './translate.ts';

@@ -2,8 +2,9 @@
  * Finds the policy condition keys that behave differently in Lockholm than at the source of a migration, and
  * proposes replacement conditions.
  */
-import { matchesPattern } from '../../aws-report/evaluate/selection.ts';
+
 import { conditionKeyGaps } from '../../../policy/condition-key-gaps.ts';
+import { matchesPattern } from '../../selectors.ts';
 import type { Translation } from './names.ts';
 
 /** Marks the places in a proposed policy that the user must edit. */

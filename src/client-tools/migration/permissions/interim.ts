@@ -3,8 +3,9 @@
  * is accessible only to the migrating user. Without an interim policy, a bucket would be accessible through
  * identity policies, and a key through its grants.
  */
+
+import type { Identity } from '../../sdk/identity.ts';
 import { lastPartOf, type PolicyJson } from '../items.ts';
-import type { Identity } from '../sides.ts';
 import { statementsOf } from './translate.ts';
 
 const Version = '2012-10-17';

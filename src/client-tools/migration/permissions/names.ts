@@ -2,7 +2,7 @@
  * Translates the ARNs, account ids and principals in policies and grants from the source of a migration to
  * the destination.
  */
-import { matchesPattern } from '../../aws-report/evaluate/selection.ts';
+import { matchesPattern } from '../../selectors.ts';
 import type { Note } from '../problems.ts';
 
 export interface Translation {

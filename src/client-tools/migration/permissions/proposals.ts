@@ -7,10 +7,10 @@
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { EXIT_USAGE, Failure } from '../../../base/failure.ts';
 import { isObject } from '../../../base/text/json.ts';
 import { printableJson } from '../../../base/text/printable.ts';
-import { parseJson } from '../../aws-report/collect/fields.ts';
-import { EXIT_USAGE, Failure } from '../../../cli/terminal/failure.ts';
+import { parseJson } from '../../parse-json.ts';
 import { digestOf, type PolicyJson } from '../items.ts';
 import { PLACEHOLDER } from './conditions.ts';
 import { statementsOf } from './translate.ts';

@@ -2,10 +2,12 @@
  * Reads the configuration of an account for a migration: its buckets, identities and keys. The same code
  * reads the source and the destination. The result is an *inventory* of items (resources and their settings).
  */
+
+import type { Clients } from '../../sdk/clients.ts';
 import { ignoring } from '../../sdk/errors.ts';
+import type { Identity } from '../../sdk/identity.ts';
 import { type Item, ofKind } from '../items.ts';
 import type { Candidate } from '../selection.ts';
-import type { Clients, Identity } from '../sides.ts';
 import { BUCKETS, readBuckets } from './buckets.ts';
 import { IDENTITIES, PROVIDERS, readIdentities, readProviders } from './iam.ts';
 import { forEachConcurrently, Inventory } from './inventory.ts';

@@ -3,11 +3,11 @@
  * be migrated, such as replication.
  */
 import type { S3 } from '@aws-sdk/client-s3';
-import { errorName } from '../../aws-report/collect/recording.ts';
+import type { Clients } from '../../sdk/clients.ts';
+import { errorName } from '../../sdk/error-name.ts';
 import { describeError, ignoring, statusOf, throwIfFatal } from '../../sdk/errors.ts';
 import { ABSENT, digestOf, type Item, toTags } from '../items.ts';
 import type { Candidate } from '../selection.ts';
-import type { Clients } from '../sides.ts';
 import { allPages, forEachConcurrently, type Inventory, toPolicy } from './inventory.ts';
 
 /** The name of the listing of buckets in the inventory. */

@@ -2,7 +2,7 @@
 
 import type { KeyMetadata } from '@aws-sdk/client-kms';
 import { isObject } from '../../../base/text/json.ts';
-import { errorName } from '../../aws-report/collect/recording.ts';
+import { errorName } from '../../sdk/error-name.ts';
 import { describeError, throwIfFatal } from '../../sdk/errors.ts';
 import type { Item, PolicyJson } from '../items.ts';
 

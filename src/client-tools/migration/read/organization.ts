@@ -3,9 +3,9 @@
  * are not migrated, so the user must accept that principals may have more permissions at the destination.
  */
 import type { Organizations } from '@aws-sdk/client-organizations';
-import { errorName } from '../../aws-report/collect/recording.ts';
-import { type Decision, newDecision } from '../decisions.ts';
+import { errorName } from '../../sdk/error-name.ts';
 import { throwIfFatal } from '../../sdk/errors.ts';
+import { type Decision, newDecision } from '../decisions.ts';
 import type { Source } from '../sides.ts';
 import { allPages } from './inventory.ts';
 

@@ -3,11 +3,11 @@
  */
 
 import type { BucketLocationConstraint, S3 } from '@aws-sdk/client-s3';
+import type { Destination } from '../../copier/destination.ts';
 import { type Item, type ItemOf, type Kind, lastPartOf, tagList, type Values } from '../items.ts';
 import { interimBucketPolicy } from '../permissions/interim.ts';
 import { settingsOf } from '../read/buckets.ts';
 import { allPages } from '../read/inventory.ts';
-import type { Destination } from '../sides.ts';
 import { policyText, type WriteContext, type Writers } from './writer.ts';
 
 interface Target {

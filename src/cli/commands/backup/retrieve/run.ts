@@ -6,14 +6,19 @@
  * the multi-party approval, if the server requires one.
  */
 
-import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { isoTime } from '../../../../base/aws/operator-shapes.ts';
 import { unfinishedBucketPath } from '../../../../base/files/data-files.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import { counted } from '../../../../base/text/counted.ts';
 import { shellCommand as sh } from '../../../../base/text/printable.ts';
+import type { Destination } from '../../../../client-tools/copier/destination.ts';
+import { Problems } from '../../../../client-tools/copier/problems.ts';
+import {
+  type RetrievalListener,
+  readRules,
+  retrieveObjects,
+} from '../../../../client-tools/copier/retrieve.ts';
 import type { RetrievalInput } from '../../../../server/durability/backup/operations/retrieve-objects.ts';
 import type { BucketRow, LifecycleRule } from '../../../../server/services/s3/index.ts';
 import { parseSignedFile } from '../../../../verify/approvals/signed-file.ts';
@@ -22,22 +27,16 @@ import { loadProfile } from '../../../client/api-profile.ts';
 import { readText } from '../../../client/approval-files.ts';
 import { writeRequest } from '../../../client/approval-request.ts';
 import { withTarget } from '../../../client/command-line.ts';
+import { signInToDestination } from '../../../client/copier.ts';
 import { callApproved, callOperator } from '../../../client/operator-client.ts';
 import type { FindShares } from '../../../client/seal-shares.ts';
+import { problemLines } from '../../../terminal/copy-problems.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../../terminal/failure.ts';
 import { printJson, printLines, printNotice } from '../../../terminal/output.ts';
 import { recordChange } from '../../../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../../../terminal/progress.ts';
-import type { CopyJob } from '../../../../client-tools/copier/contract.ts';
-import { withConnections } from '../../../../client-tools/copier/objects/connection.ts';
-import { Problems } from '../../../../client-tools/migration/problems.ts';
-import { type Destination as LiveServer, openDestination } from '../../../../client-tools/migration/sides.ts';
-import { problemLines } from '../../migrate/text.ts';
 import type { ObjectSelection, OpenRetrieval } from './contract.ts';
-import { copySelection } from '../../../../client-tools/copier/retrieval/copy.ts';
-import { checkExpiry, createBucket, finishBucket, readRules } from '../../../../client-tools/copier/retrieval/bucket.ts';
 import type { RetrieveOptions } from './options.ts';
-import { withRetrievalAdvice } from '../../../../client-tools/copier/retrieval/problems.ts';
 
 /** The result, as `--json` prints it. */
 interface Retrieved {
@@ -56,7 +55,7 @@ interface Retrieved {
 interface Run {
   readonly input: RetrievalInput;
   readonly options: RetrieveOptions;
-  readonly live: LiveServer;
+  readonly live: Destination;
   /** The signed request, if the server requires multi-party approval. */
   readonly approval: string | undefined;
   readonly problems: Problems;
@@ -70,7 +69,7 @@ export async function retrieve(
   open: OpenRetrieval,
   findShares: FindShares,
 ): Promise<void> {
-  const live = await openDestination(options);
+  const live = await signInToDestination(options);
   using _ = { [Symbol.dispose]: live.close };
   const input = {
     AccountId: live.identity.account,
@@ -138,7 +137,7 @@ async function readApproval(
 }
 
 async function copyFromBackup(run: Run, open: OpenRetrieval, findShares: FindShares): Promise<Retrieved> {
-  const { input, options, live, approval, signal, show } = run;
+  const { input, options, live, signal, show } = run;
   const profile = await loadProfile(options);
   const target = { Bucket: input.ToBucket, ExpectedBucketOwner: input.AccountId };
   let found: { readonly old: BucketRow; readonly rules: readonly LifecycleRule[] | undefined } | undefined;
@@ -157,65 +156,57 @@ async function copyFromBackup(run: Run, open: OpenRetrieval, findShares: FindSha
   for (const damage of copy.damage) printNotice(`The backup is damaged: ${damage}`);
   const { old, rules } = assertDefined(found, 'bucket');
   const totals = { Versions: 0, Bytes: 0 };
-  const job = jobOf(run, old.region, copy.socketPath, ({ bytes }) => {
-    totals.Bytes += bytes;
-    show(`${++totals.Versions} versions and ${readableSize(totals.Bytes)} retrieved`);
-  });
-  return await withConnections(job, async (connected) => {
-    const retrieval = { ...connected, overwrites: input.Overwrite };
-    const expiry = await checkExpiry(retrieval, rules ?? []);
-    const { Token } = await callApproved(options.data, 'RetrieveObjects', input, approval);
-    if (approval !== undefined)
-      recordChange('The custodians’ approval', 'is used up. Another run needs a new request.');
-    const unfinished = unfinishedBucketPath(options.data, input.ToBucket);
-    const s3 = live.s3(old.region);
-    if (rules === undefined) await createBucket(s3, target, old, unfinished);
-    const CreatedBucket = existsSync(unfinished);
-    const bucket = `The bucket ${input.ToBucket}`;
-    if (CreatedBucket)
+  const { isCreated, policy, expiry } = await retrieveObjects(
+    {
+      bucket: input.Bucket,
+      toBucket: input.ToBucket,
+      prefix: input.Path,
+      overwrites: input.Overwrite,
+      socketPath: copy.socketPath,
+      live,
+      old,
+      rules,
+      unfinishedMarker: unfinishedBucketPath(options.data, input.ToBucket),
+      authorize: () => authorize(run),
+      signal,
+    },
+    listenerOf(run, totals),
+  );
+  const expires = expiry && { Expires: isoTime(expiry.at), ExpiringRule: expiry.rule };
+  return { Point: isoTime(copy.time), ...totals, CreatedBucket: isCreated, Policy: policy, ...expires };
+}
+
+/** Calls RetrieveObjects, and returns the token that authorizes the writes. */
+async function authorize({ input, options, approval }: Run): Promise<string> {
+  const { Token } = await callApproved(options.data, 'RetrieveObjects', input, approval);
+  if (approval !== undefined)
+    recordChange('The custodians’ approval', 'is used up. Another run needs a new request.');
+  return Token;
+}
+
+/** Returns callbacks that show a retrieval's progress, and add each copied version to `totals`. */
+function listenerOf(
+  { input, options, problems, show }: Run,
+  totals: { Versions: number; Bytes: number },
+): RetrievalListener {
+  const bucket = `The bucket ${input.ToBucket}`;
+  return {
+    report: problems.report,
+    onBucketCreated: () =>
       recordChange(
         bucket,
         'was created, but may lack its default key and versioning. Run the command again before you write to it.',
-      );
-    const policy = { method: 'GET', query: { policy: '' } } as const;
-    const Policy = CreatedBucket && old.policy ? String(await connected.origin.fetch(policy)) : undefined;
-    if (CreatedBucket) await finishBucket(s3, target, old);
-    // Print the policy now, because a later run would find that the bucket exists, and would not print it.
-    if (Policy !== undefined) printNotice(policyNotice(input, Policy, options));
-    await rm(unfinished, { force: true });
-    recordChange(
-      bucket,
-      'may have only some of the versions, so an older version of an object may be current. Run the command again to continue.',
-    );
-    await copySelection(retrieval, Token);
-    const expires = expiry && { Expires: isoTime(expiry.at), ExpiringRule: expiry.rule };
-    return { Point: isoTime(copy.time), ...totals, CreatedBucket, Policy, ...expires };
-  });
-}
-
-/** Returns the job that copies from the temporary server on `socketPath` to the live server. */
-function jobOf(
-  { input, live, problems, signal }: Run,
-  region: string,
-  socketPath: string,
-  onCopied: CopyJob['onCopied'],
-): CopyJob {
-  // The temporary copy does not check request signatures.
-  const credentials = async () => ({ accessKeyId: 'unused', secretAccessKey: 'unused' });
-  return {
-    from: { url: new URL('http://localhost'), socketPath, region, ca: undefined, credentials },
-    to: { ...live.endpoint, region },
-    bucket: input.Bucket,
-    toBucket: input.ToBucket,
-    toAccount: input.AccountId,
-    prefix: input.Path,
-    source: '',
-    isSourceLockholm: true,
-    keyFor: (arn) => arn,
-    lockholm: live.lockholm,
-    report: (problem) => problems.report(withRetrievalAdvice(problem)),
-    onCopied,
-    signal,
+      ),
+    onPolicyLeftOut: (policy) => printNotice(policyNotice(input, policy, options)),
+    onCopyStarted: () =>
+      recordChange(
+        bucket,
+        'may have only some of the versions, so an older version of an object may be current. Run the command again to continue.',
+      ),
+    onCopied({ bytes }) {
+      totals.Bytes += bytes;
+      show(`${++totals.Versions} versions and ${readableSize(totals.Bytes)} retrieved`);
+    },
   };
 }
 

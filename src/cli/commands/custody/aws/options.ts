@@ -89,6 +89,3 @@ const addFlags = optionGroup((command) =>
 export const addAwsOptions = optionGroup((command) => withDataFolder(addFlags(command)));
 
 export type AwsOptions = OptionsOf<typeof addAwsOptions>;
-
-/** The options that choose the accounts and Regions to read. */
-export type LiveOptions = Pick<AwsOptions, 'profile' | 'role' | 'organization' | 'region' | 'data'>;

@@ -1,0 +1,36 @@
+/** Connects the object copier to profiles and the terminal, for `lockholm migrate` and `backup retrieve`. */
+import * as model from '../../base/aws/shapes/lockholm.ts';
+import type { CallLockholm } from '../../client-tools/copier/contract.ts';
+import { type Destination, openDestination } from '../../client-tools/copier/destination.ts';
+import { printNotice } from '../terminal/output.ts';
+import { progressLine } from '../terminal/progress.ts';
+import { ApiClient } from './api-client.ts';
+import { loadProfile, type Profile, type ProfileOptions } from './api-profile.ts';
+
+/** Returns a client of Lockholm's own API that does not retry. */
+export function connectToLockholm(profile: Profile): CallLockholm {
+  const api = new ApiClient(profile);
+  return (operation, input) => api.call(model, operation, input);
+}
+
+/** Signs in to the server that the options select. Rejects with a Failure if the profile is unusable. */
+export async function signInToDestination({
+  data,
+  profile: name,
+  endpointUrl,
+}: Omit<ProfileOptions, 'region'>): Promise<Destination> {
+  const profile = await loadProfile({ data, profile: name, endpointUrl });
+  return openDestination({ name, profile, call: connectToLockholm(profile), onOutage: announceOutage });
+}
+
+const REPEAT_NOTICE_MS = 5 * 60_000;
+
+let announcedAt = Number.NEGATIVE_INFINITY;
+
+/** Prints a notice about an outage, at most once in five minutes. */
+export function announceOutage(): void {
+  if (performance.now() - announcedAt < REPEAT_NOTICE_MS) return;
+  announcedAt = performance.now();
+  progressLine().end();
+  printNotice('A server is unavailable or overloaded. Retrying for up to five minutes.');
+}
