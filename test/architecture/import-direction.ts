@@ -80,17 +80,17 @@ const layers: Readonly<Record<string, readonly string[]>> = {
 const closed = [
   { folder: 'keys/algorithms/', users: ['keys/engine/', 'keys/hsm/'], open: [] },
   { folder: 'keys/engine/', users: ['keys/seal/file/'], open: ['keys/engine/protocol/'] },
-  { folder: 'keys/hsm/', users: [], open: ['keys/hsm/client/', 'keys/hsm/protocol/'] },
+  {
+    folder: 'keys/hsm/',
+    users: [],
+    open: ['keys/hsm/client/', 'keys/hsm/protocol/', 'keys/hsm/host.ts', 'keys/hsm/broker.ts'],
+  },
   {
     folder: 'keys/seal/file/',
-    users: ['keys/seal/', 'keys/hsm-host/', 'keys/engine/main.ts', 'server/processes/supervisor/'],
+    users: ['keys/seal/', 'keys/hsm-host/', 'server/processes/supervisor/'],
     open: ['keys/seal/file/error.ts'],
   },
 ] as const;
-
-/** An engine reads the root keys in the form in which the seal's code writes them. */
-const isEngineReadingRootKeys = (from: string, to: string): boolean =>
-  from === 'keys/engine/main.ts' && to === 'keys/seal/file/root-keys.ts';
 
 const isInAny = (path: string, prefixes: readonly string[]): boolean =>
   prefixes.some((prefix) => path.startsWith(prefix));
@@ -134,7 +134,7 @@ export function forbiddenImport(from: string, specifier: string): string | undef
   const to = posix.join(posix.dirname(from), specifier);
   if (to.startsWith('..')) return `${from} imports ${specifier}, which is outside src/`;
   // The entry point composes the command line and the server.
-  if (from === 'main.ts' || isEngineReadingRootKeys(from, to)) return undefined;
+  if (from === 'main.ts') return undefined;
   const breach =
     breachOfFolders(from, to) ??
     breachOfLayers(from, to) ??

@@ -172,7 +172,7 @@ test('an import along the layout is allowed', () => {
   const allowed = [
     ['server/services/kms/keys.ts', 'keys/engine/protocol/messages.ts'],
     ['server/services/kms/keys.ts', 'server/services/kms/rules/key-states.ts'],
-    ['server/services/kms/backend.ts', 'keys/hsm/client/connection.ts'],
+    ['server/services/kms/backend.ts', 'keys/hsm/client/index.ts'],
     ['server/processes/supervisor/supervisor.ts', 'keys/seal/file/file.ts'],
     ['keys/engine/dispatch.ts', 'keys/engine/tokens.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/protocol/binding.ts'],

@@ -1,9 +1,9 @@
 /** Refusals of the commands for quorums and restores that need a real HSM. */
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
+import { addressText } from '../../src/base/text/hsm-commands.ts';
 import { registerKeyStore } from '../../src/cli/commands/key-store/index.ts';
 import { formatSecrets, secretsFileName } from '../../src/cli/terminal/secrets-file.ts';
-import { addressText } from '../../src/keys/hsm/client/address.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';
 import { HsmCommands } from '../support/hsm-command.ts';

@@ -9,13 +9,13 @@ import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
-import type { RollbackMark } from '../../src/keys/hsm/client/host-link.ts';
 import { unlock } from '../../src/keys/hsm/client/unlock.ts';
-import { lockedParts } from '../../src/keys/hsm/files/open-store.ts';
 import { clusterOperations } from '../../src/keys/hsm/operations/cluster.ts';
+import type { RollbackMark } from '../../src/keys/hsm/protocol/host-messages.ts';
 import { type Bootstrap, bootstraps } from '../../src/keys/hsm/protocol/host-messages.ts';
 import { type Mode, modes } from '../../src/keys/hsm/protocol/values.ts';
 import { HsmStateMachine } from '../../src/keys/hsm/state-machine.ts';
+import { lockedParts } from '../../src/keys/hsm/unlock/open-store.ts';
 import { type CustomerCa, makeCustomerCa } from './customer-ca.ts';
 
 const names = ['log', 'slot-a', 'slot-b', 'audit'] as const;

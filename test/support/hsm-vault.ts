@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { createSecretKey } from 'node:crypto';
 import { closeSync, cpSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openWithHostSecret } from '../../src/keys/hsm/files/open-store.ts';
 import { HsmStore } from '../../src/keys/hsm/files/store.ts';
 import { Vault } from '../../src/keys/hsm/files/vault.ts';
+import { openWithHostSecret } from '../../src/keys/hsm/unlock/open-store.ts';
 import type { HostedHsm } from './hsm-host.ts';
 
 /** Returns a read-only vault, from a copy of the files and the host secret. */

@@ -2,8 +2,8 @@
 
 import { helloHandler } from '../../src/keys/engine/api-process-connection.ts';
 import { Domain } from '../../src/keys/engine/domain.ts';
+import type { Handlers } from '../../src/keys/engine/handlers.ts';
 import { fastLane } from '../../src/keys/engine/lanes/fast.ts';
-import type { Handlers } from '../../src/keys/engine/lanes/lane.ts';
 import { slowLane } from '../../src/keys/engine/lanes/slow.ts';
 import type { Engine } from '../../src/keys/engine/protocol/messages.ts';
 

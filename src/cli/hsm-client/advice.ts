@@ -1,7 +1,7 @@
 /** Converts an HSM's errors to messages with advice for the user. */
 
-import { RENEW_COMMAND } from '../../keys/hsm/client/address.ts';
-import type { HsmErrorDetail } from '../../keys/hsm/protocol/error-details.ts';
+import { RENEW_COMMAND } from '../../base/text/hsm-commands.ts';
+import type { HsmErrorDetail } from '../../keys/hsm/client/index.ts';
 import { HsmError, type HsmErrorCode } from '../../keys/hsm/protocol/errors.ts';
 import type { HsmState } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../terminal/failure.ts';

@@ -1,6 +1,6 @@
 /** Shows a tenant when the certificate of a cluster or of its CA expires. Times are in ms since the epoch. */
 import { DAY_MS } from '../../base/clock.ts';
-import { RENEW_COMMAND } from '../../keys/hsm/client/address.ts';
+import { RENEW_COMMAND } from '../../base/text/hsm-commands.ts';
 
 const WARNING_DAYS = 90;
 

@@ -7,7 +7,7 @@
  * by cluster id, by family and by address.
  */
 import { readdir, readFile } from 'node:fs/promises';
-import type { HsmPeer } from '../../keys/hsm/client/trust.ts';
+import type { HsmPeer } from '../../keys/hsm/client/index.ts';
 import { untrustedBecause } from '../../keys/hsm/protocol/chain.ts';
 import { statePath, writePrivateFile } from '../installation/user-state.ts';
 import { printNotice } from '../terminal/output.ts';

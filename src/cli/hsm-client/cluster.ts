@@ -5,8 +5,7 @@
 
 import { DEVICE_TAG } from '../../base/aws/device-tag.ts';
 import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
-import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
-import { randomPassword } from '../../keys/hsm/client/password.ts';
+import type { TcpAddress } from '../../base/net/address.ts';
 import { userRoles } from '../../keys/hsm/protocol/values.ts';
 import { isOwnAddress } from '../../keys/hsm-host/own-address.ts';
 import type { ApiClient } from '../client/api-client.ts';
@@ -21,6 +20,7 @@ import {
   readClusterProfile,
 } from './cluster-profile.ts';
 import { type Credentials, credentials, type HsmSession, withSession } from './login.ts';
+import { randomPassword } from './random-password.ts';
 import { parseAddress, type Selection } from './selection.ts';
 
 export async function describeCluster(api: ApiClient, id: string): Promise<cloudhsm.Cluster> {
@@ -57,7 +57,7 @@ export const hsmText = ({ HsmId, State, StateMessage = '' }: cloudhsm.Hsm): stri
  * Returns the address of an HSM that no certificate authenticates yet. A hostile server could report an HSM
  * that it controls, so the address must be on this machine, or on `host`, which the user named.
  */
-export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress {
+export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): TcpAddress {
   const reported = parseAddress(EniIp);
   if (host !== undefined) return onNamedHost(reported, host);
   if (reported.host === 'localhost' || isOwnAddress(reported.host)) return reported;
@@ -71,7 +71,7 @@ export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | unde
 /**
  * Applies `--hsms-on`. A single host replaces the reported one, and a comma-separated list must contain it.
  */
-function onNamedHost(reported: HsmAddress, named: string): HsmAddress {
+function onNamedHost(reported: TcpAddress, named: string): TcpAddress {
   const hosts = named.split(',');
   if (hosts.length === 1) return { ...reported, host: named };
   if (hosts.includes(reported.host)) return reported;

@@ -2,9 +2,9 @@
  * Connects a `lockholm hsm` command to all selected HSMs, or to the first one that is unlocked. After a
  * restart, an HSM may be *locked*: it cannot use its keys until it gets its unlock code.
  */
-import { addressText } from '../../keys/hsm/client/address.ts';
-import { HsmConnection } from '../../keys/hsm/client/connection.ts';
-import type { Trust } from '../../keys/hsm/client/trust.ts';
+import { addressText } from '../../base/text/hsm-commands.ts';
+import type { Trust } from '../../keys/hsm/client/index.ts';
+import { HsmConnection } from '../../keys/hsm/client/index.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { hsmStates } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../terminal/failure.ts';

@@ -5,7 +5,7 @@
  */
 
 import { readFileIfExists } from '../../base/files/durable-file.ts';
-import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
+import type { HsmConnection } from '../../keys/hsm/client/index.ts';
 import { statePath, writePrivateFile } from '../installation/user-state.ts';
 
 const HSM_ID = /^hsm-[0-9a-zA-Z]+$/;

@@ -4,7 +4,7 @@
  */
 
 import { Option } from 'commander';
-import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
+import type { HsmConnection } from '../../keys/hsm/client/index.ts';
 import { proveUnlockCode } from '../../keys/hsm/client/unlock.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';

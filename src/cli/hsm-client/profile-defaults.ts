@@ -2,8 +2,8 @@
  * Fills in the options that a `lockholm hsm` command was not given, from the saved profile of its cluster.
  */
 import type { CommandUnknownOpts } from 'commander';
-import { addressText } from '../../keys/hsm/client/address.ts';
-import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
+import type { TcpAddress } from '../../base/net/address.ts';
+import { addressText } from '../../base/text/hsm-commands.ts';
 import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
@@ -23,7 +23,7 @@ type Given = Partial<LoginOptions> & {
   readonly data: string;
   readonly keyStore?: string;
   /** The address of an HSM that is joining the cluster. */
-  readonly joining?: HsmAddress;
+  readonly joining?: TcpAddress;
 };
 type Clusters = HsmClusters['Clusters'];
 

@@ -1,6 +1,6 @@
 /** The roles of HSM users, named as in cloudhsm-cli. */
 import { Option } from 'commander';
-import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
+import type { HsmConnection } from '../../keys/hsm/client/index.ts';
 import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../terminal/failure.ts';
 

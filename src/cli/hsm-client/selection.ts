@@ -2,8 +2,8 @@
 
 import { readFile } from 'node:fs/promises';
 import { InvalidArgumentError, Option } from 'commander';
-import { CLOUDHSM_PORT } from '../../keys/hsm/client/address.ts';
-import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
+import type { TcpAddress } from '../../base/net/address.ts';
+import { CLOUDHSM_PORT } from '../../keys/hsm/protocol/values.ts';
 import {
   HSM_ADDRESSES,
   HSM_CLUSTER_ID,
@@ -39,7 +39,7 @@ const withTrustAnchor = setElsewhere<{ trustAnchor: string }>();
 
 /** An HSM to connect to. */
 export interface Target {
-  readonly address: HsmAddress;
+  readonly address: TcpAddress;
   /** This and the following fields are set only if the HSM was looked up through the server. */
   readonly hsmId?: string;
   /** SHA-256 of the HSM's public key, in hexadecimal, as reported by its host. */
@@ -93,12 +93,12 @@ export const trustAnchorOption = () =>
     .argParser(parsePath);
 
 /** Collects the values of `--hsm`. The environment variable separates addresses with commas. */
-function addAddress(given: string, before: readonly HsmAddress[] = []): readonly HsmAddress[] {
+function addAddress(given: string, before: readonly TcpAddress[] = []): readonly TcpAddress[] {
   return [...before, ...given.split(',').map(parseAddress)];
 }
 
 /** Parses a host or a bracketed IPv6 address, with an optional port. Throws InvalidArgumentError. */
-export function parseAddress(given: string): HsmAddress {
+export function parseAddress(given: string): TcpAddress {
   const [, v6, name, port] =
     /^(?:\[([0-9a-fA-F:.]+)\]|([A-Za-z0-9._-]+))(?::([0-9]{1,5}))?$/.exec(given.trim()) ?? [];
   const host = v6 ?? name;

@@ -4,10 +4,10 @@
  */
 import { once } from 'node:events';
 import { connect } from 'node:tls';
-import type { HsmAddress } from '../../keys/hsm/client/connection.ts';
+import type { TcpAddress } from '../../base/net/address.ts';
+import { ALPN } from '../../keys/hsm/client/index.ts';
 import { spkiOf } from '../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
-import { ALPN } from '../../keys/hsm/protocol/messages.ts';
 
 const DEADLINE_MS = 10_000;
 
@@ -15,7 +15,7 @@ const DEADLINE_MS = 10_000;
  * Returns the peer's public key (SPKI, DER) from a TLS handshake, sending no data. Rejects with HsmError
  * `unavailable`.
  */
-export async function fetchUnverifiedIdentity({ host, port }: HsmAddress): Promise<Buffer> {
+export async function fetchUnverifiedIdentity({ host, port }: TcpAddress): Promise<Buffer> {
   const options = {
     host,
     port,

@@ -7,7 +7,7 @@ import type { Readable, Writable } from 'node:stream';
 import { messageOf } from '../../base/errors.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
 import { FrameError, Reader, Writer } from '../../base/wire/codec.ts';
-import { HsmError, pkcs11Results } from '../../keys/hsm/protocol/errors.ts';
+import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { results } from '../../keys/pkcs11/constants.ts';
 import { Application, type OperationKind } from './application.ts';
 import type { BridgedCluster } from './cluster.ts';
@@ -17,6 +17,7 @@ import type { Pkcs11Function } from './functions/define.ts';
 import { objectFunctions } from './functions/objects.ts';
 import { sessionFunctions } from './functions/sessions.ts';
 import { tokenFunctions } from './functions/token.ts';
+import { pkcs11Results } from './hsm-results.ts';
 import { serveStream } from './rpc/stream.ts';
 import { number, type Returned } from './rpc/values.ts';
 

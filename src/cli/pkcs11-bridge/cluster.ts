@@ -1,6 +1,6 @@
 /** Chooses the HSM of a cluster to which the PKCS #11 bridge logs in, with load balancing and failover. */
 import { messageOf } from '../../base/errors.ts';
-import type { HsmConnection } from '../../keys/hsm/client/connection.ts';
+import type { HsmConnection } from '../../keys/hsm/client/index.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { userRoles } from '../../keys/hsm/protocol/values.ts';
 import { CallError } from './errors.ts';

@@ -1,6 +1,7 @@
 /** The connection through which one PKCS #11 application calls the HSM cluster. */
+
+import type { MessageName, ReplyOf, RequestOf } from '../../keys/hsm/client/index.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
-import type { MessageName, ReplyOf, RequestOf } from '../../keys/hsm/protocol/messages.ts';
 import { CKA } from '../../keys/pkcs11/constants.ts';
 import type { BridgedCluster, Credentials, Route } from './cluster.ts';
 import { CallError } from './errors.ts';

@@ -7,7 +7,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { stringify } from 'yaml';
 import { programFolder } from '../../base/program-file.ts';
-import { addressText } from '../../keys/hsm/client/address.ts';
+import { addressText } from '../../base/text/hsm-commands.ts';
 import { findHsmHome } from '../../keys/hsm-host/home.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { type MachineKind, machineKinds } from '../../server/platform/machines/kinds.ts';

@@ -8,7 +8,7 @@ import { FrameSocket } from '../../base/wire/frame-socket.ts';
 import { ERROR_CODE } from '../../base/wire/frames.ts';
 import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
 import type { Domain } from './domain.ts';
-import type { Handlers } from './lanes/lane.ts';
+import type { Handlers } from './handlers.ts';
 import { type Lane, lanes } from './protocol/ipc.ts';
 import { EngineError, engineErrorCodes, type MessageName, messages } from './protocol/messages.ts';
 

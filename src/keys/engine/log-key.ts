@@ -10,7 +10,7 @@ import {
   statementPurposes,
 } from '../../base/tlog/checkpoint.ts';
 import type { Domain } from './domain.ts';
-import type { Handlers } from './lanes/lane.ts';
+import type { Handlers } from './handlers.ts';
 import { EngineError } from './protocol/messages.ts';
 
 /** The PKCS #8 encoding of an Ed25519 key, up to its seed (RFC 8410, section 7). */

@@ -13,7 +13,6 @@ import { repeat } from '../../base/scheduling/repeat.ts';
 import { exitWithParent } from '../../base/wire/parent.ts';
 import { PendingCalls } from '../../base/wire/pending-calls.ts';
 import { createLog } from '../../base/wire/process-log.ts';
-import { readRootKeys } from '../seal/file/root-keys.ts';
 import { rsaKeyPairPool } from './algorithms/rsa/key-pair-pool.ts';
 import { helloHandler, routesOf, serveApiProcess } from './api-process-connection.ts';
 import { Domain } from './domain.ts';
@@ -31,6 +30,7 @@ import {
   type ToEngine,
 } from './protocol/ipc.ts';
 import { EngineError } from './protocol/messages.ts';
+import { readRootKeys } from './root-keys.ts';
 import { UseRecorder, withRecord } from './use-recorder.ts';
 
 /**

@@ -13,7 +13,7 @@ import { hash } from 'node:crypto';
 import { messageSize } from '../../base/aws/signing-algorithms.ts';
 import { PARTITION } from '../../base/ids.ts';
 import type { Field } from '../../base/wire/codec.ts';
-import type { Handlers } from './lanes/lane.ts';
+import type { Handlers } from './handlers.ts';
 import type { OpenToken } from './opened-tokens.ts';
 import type { Binding } from './protocol/binding.ts';
 import { MINUTE_MS, type RecordedKey, type StoreUses, type UseEntry } from './protocol/ipc.ts';

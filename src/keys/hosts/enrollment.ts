@@ -17,7 +17,7 @@ import type { TLSSocket } from 'node:tls';
 import { deriveBlocks } from '../../base/crypto/kdf.ts';
 import { randomBytes } from '../../base/crypto/random.ts';
 import { replaceFileDurably, syncFolder, syncFolderNow } from '../../base/files/durable-file.ts';
-import type { HsmAddress } from '../hsm/client/connection.ts';
+import type { TcpAddress } from '../../base/net/address.ts';
 import { readLine } from './last-commit.ts';
 import { createPresharedKey, type HostKind, keyLine, parseKeyLine } from './preshared-key.ts';
 import { connectToHost } from './tls.ts';
@@ -166,7 +166,7 @@ const REFUSALS = [
  * credentials.
  */
 async function ask(
-  address: HsmAddress,
+  address: TcpAddress,
   kind: HostKind,
   credentials: { identity: string; psk: Buffer },
 ): Promise<string | undefined> {
@@ -181,12 +181,12 @@ async function ask(
  * used or expired. Rejects if the host is unreachable, is of another kind, or does not allow this address.
  */
 export const redeemCode = async (
-  address: HsmAddress,
+  address: TcpAddress,
   kind: HostKind,
   secret: string,
 ): Promise<Buffer | undefined> =>
   parseKeyLine((await ask(address, kind, codeCredentials(secret))) ?? '', kind);
 
 /** Whether the host has this pre-shared key. Asking changes nothing there. Rejects like `redeemCode`. */
-export const isCurrentKey = async (address: HsmAddress, kind: HostKind, psk: Buffer): Promise<boolean> =>
+export const isCurrentKey = async (address: TcpAddress, kind: HostKind, psk: Buffer): Promise<boolean> =>
   (await ask(address, kind, { identity: CHECK_IDENTITY, psk })) !== undefined;

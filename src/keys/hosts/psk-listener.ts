@@ -5,9 +5,9 @@
 import { constants } from 'node:crypto';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
+import type { TcpAddress } from '../../base/net/address.ts';
 import { listenOptions, peerAddress } from '../../base/net/dual-stack.ts';
 import type { Log } from '../../base/wire/process-log.ts';
-import type { HsmAddress } from '../hsm/client/connection.ts';
 import { type Enrollments, isEnrollmentIdentity } from './enrollment.ts';
 import type { HostKind } from './preshared-key.ts';
 import { keepAlive, OTHER_VERSION, tlsOptionsFor } from './tls.ts';
@@ -73,7 +73,7 @@ export class PskListener {
   }
 
   /** Starts listening, and resolves with the port. */
-  listen(address: HsmAddress): Promise<number> {
+  listen(address: TcpAddress): Promise<number> {
     const { promise, resolve, reject } = Promise.withResolvers<number>();
     this.#listener.once('error', reject);
     this.#listener.listen(listenOptions(address), () =>

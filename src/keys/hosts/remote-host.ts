@@ -2,9 +2,9 @@
 
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { TcpAddress } from '../../base/net/address.ts';
 import { Backoff, defaultBackoff } from '../../base/processes/backoff.ts';
-import { addressText } from '../hsm/client/address.ts';
-import type { HsmAddress } from '../hsm/client/connection.ts';
+import { addressText } from '../../base/text/hsm-commands.ts';
 import { type Commits, EXCHANGE_PREFIX, exchangeCommit } from './last-commit.ts';
 import { type HostKind, HSM_HOST } from './preshared-key.ts';
 import { connectToHost, peerIdentity, peerKey } from './tls.ts';
@@ -20,9 +20,9 @@ interface Client {
 export interface RemoteHostOptions {
   /** Default: a host of HSMs. */
   readonly kind?: HostKind;
-  readonly address: HsmAddress;
+  readonly address: TcpAddress;
   /** The address at which other hosts reach it. Default: `address`. */
-  readonly peerAddress?: HsmAddress | undefined;
+  readonly peerAddress?: TcpAddress | undefined;
   /** Returns the pre-shared key. Called for every attempt. */
   readKey(): Promise<Buffer>;
   /** The host's name in the record of missing database commits (last-commit.ts). Default: its address. */
@@ -73,7 +73,7 @@ export class RemoteHost {
    * Returns the address and key with which the HSM `from`, on another host, reaches the HSM `hsmId` on this
    * host. Returns undefined until the pre-shared key has been read.
    */
-  route(hsmId: string, from: string): (HsmAddress & { readonly key: Buffer }) | undefined {
+  route(hsmId: string, from: string): (TcpAddress & { readonly key: Buffer }) | undefined {
     const { address, peerAddress = address } = this.#options;
     return this.#key && { ...peerAddress, key: peerKey(this.#key, peerIdentity(hsmId, from)) };
   }

@@ -5,10 +5,10 @@
  */
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
+import type { TcpAddress } from '../../base/net/address.ts';
 import { peerAddress } from '../../base/net/dual-stack.ts';
 import { addressMatcher } from '../../base/net/trusted-proxies.ts';
 import type { Log } from '../../base/wire/process-log.ts';
-import type { HsmAddress } from '../hsm/client/connection.ts';
 import { Enrollments } from './enrollment.ts';
 import { EXCHANGE_PREFIX, type LastCommit } from './last-commit.ts';
 import { type HostKind, HSM_HOST, isServerIdentity } from './preshared-key.ts';
@@ -84,7 +84,7 @@ export class ServerListener {
   }
 
   /** Starts listening, and resolves with the port. */
-  listen(address: HsmAddress): Promise<number> {
+  listen(address: TcpAddress): Promise<number> {
     return this.#listener.listen(address);
   }
 

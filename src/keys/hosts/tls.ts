@@ -9,7 +9,7 @@ import type { Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import { connect, type PSKCallbackNegotation, type TLSSocket, type TlsOptions } from 'node:tls';
 import { deriveBlocks } from '../../base/crypto/kdf.ts';
-import type { HsmAddress } from '../hsm/client/connection.ts';
+import type { TcpAddress } from '../../base/net/address.ts';
 import { type HostKind, HSM_HOST } from './preshared-key.ts';
 
 /** Returns the ALPN name of a version of the messages. */
@@ -55,7 +55,7 @@ const HANDSHAKE_MS = 10_000;
  * destroyed when `signal` aborts.
  */
 export function connectToHost(
-  { host, port }: HsmAddress,
+  { host, port }: TcpAddress,
   credentials: PSKCallbackNegotation,
   kind = HSM_HOST,
   signal?: AbortSignal,

@@ -7,10 +7,10 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { syncFolder } from '../../base/files/durable-file.ts';
-import type { HostLink } from '../hsm/client/host-link.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { modes } from '../hsm/protocol/values.ts';
 import { hsmBackupsPath } from './files.ts';
+import type { HostLink } from './host-link.ts';
 import { writeHsmFile } from './rollback-marks.ts';
 
 /** The number of bytes of a backup that are transferred in one message. */

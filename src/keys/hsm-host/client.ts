@@ -8,8 +8,8 @@ import type { Term } from '../../base/scheduling/term.ts';
 import type { FieldType } from '../../base/wire/codec.ts';
 import { routesOf } from '../../base/wire/link.ts';
 import type { Commits } from '../hosts/last-commit.ts';
+import { HsmLink } from '../hsm/host.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
-import { HsmLink } from '../hsm/protocol/link.ts';
 import { type BackupTargetKind, backupTargets } from './backup-target.ts';
 import { type HsmStatus, leaderMessages, type PeerRoute, toApiProcess, toHost } from './messages.ts';
 

@@ -5,9 +5,8 @@
 
 import type { Term } from '../../base/scheduling/term.ts';
 import type { Commits } from '../hosts/last-commit.ts';
-import { CLOUDHSM_PORT } from '../hsm/client/address.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
-import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
+import { CLOUDHSM_PORT, type HsmState, hsmStates } from '../hsm/protocol/values.ts';
 import type { HostClient, HostEvents, HostMessageName, HostReply, HostRequest } from './client.ts';
 import { type HsmStatus, leaderMessages } from './messages.ts';
 import { isOwnAddress } from './own-address.ts';

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { encryptBytesToRecipient } from '../../base/crypto/age.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
-import { originOfBackup } from '../hsm/client/backup-header.ts';
+import { originOfBackup } from '../hsm/host.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { BACKUP_PART_SIZE, type BackupFiles } from './backup-files.ts';
 import { type BackupTarget, backupTargets } from './backup-target.ts';

@@ -26,8 +26,8 @@ import {
   u64,
 } from '../../base/wire/codec.ts';
 import { define, empty } from '../../base/wire/link.ts';
+import { auditHead, exportList, unwrappedList } from '../hsm/host.ts';
 import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH } from '../hsm/protocol/chain.ts';
-import { auditHead, exportList, unwrappedList } from '../hsm/protocol/host-messages.ts';
 import { quorumStatus } from '../hsm/protocol/values.ts';
 import { backupTargets } from './backup-target.ts';
 

@@ -10,7 +10,7 @@ import { Backoff } from '../../base/processes/backoff.ts';
 import { makePair } from '../../base/processes/socket-pair.ts';
 import { splice } from '../hosts/splice.ts';
 import { connectToHost, peerIdentity } from '../hosts/tls.ts';
-import type { ToHsm } from '../hsm/protocol/ipc.ts';
+import type { ToHsm } from '../hsm/host.ts';
 import type { HsmState } from '../hsm/protocol/values.ts';
 import type { PeerRoute, RunRequest } from './messages.ts';
 

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
 import { isDiskFull } from '../../base/outage.ts';
 import { TaskQueue } from '../../base/scheduling/task-queue.ts';
-import type { RollbackMark } from '../hsm/client/host-link.ts';
+import type { RollbackMark } from '../hsm/host.ts';
 import { diskFull } from '../hsm/protocol/errors.ts';
 import { hsmMarksPath } from './files.ts';
 

@@ -19,15 +19,16 @@ import {
   spkiOfKey,
 } from './certificates.ts';
 import { certificationOf, certify, isCurrent, keyCertificates, newClusterKey } from './cluster-key.ts';
+import { withOwnPassword } from './files/administrators.ts';
 import { FIRST_LOCAL_KIND, kinds, type ValueOf } from './files/objects.ts';
 import type { StoreMetadata } from './files/store.ts';
+import type { Wrap } from './files/superblock.ts';
 import type { Change, Vault } from './files/vault.ts';
 import { signHandover } from './members/approval.ts';
 import { newUnlockCode } from './operations/cluster.ts';
 import { HsmError } from './protocol/errors.ts';
 import { modes } from './protocol/values.ts';
-import { withOwnPassword } from './quorum/administrators.ts';
-import { sealToHost, type Wrap, wrapToHost, wrapToUnlockKey } from './unlock/wraps.ts';
+import { sealToHost, wrapToHost, wrapToUnlockKey } from './unlock/wraps.ts';
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 import { newUser } from './users/users.ts';
 

@@ -14,11 +14,11 @@ import { ConnectionLimit, sourceOf } from '../../base/net/connection-limit.ts';
 import { MAX_FRAME } from '../../base/wire/frames.ts';
 import { type Handlers, routesOf } from '../../base/wire/link.ts';
 import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { AES_KEY_SIZE } from './aes-key.ts';
 import { keyFingerprint, spkiOfKey } from './certificates.ts';
-import { lockedParts } from './files/open-store.ts';
-import { AES_KEY_SIZE } from './keys/message-cipher.ts';
 import { RsaGenerator } from './objects/generate.ts';
 import { clusterOperations } from './operations/cluster.ts';
+import { withGuard } from './operations/guards.ts';
 import { keyOperations } from './operations/keys.ts';
 import { mechanismOperations } from './operations/mechanisms.ts';
 import { objectOperations } from './operations/objects.ts';
@@ -45,11 +45,11 @@ import {
   type RequestOf,
 } from './protocol/messages.ts';
 import { HANDLE, hsmStates, MAX_SESSIONS, userRoles } from './protocol/values.ts';
-import { withGuard } from './quorum/guards.ts';
 import { Scheduler } from './scheduler.ts';
 import type { HsmStateMachine } from './state-machine.ts';
 import type { TlsIdentity } from './tls-identity.ts';
 import { CodeProof } from './unlock/code-proof.ts';
+import { lockedParts } from './unlock/open-store.ts';
 import type { Session } from './users/sessions.ts';
 import type { HsmCaller } from './users/users.ts';
 

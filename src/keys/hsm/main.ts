@@ -108,7 +108,7 @@ function hostLink(
     restore: (request) => done(() => machine.restore(request)),
     unwrapped: ({ after }) => ({ keys: machine.unlocked.keys.fromOutside(after) }),
     readAudit: ({ first, limit }) => ({ lines: machine.audit?.read(first, limit) ?? [] }),
-    exports: ({ after }) => ({ exports: machine.exports.page(after, () => machine.unlocked) }),
+    exports: ({ after }) => ({ exports: machine.exports.page(after, () => machine.unlocked.keys) }),
     async exportsRecorded({ ids }) {
       await machine.active.receipts.release(ids);
       return {};

@@ -8,7 +8,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { signWith } from './certificates.ts';
-import type { RollbackMark } from './client/host-link.ts';
+import { quorumStatusOf } from './files/administrators.ts';
 import type { Vault } from './files/vault.ts';
 import { DeviceClient, type DeviceHooks } from './keys/device.ts';
 import { Keys } from './keys/keys.ts';
@@ -16,7 +16,7 @@ import { ReceiptQuota } from './keys/receipt-quota.ts';
 import { UseCounts } from './keys/use-counts.ts';
 import type { Hsm } from './operations/operation.ts';
 import { isFull } from './protocol/errors.ts';
-import { quorumStatusOf } from './quorum/administrators.ts';
+import type { RollbackMark } from './protocol/host-messages.ts';
 import { Quorum } from './quorum/quorum.ts';
 import { RollbackMarkWriter } from './rollback-mark.ts';
 import { UnlockedHsm, type UnlockedHsmParts } from './unlocked-hsm.ts';

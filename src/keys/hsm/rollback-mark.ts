@@ -2,7 +2,7 @@
  * The rollback mark that the host stores for this HSM: the number of records in its log of changes. If the
  * HSM's files are replaced by an older copy, the next start finds fewer records than the mark.
  */
-import type { RollbackMark } from './client/host-link.ts';
+import type { RollbackMark } from './protocol/host-messages.ts';
 
 /**
  * Sends marks to the host one at a time. Each mark covers all earlier records, so concurrent commits can

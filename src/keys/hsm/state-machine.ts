@@ -14,6 +14,7 @@
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Log } from '../../base/wire/process-log.ts';
+import type { HostReply, HostRequest } from '../hsm-host/client.ts';
 import { openBackup, type SealedBackup } from './backup/backup.ts';
 import { BackupTransfer } from './backup/transfer.ts';
 import {
@@ -27,9 +28,7 @@ import {
   wrapsFor,
 } from './bootstrap.ts';
 import { keyFingerprint, newKey } from './certificates.ts';
-import type { HostReply, HostRequest } from './client/host-link.ts';
 import { AuditLog } from './files/audit-log.ts';
-import { isKeyOf, openStore, openWithHostSecret, stateAfterOpening } from './files/open-store.ts';
 import { HsmStore, type StoreFiles } from './files/store.ts';
 import { isAuthentic, type Superblock } from './files/superblock.ts';
 import { tamperAnswerFor } from './files/tamper-watch.ts';
@@ -47,6 +46,7 @@ import { tamperPhrases } from './protocol/tampering.ts';
 import { type HsmState, modes } from './protocol/values.ts';
 import { describe } from './status.ts';
 import { type TlsIdentity, tlsIdentity } from './tls-identity.ts';
+import { isKeyOf, openStore, openWithHostSecret, stateAfterOpening } from './unlock/open-store.ts';
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 import type { Sessions } from './users/sessions.ts';
 import { checkCredentials } from './users/users.ts';
@@ -248,7 +248,7 @@ export class HsmStateMachine {
     const { store, audit } = this.#lifecycle.requireParts();
     audit.note('ZEROIZE', { details: { why } });
     if (this.state === 'active' && this.#lifecycle.open !== undefined)
-      this.exports.keep(this.#lifecycle.open);
+      this.exports.keep(this.#lifecycle.open.keys);
     this.#lifecycle.forgetKeys();
     store.zeroize(isTampered);
     this.#lifecycle.close('zeroized', `erased ${why}`);

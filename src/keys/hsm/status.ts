@@ -1,15 +1,15 @@
 /** The status that an HSM reports to its host. */
 
 import type { KeyObject } from 'node:crypto';
+import type { HostReply } from '../hsm-host/client.ts';
 import { spkiOfKey } from './certificates.ts';
-import type { HostReply } from './client/host-link.ts';
+import { quorumStatusOf } from './files/administrators.ts';
 import type { Superblock } from './files/superblock.ts';
 import type { ExportReceipts } from './keys/export-receipts.ts';
 import { mayBeKnownOutside } from './keys/keys.ts';
 import type { HsmParts } from './lifecycle.ts';
 import type { Hsm } from './operations/operation.ts';
 import { type HsmState, hsmStates } from './protocol/values.ts';
-import { quorumStatusOf } from './quorum/administrators.ts';
 
 const NO_TAG = Buffer.alloc(16);
 

@@ -11,7 +11,7 @@ import { FrameSocket } from '../../../src/base/wire/frame-socket.ts';
 import { ERROR_CODE } from '../../../src/base/wire/frames.ts';
 import { routesOf, serveApiProcess } from '../../../src/keys/engine/api-process-connection.ts';
 import { Domain } from '../../../src/keys/engine/domain.ts';
-import type { Handlers } from '../../../src/keys/engine/lanes/lane.ts';
+import type { Handlers } from '../../../src/keys/engine/handlers.ts';
 import { PeerConnection } from '../../../src/keys/engine/peer-connection.ts';
 import { ClientLane } from '../../../src/keys/engine/protocol/client-lane.ts';
 import { engineErrorCodes, messages } from '../../../src/keys/engine/protocol/messages.ts';

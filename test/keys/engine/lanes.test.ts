@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Domain } from '../../../src/keys/engine/domain.ts';
+import type { Handlers } from '../../../src/keys/engine/handlers.ts';
 import { fastLane } from '../../../src/keys/engine/lanes/fast.ts';
-import type { Handlers } from '../../../src/keys/engine/lanes/lane.ts';
 import { slowLane } from '../../../src/keys/engine/lanes/slow.ts';
 import { type Binding, encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { accessKeyBinding, createKey, keyBinding, type TestKey } from '../../support/bindings.ts';

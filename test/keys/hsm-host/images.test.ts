@@ -10,7 +10,7 @@ import { ServerListener } from '../../../src/keys/hosts/server-listener.ts';
 import { connectToHost } from '../../../src/keys/hosts/tls.ts';
 import { formatBackupHeader } from '../../../src/keys/hsm/backup/header.ts';
 import { checkBackup, checkBackupHeader } from '../../../src/keys/hsm/client/backup.ts';
-import { headerOfBackup } from '../../../src/keys/hsm/client/backup-header.ts';
+import { headerOfBackup } from '../../../src/keys/hsm/host.ts';
 import { BackupFiles } from '../../../src/keys/hsm-host/backup-files.ts';
 import { readBackupTarget, writeBackupTarget } from '../../../src/keys/hsm-host/backup-target.ts';
 import type { HostedHsm } from '../../../src/keys/hsm-host/hosted-hsm.ts';

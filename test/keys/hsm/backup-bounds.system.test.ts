@@ -4,13 +4,13 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { gcmSeal } from '../../../src/base/crypto/gcm.ts';
+import { newAesKey } from '../../../src/keys/hsm/aes-key.ts';
 import { MAX_BACKUP, makeBackup, openBackup, parseBackup } from '../../../src/keys/hsm/backup/backup.ts';
 import { BackupTransfer } from '../../../src/keys/hsm/backup/transfer.ts';
-import { openWithHostSecret } from '../../../src/keys/hsm/files/open-store.ts';
 import type { Vault } from '../../../src/keys/hsm/files/vault.ts';
-import { keyOf, newHandle } from '../../../src/keys/hsm/keys/keys.ts';
-import { newAesKey } from '../../../src/keys/hsm/keys/message-cipher.ts';
+import { newHandle } from '../../../src/keys/hsm/keys/keys.ts';
 import { RsaGenerator } from '../../../src/keys/hsm/objects/generate.ts';
+import { keyOf } from '../../../src/keys/hsm/objects/key-record.ts';
 import { keyOperations } from '../../../src/keys/hsm/operations/keys.ts';
 import { objectOperations } from '../../../src/keys/hsm/operations/objects.ts';
 import { templateOf } from '../../../src/keys/hsm/protocol/attributes.ts';
@@ -22,6 +22,7 @@ import {
   ROUTINE_PART_OF_QUOTA,
   userRoles,
 } from '../../../src/keys/hsm/protocol/values.ts';
+import { openWithHostSecret } from '../../../src/keys/hsm/unlock/open-store.ts';
 import { wrapToHost } from '../../../src/keys/hsm/unlock/wraps.ts';
 import type { Session } from '../../../src/keys/hsm/users/sessions.ts';
 import { CKM } from '../../../src/keys/pkcs11/constants.ts';

@@ -6,6 +6,7 @@ import { type Field, Reader } from '../../../src/base/wire/codec.ts';
 import { requestIdOf } from '../../../src/keys/hsm/client/quorum.ts';
 import { kinds } from '../../../src/keys/hsm/files/objects.ts';
 import { readSuperblock } from '../../../src/keys/hsm/files/superblock.ts';
+import { type guards, withGuard } from '../../../src/keys/hsm/operations/guards.ts';
 import { quorumOperations } from '../../../src/keys/hsm/operations/quorum.ts';
 import { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
 import {
@@ -14,7 +15,6 @@ import {
   REQUEST_LIFETIME_MS,
 } from '../../../src/keys/hsm/protocol/quorum.ts';
 import { quorumStatus } from '../../../src/keys/hsm/protocol/values.ts';
-import { type guards, withGuard } from '../../../src/keys/hsm/quorum/guards.ts';
 import { activeHsm } from '../../support/hsm-calls.ts';
 import { credentialsOf, requestOf } from '../../support/hsm-quorum.ts';
 import { hex, readVectors } from '../../support/vectors.ts';

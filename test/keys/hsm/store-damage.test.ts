@@ -5,10 +5,10 @@ import fs from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import type { RecordRef } from '../../../src/keys/hsm/files/log.ts';
 import { decodeValue, encodeValue, kinds } from '../../../src/keys/hsm/files/objects.ts';
-import { lockedParts, openStore } from '../../../src/keys/hsm/files/open-store.ts';
 import { formatSuperblock, readSuperblock } from '../../../src/keys/hsm/files/superblock.ts';
 import { TamperWatch } from '../../../src/keys/hsm/files/tamper-watch.ts';
 import { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
+import { lockedParts, openStore } from '../../../src/keys/hsm/unlock/open-store.ts';
 import { failingWith } from '../../support/replace-builtin.ts';
 import { createStore, flipped, IDS, NONE, randomKey, type StoreFixture } from './store-fixture.ts';
 

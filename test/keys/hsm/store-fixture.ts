@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { AuditLog } from '../../../src/keys/hsm/files/audit-log.ts';
 import { HsmStore } from '../../../src/keys/hsm/files/store.ts';
+import type { Wrap } from '../../../src/keys/hsm/files/superblock.ts';
 import { Vault } from '../../../src/keys/hsm/files/vault.ts';
-import type { Wrap } from '../../../src/keys/hsm/unlock/wraps.ts';
 import { failingWith, replaceBuiltin } from '../../support/replace-builtin.ts';
 
 const NAMES = ['log', 'slotA', 'slotB', 'audit'] as const;

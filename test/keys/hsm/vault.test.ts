@@ -7,7 +7,7 @@ import { after, test } from 'node:test';
 import { encodeValue } from '../../../src/keys/hsm/files/objects.ts';
 import { HsmStore, type StoreMetadata } from '../../../src/keys/hsm/files/store.ts';
 import { type Change, Vault } from '../../../src/keys/hsm/files/vault.ts';
-import { keyOf } from '../../../src/keys/hsm/keys/keys.ts';
+import { keyOf } from '../../../src/keys/hsm/objects/key-record.ts';
 import { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-vault-'));

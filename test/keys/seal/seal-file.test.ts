@@ -13,6 +13,7 @@ import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
+import { readRootKeys } from '../../../src/keys/engine/root-keys.ts';
 import {
   checkSealFolder,
   createSealFile,
@@ -21,7 +22,6 @@ import {
   replaceSealFile,
 } from '../../../src/keys/seal/file/file.ts';
 import { encodeSeal, parseSeal } from '../../../src/keys/seal/file/format.ts';
-import { readRootKeys } from '../../../src/keys/seal/file/root-keys.ts';
 import { copySample } from '../../support/development-hosts.ts';
 import { createVolatileFolder } from '../../support/power-cut.ts';
 import { hex, readVectors } from '../../support/vectors.ts';

@@ -3,8 +3,8 @@
  * accounts and key stores. Other commands that restore a server print the same steps.
  */
 import type { Command } from 'commander';
+import { restoreCommand } from '../../../base/text/hsm-commands.ts';
 import { printable } from '../../../base/text/printable.ts';
-import { restoreCommand } from '../../../keys/hsm/client/address.ts';
 import type { PendingRestore } from '../../../server/durability/backup/restore/pending-restore.ts';
 import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';

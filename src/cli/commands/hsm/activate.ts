@@ -5,7 +5,7 @@
 
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { HsmConnection } from '../../../keys/hsm/client/connection.ts';
+import type { HsmConnection } from '../../../keys/hsm/client/index.ts';
 import { type Mode, modes } from '../../../keys/hsm/protocol/values.ts';
 import { HSM_PASSWORD } from '../../../server/settings/hsm-variables.ts';
 import { type Answer, setAnswerAction } from '../../hsm-client/answer.ts';

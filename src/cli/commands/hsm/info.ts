@@ -4,8 +4,8 @@
  */
 
 import type { Command } from 'commander';
-import { addressText } from '../../../keys/hsm/client/address.ts';
-import { HsmConnection } from '../../../keys/hsm/client/connection.ts';
+import { addressText } from '../../../base/text/hsm-commands.ts';
+import { HsmConnection } from '../../../keys/hsm/client/index.ts';
 import { expiryOf, identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
 import { hsmStates, modes } from '../../../keys/hsm/protocol/values.ts';

@@ -10,7 +10,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Command, Option } from 'commander';
 import { TokenBucket } from '../../../base/scheduling/token-bucket.ts';
-import { addressText } from '../../../keys/hsm/client/address.ts';
+import { addressText } from '../../../base/text/hsm-commands.ts';
 import { chooseSocketPath, listenPrivately } from '../../client/local-socket.ts';
 import { callOperatorIfRunning } from '../../client/operator-client.ts';
 import { connectToHsm, isTemporary, withAnyHsm } from '../../hsm-client/connect.ts';

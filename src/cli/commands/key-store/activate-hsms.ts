@@ -3,8 +3,9 @@
  * HSMs that are waiting to join.
  */
 import type * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
-import { addressText } from '../../../keys/hsm/client/address.ts';
-import { type HsmAddress, HsmConnection } from '../../../keys/hsm/client/connection.ts';
+import type { TcpAddress } from '../../../base/net/address.ts';
+import { addressText } from '../../../base/text/hsm-commands.ts';
+import { HsmConnection } from '../../../keys/hsm/client/index.ts';
 import { unlock } from '../../../keys/hsm/client/unlock.ts';
 import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
@@ -69,12 +70,12 @@ export async function activateHsms(opening: HsmActivation): Promise<void> {
 /**
  * Returns an HSM's address as the server reports it, but with `host` instead if that names a single machine.
  */
-const reportedAddress = ({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): HsmAddress => ({
+const reportedAddress = ({ EniIp = '' }: cloudhsm.Hsm, host: string | undefined): TcpAddress => ({
   ...parseAddress(EniIp),
   ...(host?.includes(',') === false && { host }),
 });
 
-async function connectUnverified(address: HsmAddress): Promise<HsmConnection> {
+async function connectUnverified(address: TcpAddress): Promise<HsmConnection> {
   const identity = identityFingerprint(await fetchUnverifiedIdentity(address));
   return HsmConnection.connect({ address, trust: { identity } });
 }
@@ -83,7 +84,7 @@ async function connectUnverified(address: HsmAddress): Promise<HsmConnection> {
  * Returns the state of the HSM at an address, or undefined if none responds. The state is unauthenticated,
  * and only selects the next step, which authenticates the HSM.
  */
-async function stateAt(address: HsmAddress): Promise<HsmState | undefined> {
+async function stateAt(address: TcpAddress): Promise<HsmState | undefined> {
   try {
     const connection = await connectUnverified(address);
     return hsmStates[(await connection.call('info', {}).finally(() => connection.close())).state];

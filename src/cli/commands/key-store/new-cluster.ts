@@ -16,9 +16,8 @@ import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
 import { identitiesIn } from '../../../base/crypto/age.ts';
 import { readFileIfExists, syncFolder } from '../../../base/files/durable-file.ts';
 import { assertDefined } from '../../../base/ids.ts';
-import { addressText } from '../../../keys/hsm/client/address.ts';
+import { addressText } from '../../../base/text/hsm-commands.ts';
 import { certifyCluster } from '../../../keys/hsm/client/one-time-ca.ts';
-import { randomPassword } from '../../../keys/hsm/client/password.ts';
 import { publicKeyOfCode } from '../../../keys/hsm/client/unlock.ts';
 import { hsmStates, modes } from '../../../keys/hsm/protocol/values.ts';
 import type { ApiClient } from '../../client/api-client.ts';
@@ -42,6 +41,7 @@ import {
 } from '../../hsm-client/cluster-profile.ts';
 import { withAnyHsm } from '../../hsm-client/connect.ts';
 import { credentials, login } from '../../hsm-client/login.ts';
+import { randomPassword } from '../../hsm-client/random-password.ts';
 import { defaultSecretsFolder, RECOVERY_KEY_FILE } from '../../hsm-client/recovery-key.ts';
 import { parseAddress, readAnchor } from '../../hsm-client/selection.ts';
 import { writePrivateFile } from '../../installation/user-state.ts';

@@ -12,10 +12,14 @@ import { join } from 'node:path';
 import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { decryptBytes } from '../../../base/crypto/age.ts';
-import { checkBackup, checkBackupHeader, clusterOfBackup } from '../../../keys/hsm/client/backup.ts';
+import {
+  checkBackup,
+  checkBackupHeader,
+  clusterOfBackup,
+  FormatVersionError,
+} from '../../../keys/hsm/client/backup.ts';
 import { parseCertificate } from '../../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
-import { FormatVersionError } from '../../../keys/hsm/protocol/format-version.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { allPages } from '../../client/task.ts';
 import { Failure } from '../../terminal/failure.ts';

@@ -17,7 +17,7 @@ import { SECRETS_TAG, secretsTagCommand } from '../../../base/aws/secrets-tag.ts
 import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { retry } from '../../../base/scheduling/retry.ts';
-import { addressText } from '../../../keys/hsm/client/address.ts';
+import { addressText } from '../../../base/text/hsm-commands.ts';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
 import { addTaskOptions, showStep, type TaskOptions, withTaskLock } from '../../client/task.ts';

@@ -18,6 +18,7 @@ import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
 import { actAsOwner, findOtherOwner } from '../../../base/files/folder-owner.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
+import { addressText } from '../../../base/text/hsm-commands.ts';
 import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import { isCodeSecret, isCurrentKey, redeemCode } from '../../../keys/hosts/enrollment.ts';
 import {
@@ -26,7 +27,6 @@ import {
   parseKeyFile,
   readPresharedKey,
 } from '../../../keys/hosts/preshared-key.ts';
-import { addressText } from '../../../keys/hsm/client/address.ts';
 import { VOLUME_HOST } from '../../../keys/volume-host/layout.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';

@@ -4,8 +4,8 @@
 
 import type { Command } from 'commander';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
+import { addressText } from '../../../base/text/hsm-commands.ts';
 import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
-import { addressText } from '../../../keys/hsm/client/address.ts';
 import type { ListedMachine } from '../../../server/operator/machines/list-machines.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addTaskOptions, type TaskOptions } from '../../client/task.ts';

@@ -3,8 +3,9 @@
  * sections 5.8 to 5.15, and 5.19). The bridge forwards an application's calls to an HSM cluster. Each
  * function is defined with its number in p11-kit's RPC protocol.
  */
+
+import { MAX_PLAINTEXT } from '../../../keys/hsm/client/index.ts';
 import type { Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
-import { MAX_PLAINTEXT } from '../../../keys/hsm/protocol/messages.ts';
 import { CKA } from '../../../keys/pkcs11/constants.ts';
 import type { OperationKind, Session } from '../application.ts';
 import { CallError } from '../errors.ts';

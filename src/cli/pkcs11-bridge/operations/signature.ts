@@ -1,5 +1,5 @@
+import { MAX_PLAINTEXT } from '../../../keys/hsm/client/index.ts';
 import { type Mechanism, mechanisms } from '../../../keys/hsm/protocol/mechanisms.ts';
-import { MAX_PLAINTEXT } from '../../../keys/hsm/protocol/messages.ts';
 import { CallError } from '../errors.ts';
 import type { Login } from '../login.ts';
 import { EMPTY } from '../rpc/values.ts';

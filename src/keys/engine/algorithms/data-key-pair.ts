@@ -3,7 +3,7 @@
  * private key is encrypted under a symmetric key.
  */
 import { supportedSpec } from '../../../base/aws/key-specs.ts';
-import type { Handlers } from '../lanes/lane.ts';
+import type { Handlers } from '../handlers.ts';
 import type { OpenToken } from '../opened-tokens.ts';
 import { EngineError } from '../protocol/messages.ts';
 import { families } from './families.ts';

@@ -5,7 +5,7 @@
 import { type FamilyWith, isKeyPair } from '../../../base/aws/key-specs.ts';
 import type { KeySpec } from '../../../base/aws/shapes/kms.ts';
 import { messageSize } from '../../../base/aws/signing-algorithms.ts';
-import type { Handlers } from '../lanes/lane.ts';
+import type { Handlers } from '../handlers.ts';
 import type { OpenedToken, OpenToken } from '../opened-tokens.ts';
 import { EngineError } from '../protocol/messages.ts';
 import { eccSigner } from './ecc/sign.ts';

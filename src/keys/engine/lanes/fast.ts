@@ -17,11 +17,11 @@ import { envelope, plaintextFor } from '../algorithms/recipient/envelope.ts';
 import { DATA_KEY_SIZE, unwrapDataKey, wrapDataKey } from '../algorithms/s3-root/data-key.ts';
 import { symmetricUses } from '../algorithms/symmetric/use.ts';
 import type { Domain } from '../domain.ts';
+import type { Handlers } from '../handlers.ts';
 import { OpenedTokens, type OpenToken } from '../opened-tokens.ts';
 import type { MessagesOf } from '../protocol/messages.ts';
 import { generateRandom } from '../random.ts';
 import { rowIsAuthentic, rowMac, writerKey } from '../rows.ts';
-import type { Handlers } from './lane.ts';
 
 /** The size in bytes of the nonce of a wrapped S3 data key. */
 const DATA_KEY_NONCE = 16;

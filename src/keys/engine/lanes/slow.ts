@@ -27,13 +27,13 @@ import { requirePassword, requireStoreCredential } from '../algorithms/store-cre
 import { SymmetricCipher } from '../algorithms/symmetric/cipher.ts';
 import type { Domain } from '../domain.ts';
 import type { DomainState } from '../domain-state.ts';
+import type { Handlers } from '../handlers.ts';
 import { logKeyUses } from '../log-key.ts';
 import { fingerprint, materialIdIn } from '../material-ids.ts';
 import { OpenedTokens, type OpenToken } from '../opened-tokens.ts';
 import { type Binding, encodeBinding, type TokenKind } from '../protocol/binding.ts';
 import { EngineError, type MessagesOf, type RequestOf } from '../protocol/messages.ts';
 import { openToken, readBinding, sealToken } from '../tokens.ts';
-import type { Handlers } from './lane.ts';
 
 /**
  * Sends a domain state to the other engine. Resolves when that engine has it, or at once if it is not

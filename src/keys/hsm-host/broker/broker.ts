@@ -4,7 +4,7 @@
  */
 
 import { type Routes, routesOf } from '../../../base/wire/link.ts';
-import { toBroker } from '../../hsm/protocol/broker-messages.ts';
+import { toBroker } from '../../hsm/broker.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { checkToken } from '../../pkcs11/check.ts';
 import type { Cipher } from '../../pkcs11/cipher.ts';

@@ -6,7 +6,7 @@
 import type { Socket } from 'node:net';
 import { exitWithParent } from '../../../base/wire/parent.ts';
 import { createLog, errorOrigin } from '../../../base/wire/process-log.ts';
-import { HsmLink } from '../../hsm/protocol/link.ts';
+import { HsmLink } from '../../hsm/broker.ts';
 import { Broker } from './broker.ts';
 import type { ToBroker } from './process.ts';
 

@@ -11,11 +11,11 @@ import type { KeyObject } from 'node:crypto';
 import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
 import { randomBytes } from '../../../base/crypto/random.ts';
 import { bytes, FrameError, struct, Writer } from '../../../base/wire/codec.ts';
+import { AES_KEY_SIZE, newAesKey } from '../aes-key.ts';
 import { kinds } from '../files/objects.ts';
+import type { Wrap } from '../files/superblock.ts';
 import { type Change, decodeChanges, encodeChanges } from '../files/vault.ts';
-import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
 import { HsmError } from '../protocol/errors.ts';
-import type { Wrap } from '../unlock/wraps.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import { type BackupHeader, formatBackupHeader, readBackupHeader } from './header.ts';
 

@@ -11,6 +11,8 @@ import { HsmError } from '../protocol/errors.ts';
 import { isPassword, isRandomPassword } from '../users/passwords.ts';
 import { openBackupKey } from './unlock.ts';
 
+export { FormatVersionError } from '../protocol/format-version.ts';
+
 export interface CheckedHeader {
   readonly clusterId: string;
   /** The certificate with which the original cluster was initialized, in PEM. Restored clusters keep it. */

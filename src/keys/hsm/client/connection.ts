@@ -5,6 +5,7 @@
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
+import type { TcpAddress } from '../../../base/net/address.ts';
 import { connectFiltered } from '../../../base/net/filtered-tls.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { HsmLink } from '../protocol/link.ts';
@@ -18,12 +19,8 @@ import {
 } from '../protocol/messages.ts';
 import { checkPeer, type HsmPeer, type Trust } from './trust.ts';
 
-export interface HsmAddress {
-  readonly host: string;
-  readonly port: number;
-}
 export interface HsmConnectionOptions {
-  readonly address: HsmAddress;
+  readonly address: TcpAddress;
   readonly trust: Trust;
   /** Set if a tenant controls the HSM's machine. Its certificates are then checked before they are parsed. */
   readonly isOnTenantMachine?: boolean | undefined;

@@ -8,12 +8,13 @@
  */
 import type { KeyObject } from 'node:crypto';
 import { type BackupHeader, isHeaderAuthentic, readBackupHeader } from '../backup/header.ts';
+import type { Wrap } from '../files/superblock.ts';
 import { isAuthentic, readSuperblock } from '../files/superblock.ts';
 import { untrusted } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { parseCode } from '../unlock/code.ts';
 import { codeProof } from '../unlock/code-proof.ts';
-import { openWithUnlockKey, publicUnlockKey, unlockKeyOf, type Wrap, wrapKinds } from '../unlock/wraps.ts';
+import { openWithUnlockKey, publicUnlockKey, unlockKeyOf, wrapKinds } from '../unlock/wraps.ts';
 import type { HsmConnection } from './connection.ts';
 import type { HsmPeer } from './trust.ts';
 

@@ -7,7 +7,7 @@
  * copy of the records (a new *chain*) under a new storage key, and then erases the old chain.
  */
 import type { KeyObject } from 'node:crypto';
-import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
+import { AES_KEY_SIZE, newAesKey } from '../aes-key.ts';
 import { CHANGE_SPACE, HsmError } from '../protocol/errors.ts';
 import { StoreFile } from './file.ts';
 import { Log, type LogRecord, type RecordRef } from './log.ts';

@@ -67,6 +67,12 @@ const superblock = struct({
 });
 export type Superblock = FieldType<typeof superblock>;
 
+/** One encrypted copy of a key. `kind` is an index into `wrapKinds` (../unlock/wraps.ts). */
+export interface Wrap {
+  readonly kind: number;
+  readonly data: Uint8Array;
+}
+
 export const SUPERBLOCK_VERSION = 2;
 const MAGIC = Buffer.from('LKHSMSB1');
 const BODY_AT = MAGIC.length + 4;

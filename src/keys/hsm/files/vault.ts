@@ -17,7 +17,7 @@ import { createHash } from 'node:crypto';
 import { type FieldType, list, Reader, struct, Writer } from '../../../base/wire/codec.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { change } from '../protocol/peer-messages.ts';
-import { quorumStatusOf } from '../quorum/administrators.ts';
+import { quorumStatusOf } from './administrators.ts';
 import { nextClock, type Priority, removalPriority, wins } from './conflicts.ts';
 import type { LogRecord, RecordRef } from './log.ts';
 import {

@@ -2,17 +2,17 @@
  * Serves the signed receipts of key exports to the host. They contain no secret, so a zeroized HSM still
  * returns them until its process exits, in case the host has not read them yet.
  */
-import type { Hsm } from '../operations/operation.ts';
 import { EXPORTS_PAGE } from '../protocol/host-messages.ts';
+import type { Keys } from './keys.ts';
 
-export type ExportReceipt = ReturnType<Hsm['keys']['everyExport']>[number];
+export type ExportReceipt = ReturnType<Keys['everyExport']>[number];
 
 /** Reads receipts from the HSM's stored objects or, after zeroization, from a copy in memory. */
 export class ExportReceipts {
   #kept: readonly ExportReceipt[] | undefined;
 
   /** Copies the stored receipts into memory. It MUST be called before the HSM is erased. */
-  keep({ keys }: Hsm): void {
+  keep(keys: Keys): void {
     this.#kept = keys.everyExport();
   }
 
@@ -25,8 +25,8 @@ export class ExportReceipts {
    * Returns the page of receipts that follows the id `after`, in the order of ids. Throws `state` if the HSM
    * is locked.
    */
-  page(after: string, unlocked: () => Hsm): readonly ExportReceipt[] {
-    const all = this.#kept ?? unlocked().keys.everyExport();
+  page(after: string, unlockedKeys: () => Keys): readonly ExportReceipt[] {
+    const all = this.#kept ?? unlockedKeys().everyExport();
     return all.filter(({ id }) => id > after).slice(0, EXPORTS_PAGE);
   }
 }

@@ -6,34 +6,19 @@
  * A *receipt* is a signed record that a key was exported. A key and its copies have the same random *lineage*
  * id. A *device* is a hardware HSM that holds a cluster's keys.
  */
-import { createCipheriv, createHash, type KeyObject } from 'node:crypto';
 import { randomBytes } from '../../../base/crypto/random.ts';
 import { CKA, CKK, CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material, ValueOf } from '../files/objects.ts';
 import { fromTemplate, isSet, numberOf } from '../objects/attributes.ts';
-import { isSecretSize, publicKeyOf } from '../objects/material.ts';
+import { publicKeyOf } from '../objects/material.ts';
 import { type HsmObject, hasSecret, objectOf } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { UNWRAPPED_PAGE } from '../protocol/host-messages.ts';
-import {
-  type KeyOrigin,
-  type KeyProtection,
-  type KeyUsage,
-  keyOrigins,
-  keyUsages,
-  MAX_KEYS,
-} from '../protocol/values.ts';
+import { type KeyProtection, type KeyUsage, keyOrigins, keyUsages, MAX_KEYS } from '../protocol/values.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import type { Session } from '../users/sessions.ts';
 
 const HANDLE_SIZE = 8;
-const LINEAGE_SIZE = 16;
-const CHECK_VALUE_SIZE = 3;
-
-export interface NewKey extends Pick<Key, 'label' | 'extractable' | 'material' | 'extension'> {
-  readonly usage: KeyUsage;
-  readonly origin: KeyOrigin;
-}
 
 /** Looks up objects in the vault and in sessions, and enforces ownership, sharing and quotas. */
 export class Keys {
@@ -264,53 +249,5 @@ export const mayBeKnownOutside = (key: Key): boolean =>
 export const receiptPrefix = ({ handle, extension }: Pick<HsmObject, 'handle' | 'extension'>): string =>
   `${extension?.original || handle}/`;
 
-/** Returns the material of a key that the HSM holds itself. Throws `key-usage` for any other object. */
-export function inSoftware({ material }: Key): KeyObject {
-  if (material.type === 'none') throw new HsmError('key-usage', 'the object is not a key');
-  if (material.type === 'device')
-    throw new HsmError('key-usage', 'the key is in a device, which only encrypts with it');
-  return material;
-}
-
 /** Returns a random key handle of 16 hexadecimal digits. */
 export const newHandle = (): string => randomBytes(HANDLE_SIZE).toString('hex');
-
-/** Builds the record of a new key, with a new lineage id and its check value. */
-export function keyOf(owner: string, { usage, origin, ...rest }: NewKey): Key {
-  const { material, extension } = rest;
-  const keyType =
-    extension && material.type === 'secret'
-      ? numberOf(fromTemplate(extension.attributes), 'KEY_TYPE')
-      : CKK.AES;
-  return {
-    ...rest,
-    owner,
-    usage: keyUsages.indexOf(usage),
-    origin: keyOrigins.indexOf(origin),
-    neverExtractable: origin === 'generated' && !rest.extractable,
-    created: Date.now(),
-    lineage: randomBytes(LINEAGE_SIZE).toString('hex'),
-    checkValue: checkValue(material, keyType),
-  };
-}
-
-/**
- * Computes CKA_CHECK_VALUE, as in PKCS #11 v3.1, section 4.10.2, for secret keys. Both halves of a key pair
- * have the same value.
- */
-function checkValue(material: Material, keyType: number): Buffer {
-  if (material.type === 'device' || material.type === 'none') return Buffer.alloc(0);
-  if (material.type !== 'secret') {
-    const der = publicKeyOf(material).export({ type: 'spki', format: 'der' });
-    return createHash('sha256').update(der).digest().subarray(0, CHECK_VALUE_SIZE);
-  }
-  const size = material.symmetricKeySize ?? 0;
-  if (keyType === CKK.AES && isSecretSize(keyType, size))
-    return createCipheriv(`aes-${8 * size}-ecb`, material, null)
-      .update(Buffer.alloc(16))
-      .subarray(0, CHECK_VALUE_SIZE);
-  const raw = material.export();
-  const digest = createHash('sha1').update(raw).digest();
-  raw.fill(0);
-  return digest.subarray(0, CHECK_VALUE_SIZE);
-}

@@ -3,7 +3,7 @@
  * derive a separate key for each message, so one key can encrypt 2^48 messages. Keys with usage `data` use
  * AES-GCM with random IVs, which SP 800-38D, section 8.3, limits to 2^32 messages for each key.
  */
-import { createSecretKey, type KeyObject } from 'node:crypto';
+import type { KeyObject } from 'node:crypto';
 import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
 import { fillRandom, randomBytes } from '../../../base/crypto/random.ts';
@@ -69,14 +69,4 @@ export function openData(
   aad: Uint8Array,
 ): Buffer | undefined {
   return iv.length === GCM_NONCE_SIZE ? gcmOpen(material, iv, aad, sealed) : undefined;
-}
-
-export const AES_KEY_SIZE = 32;
-
-/** Generates a key of `size` bytes, and erases the temporary copy of its bytes. */
-export function newAesKey(size: number): KeyObject {
-  const raw = randomBytes(size);
-  const key = createSecretKey(raw);
-  raw.fill(0);
-  return key;
 }

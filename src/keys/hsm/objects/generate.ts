@@ -4,7 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { MAX_EXPONENT } from '../../algorithms/private-key.ts';
 import { CKK } from '../../pkcs11/constants.ts';
-import { newAesKey } from '../keys/message-cipher.ts';
+import { newAesKey } from '../aes-key.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { keySizes } from '../protocol/mechanisms.ts';
 import { type Attributes, numberOf, required } from './attributes.ts';

@@ -6,7 +6,6 @@
 import type { KeyObject } from 'node:crypto';
 import { CKM, CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material } from '../files/objects.ts';
-import { inSoftware, keyOf } from '../keys/keys.ts';
 import {
   type AttributeName,
   decodeNumber,
@@ -33,6 +32,7 @@ import {
   textOf,
   toTemplate,
 } from './attributes.ts';
+import { inSoftware, keyOf } from './key-record.ts';
 import {
   defaultsOf,
   derivedAttributesOf,

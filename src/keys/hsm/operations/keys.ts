@@ -8,11 +8,11 @@
 import { createSecretKey } from 'node:crypto';
 import { recipientKey } from '../../../base/crypto/public-key.ts';
 import { CKA } from '../../pkcs11/constants.ts';
+import { AES_KEY_SIZE, newAesKey } from '../aes-key.ts';
 import type { Material } from '../files/objects.ts';
-import { isShareable, isStored, keyOf, type NewKey, newHandle, receiptPrefix } from '../keys/keys.ts';
-import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
-import { addObjects, newObject, statedKey, unwrap, wrap } from '../keys/transfers.ts';
+import { isShareable, isStored, newHandle, receiptPrefix } from '../keys/keys.ts';
 import { isSet, nested } from '../objects/attributes.ts';
+import { keyOf, type NewKey } from '../objects/key-record.ts';
 import { type HsmObject, objectOf } from '../objects/object.ts';
 import { changeable, requireImposed } from '../objects/rules.ts';
 import { HsmError } from '../protocol/errors.ts';
@@ -20,6 +20,7 @@ import { wrapMechanismsByName } from '../protocol/mechanisms.ts';
 import { keyProtections, keyUsages, LABEL, wrapMechanisms } from '../protocol/values.ts';
 import type { Session } from '../users/sessions.ts';
 import { type Hsm, type Operations, valueAt } from './operation.ts';
+import { addObjects, newObject, statedKey, unwrap, wrap } from './transfers.ts';
 
 type Names =
   | 'generateKey'

@@ -5,7 +5,6 @@
 import { createSecretKey, diffieHellman } from 'node:crypto';
 import { CKD_NULL, CKK, CKO } from '../../pkcs11/constants.ts';
 import { isStored } from '../keys/keys.ts';
-import { addObjects, newObject, unwrap, wrap } from '../keys/transfers.ts';
 import {
   attributeError,
   attributesOf,
@@ -27,6 +26,7 @@ import type { Mechanism } from '../protocol/mechanisms.ts';
 import { MAX_CIPHERTEXT, MAX_PLAINTEXT } from '../protocol/messages.ts';
 import type { Session } from '../users/sessions.ts';
 import type { Hsm, Operations } from './operation.ts';
+import { addObjects, newObject, unwrap, wrap } from './transfers.ts';
 
 type Names =
   | 'checkOperation'

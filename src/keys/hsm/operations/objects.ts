@@ -2,8 +2,7 @@
 
 import { CKA, CKC_X_509, CKK, CKO } from '../../pkcs11/constants.ts';
 import type { Material } from '../files/objects.ts';
-import { inSoftware, isStored, type Keys, newHandle } from '../keys/keys.ts';
-import { addObjects, newObject, reveal } from '../keys/transfers.ts';
+import { isStored, type Keys, newHandle } from '../keys/keys.ts';
 import {
   type Attributes,
   attributeError,
@@ -19,6 +18,7 @@ import {
   toTemplate,
 } from '../objects/attributes.ts';
 import { generateOnCurve, generateSecret, type RsaGenerator } from '../objects/generate.ts';
+import { inSoftware } from '../objects/key-record.ts';
 import {
   componentNames,
   importAsymmetric,
@@ -34,6 +34,7 @@ import { schemes } from '../protocol/mechanisms.ts';
 import type { RequestOf } from '../protocol/messages.ts';
 import { keyUsages } from '../protocol/values.ts';
 import type { Hsm, Operations } from './operation.ts';
+import { addObjects, newObject, reveal } from './transfers.ts';
 
 type Names =
   | 'createObject'

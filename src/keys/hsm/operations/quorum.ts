@@ -2,10 +2,12 @@
  * The HSM's handlers that set the quorum (how many administrators must approve a sensitive action), and that
  * list and approve pending requests.
  */
+
+import { describeQuorum } from '../files/administrators.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { REQUESTS_PAGE } from '../protocol/quorum.ts';
 import { MAX_QUORUM } from '../protocol/values.ts';
-import { describeQuorum, requireAdministratorsFor } from '../quorum/administrators.ts';
+import { requireAdministratorsFor } from '../quorum/administrators.ts';
 import type { Hsm, Operations } from './operation.ts';
 
 type Names = 'describeQuorum' | 'setQuorum' | 'listRequests' | 'approveRequest';

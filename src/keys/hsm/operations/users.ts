@@ -1,11 +1,7 @@
+import { hasOwnPassword, isAdministrator, withOwnPassword } from '../files/administrators.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { type UserRole, userRoles } from '../protocol/values.ts';
-import {
-  hasOwnPassword,
-  isAdministrator,
-  requireSpareAdministrator,
-  withOwnPassword,
-} from '../quorum/administrators.ts';
+import { requireSpareAdministrator } from '../quorum/administrators.ts';
 import type { Session } from '../users/sessions.ts';
 import { checkCredentials, isPasswordOf, newUser, withoutPassword } from '../users/users.ts';
 import { type Hsm, type Operations, valueAt } from './operation.ts';

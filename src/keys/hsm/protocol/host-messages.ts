@@ -10,6 +10,7 @@
 import {
   bytes,
   checked,
+  type FieldType,
   flag,
   list,
   optional,
@@ -184,3 +185,9 @@ export const toHost = {
    */
   broker: define(3, empty, empty),
 } as const;
+
+type ToHsmMessages = typeof toHsm;
+export type HostMessageName = keyof ToHsmMessages;
+export type HostRequest<N extends HostMessageName> = FieldType<ToHsmMessages[N]['request']>;
+export type HostReply<N extends HostMessageName> = FieldType<ToHsmMessages[N]['reply']>;
+export type RollbackMark = FieldType<(typeof toHost)['mark']['request']>;

@@ -7,7 +7,7 @@
  *
  * `who` is the role that may send a message (`anyone` needs no login), and `when` is the state that the HSM
  * must be in. Times are milliseconds since 1970, handles are 16 hexadecimal digits, and hashes are SHA-256.
- * quorum/guards.ts states for each message whether it needs the approval of a quorum of administrators.
+ * operations/guards.ts states for each message whether it needs the approval of a quorum of administrators.
  */
 
 import { bytes, type FieldType, flag, list, struct, text, u8, u32, u64 } from '../../../base/wire/codec.ts';

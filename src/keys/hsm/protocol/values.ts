@@ -197,3 +197,9 @@ export const quorumStatus = struct({
   givenPasswords: u32,
 });
 export type QuorumStatus = FieldType<typeof quorumStatus>;
+
+/**
+ * CloudHSM's port, which is the default for an address without a port. The server shows a port only if it
+ * differs.
+ */
+export const CLOUDHSM_PORT = 2223;

@@ -11,6 +11,7 @@
 import { createHash } from 'node:crypto';
 import { randomBytes } from '../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import { hasOwnPassword, isAdministrator } from '../files/administrators.ts';
 import { HsmError } from '../protocol/errors.ts';
 import {
   type Action,
@@ -22,7 +23,6 @@ import {
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import type { Session } from '../users/sessions.ts';
 import { auditDetailsOf } from './actions.ts';
-import { hasOwnPassword, isAdministrator } from './administrators.ts';
 
 const ID_SIZE = 6;
 

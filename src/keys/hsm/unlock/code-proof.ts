@@ -6,8 +6,8 @@
  */
 import { type KeyObject, timingSafeEqual } from 'node:crypto';
 import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
+import { AES_KEY_SIZE, newAesKey } from '../aes-key.ts';
 import type { ValueOf } from '../files/objects.ts';
-import { AES_KEY_SIZE, newAesKey } from '../keys/message-cipher.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { wrapToUnlockKey } from './wraps.ts';
 

@@ -15,13 +15,9 @@ import {
 import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
 import { derive, type KdfLabel, kdfLabel } from '../../../base/crypto/kdf.ts';
 import { randomBytes } from '../../../base/crypto/random.ts';
+import type { Wrap } from '../files/superblock.ts';
 
 export const wrapKinds = ['unlock-code', 'host-secret'] as const;
-/** One encrypted copy of a key. `kind` is an index into `wrapKinds`. */
-export interface Wrap {
-  readonly kind: number;
-  readonly data: Uint8Array;
-}
 
 const X25519_SIZE = 32;
 /** RFC 8410, section 7: PrivateKeyInfo of an X25519 key, before its 32 bytes. */

@@ -1,8 +1,7 @@
 /**
- * Generates root keys, and passes them from the supervisor to an engine through a pipe. The pipe carries the
- * current root key, followed during a rotation by the former one.
+ * Generates root keys, and encodes them for the pipe from the supervisor to an engine, which
+ * ../../engine/root-keys.ts reads.
  */
-import { readSync } from 'node:fs';
 import { newSecret } from '../../engine/key-handle.ts';
 import type { SealKeys } from './document.ts';
 import { ROOT_KEY_SIZE } from './format.ts';
@@ -22,17 +21,4 @@ export function encodeRootKeys({ root, former }: SealKeys): Buffer {
     part.fill(0);
   }
   return bytes;
-}
-
-/** Reads the pipe to its end. The caller erases the keys. */
-export function readRootKeys(fd: number): { readonly root: Buffer; readonly former: Buffer | undefined } {
-  const bytes = Buffer.alloc(2 * ROOT_KEY_SIZE + 1);
-  let size = 0;
-  for (let read = -1; read !== 0; size += read) read = readSync(fd, bytes, size, bytes.length - size, null);
-  if (size !== ROOT_KEY_SIZE && size !== 2 * ROOT_KEY_SIZE)
-    throw new Error('the root key has the wrong size');
-  return {
-    root: bytes.subarray(0, ROOT_KEY_SIZE),
-    former: size > ROOT_KEY_SIZE ? bytes.subarray(ROOT_KEY_SIZE, size) : undefined,
-  };
 }

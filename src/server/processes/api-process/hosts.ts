@@ -1,10 +1,10 @@
 /** Creates the API process's clients for HSM hosts and for the volume host, on this machine or on others. */
 
 import type { Log } from '../../../base/log.ts';
+import { addressText } from '../../../base/text/hsm-commands.ts';
 import type { Commits } from '../../../keys/hosts/last-commit.ts';
 import { presharedKeyId, readPresharedKey } from '../../../keys/hosts/preshared-key.ts';
 import { RemoteHost } from '../../../keys/hosts/remote-host.ts';
-import { addressText } from '../../../keys/hsm/client/address.ts';
 import type { HostClient } from '../../../keys/hsm-host/client.ts';
 import { HsmHosts } from '../../../keys/hsm-host/hosts.ts';
 import { remoteHsmClient } from '../../../keys/hsm-host/remote-client.ts';

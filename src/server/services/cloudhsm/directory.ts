@@ -5,7 +5,7 @@
 
 import type { Cluster } from '../../../base/aws/shapes/cloudhsmv2.ts';
 import type { AccountRegion } from '../../../base/ids.ts';
-import type { HsmAddress } from '../../../keys/hsm/client/connection.ts';
+import type { TcpAddress } from '../../../base/net/address.ts';
 import {
   type Certification,
   certificateFingerprint,
@@ -24,7 +24,7 @@ export interface HsmEntry {
   readonly id: string;
   readonly zone: string;
   /** The TCP address. TLS terminates inside the HSM (keys/hsm/client/connection.ts). */
-  readonly address: HsmAddress;
+  readonly address: TcpAddress;
   /** If set, the reason why the server must not connect to that address. */
   readonly refusal?: string;
   /** Whether it runs on a machine that a tenant has added. */

@@ -1,6 +1,6 @@
 /** The interface through which custom key stores look up HSM clusters. The CloudHSM service implements it. */
 import type { AccountRegion } from '../../../base/ids.ts';
-import type { HsmAddress } from '../../../keys/hsm/client/connection.ts';
+import type { TcpAddress } from '../../../base/net/address.ts';
 import type { Certification } from '../../../keys/hsm/protocol/chain.ts';
 import type { HsmState } from '../../../keys/hsm/protocol/values.ts';
 
@@ -9,7 +9,7 @@ export interface HsmMember {
   readonly id: string;
   /** Its availability zone. */
   readonly zone: string;
-  readonly address: HsmAddress;
+  readonly address: TcpAddress;
   /** If set, the reason why the server must not connect to `address`. */
   readonly refusal?: string;
   /** Whether it runs on a machine that a tenant has added. */

@@ -1,6 +1,5 @@
 /** A simulated HSM: the real state machine and operations, on a disk in memory. */
 import { createSecretKey, randomBytes } from 'node:crypto';
-import type { RollbackMark } from '../../../../src/keys/hsm/client/host-link.ts';
 import type { Vault } from '../../../../src/keys/hsm/files/vault.ts';
 import { RsaGenerator } from '../../../../src/keys/hsm/objects/generate.ts';
 import { clusterOperations } from '../../../../src/keys/hsm/operations/cluster.ts';
@@ -8,6 +7,7 @@ import { keyOperations } from '../../../../src/keys/hsm/operations/keys.ts';
 import { objectOperations } from '../../../../src/keys/hsm/operations/objects.ts';
 import { quorumOperations } from '../../../../src/keys/hsm/operations/quorum.ts';
 import { userOperations } from '../../../../src/keys/hsm/operations/users.ts';
+import type { RollbackMark } from '../../../../src/keys/hsm/protocol/host-messages.ts';
 import { type Bootstrap, bootstraps } from '../../../../src/keys/hsm/protocol/host-messages.ts';
 import { type HsmState, modes, userRoles } from '../../../../src/keys/hsm/protocol/values.ts';
 import { HsmStateMachine } from '../../../../src/keys/hsm/state-machine.ts';

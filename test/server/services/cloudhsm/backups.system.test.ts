@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { MIB } from '../../../../src/base/lru-cache.ts';
-import { HostLink } from '../../../../src/keys/hsm/client/host-link.ts';
+import { HostLink } from '../../../../src/keys/hsm-host/host-link.ts';
 import { EntrySums, entriesOf } from '../../../../src/server/platform/database/charges.ts';
 import { jobTable } from '../../../../src/server/platform/jobs/job-record.ts';
 import {

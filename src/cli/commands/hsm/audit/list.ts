@@ -2,7 +2,7 @@
 
 import { type Command, InvalidArgumentError } from 'commander';
 import { asWord, printable, printableJson } from '../../../../base/text/printable.ts';
-import type { AuditEntry } from '../../../../keys/hsm/protocol/audit.ts';
+import type { AuditEntry } from '../../../../keys/hsm/client/oversight.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { print } from '../../../terminal/output.ts';
 import { auditLines, entryOf } from './read.ts';

@@ -7,7 +7,7 @@ import {
   type AuditProblem,
   checkAudit,
   UNSIGNED,
-} from '../../../../keys/hsm/protocol/audit.ts';
+} from '../../../../keys/hsm/client/oversight.ts';
 import { identityFingerprint } from '../../../../keys/hsm/protocol/chain.ts';
 import { addProfileOptions } from '../../../client/api-profile.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';

@@ -5,7 +5,7 @@
  */
 
 import { type Command, Option } from 'commander';
-import type { HsmPeer } from '../../../../keys/hsm/client/trust.ts';
+import type { HsmPeer } from '../../../../keys/hsm/client/index.ts';
 import { type Certification, expiryOf } from '../../../../keys/hsm/protocol/chain.ts';
 import { setChangeAction } from '../../../hsm-client/answer.ts';
 import { replaceSavedAnchor } from '../../../hsm-client/cluster-profile.ts';

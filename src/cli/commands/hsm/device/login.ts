@@ -4,7 +4,7 @@
  */
 
 import type { Command } from 'commander';
-import type { HsmConnection } from '../../../../keys/hsm/client/connection.ts';
+import type { HsmConnection } from '../../../../keys/hsm/client/index.ts';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import { HSM_DEVICE_PIN } from '../../../../server/settings/hsm-variables.ts';
 import { setChangeAction } from '../../../hsm-client/answer.ts';

@@ -3,9 +3,7 @@
  * adds the key's origin, exports, uses and lineage (an id that all copies of the key share).
  */
 
-import type { FieldType } from '../../../../base/wire/codec.ts';
-import type { HsmConnection } from '../../../../keys/hsm/client/connection.ts';
-import type { messages } from '../../../../keys/hsm/protocol/messages.ts';
+import type { HsmConnection, ReplyOf } from '../../../../keys/hsm/client/index.ts';
 import {
   type KeyProtection,
   type KeyUsage,
@@ -17,7 +15,7 @@ import type { Answer } from '../../../hsm-client/answer.ts';
 import { printFacts, printTable } from '../../../terminal/output.ts';
 import { showAttributes, showTemplates, templateText } from './attributes.ts';
 
-export type KeyInfo = FieldType<typeof messages.describeKey.reply>['key'] & {
+export type KeyInfo = ReplyOf<'describeKey'>['key'] & {
   readonly attributes: ReturnType<typeof showAttributes>;
   readonly protection: KeyProtection;
   readonly templates: ReturnType<typeof showTemplates>;

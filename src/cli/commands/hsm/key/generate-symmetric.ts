@@ -1,7 +1,7 @@
 /** `lockholm hsm key generate-symmetric`: generates an AES or HMAC key inside the HSMs. */
 
 import type { Command } from 'commander';
-import type { HsmConnection } from '../../../../keys/hsm/client/connection.ts';
+import type { HsmConnection } from '../../../../keys/hsm/client/index.ts';
 import { CKM } from '../../../../keys/pkcs11/constants.ts';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';

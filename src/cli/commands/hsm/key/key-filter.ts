@@ -1,6 +1,6 @@
 /** Selects keys in an HSM by cloudhsm-cli's filters, such as `attr.label=payroll`. */
 import { InvalidArgumentError, Option } from 'commander';
-import type { HsmConnection } from '../../../../keys/hsm/client/connection.ts';
+import type { HsmConnection } from '../../../../keys/hsm/client/index.ts';
 import { type AttributeValues, templateOf } from '../../../../keys/hsm/protocol/attributes.ts';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import { HANDLE } from '../../../../keys/hsm/protocol/values.ts';

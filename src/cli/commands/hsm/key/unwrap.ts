@@ -1,7 +1,7 @@
 /** `lockholm hsm key unwrap`: imports a wrapped key into the HSMs. */
 
 import { type Command, Option } from 'commander';
-import type { HsmConnection } from '../../../../keys/hsm/client/connection.ts';
+import type { HsmConnection } from '../../../../keys/hsm/client/index.ts';
 import { type Mechanism, wrapMechanismsByName } from '../../../../keys/hsm/protocol/mechanisms.ts';
 import { wrapMechanisms } from '../../../../keys/hsm/protocol/values.ts';
 import { CKK, CKO } from '../../../../keys/pkcs11/constants.ts';

@@ -4,8 +4,8 @@
  */
 
 import type { Command } from 'commander';
-import { addressText } from '../../../../keys/hsm/client/address.ts';
-import { HsmConnection } from '../../../../keys/hsm/client/connection.ts';
+import { addressText } from '../../../../base/text/hsm-commands.ts';
+import { HsmConnection } from '../../../../keys/hsm/client/index.ts';
 import { identityFingerprint } from '../../../../keys/hsm/protocol/chain.ts';
 import { type HsmState, hsmStates } from '../../../../keys/hsm/protocol/values.ts';
 import { adviseOnError } from '../../../hsm-client/advice.ts';

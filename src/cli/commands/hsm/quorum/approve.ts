@@ -4,8 +4,8 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import { pendingRequests } from '../../../../keys/hsm/client/quorum.ts';
-import type { PendingRequest } from '../../../../keys/hsm/protocol/quorum.ts';
+import type { PendingRequest } from '../../../../keys/hsm/client/oversight.ts';
+import { pendingRequests } from '../../../../keys/hsm/client/oversight.ts';
 import { addProfileOptions } from '../../../client/api-profile.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { withEachUnlockedHsm, withHsmAt } from '../../../hsm-client/connect.ts';

@@ -11,7 +11,7 @@
 import type { LogEvent } from '../../../../base/aws/shapes/lockholm.ts';
 import { messageOf } from '../../../../base/errors.ts';
 import { crossesNetworkInPlaintext } from '../../../../base/net/loopback.ts';
-import type { Action, PendingRequest } from '../../../../keys/hsm/protocol/quorum.ts';
+import type { Action, PendingRequest } from '../../../../keys/hsm/client/oversight.ts';
 import { loadProfile, type ProfileOptions } from '../../../client/api-profile.ts';
 import { Failure } from '../../../terminal/failure.ts';
 

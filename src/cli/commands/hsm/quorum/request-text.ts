@@ -4,7 +4,7 @@
  */
 
 import { asWord, printable, unpadded } from '../../../../base/text/printable.ts';
-import type { KeyShown, PendingRequest } from '../../../../keys/hsm/protocol/quorum.ts';
+import type { KeyShown, PendingRequest } from '../../../../keys/hsm/client/oversight.ts';
 import { keyReference } from '../key/describe.ts';
 import { EXPORT_RISK } from '../key/export-warning.ts';
 import { modeDescription } from '../mode.ts';

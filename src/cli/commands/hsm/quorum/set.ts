@@ -4,7 +4,7 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import type { QuorumDescription as Quorum } from '../../../../keys/hsm/protocol/quorum.ts';
+import type { QuorumDescription as Quorum } from '../../../../keys/hsm/client/oversight.ts';
 import { MAX_QUORUM, modes } from '../../../../keys/hsm/protocol/values.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, credentials, type HsmSession, withSession } from '../../../hsm-client/login.ts';

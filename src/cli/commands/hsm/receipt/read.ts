@@ -1,6 +1,6 @@
 /** Verifies and parses the receipts that an HSM signs when it exports or deletes a key. */
 
-import type { HsmPeer } from '../../../../keys/hsm/client/trust.ts';
+import type { HsmPeer } from '../../../../keys/hsm/client/index.ts';
 import { keyFingerprintOf, parseCertificate } from '../../../../keys/hsm/protocol/chain.ts';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import {

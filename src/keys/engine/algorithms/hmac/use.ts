@@ -1,6 +1,6 @@
 /** Implements GenerateMac and VerifyMac in the engine, with HMAC (RFC 2104) over the raw message. */
 import { createHmac, timingSafeEqual } from 'node:crypto';
-import type { Handlers } from '../../lanes/lane.ts';
+import type { Handlers } from '../../handlers.ts';
 import type { OpenedToken, OpenToken } from '../../opened-tokens.ts';
 import { EngineError } from '../../protocol/messages.ts';
 import { keySpecOf } from '../key-material.ts';

@@ -2,7 +2,7 @@
 import { decapsulate, type KeyObject } from 'node:crypto';
 import { ml_kem512, ml_kem768, ml_kem1024 } from '@noble/post-quantum/ml-kem.js';
 import { randomBytes } from '../../../../base/crypto/random.ts';
-import type { Handlers } from '../../lanes/lane.ts';
+import type { Handlers } from '../../handlers.ts';
 import type { OpenToken } from '../../opened-tokens.ts';
 import { EngineError } from '../../protocol/messages.ts';
 import { openKeyPair } from '../key-pair.ts';

@@ -3,7 +3,7 @@
  * KMS, MGF1 uses the same hash and the label is empty.
  */
 import { constants, publicEncrypt, subtle } from 'node:crypto';
-import type { Handlers } from '../../lanes/lane.ts';
+import type { Handlers } from '../../handlers.ts';
 import type { OpenedToken, OpenToken } from '../../opened-tokens.ts';
 import { EngineError } from '../../protocol/messages.ts';
 import { openKeyPair } from '../key-pair.ts';

@@ -1,5 +1,5 @@
 /** Implements Encrypt, Decrypt, ReEncrypt and GenerateDataKey for symmetric KMS keys. */
-import type { Handlers } from '../../lanes/lane.ts';
+import type { Handlers } from '../../handlers.ts';
 import type { OpenToken } from '../../opened-tokens.ts';
 import { generateRandom } from '../../random.ts';
 import { plaintextFor } from '../recipient/envelope.ts';

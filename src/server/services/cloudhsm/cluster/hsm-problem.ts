@@ -1,6 +1,6 @@
 /** Diagnoses why an HSM cannot be used, and returns the API's StateCode and a StateMessage with advice. */
 import type { HsmStateCode } from '../../../../base/aws/shapes/cloudhsmv2.ts';
-import { RENEW_COMMAND, UNLOCK_COMMAND } from '../../../../keys/hsm/client/address.ts';
+import { RENEW_COMMAND, UNLOCK_COMMAND } from '../../../../base/text/hsm-commands.ts';
 import type { HsmState } from '../../../../keys/hsm/protocol/values.ts';
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';

@@ -1,5 +1,5 @@
 /** Builds the request that asks an HSM host to run one HSM, with its address, peers and storage limit. */
-import { bootstraps } from '../../../../keys/hsm/protocol/host-messages.ts';
+import { bootstraps } from '../../../../keys/hsm/host.ts';
 import { modes } from '../../../../keys/hsm/protocol/values.ts';
 import type { RunRequest } from '../../../../keys/hsm-host/messages.ts';
 import type { CloudHsm } from '../cloudhsm.ts';

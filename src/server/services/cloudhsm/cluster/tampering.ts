@@ -1,4 +1,4 @@
-import { type Tampering, tamperingIn } from '../../../../keys/hsm/protocol/tampering.ts';
+import { type Tampering, tamperingIn } from '../../../../keys/hsm/host.ts';
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import type { HsmRecord } from '../cluster.ts';
 

@@ -5,7 +5,7 @@
 
 import type * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../../base/errors.ts';
-import { FormatVersionError, headerOfBackup } from '../../../../keys/hsm/client/backup-header.ts';
+import { FormatVersionError, headerOfBackup } from '../../../../keys/hsm/host.ts';
 import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import { BACKUP_PART_SIZE } from '../../../../keys/hsm-host/backup-files.ts';
 import type { Location } from '../../../../keys/hsm-host/hosts.ts';

@@ -7,8 +7,9 @@
  */
 
 import { createHash } from 'node:crypto';
-import { addressText, CLOUDHSM_PORT } from '../../../../keys/hsm/client/address.ts';
-import type { HsmAddress } from '../../../../keys/hsm/client/connection.ts';
+import type { TcpAddress } from '../../../../base/net/address.ts';
+import { addressText } from '../../../../base/text/hsm-commands.ts';
+import { CLOUDHSM_PORT } from '../../../../keys/hsm/protocol/values.ts';
 import type { HostClient } from '../../../../keys/hsm-host/client.ts';
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
@@ -90,7 +91,7 @@ export function formatAddress(cluster: ClusterRecord, hsm: HsmRecord, hosts: Hsm
 }
 
 /** The address and port that clients connect to. */
-export const addressOf = (cluster: ClusterRecord, hsm: HsmRecord, { network, host }: CloudHsm): HsmAddress =>
+export const addressOf = (cluster: ClusterRecord, hsm: HsmRecord, { network, host }: CloudHsm): TcpAddress =>
   isElsewhere(hsm)
     ? { host: machineName(cluster, hsm, host), port: portOf(hsm) }
     : { host: hsm.address, port: network.port };

@@ -4,8 +4,8 @@
  */
 import { createHash } from 'node:crypto';
 import type { KeyId } from '../../../../../base/ids.ts';
+import type { ReplyOf } from '../../../../../keys/hsm/client/index.ts';
 import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
-import type { ReplyOf } from '../../../../../keys/hsm/protocol/messages.ts';
 import { type KeyUsage, keyOrigins, keyUsages } from '../../../../../keys/hsm/protocol/values.ts';
 import type { NewHsmMaterial } from '../../backend.ts';
 import { storeInvalidState } from '../../errors.ts';

@@ -6,7 +6,7 @@
  * contacted directly, and Lockholm keeps the password until all of them have answered.
  */
 
-import type { HsmPeer } from '../../../../../keys/hsm/client/trust.ts';
+import type { HsmPeer } from '../../../../../keys/hsm/client/index.ts';
 import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
 import type { PasswordStatement } from '../../../../../keys/hsm/protocol/receipts.ts';
 import type { HsmMember } from '../../hsm-clusters.ts';

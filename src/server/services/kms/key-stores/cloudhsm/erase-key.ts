@@ -5,7 +5,7 @@
  */
 
 import { assertDefined, type KeyId, parseKeyId } from '../../../../../base/ids.ts';
-import type { HsmConnection } from '../../../../../keys/hsm/client/connection.ts';
+import type { HsmConnection } from '../../../../../keys/hsm/client/index.ts';
 import { HsmError } from '../../../../../keys/hsm/protocol/errors.ts';
 import { scanAll } from '../../../../platform/database/scan-all.ts';
 import { jobTable } from '../../../../platform/jobs/job-record.ts';

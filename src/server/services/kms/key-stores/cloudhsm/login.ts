@@ -2,8 +2,8 @@
  * Logs in to one HSM as `kmsuser`, the user of a CloudHSM key store, after the HSM has proved that it is
  * unlocked and belongs to the store's cluster.
  */
-import { RENEW_COMMAND } from '../../../../../keys/hsm/client/address.ts';
-import { HsmConnection } from '../../../../../keys/hsm/client/connection.ts';
+import { RENEW_COMMAND } from '../../../../../base/text/hsm-commands.ts';
+import { HsmConnection } from '../../../../../keys/hsm/client/index.ts';
 import {
   certificateFingerprint,
   NOT_VALID_NOW,

@@ -9,7 +9,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { AdaptiveQueue } from '../../../../../base/scheduling/adaptive-queue.ts';
 import { currentParty } from '../../../../../base/scheduling/party.ts';
 import { repeat } from '../../../../../base/scheduling/repeat.ts';
-import { openStoreCommand } from '../../../../../keys/hsm/client/address.ts';
+import { openStoreCommand } from '../../../../../base/text/hsm-commands.ts';
 import { HsmError, type HsmErrorCode } from '../../../../../keys/hsm/protocol/errors.ts';
 import type { HsmClusters, HsmMember } from '../../hsm-clusters.ts';
 import type { KeyStoreRecord } from '../../key-store.ts';

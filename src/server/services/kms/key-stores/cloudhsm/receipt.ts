@@ -3,7 +3,7 @@
  * discarded a password. A receipt must chain to the key in its own cluster's certificate, because the
  * customer's CA may have signed other clusters too.
  */
-import type { HsmPeer } from '../../../../../keys/hsm/client/trust.ts';
+import type { HsmPeer } from '../../../../../keys/hsm/client/index.ts';
 import { untrusted } from '../../../../../keys/hsm/protocol/chain.ts';
 import { readFamilyReceipt, type Statement } from '../../../../../keys/hsm/protocol/receipts.ts';
 

@@ -2,7 +2,7 @@
  * The types of an engine's request handlers. Each of the two engines (the fast lane and the slow lane) has a
  * table with one handler for each message that it serves.
  */
-import type { MessageName, ReplyOf, RequestOf } from '../protocol/messages.ts';
+import type { MessageName, ReplyOf, RequestOf } from './protocol/messages.ts';
 
 /**
  * Handles one message, and throws EngineError to refuse it. Request bytes are views: copy them if they are

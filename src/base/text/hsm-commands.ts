@@ -1,20 +1,10 @@
-/** Formats the addresses of HSMs, and the CLI commands that error messages suggest to users. */
-import type { HsmAddress } from './connection.ts';
-
-/**
- * CloudHSM's port, which is the default for an address without a port. The server shows a port only if it
- * differs.
- */
-export const CLOUDHSM_PORT = 2223;
-
-/** Returns `host:port`, with an IPv6 address in brackets. */
-export const addressText = ({ host, port }: HsmAddress): string =>
-  host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+/** The commands for HSMs that the messages of the server and of the CLI suggest to users. */
+import { addressText, type TcpAddress } from '../net/address.ts';
 
 export const UNLOCK_COMMAND = 'lockholm hsm unlock';
 
 /** Returns the command that unlocks these HSMs. The command prompts for the unlock code. */
-export const unlockCommand = (addresses: readonly HsmAddress[]): string =>
+export const unlockCommand = (addresses: readonly TcpAddress[]): string =>
   [UNLOCK_COMMAND, ...addresses.map((address) => `--hsm ${addressText(address)}`)].join(' ');
 
 /**

@@ -9,14 +9,15 @@ import type { KeyObject } from 'node:crypto';
 import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
 import type { SealedBackup } from '../backup/backup.ts';
 import { isHeaderAuthentic } from '../backup/header.ts';
-import type { RollbackMark } from '../client/host-link.ts';
+import type { AuditLog } from '../files/audit-log.ts';
+import type { HsmStore } from '../files/store.ts';
+import type { Wrap } from '../files/superblock.ts';
+import { formatSuperblock, isAuthentic, type Superblock } from '../files/superblock.ts';
+import { Vault } from '../files/vault.ts';
 import { HsmError } from '../protocol/errors.ts';
-import { openWithHost, type Wrap, wrapKinds } from '../unlock/wraps.ts';
+import type { RollbackMark } from '../protocol/host-messages.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
-import type { AuditLog } from './audit-log.ts';
-import type { HsmStore } from './store.ts';
-import { formatSuperblock, isAuthentic, type Superblock } from './superblock.ts';
-import { Vault } from './vault.ts';
+import { openWithHost, wrapKinds } from './wraps.ts';
 
 /** The vault on success. Otherwise `altered` names the damaged part, or `older` reports a rollback. */
 export type Opened = { readonly vault: Vault } | { readonly altered: string } | { readonly older: true };

@@ -9,12 +9,13 @@
 import { createHash, type KeyObject } from 'node:crypto';
 import { isTemporaryKey } from '../../algorithms/key-wrap.ts';
 import type { Key } from '../files/objects.ts';
+import { isStored, newHandle, receiptPrefix } from '../keys/keys.ts';
 import { type Attributes, isSet, matches, nested, toTemplate } from '../objects/attributes.ts';
 import { cipherFor } from '../objects/ciphers.ts';
+import { inSoftware } from '../objects/key-record.ts';
 import { unsafeSecretValues } from '../objects/material.ts';
 import { type HsmObject, hasSecret, isReadable, objectOf } from '../objects/object.ts';
 import { permit } from '../objects/rules.ts';
-import { type Hsm, valueAt } from '../operations/operation.ts';
 import type { Opcode } from '../protocol/audit.ts';
 import { identityFingerprint } from '../protocol/chain.ts';
 import { KEY_STAYS, NEEDS_TRUSTED_KEY, UNWRAPPED_TO_STAY } from '../protocol/error-details.ts';
@@ -25,7 +26,7 @@ import { keyOrigins, keyUsages } from '../protocol/values.ts';
 import { showKey, showRecipient } from '../quorum/actions.ts';
 import type { Approval, Attempt } from '../quorum/quorum.ts';
 import type { Session } from '../users/sessions.ts';
-import { inSoftware, isStored, newHandle, receiptPrefix } from './keys.ts';
+import { type Hsm, valueAt } from './operation.ts';
 
 type HowExported = Pick<ExportStatement, 'mechanism' | 'wrappingHandle' | 'wrappingKey' | 'wrapped'>;
 

@@ -2,18 +2,19 @@
  * Specifies for every client message whether it needs the approval of a quorum of administrators. The table's
  * type requires an entry for each message, so a new message does not compile until it has a rule.
  */
-import { findWrappingKey } from '../operations/objects.ts';
-import { type Hsm, valueAt } from '../operations/operation.ts';
-import { checkQuorumSize } from '../operations/quorum.ts';
+
 import { identityFingerprint } from '../protocol/chain.ts';
 import { HsmError } from '../protocol/errors.ts';
 import type { MessageName, RequestOf } from '../protocol/messages.ts';
 import { modes, tamperAnswers, userRoles } from '../protocol/values.ts';
+import { showKey } from '../quorum/actions.ts';
+import { requireAdministratorsFor, requireSpareAdministrator } from '../quorum/administrators.ts';
+import type { Attempt } from '../quorum/quorum.ts';
 import type { Session } from '../users/sessions.ts';
 import { checkCredentials } from '../users/users.ts';
-import { showKey } from './actions.ts';
-import { requireAdministratorsFor, requireSpareAdministrator } from './administrators.ts';
-import type { Attempt } from './quorum.ts';
+import { findWrappingKey } from './objects.ts';
+import { type Hsm, valueAt } from './operation.ts';
+import { checkQuorumSize } from './quorum.ts';
 
 /**
  * The approval rule of one message.

@@ -1,15 +1,15 @@
-/** The HSM host's end of its connection with one HSM process (protocol/host-messages.ts). */
+/** The HSM host's end of its connection with one HSM process (../hsm/protocol/host-messages.ts). */
 import type { Socket } from 'node:net';
-import type { FieldType } from '../../../base/wire/codec.ts';
-import { routesOf } from '../../../base/wire/link.ts';
-import { toHost, toHsm } from '../protocol/host-messages.ts';
-import { HsmLink } from '../protocol/link.ts';
-
-type ToHsmMessages = typeof toHsm;
-export type HostMessageName = keyof ToHsmMessages;
-export type HostRequest<N extends HostMessageName> = FieldType<ToHsmMessages[N]['request']>;
-export type HostReply<N extends HostMessageName> = FieldType<ToHsmMessages[N]['reply']>;
-export type RollbackMark = FieldType<(typeof toHost)['mark']['request']>;
+import { routesOf } from '../../base/wire/link.ts';
+import {
+  type HostMessageName,
+  type HostReply,
+  type HostRequest,
+  HsmLink,
+  type RollbackMark,
+  toHost,
+  toHsm,
+} from '../hsm/host.ts';
 
 export interface HostLinkEvents {
   /**
@@ -31,7 +31,7 @@ export interface HostLinkEvents {
 
 /** Sends the host's requests to one HSM, and passes the HSM's requests to `events`. */
 export class HostLink {
-  readonly #link: HsmLink<ToHsmMessages>;
+  readonly #link: HsmLink<typeof toHsm>;
 
   constructor(socket: Socket, events: HostLinkEvents) {
     const routes = routesOf(toHost, {
