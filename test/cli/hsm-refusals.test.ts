@@ -1,7 +1,7 @@
 /** Refusals of the commands for quorums and restores that need a real HSM. */
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
-import { addressText } from '../../src/base/text/hsm-commands.ts';
+import { addressText } from '../../src/base/net/address.ts';
 import { registerKeyStore } from '../../src/cli/commands/key-store/index.ts';
 import { formatSecrets, secretsFileName } from '../../src/cli/terminal/secrets-file.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';

@@ -12,11 +12,10 @@ import { hsmFlags, startSandboxed } from '../../src/base/processes/sandbox.ts';
 import { makePair } from '../../src/base/processes/socket-pair.ts';
 import { programFile } from '../../src/base/program-file.ts';
 import { HsmError } from '../../src/keys/hsm/protocol/errors.ts';
-import type { RollbackMark } from '../../src/keys/hsm/protocol/host-messages.ts';
+import type { HostReply, RollbackMark } from '../../src/keys/hsm/protocol/host-messages.ts';
 import { type Bootstrap, bootstraps } from '../../src/keys/hsm/protocol/host-messages.ts';
 import { type FromHsm, HOST_SECRET_SIZE, type ToHsm } from '../../src/keys/hsm/protocol/ipc.ts';
 import { type HsmState, hsmStates, type Mode, modes } from '../../src/keys/hsm/protocol/values.ts';
-import type { HostReply } from '../../src/keys/hsm-host/client.ts';
 import { HostLink } from '../../src/keys/hsm-host/host-link.ts';
 
 const MAIN = programFile('keys/hsm/main');

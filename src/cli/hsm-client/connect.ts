@@ -2,7 +2,7 @@
  * Connects a `lockholm hsm` command to all selected HSMs, or to the first one that is unlocked. After a
  * restart, an HSM may be *locked*: it cannot use its keys until it gets its unlock code.
  */
-import { addressText } from '../../base/text/hsm-commands.ts';
+import { addressText } from '../../base/net/address.ts';
 import type { Trust } from '../../keys/hsm/client/index.ts';
 import { HsmConnection } from '../../keys/hsm/client/index.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';

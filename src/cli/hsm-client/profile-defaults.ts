@@ -3,7 +3,7 @@
  */
 import type { CommandUnknownOpts } from 'commander';
 import type { TcpAddress } from '../../base/net/address.ts';
-import { addressText } from '../../base/text/hsm-commands.ts';
+import { addressText } from '../../base/net/address.ts';
 import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';

@@ -1,7 +1,7 @@
 /** The commands and advice for *promoting* a restored server, which puts it into production. */
 
+import { restoreCommand } from '../../base/text/hsm-commands.ts';
 import { printable } from '../../base/text/printable.ts';
-import { restoreCommand } from '../../keys/hsm/client/address.ts';
 import type { PendingRestore } from '../../server/durability/backup/restore/pending-restore.ts';
 import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
 import { quoteForShell } from '../terminal/output.ts';

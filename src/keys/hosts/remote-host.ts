@@ -3,8 +3,8 @@
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { TcpAddress } from '../../base/net/address.ts';
+import { addressText } from '../../base/net/address.ts';
 import { Backoff, defaultBackoff } from '../../base/processes/backoff.ts';
-import { addressText } from '../../base/text/hsm-commands.ts';
 import { type Commits, EXCHANGE_PREFIX, exchangeCommit } from './last-commit.ts';
 import { type HostKind, HSM_HOST } from './preshared-key.ts';
 import { connectToHost, peerIdentity, peerKey } from './tls.ts';

@@ -6,7 +6,6 @@
  * its unencrypted header. The *vault* holds the decrypted objects in memory.
  */
 import type { Socket } from 'node:net';
-import type { HostRequest } from '../hsm-host/client.ts';
 import type { AuditLog } from './files/audit-log.ts';
 import type { HsmStore } from './files/store.ts';
 import type { Superblock } from './files/superblock.ts';
@@ -16,7 +15,7 @@ import type { PeerLinks } from './members/peer-links.ts';
 import { closeHsm, openHsm } from './open-hsm.ts';
 import type { Hsm } from './operations/operation.ts';
 import { HsmError } from './protocol/errors.ts';
-import type { RollbackMark } from './protocol/host-messages.ts';
+import type { HostRequest, RollbackMark } from './protocol/host-messages.ts';
 import type { HsmState } from './protocol/values.ts';
 import type { HsmIds } from './unlocked-hsm.ts';
 import { Sessions } from './users/sessions.ts';

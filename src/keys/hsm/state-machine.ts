@@ -14,7 +14,6 @@
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Log } from '../../base/wire/process-log.ts';
-import type { HostReply, HostRequest } from '../hsm-host/client.ts';
 import { openBackup, type SealedBackup } from './backup/backup.ts';
 import { BackupTransfer } from './backup/transfer.ts';
 import {
@@ -41,6 +40,7 @@ import { closeHsm } from './open-hsm.ts';
 import { type Hsm, valueAt } from './operations/operation.ts';
 import { DISK_FULL, HsmError, isFull } from './protocol/errors.ts';
 import { FormatVersionError } from './protocol/format-version.ts';
+import type { HostReply, HostRequest } from './protocol/host-messages.ts';
 import { bootstraps } from './protocol/host-messages.ts';
 import { tamperPhrases } from './protocol/tampering.ts';
 import { type HsmState, modes } from './protocol/values.ts';

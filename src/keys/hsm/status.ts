@@ -1,7 +1,6 @@
 /** The status that an HSM reports to its host. */
 
 import type { KeyObject } from 'node:crypto';
-import type { HostReply } from '../hsm-host/client.ts';
 import { spkiOfKey } from './certificates.ts';
 import { quorumStatusOf } from './files/administrators.ts';
 import type { Superblock } from './files/superblock.ts';
@@ -9,6 +8,7 @@ import type { ExportReceipts } from './keys/export-receipts.ts';
 import { mayBeKnownOutside } from './keys/keys.ts';
 import type { HsmParts } from './lifecycle.ts';
 import type { Hsm } from './operations/operation.ts';
+import type { HostReply } from './protocol/host-messages.ts';
 import { type HsmState, hsmStates } from './protocol/values.ts';
 
 const NO_TAG = Buffer.alloc(16);

@@ -3,7 +3,7 @@
  * file. That setting lists the other machines that this one works with. machines.ts parses the entries.
  */
 
-import { addressText } from '../../base/text/hsm-commands.ts';
+import { addressText } from '../../base/net/address.ts';
 import type { KindName } from '../platform/machines/names.ts';
 import type { HsmHostSetting } from './rows/machines.ts';
 import type { Settings } from './table.ts';

@@ -7,7 +7,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, globSync, mkdtempSync, readFileSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
-import { addressText } from '../../../src/base/text/hsm-commands.ts';
+import { addressText } from '../../../src/base/net/address.ts';
 import { ALICE, TestCluster } from '../../support/hsm-cluster.ts';
 import { HsmCommands } from '../../support/hsm-command.ts';
 import { clientModule, reachCluster, reachSoftHsm } from '../../support/p11-kit.ts';

@@ -9,7 +9,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
-import { addressText } from '../../../src/base/text/hsm-commands.ts';
+import { addressText } from '../../../src/base/net/address.ts';
 import { lockholmMain } from '../../support/environment.ts';
 import { TestCluster } from '../../support/hsm-cluster.ts';
 import { HsmCommands } from '../../support/hsm-command.ts';

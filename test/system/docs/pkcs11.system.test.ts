@@ -13,7 +13,7 @@ import { once } from 'node:events';
 import { chmodSync, existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { get } from 'node:https';
 import { after, before, test } from 'node:test';
-import { addressText } from '../../../src/base/text/hsm-commands.ts';
+import { addressText } from '../../../src/base/net/address.ts';
 import { runShell, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { reservePorts } from '../../support/free-address.ts';

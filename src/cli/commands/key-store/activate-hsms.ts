@@ -4,7 +4,7 @@
  */
 import type * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
 import type { TcpAddress } from '../../../base/net/address.ts';
-import { addressText } from '../../../base/text/hsm-commands.ts';
+import { addressText } from '../../../base/net/address.ts';
 import { HsmConnection } from '../../../keys/hsm/client/index.ts';
 import { unlock } from '../../../keys/hsm/client/unlock.ts';
 import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';

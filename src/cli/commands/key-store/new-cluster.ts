@@ -16,7 +16,7 @@ import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
 import { identitiesIn } from '../../../base/crypto/age.ts';
 import { readFileIfExists, syncFolder } from '../../../base/files/durable-file.ts';
 import { assertDefined } from '../../../base/ids.ts';
-import { addressText } from '../../../base/text/hsm-commands.ts';
+import { addressText } from '../../../base/net/address.ts';
 import { certifyCluster } from '../../../keys/hsm/client/one-time-ca.ts';
 import { publicKeyOfCode } from '../../../keys/hsm/client/unlock.ts';
 import { hsmStates, modes } from '../../../keys/hsm/protocol/values.ts';

@@ -14,7 +14,7 @@ import type { Command } from 'commander';
 import { stringify } from 'yaml';
 import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { findOtherOwner } from '../../../base/files/folder-owner.ts';
-import { addressText } from '../../../base/text/hsm-commands.ts';
+import { addressText } from '../../../base/net/address.ts';
 import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { hostsIn } from '../../../server/settings/machine-entries.ts';

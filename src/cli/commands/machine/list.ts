@@ -4,7 +4,7 @@
 
 import type { Command } from 'commander';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { addressText } from '../../../base/text/hsm-commands.ts';
+import { addressText } from '../../../base/net/address.ts';
 import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import type { ListedMachine } from '../../../server/operator/machines/list-machines.ts';
 import { ApiClient } from '../../client/api-client.ts';

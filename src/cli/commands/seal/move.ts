@@ -15,7 +15,7 @@ import { lockDataFolder } from '../../../base/files/data-lock.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
 import { assertDefined } from '../../../base/ids.ts';
-import { addressText } from '../../../base/text/hsm-commands.ts';
+import { addressText } from '../../../base/net/address.ts';
 import { usersNotePath } from '../../../keys/seal/owner.ts';
 import { nextSealPath } from '../../../keys/seal/server-seal.ts';
 import { otherSeals, type SealReply } from '../../../keys/seal/state.ts';

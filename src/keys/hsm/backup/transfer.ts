@@ -1,8 +1,8 @@
 /** Passes backups between HSM and host in parts, because a backup is larger than one message may be. */
 import { createHash, type KeyObject } from 'node:crypto';
-import type { HostReply, HostRequest } from '../../hsm-host/client.ts';
 import type { Wrap } from '../files/superblock.ts';
 import { HsmError } from '../protocol/errors.ts';
+import type { HostReply, HostRequest } from '../protocol/host-messages.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import { MAX_BACKUP, makeBackup, parseBackup, type SealedBackup } from './backup.ts';
 

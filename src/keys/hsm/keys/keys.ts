@@ -6,10 +6,13 @@
  * A *receipt* is a signed record that a key was exported. A key and its copies have the same random *lineage*
  * id. A *device* is a hardware HSM that holds a cluster's keys.
  */
+
+import type { KeyObject } from 'node:crypto';
 import { randomBytes } from '../../../base/crypto/random.ts';
 import { CKA, CKK, CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material, ValueOf } from '../files/objects.ts';
 import { fromTemplate, isSet, numberOf } from '../objects/attributes.ts';
+import { checkValue, inSoftware } from '../objects/key-record.ts';
 import { publicKeyOf } from '../objects/material.ts';
 import { type HsmObject, hasSecret, objectOf } from '../objects/object.ts';
 import { HsmError } from '../protocol/errors.ts';

@@ -47,7 +47,7 @@ export function keyOf(owner: string, { usage, origin, ...rest }: NewKey): Key {
  * Computes CKA_CHECK_VALUE, as in PKCS #11 v3.1, section 4.10.2, for secret keys. Both halves of a key pair
  * have the same value.
  */
-function checkValue(material: Material, keyType: number): Buffer {
+export function checkValue(material: Material, keyType: number): Buffer {
   if (material.type === 'device' || material.type === 'none') return Buffer.alloc(0);
   if (material.type !== 'secret') {
     const der = publicKeyOf(material).export({ type: 'spki', format: 'der' });

@@ -1,7 +1,7 @@
 /** Creates the API process's clients for HSM hosts and for the volume host, on this machine or on others. */
 
 import type { Log } from '../../../base/log.ts';
-import { addressText } from '../../../base/text/hsm-commands.ts';
+import { addressText } from '../../../base/net/address.ts';
 import type { Commits } from '../../../keys/hosts/last-commit.ts';
 import { presharedKeyId, readPresharedKey } from '../../../keys/hosts/preshared-key.ts';
 import { RemoteHost } from '../../../keys/hosts/remote-host.ts';

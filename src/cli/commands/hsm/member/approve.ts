@@ -4,7 +4,7 @@
  */
 
 import type { Command } from 'commander';
-import { addressText } from '../../../../base/text/hsm-commands.ts';
+import { addressText } from '../../../../base/net/address.ts';
 import { HsmConnection } from '../../../../keys/hsm/client/index.ts';
 import { identityFingerprint } from '../../../../keys/hsm/protocol/chain.ts';
 import { type HsmState, hsmStates } from '../../../../keys/hsm/protocol/values.ts';

@@ -1,5 +1,6 @@
 /** Returns the command that `lockholm status` suggests to unlock, approve, renew or delete an HSM, if any. */
-import { addressText, RENEW_COMMAND, unlockCommand } from '../../../../base/text/hsm-commands.ts';
+import { addressText } from '../../../../base/net/address.ts';
+import { RENEW_COMMAND, unlockCommand } from '../../../../base/text/hsm-commands.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
 import { addressOf } from '../rules/addresses.ts';

@@ -1,7 +1,8 @@
 /** The state of HSM clusters and custom key stores for `lockholm status`, with advice on each problem. */
 
 import { flag, listOf, structure, text, type ValueOf } from '../../../../base/aws/operator-shapes.ts';
-import { addressText, openStoreCommand, RENEW_COMMAND } from '../../../../base/text/hsm-commands.ts';
+import { addressText } from '../../../../base/net/address.ts';
+import { openStoreCommand, RENEW_COMMAND } from '../../../../base/text/hsm-commands.ts';
 import type { ExternalStoreRecord, KeyStoreRecord, KeyStores } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { expiryOfCluster, hasExpired } from '../cluster/certificates.ts';

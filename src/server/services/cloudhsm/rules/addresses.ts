@@ -8,7 +8,7 @@
 
 import { createHash } from 'node:crypto';
 import type { TcpAddress } from '../../../../base/net/address.ts';
-import { addressText } from '../../../../base/text/hsm-commands.ts';
+import { addressText } from '../../../../base/net/address.ts';
 import { CLOUDHSM_PORT } from '../../../../keys/hsm/protocol/values.ts';
 import type { HostClient } from '../../../../keys/hsm-host/client.ts';
 import type { HsmHosts } from '../../../../keys/hsm-host/hosts.ts';
