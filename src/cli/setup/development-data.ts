@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { refuseDevelopmentHsmHome } from '../../keys/hsm-host/home.ts';
 import { refuseSealOfOtherVersion } from '../../keys/seal/other-version.ts';
-import { refuseDevelopmentBackup } from '../../server/durability/backup/development-backup.ts';
+import { refuseDevelopmentBackup } from '../../server/durability/backup/repositories.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import { StoreError } from '../../server/platform/database/contract.ts';
 import { refuseDevelopmentServer } from '../../server/platform/database/development-folder.ts';

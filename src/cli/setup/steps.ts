@@ -17,7 +17,7 @@ import { messageOf } from '../../base/errors.ts';
 import { createFileDurably, syncFolder } from '../../base/files/durable-file.ts';
 import { assertDefined, FIRST_ACCOUNT, HOME_REGION } from '../../base/ids.ts';
 import { usersNotePath } from '../../keys/seal/owner.ts';
-import { IDENTITY_FILE } from '../../server/durability/backup/repository/identity.ts';
+import { IDENTITY_FILE } from '../../server/durability/backup/inspect.ts';
 import { credentialsSection } from '../../server/operator/accounts/aws-files.ts';
 import { authorityPath } from '../../server/operator/tls/authority-files.ts';
 import { isOfProxy } from '../../server/operator/tls/remote-endpoint.ts';

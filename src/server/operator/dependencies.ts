@@ -10,7 +10,7 @@ import { messageOf } from '../../base/errors.ts';
 import { isUntrusted } from '../../base/net/connection-error.ts';
 import { createFetch } from '../../base/net/fetch.ts';
 import { printable } from '../../base/text/printable.ts';
-import { refuseDevelopmentBucket } from '../durability/backup/repository/identity.ts';
+import { refuseDevelopmentBucket } from '../durability/backup/inspect.ts';
 import { submissionUrl, witnessFetch } from '../log-tree/tree/witnesses.ts';
 import { BucketClient } from '../platform/bucket/client.ts';
 import type { BucketSettings } from '../platform/bucket/settings.ts';

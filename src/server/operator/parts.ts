@@ -7,7 +7,7 @@ import type { FreeSpace } from '../../base/files/disk-space.ts';
 import type { Engine } from '../../keys/engine/protocol/messages.ts';
 import type { CallSeal } from '../../keys/seal/state.ts';
 import type { Declared } from '../custody/records/declarations.ts';
-import type { BackupStatus } from '../durability/backup/status.ts';
+import type { BackupStatus } from '../durability/backup/index.ts';
 import type { ServerTree } from '../log-tree/tree/tree.ts';
 import type { Ledger } from '../platform/api/ledger.ts';
 import type { Journal } from '../platform/audit/contract.ts';

@@ -17,7 +17,7 @@ import {
 } from '../../../src/server/durability/backup/record.ts';
 import { oldestTimeIn } from '../../../src/server/durability/backup/repository/off-site-runs.ts';
 import { putFile, startName } from '../../../src/server/durability/backup/repository/repository.ts';
-import { verifyRepository } from '../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../src/server/durability/backup/verify/repository.ts';
 import { knownBackups } from '../../../src/server/operator/custody/machine.ts';
 import { declaredFacts } from '../../../src/server/settings/facts.ts';
 import { both } from '../../custody/verdicts.ts';

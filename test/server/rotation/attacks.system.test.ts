@@ -9,7 +9,7 @@ import { ArchiveWriter, openArchive } from '../../../src/server/durability/backu
 import { folderRepository } from '../../../src/server/durability/backup/repository/folder.ts';
 import type { RecoveryPoint } from '../../../src/server/durability/backup/repository/recovery-point.ts';
 import { listNumbered, pointName } from '../../../src/server/durability/backup/repository/repository.ts';
-import { isInRecoveryMode } from '../../../src/server/durability/backup/stored-recovery-mode.ts';
+import { isInRecoveryMode } from '../../../src/server/durability/backup/restore/recovery-files.ts';
 import type { Status } from '../../../src/server/operator/operations/get-status.ts';
 import { element, succeeded } from '../../support/any-service.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';

@@ -7,8 +7,7 @@ import type { Command } from 'commander';
 import { laterCallsPath } from '../../../base/files/data-files.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
 import { printable } from '../../../base/text/printable.ts';
-import type { ResumeFacts } from '../../../server/durability/backup/operations/resume-account.ts';
-import { describeLaterCalls } from '../../../server/durability/backup/restore/later-calls.ts';
+import type { ResumeFacts } from '../../../server/durability/backup/index.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { ACCOUNT_HELP } from '../../client/id-arguments.ts';
@@ -17,6 +16,7 @@ import { addServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { ask } from '../../terminal/prompt.ts';
+import { describeLaterCalls } from './later-calls.ts';
 import { describeSecuring, findStepsTarget } from './recovery-steps.ts';
 
 export function registerResume(account: Command): void {

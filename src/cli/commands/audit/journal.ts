@@ -8,10 +8,10 @@
 
 import { journalPath, journalTokenPath } from '../../../base/files/data-files.ts';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
-import { findRestoredLog, readRestoredLog } from '../../../server/durability/backup/restore/restored-log.ts';
 import type { JournalPage, JournalQuery } from '../../../server/log-tree/operations/read-journal.ts';
 import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
 import { JournalFiles, type ReadOptions } from '../../../server/platform/audit/journal/read-files.ts';
+import { findRestoredLog, readRestoredLog } from '../../../server/platform/audit/journal/restored-log.ts';
 import { refuseDevelopmentServer } from '../../../server/platform/database/development-folder.ts';
 import { eventId } from '../../../verify/log/entry.ts';
 import { callOperator } from '../../client/operator-client.ts';

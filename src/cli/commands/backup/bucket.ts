@@ -12,14 +12,13 @@ import {
   type SealState,
   SHARES_TO_KEY_HOST,
 } from '../../../keys/seal/state.ts';
-import type { ObjectStore } from '../../../server/durability/backup/repository/bucket.ts';
-import { RepositoryCipher } from '../../../server/durability/backup/repository/cipher.ts';
-import { folderReader } from '../../../server/durability/backup/repository/folder-reader.ts';
+import { refuseDevelopmentBucket } from '../../../server/durability/backup/inspect.ts';
+import type { ObjectStore } from '../../../server/durability/backup/repositories.ts';
 import {
-  refuseDevelopmentBucket,
-  refuseDevelopmentRepository,
-} from '../../../server/durability/backup/repository/identity.ts';
-import { openCopyOfBucket } from '../../../server/durability/backup/repository/off-site-runs.ts';
+  openCopyOfBucket,
+  RepositoryCipher,
+  refuseDevelopmentBackup,
+} from '../../../server/durability/backup/repositories.ts';
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { type BucketSettings, isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { readText } from '../../client/approval-files.ts';
@@ -127,7 +126,7 @@ export async function openEncrypted(
   settings: BackupSettings,
 ): Promise<ObjectStore | undefined> {
   if (!isBucketUrl(repository)) {
-    await refuseDevelopmentRepository(folderReader(repository), repository);
+    await refuseDevelopmentBackup(repository);
     return openCopyOfBucket(repository);
   }
   const client = openClient(repository, command, settings);

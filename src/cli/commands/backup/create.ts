@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { BackupDescription } from '../../../server/durability/backup/operations/describe-backup.ts';
+import type { BackupDescription } from '../../../server/durability/backup/index.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';

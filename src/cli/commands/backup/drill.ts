@@ -6,7 +6,7 @@ import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type Command, InvalidArgumentError } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import type { DrillCounts } from '../../../server/durability/backup/drill-record.ts';
+import type { DrillCounts } from '../../../server/durability/drill-record.ts';
 import type { DrillOptions, DrillResult } from '../../../server/processes/drill/contract.ts';
 import type { Flags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';

@@ -2,9 +2,11 @@
 import { dirname, resolve } from 'node:path';
 import type { Command, CommandUnknownOpts } from 'commander';
 import { findOtherOwner } from '../../../base/files/folder-owner.ts';
-import { newBackupId } from '../../../server/durability/backup/record.ts';
-import { initBucketRepository } from '../../../server/durability/backup/repository/bucket.ts';
-import { initRepository } from '../../../server/durability/backup/repository/folder.ts';
+import {
+  initBucketRepository,
+  initRepository,
+  newBackupId,
+} from '../../../server/durability/backup/repositories.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { findInstalledFile } from '../../installation/layout.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';

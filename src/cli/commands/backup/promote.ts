@@ -5,7 +5,7 @@
 import type { Command } from 'commander';
 import { printable } from '../../../base/text/printable.ts';
 import { restoreCommand } from '../../../keys/hsm/client/address.ts';
-import type { PendingRestore } from '../../../server/durability/backup/restore/pending-restore.ts';
+import type { PendingRestore } from '../../../server/durability/backup/restore/index.ts';
 import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator } from '../../client/operator-client.ts';

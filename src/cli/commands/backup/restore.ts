@@ -10,9 +10,8 @@ import { InvalidArgumentError } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
 import type { SealedRecoveryPoint } from '../../../keys/seal/state.ts';
-import { bucketRepository } from '../../../server/durability/backup/repository/bucket.ts';
-import { isOffSiteRun } from '../../../server/durability/backup/repository/off-site-runs.ts';
-import type { PendingRestore } from '../../../server/durability/backup/restore/pending-restore.ts';
+import { bucketRepository, isOffSiteRun } from '../../../server/durability/backup/repositories.ts';
+import type { PendingRestore } from '../../../server/durability/backup/restore/index.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { connectToStore } from '../../../server/platform/database/postgres/connect.ts';
 import { addStoreOptions } from '../../client/database.ts';
@@ -90,7 +89,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     const seal = settings.hasKeyHost(settingFlags(self)) ? undefined : settings.seal(settingFlags(self));
     const repository = client && bucketRepository(client, await openCipher(self, settings));
     // These modules are imported late because they load the services, which other commands do not need.
-    const { restoreBackup } = await import('../../../server/durability/backup/restore/restore.ts');
+    const { restoreBackup } = await import('../../../server/durability/backup/restore/index.ts');
     const { allTables: tables } = await import('../../../server/operator/subsystems.ts');
     const line = progressLine();
     let shown = 0;

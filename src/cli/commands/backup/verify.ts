@@ -5,12 +5,15 @@
 import type { Command } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
-import { bucketRepository } from '../../../server/durability/backup/repository/bucket.ts';
-import { folderRepository } from '../../../server/durability/backup/repository/folder.ts';
-import { isOffSiteRun, oldestTimeIn } from '../../../server/durability/backup/repository/off-site-runs.ts';
-import type { VerifyResult } from '../../../server/durability/backup/verify.ts';
-import { verifyRepository, withProgress } from '../../../server/durability/backup/verify.ts';
-import { verifyBucket, verifyCiphertext } from '../../../server/durability/backup/verify-bucket.ts';
+import type { VerifyResult } from '../../../server/durability/backup/repositories.ts';
+import {
+  bucketRepository,
+  folderRepository,
+  isOffSiteRun,
+  oldestTimeIn,
+  verifyBackup,
+  verifyWithoutSeal,
+} from '../../../server/durability/backup/repositories.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import { printFacts, printJson, printNotice } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
@@ -45,13 +48,11 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
       if (client && seal === undefined && machines === undefined)
         return showCiphertext(
           folder,
-          await verifyCiphertext(client, progress).finally(() => line.end()),
+          await verifyWithoutSeal(client, progress).finally(() => line.end()),
           json,
         );
       const bucket = client && { client, cipher: await openCipher(self, settings) };
-      const checking = bucket
-        ? verifyBucket(bucket.client, bucket.cipher, progress)
-        : verifyFolder(folder, progress);
+      const checking = verifyBackup(bucket ?? folder, progress);
       const { points, from, to, damage, losses, notices } = await checking.finally(() => line.end());
       const oldest = isOffSiteRun(folder)
         ? await oldestTimeIn(
@@ -108,8 +109,4 @@ function showCiphertext(
       ['points', String(points)],
       ['ciphertext', 'every object matches its hash', limit],
     ]);
-}
-
-function verifyFolder(folder: string, progress: (bytes: number) => void): Promise<VerifyResult> {
-  return verifyRepository(withProgress(folderRepository(folder), progress));
 }

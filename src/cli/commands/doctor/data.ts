@@ -11,7 +11,7 @@ import { DAY_MS } from '../../../base/clock.ts';
 import { isInMemory, shareDisk } from '../../../base/files/disks.ts';
 import { openingSlots, otherSeals, type SealState } from '../../../keys/seal/state.ts';
 import { holdersIn } from '../../../server/custody/records/off-site-backup.ts';
-import { readLastDrill } from '../../../server/durability/backup/drill-record.ts';
+import { readLastDrill } from '../../../server/durability/drill-record.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { findDataBeside } from '../../installation/data-disk.ts';
 import { findHarm, readAsRestored } from '../../installation/outdated-copy.ts';

@@ -9,13 +9,13 @@ import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { databasePath } from '../../../base/files/data-files.ts';
 import { isMountPoint } from '../../../base/files/disks.ts';
-import { refuseDevelopmentBackup } from '../../../server/durability/backup/development-backup.ts';
-import { IDENTITY_FILE } from '../../../server/durability/backup/repository/identity.ts';
+import { IDENTITY_FILE } from '../../../server/durability/backup/inspect.ts';
 import {
   isOffSiteRun,
   openCopyOfBucket,
-} from '../../../server/durability/backup/repository/off-site-runs.ts';
-import { readPendingRestore } from '../../../server/durability/backup/restore/pending-restore.ts';
+  refuseDevelopmentBackup,
+} from '../../../server/durability/backup/repositories.ts';
+import { readPendingRestore } from '../../../server/durability/backup/restore/index.ts';
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { connectToStore } from '../../../server/platform/database/postgres/connect.ts';
@@ -241,7 +241,7 @@ const isInUse = (url: string, passwordFile: string | null, data: string): Promis
     const { isNewDatabase } = await import('../../../server/platform/database/postgres/migrate.ts');
     const { Database } = await import('../../../server/platform/database/postgres/database.ts');
     const { hasData } = await import('../../../server/platform/database/postgres/loader.ts');
-    const { partialFolder } = await import('../../../server/durability/backup/restore/partial-folder.ts');
+    const { partialFolder } = await import('../../../server/durability/backup/restore/index.ts');
     if (existsSync(partialFolder(data)) || (await isNewDatabase(address))) return false;
     const database = new Database(address);
     return hasData(database).finally(() => database.close());

@@ -16,15 +16,18 @@ import { printable } from '../../../base/text/printable.ts';
 import { SealError } from '../../../keys/seal/file/error.ts';
 import { type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
 import { BackupError } from '../../../server/durability/backup/errors.ts';
-import { bucketRepository, type ObjectStore } from '../../../server/durability/backup/repository/bucket.ts';
-import { RepositoryCipher } from '../../../server/durability/backup/repository/cipher.ts';
-import { openCopyOfBucket } from '../../../server/durability/backup/repository/off-site-runs.ts';
-import type { Repository } from '../../../server/durability/backup/repository/repository.ts';
+import type { Repository } from '../../../server/durability/backup/repositories.ts';
+import {
+  bucketRepository,
+  type ObjectStore,
+  openCopyOfBucket,
+  RepositoryCipher,
+} from '../../../server/durability/backup/repositories.ts';
 import {
   type PendingRestore,
   readPendingRestore,
-} from '../../../server/durability/backup/restore/pending-restore.ts';
-import { restoreBackup } from '../../../server/durability/backup/restore/restore.ts';
+  restoreBackup,
+} from '../../../server/durability/backup/restore/index.ts';
 import { allTables } from '../../../server/operator/subsystems.ts';
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { checkSealOpens, fetchBackupKey } from '../../../server/processes/key-host/commands.ts';

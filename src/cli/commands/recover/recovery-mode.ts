@@ -24,12 +24,13 @@ import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { printable } from '../../../base/text/printable.ts';
-import { isReplacing, readyPath, recoveringPath } from '../../../server/durability/backup/replace-data.ts';
-import { bucketRepository } from '../../../server/durability/backup/repository/bucket.ts';
 import {
-  acceptRolledBackData,
   isInRecoveryMode,
-} from '../../../server/durability/backup/stored-recovery-mode.ts';
+  isReplacing,
+  readyPath,
+  recoveringPath,
+} from '../../../server/durability/backup/inspect.ts';
+import { bucketRepository } from '../../../server/durability/backup/repositories.ts';
 import type { RecoveryChoice, RecoveryMode } from '../../../server/durability/recovery/recovery-mode.ts';
 import { isRowsChanged } from '../../../server/platform/audit/fresh-rows/entries.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
@@ -98,6 +99,7 @@ const keepSingleServer = (data: string): Step => ({
   finding: 'This server was found behind its backup repository.',
   remedy: KEEP,
   async run() {
+    const { acceptRolledBackData } = await import('../../../server/durability/backup/restore/index.ts');
     using _owner = actAsOwner(data);
     await acceptRolledBackData(data);
     printNotice(
@@ -145,7 +147,7 @@ async function restoreBeside(
   const client = isBucketUrl(backup) ? openClient(backup, command, settings) : undefined;
   const repository = client && bucketRepository(client, await openCipher(command, settings));
   // Import these modules late, because they load the services, which other commands do not need.
-  const { restoreBackup } = await import('../../../server/durability/backup/restore/restore.ts');
+  const { restoreBackup } = await import('../../../server/durability/backup/restore/index.ts');
   const { allTables: tables } = await import('../../../server/operator/subsystems.ts');
   using _owner = actAsOwner(data);
   const folder = recoveringPath(data);

@@ -5,7 +5,7 @@
 
 import type { TheftItem } from '../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { RESTORE_ROW, restoreTable, suspendingRestore } from '../../durability/backup/restore/suspension.ts';
+import { getLastRestore, suspendingRestore } from '../../durability/backup/state.ts';
 import {
   issueRootKeyCommand,
   secureWithIssuedKeyCommands,
@@ -26,7 +26,7 @@ const needsIssuedKey = async ({ rows }: Parts, account: string): Promise<boolean
 
 async function isSuspended({ rows, stolen }: Parts, id: string): Promise<boolean> {
   const account = stolen.accounts.find((each) => each.id === id);
-  const restore = await rows.get(restoreTable, RESTORE_ROW);
+  const restore = await getLastRestore(rows);
   return account !== undefined && suspendingRestore(account, restore?.value) !== undefined;
 }
 

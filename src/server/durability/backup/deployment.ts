@@ -1,6 +1,6 @@
 /**
  * The backup behavior that differs between a single server and a node of a high-availability cluster. The API
- * process supplies it as part of its `Deployment`: see ../api-process/backup-deployments.ts. In every method,
+ * process supplies it as part of its `Deployment`: see deployment-kinds.ts. In every method,
  * `data` is the data folder of the API process.
  */
 

@@ -1,6 +1,5 @@
 /** The record of which backups exist and which times they cover. The custody report relies on it. */
 
-import { randomUUID } from '../../../base/crypto/random.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
@@ -129,12 +128,6 @@ export const backupTable = defineTable<BackupRecord>({
   files: 'none',
   charges: 'none',
 });
-
-/** Returns a unique id that sorts by time, such as `20261124T154512Z-1a2b3c4d`. */
-export function newBackupId(now: number): string {
-  const time = new Date(now).toISOString().replace(/[-:]|\.\d+/g, '');
-  return `${time}-${randomUUID().slice(0, 8)}`;
-}
 
 /** Returns the record with the domain keys and HSM images of a recovery point added. */
 export function withPoint(

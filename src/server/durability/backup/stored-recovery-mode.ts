@@ -4,7 +4,7 @@
  * none, and revoked permissions would work again. Only a restore ends recovery mode, and that needs
  * multi-party approval, if the server requires it.
  */
-import { existsSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { randomUUID } from '../../../base/crypto/random.ts';
@@ -13,16 +13,13 @@ import { replaceFileDurably, syncFolderNow } from '../../../base/files/durable-f
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { BackupError } from './errors.ts';
-import { recoveringPath } from './replace-data.ts';
 import { folderRepository } from './repository/folder.ts';
 import { predatesTheft } from './restore/later-theft.ts';
 import type { PendingRestore } from './restore/pending-restore.ts';
+import { isInRecoveryMode, recoveringPath } from './restore/recovery-files.ts';
 
 /** How long to wait for the comparison with the repository. */
 const REPOSITORY_MS = 30_000;
-
-/** Whether the server is in recovery mode. */
-export const isInRecoveryMode = (data: string): boolean => existsSync(recoveryModePath(data));
 
 /**
  * Writes the file that keeps the server in recovery mode. `time` is the time of the server's state, in

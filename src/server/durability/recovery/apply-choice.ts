@@ -15,11 +15,10 @@ import { closeGate, enterGate, type InsideGate } from '../../platform/database/p
 import { recordRestore, resetChangeFeed } from '../../platform/database/postgres/loader.ts';
 import { sharedSettingsTable } from '../../settings/shared-row.ts';
 import { BackupError } from '../backup/errors.ts';
-import { progressTable } from '../backup/nodes/records.ts';
-import type { Archive } from '../backup/repository/archive.ts';
-import type { RecoveryPoint } from '../backup/repository/recovery-point.ts';
-import { findNewestTheft, lacksTheft } from '../backup/restore/later-theft.ts';
-import type { PendingRestore } from '../backup/restore/pending-restore.ts';
+import type { Archive, RecoveryPoint } from '../backup/readers.ts';
+import { findNewestTheft, lacksTheft } from '../backup/readers.ts';
+import type { PendingRestore } from '../backup/restore/index.ts';
+import { progressTable } from '../backup/state.ts';
 import { emptiedTables } from './emptied-tables.ts';
 import { findNewest, type ReconcilerParts, rollPartsFor } from './newest-point.ts';
 import { acceptLostCommits, type Outcome, openGateAndClearReports } from './reconciler.ts';

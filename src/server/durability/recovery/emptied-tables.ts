@@ -4,7 +4,7 @@ import { endedSealTable, leaderTable } from '../../platform/database/nodes.ts';
 import type { Table, Tables } from '../../platform/database/table.ts';
 import { claimTable } from '../../services/s3/index.ts';
 import { sharedSettingsTable } from '../../settings/shared-row.ts';
-import { progressTable } from '../backup/nodes/records.ts';
+import { progressTable } from '../backup/state.ts';
 
 /**
  * The tables that are in no backup, but are kept when a database is rolled forward from the backup, because

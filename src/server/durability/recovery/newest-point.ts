@@ -12,11 +12,13 @@ import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { Database } from '../../platform/database/postgres/database.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';
 import type { Tables } from '../../platform/database/table.ts';
-import type { Archive } from '../backup/repository/archive.ts';
-import { findNewestRecoveryPoint } from '../backup/repository/newest.ts';
-import type { RecoveryPoint } from '../backup/repository/recovery-point.ts';
-import { type Repository, requireRepository } from '../backup/repository/repository.ts';
-import { openAuthentic } from '../backup/write/verify-macs.ts';
+import type { Archive, RecoveryPoint } from '../backup/readers.ts';
+import {
+  findNewestRecoveryPoint,
+  openAuthentic,
+  type Repository,
+  requireRepository,
+} from '../backup/readers.ts';
 import type { RollParts } from './roll-forward.ts';
 import type { StoredState } from './stored-state.ts';
 

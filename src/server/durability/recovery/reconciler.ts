@@ -31,22 +31,13 @@ import {
   readGateHead,
 } from '../../platform/database/postgres/gate.ts';
 import { lastRestore, resetChangeFeed } from '../../platform/database/postgres/loader.ts';
-import type { Archive } from '../backup/repository/archive.ts';
-import type { RecoveryPoint } from '../backup/repository/recovery-point.ts';
-import { behindText } from '../backup/write/rollback-check.ts';
+import type { Archive, RecoveryPoint } from '../backup/readers.ts';
+import { behindText, claimRepository, POSITION_LEAP } from '../backup/readers.ts';
 import { emptiedTables } from './emptied-tables.ts';
 import { findNewest, type ReconcilerParts, repositoryProblem, rollPartsFor } from './newest-point.ts';
 import { lastEventUpTo, noteGap } from './pending-gap.ts';
 import type { RecoveryMode } from './recovery-mode.ts';
-import {
-  applyPoints,
-  canSkipPoints,
-  claimRepository,
-  DivergedError,
-  findMissed,
-  POSITION_LEAP,
-  type RollParts,
-} from './roll-forward.ts';
+import { applyPoints, canSkipPoints, DivergedError, findMissed, type RollParts } from './roll-forward.ts';
 import {
   readLiveNodes,
   readReports,

@@ -9,7 +9,6 @@
  * while they are applied. Every recovery point is authenticated, and is chained to the next by its hash.
  */
 import { hash } from 'node:crypto';
-import { randomUUID } from '../../../base/crypto/random.ts';
 import { TILES_FOLDER } from '../../../base/files/data-files.ts';
 import { entryTime } from '../../../verify/log/entry.ts';
 import { eventAt } from '../../log-tree/history/history.ts';
@@ -30,15 +29,22 @@ import { replaceRows } from '../../platform/database/postgres/loader.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
 import type { Tables } from '../../platform/database/table.ts';
 import { BackupError, ignoreDamage } from '../backup/errors.ts';
-import { type Archive, ArchiveWriter, readRecords } from '../backup/repository/archive.ts';
-import { readCopy } from '../backup/repository/copies.ts';
-import { outlineOf, type RecoveryPoint, rowOfRecord } from '../backup/repository/recovery-point.ts';
-import { copyName, endName, pointName, putFile, type Repository } from '../backup/repository/repository.ts';
-import { unnumberedIn } from '../backup/repository/unnumbered.ts';
-import { hasPoint } from '../backup/write/rollback-check.ts';
-import type { SealedSource } from '../backup/write/source.ts';
-import { openAuthentic } from '../backup/write/verify-macs.ts';
-import { entriesOfRecord } from './point-entries.ts';
+import type { SealedSource } from '../backup/readers.ts';
+import {
+  type Archive,
+  copyName,
+  entriesOfRecord,
+  hasPoint,
+  openAuthentic,
+  POSITION_LEAP,
+  pointName,
+  type RecoveryPoint,
+  type Repository,
+  readCopy,
+  readRecords,
+  rowOfRecord,
+  unnumberedIn,
+} from '../backup/readers.ts';
 
 export interface RollParts {
   readonly inside: InsideGate;
@@ -60,11 +66,6 @@ export interface MissedRecoveryPoints {
 }
 
 const PAGE_ROWS = 500;
-/**
- * `claimRepository` advances the database's position in its list of changes by this much. A former primary
- * never gets that far, so a leader that still uses the former primary detects that it is behind.
- */
-export const POSITION_LEAP = 1_000_000_000n;
 
 const cannot = (why: string): BackupError => new BackupError('behind', why);
 /** The database has changes that the repository lacks, and also lacks some of its recovery points. */
@@ -241,29 +242,4 @@ class JournalTail {
       throw new StoreError('unavailable', 'another process is writing the audit log');
     [this.#stored, this.#isNewSegment] = [extended, false];
   }
-}
-
-/**
- * Claims the repository by writing an empty next recovery point, and returns that point's position. Rejects
- * if the point exists already. A leader that still runs on the former primary can then no longer write. And
- * if two copies of the database try this, only one succeeds.
- */
-export async function claimRepository({ repository, newest, source }: RollParts): Promise<string> {
-  const { records: _records, isFinal: _isFinal, ...last } = newest.summary;
-  const position = String(BigInt(last.position) + POSITION_LEAP);
-  // Keep the last recovery point's `writer`. The nodes that trust that writer can then retry after a crash.
-  const point = {
-    ...last,
-    number: last.number + 1,
-    id: randomUUID(),
-    previous: newest.hash,
-    position,
-    content: null,
-  };
-  const archive = new ArchiveWriter(repository, pointName(point.number));
-  for await (const [head, body] of readRecords(repository, newest))
-    if (unnumberedIn(head, body).length > 0) await archive.add(head, body);
-  await archive.publish(point, source.authenticator, outlineOf(point));
-  await putFile(repository, endName(point.number), '');
-  return position;
 }

@@ -20,8 +20,9 @@ import { decodeRow, notAuthentic } from '../../platform/database/row-content.ts'
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { stateRefused } from '../../rotation/domain-keys/errors.ts';
 import { decodeState, domainRow } from '../../rotation/domain-keys/state-row.ts';
-import { RESTORE_ROW, type RestoreRecord, restoreTable } from '../backup/restore/suspension.ts';
-import type { SealedSource } from '../backup/write/source.ts';
+import type { SealedSource } from '../backup/readers.ts';
+import type { RestoreRecord } from '../backup/state.ts';
+import { getLastRestore } from '../backup/state.ts';
 import { readPendingGap } from './pending-gap.ts';
 
 export interface StoredState extends StoredHistory {
@@ -87,7 +88,7 @@ export async function readStoredState(
     log: (await getIdentity(rows))?.log,
     gaps: await listGaps(rows),
     pendingGap: await readPendingGap(inside, authenticator),
-    restore: (await rows.get(restoreTable, RESTORE_ROW))?.value,
+    restore: (await getLastRestore(rows))?.value,
     journal: await snapshotLog(parts),
     lacks: (commit) => lacksCommit(inside, inside.head, commit),
   };

@@ -27,7 +27,7 @@ import {
   partTable,
   placeAfterMove,
 } from '../../services/s3/index.ts';
-import type { BackupCopies } from '../backup/copies/contract.ts';
+import type { BackupCopies } from '../backup/readers.ts';
 import {
   BATCH,
   type Check,

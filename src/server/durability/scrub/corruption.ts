@@ -11,7 +11,7 @@ import { ServiceError } from '../../../base/errors.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { ignoreCorruption, type Store } from '../../platform/database/contract.ts';
 import type { Settings } from '../../settings/settings.ts';
-import type { BackupCopies } from '../backup/copies/contract.ts';
+import type { BackupCopies } from '../backup/readers.ts';
 import type { Check } from './contract.ts';
 
 export interface CorruptionParts {

@@ -6,7 +6,7 @@
  */
 
 import { openRows } from '../../platform/database/rows.ts';
-import type { GoodCopies } from '../backup/copies/contract.ts';
+import type { GoodCopies } from '../backup/readers.ts';
 import { inBatches } from './contract.ts';
 import { ScrubRecords } from './records.ts';
 import { Repairer } from './repairer.ts';

@@ -21,7 +21,7 @@ import { type BlockHeader, blockFacts, type Head, macOf } from '../../platform/a
 import { type LogParts, readHead } from '../../platform/audit/journal/head.ts';
 import type { BlockJournal } from '../../platform/audit/journal/journal.ts';
 import type { InspectedBlock } from '../../platform/audit/journal/store.ts';
-import type { BackupCopies } from '../backup/copies/contract.ts';
+import type { BackupCopies } from '../backup/readers.ts';
 import type { Check, Damage, Step } from './contract.ts';
 import { type BlockEvidence, rebuildBlock } from './rebuild-block.ts';
 

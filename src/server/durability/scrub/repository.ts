@@ -4,7 +4,7 @@
  * file that appears damaged.
  */
 
-import type { BackupCopies, RepairedFile } from '../backup/copies/contract.ts';
+import type { BackupCopies, RepairedFile } from '../backup/readers.ts';
 import { type Check, type Damage, inBatches, type Step, type Suspect } from './contract.ts';
 import type { ScrubRecords } from './records.ts';
 

@@ -22,8 +22,8 @@ import { encodeContent } from '../../platform/database/row-content.ts';
 import type { RowAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
 import type { Tables } from '../../platform/database/table.ts';
 import { hasRowMacs } from '../../rotation/row-macs.ts';
-import type { BackupCopies, RequiredRow } from '../backup/copies/contract.ts';
-import { HAND_OVER_ROW, progressTable } from '../backup/nodes/records.ts';
+import type { BackupCopies, RequiredRow } from '../backup/readers.ts';
+import { HAND_OVER_ROW, progressTable } from '../backup/state.ts';
 import { emptiedTables } from '../recovery/emptied-tables.ts';
 import type { Check, Damage, RowSuspect, Step, Suspect } from './contract.ts';
 

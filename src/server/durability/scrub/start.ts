@@ -26,7 +26,7 @@ import type { ServiceHost } from '../../platform/service/host.ts';
 import { type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';
 import { s3Content, s3Service } from '../../services/s3/index.ts';
 import type { StartContext } from '../../settings/start-context.ts';
-import type { BackupCopies, Finding } from '../backup/copies/contract.ts';
+import type { BackupCopies, Finding } from '../backup/readers.ts';
 import { type ContentParts, ContentRepairs, contentCheck, listingCheck, suspectsOfCopy } from './content.ts';
 import { type Check, type Examine, inBatches, type Step, type Suspect } from './contract.ts';
 import { structureCheck } from './corruption.ts';

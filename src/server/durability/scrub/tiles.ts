@@ -16,7 +16,7 @@ import {
   treeTable,
 } from '../../platform/audit/tree-rows.ts';
 import { RowError, type Rows } from '../../platform/database/rows-contract.ts';
-import type { BackupCopies } from '../backup/copies/contract.ts';
+import type { BackupCopies } from '../backup/readers.ts';
 import type { Check, Damage, Step } from './contract.ts';
 
 export interface TileParts {

@@ -9,7 +9,7 @@ import { accountId, isoTime, structure, text } from '../../../base/aws/operator-
 import { DAY_MS } from '../../../base/clock.ts';
 import { validationError } from '../../../base/errors.ts';
 import { assertDefined, parseAccountId, rootArn } from '../../../base/ids.ts';
-import { RESTORE_ROW, restoreTable, suspendingRestore } from '../../durability/backup/restore/suspension.ts';
+import { getLastRestore, suspendingRestore } from '../../durability/backup/state.ts';
 import { type Account, accountTable } from '../../platform/auth/accounts.ts';
 import { accessKeysOf } from '../../platform/auth/damaged-owners.ts';
 import { getTheft, isSecured } from '../../platform/auth/theft.ts';
@@ -78,7 +78,7 @@ export const announceRootRecipient = ({ rows, clockGuard }: Pick<OperatorParts, 
  * returns a warning for the approvers.
  */
 async function checkSuspension(rows: Rows, account: Account): Promise<readonly string[]> {
-  const restore = (await rows.get(restoreTable, RESTORE_ROW))?.value;
+  const restore = (await getLastRestore(rows))?.value;
   if (suspendingRestore(account, restore) === undefined) return [];
   const theft = await getTheft(rows);
   if (theft === undefined || isSecured(theft, account))

@@ -24,10 +24,10 @@ import { moveOffMachine, ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../custody
 import {
   type BackupFacts,
   type BackupRecord,
+  getLastRestore,
   listBackups,
   type RemoteImages,
-} from '../../durability/backup/record.ts';
-import { RESTORE_ROW, restoreTable } from '../../durability/backup/restore/suspension.ts';
+} from '../../durability/backup/state.ts';
 import { listAccounts } from '../../platform/auth/accounts.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { scanAll, scanAllPastDamage } from '../../platform/database/scan-all.ts';
@@ -191,7 +191,7 @@ async function listCopies(rows: Rows, data: string): Promise<readonly Copy[]> {
 async function replacedData(rows: Rows, data: string, backups: readonly BackupRecord[]): Promise<Copy[]> {
   const path = replacedPath(data);
   if (!existsSync(path)) return [];
-  const completed = (await rows.get(restoreTable, RESTORE_ROW))?.value.started;
+  const completed = (await getLastRestore(rows))?.value.started;
   const created = await earliestTime(rows, completed ?? 0);
   const times = { created, ...(completed !== undefined && { completed }) };
   return [

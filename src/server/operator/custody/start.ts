@@ -11,7 +11,7 @@ import { declarationsIn, suppliedIssuersOf } from '../../custody/records/declara
 import { readKeyHosts } from '../../custody/records/key-hosts.ts';
 import { CustodyThread } from '../../custody/thread/client.ts';
 import type { ApiProcessSources } from '../../custody/thread/messages.ts';
-import { replacedWarnings } from '../../durability/backup/replace-data.ts';
+import { replacedWarnings } from '../../durability/backup/inspect.ts';
 import { gapWarnings } from '../../log-tree/history/gaps.ts';
 import { newLogWarnings } from '../../log-tree/identity.ts';
 import { rowWarnings } from '../../log-tree/operations/refused-rows.ts';

@@ -4,7 +4,7 @@
  */
 
 import type { Region } from '../../../base/ids.ts';
-import type { Suspension } from '../../durability/backup/restore/suspension.ts';
+import type { Suspension } from '../../durability/backup/api-process.ts';
 import type { Pipeline } from '../../platform/api/pipeline.ts';
 import type { ApiProcessRows } from '../../platform/database/rows-contract.ts';
 import type { ServiceHost } from '../../platform/service/host.ts';

@@ -4,7 +4,7 @@ import { DiskGauge, type DiskSpace, measureFolders } from '../../../base/files/d
 import { isWithin } from '../../../base/files/disks.ts';
 import type { HostClient } from '../../../keys/hsm-host/client.ts';
 import type { VolumeClient } from '../../../keys/volume-host/client.ts';
-import { backupReserveOf } from '../../durability/backup/repository/reserve.ts';
+import { backupReserveOf } from '../../durability/backup/inspect.ts';
 import { listed } from '../../platform/service/problems.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { writtenFolders } from '../../settings/written-folders.ts';

@@ -15,7 +15,7 @@ import {
 import { type Engine, EngineError } from '../../../keys/engine/protocol/messages.ts';
 import { hasPlaintextKeyIn, sealShape } from '../../../keys/seal/state.ts';
 import type { Declared } from '../../custody/records/declarations.ts';
-import { backupStatusShape } from '../../durability/backup/status.ts';
+import { backupStatusShape } from '../../durability/backup/index.ts';
 import { checkpointShape, describeCheckpoint } from '../../log-tree/operations/tree.ts';
 import { type Account, accountTable } from '../../platform/auth/accounts.ts';
 import { accessEnded, getTheft, type Theft } from '../../platform/auth/theft.ts';

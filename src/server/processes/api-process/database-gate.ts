@@ -14,11 +14,8 @@ import { isOutage } from '../../../base/outage.ts';
 import { repeatSerially } from '../../../base/scheduling/repeat.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import type { CallSeal } from '../../../keys/seal/state.ts';
+import { awaitsRestore, openRepository, readPendingRestore } from '../../durability/backup/api-process.ts';
 import { BackupError } from '../../durability/backup/errors.ts';
-import { accessThrough, repositoryProcess } from '../../durability/backup/repository/access.ts';
-import { readPendingRestore } from '../../durability/backup/restore/pending-restore.ts';
-import { awaitsRestore } from '../../durability/backup/restore/target-store.ts';
-import { repositoryBucket } from '../../durability/backup/start.ts';
 import { applyRecoveryChoice, openForRestore } from '../../durability/recovery/apply-choice.ts';
 import type { ReconcilerParts } from '../../durability/recovery/newest-point.ts';
 import { NodeHistory } from '../../durability/recovery/node-history.ts';
@@ -60,10 +57,8 @@ async function openParts(
     ? closing.adopt(postgres.gate.connect(), (open) => open.close())
     : postgres.database;
   if (settings.backup === null) return { ...apiProcess, postgres, database, repository: undefined };
-  const place = { path: settings.backup, bucket: await repositoryBucket(settings, seal) };
-  const child = closing.adopt(repositoryProcess(place), (open) => open.kill());
-  const files = accessThrough(child, new AbortController().signal);
-  return { ...apiProcess, postgres, database, repository: { path: place.path, files } };
+  const files = await openRepository(settings.backup, { settings, seal }, closing);
+  return { ...apiProcess, postgres, database, repository: { path: settings.backup, files } };
 }
 
 /**

@@ -14,9 +14,8 @@
 
 import type { HostClient } from '../../../keys/hsm-host/client.ts';
 import type { CallSeal } from '../../../keys/seal/state.ts';
+import type { Backlog, Backup, ImportingApiProcess } from '../../durability/backup/api-process.ts';
 import type { RolledBackError } from '../../durability/backup/errors.ts';
-import type { Backlog } from '../../durability/backup/write/backlog.ts';
-import type { Backup } from '../../durability/backup/write/backup.ts';
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import type { BlockJournal } from '../../platform/audit/journal/journal.ts';
 import type { JournalStore } from '../../platform/audit/journal/store.ts';
@@ -27,7 +26,6 @@ import type { Domain } from '../../rotation/domain-keys/domain.ts';
 import type { RotationGuard } from '../../rotation/rotate-at-start.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import type { Membership } from './membership.ts';
-import type { ImportingApiProcess } from './restored-log.ts';
 import type { CommonSettings, Engines, OpenApiProcess, Opening, StoreAndJournal } from './stages.ts';
 
 export interface Deployment {

@@ -7,7 +7,7 @@
 import { ServiceError } from '../../../base/errors.ts';
 import { type AccountId, assertDefined, parseKmsArn } from '../../../base/ids.ts';
 import { encodeBinding } from '../../../keys/engine/protocol/binding.ts';
-import type { DrillCounts } from '../../durability/backup/drill-record.ts';
+import type { DrillCounts } from '../../durability/drill-record.ts';
 import { callerOf } from '../../operator/orders/events.ts';
 import { dataKeysOf } from '../../operator/orders/read-item.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';

@@ -7,7 +7,7 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { journalPath, nodePath } from '../../../base/files/data-files.ts';
 import type { Log } from '../../../base/log.ts';
-import { SharedBacklog } from '../../durability/backup/nodes/shared-backlog.ts';
+import { importRestoredLog, SharedBacklog } from '../../durability/backup/api-process.ts';
 import { followJournal } from '../../log-tree/check-rows.ts';
 import type { Gap } from '../../log-tree/history/gaps.ts';
 import { serveAuditLogReads } from '../../log-tree/journal-token.ts';
@@ -25,7 +25,6 @@ import type { Deployment, OpenDatabase } from './deployment.ts';
 import { joinNodes } from './node-membership.ts';
 import { newNodeName } from './node-name.ts';
 import { connectToPostgres, isWorthWaiting, waitForDatabase, waitingFor } from './postgres.ts';
-import { importRestoredLog } from './restored-log.ts';
 
 export function node(url: string, settings: Settings, log: Log): Deployment {
   return {

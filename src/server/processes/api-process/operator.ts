@@ -5,7 +5,7 @@
 
 import type { Service } from '../../../base/aws/call.ts';
 import { lockholmVersion } from '../../../base/files/version.ts';
-import { backupStatus } from '../../durability/backup/status.ts';
+import { backupStatus } from '../../durability/backup/index.ts';
 import { startCustody } from '../../operator/custody/start.ts';
 import { operatorSubsystem } from '../../operator/index.ts';
 import type { OperatorParts, ServerFacts } from '../../operator/parts.ts';

@@ -5,8 +5,7 @@
  */
 
 import { addressMatcher, clientOf } from '../../../base/net/trusted-proxies.ts';
-import type { Suspension } from '../../durability/backup/restore/suspension.ts';
-import type { HandOver } from '../../durability/backup/stop/hand-over.ts';
+import type { HandOver, Suspension } from '../../durability/backup/api-process.ts';
 import { requireAllowedInRecoveryMode } from '../../log-tree/operations/refused-rows.ts';
 import { JournalBudget } from '../../platform/api/journal-budget.ts';
 import { Ledger } from '../../platform/api/ledger.ts';

@@ -6,7 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Log } from '../../../base/log.ts';
 import { isOutage } from '../../../base/outage.ts';
-import { awaitsRestore } from '../../durability/backup/restore/target-store.ts';
+import { awaitsRestore } from '../../durability/backup/api-process.ts';
 import { isDatabaseDown } from '../../platform/database/contract.ts';
 import { connectToStore } from '../../platform/database/postgres/connect.ts';
 import type { PostgresStore } from '../../platform/database/postgres/store.ts';

@@ -11,7 +11,7 @@ import { pendingRestorePath } from '../../../base/files/data-files.ts';
 import type { Log } from '../../../base/log.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import type { RolledBackError } from '../../durability/backup/errors.ts';
-import { isReplacing } from '../../durability/backup/replace-data.ts';
+import { isReplacing } from '../../durability/backup/inspect.ts';
 import { RECOVERY_MODE_ERROR, type RecoveryMode } from '../../durability/recovery/recovery-mode.ts';
 import { placeOperatorSocket } from '../../operator/socket.ts';
 import type { Settings } from '../../settings/settings.ts';

@@ -4,9 +4,8 @@
  */
 
 import { messageOf } from '../../../base/errors.ts';
-import { inOwnProcess, openGoodCopies } from '../../durability/backup/copies/open.ts';
+import { openCopiesForRepair } from '../../durability/backup/api-process.ts';
 import { RolledBackError } from '../../durability/backup/errors.ts';
-import { repositoryBucket } from '../../durability/backup/start.ts';
 import { describeCorruption } from '../../durability/scrub/corruption.ts';
 import { repairRowsForStart } from '../../durability/scrub/failed-start.ts';
 import { StoreError } from '../../platform/database/contract.ts';
@@ -52,8 +51,7 @@ async function repairRows(error: unknown, apiProcess: Opening & StoreAndJournal 
   if (settings.backup === null || !isRowError(error)) return error;
   try {
     const authenticator = engineAuthenticator(apiProcess.engine);
-    const place = { path: settings.backup, bucket: await repositoryBucket(settings, apiProcess.seal) };
-    const copies = openGoodCopies(inOwnProcess(place), authenticator);
+    const copies = await openCopiesForRepair(settings.backup, apiProcess, authenticator);
     const isRepaired = await repairRowsForStart({ ...apiProcess, authenticator }, copies, 'the database');
     return isRepaired ? new RepairedError() : error;
   } catch (failure) {

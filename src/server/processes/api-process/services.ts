@@ -12,13 +12,16 @@ import { erasureFailedPath } from '../../../base/files/data-files.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import type { HsmHosts } from '../../../keys/hsm-host/hosts.ts';
 import type { VolumeClient } from '../../../keys/volume-host/client.ts';
-import { Activation } from '../../durability/backup/restore/activation.ts';
-import { finishRestore } from '../../durability/backup/restore/finish.ts';
-import { isRestoredCopy, Suspension } from '../../durability/backup/restore/suspension.ts';
-import type { BoundBackup } from '../../durability/backup/start.ts';
-import { bindBackup } from '../../durability/backup/start.ts';
-import { HandOver } from '../../durability/backup/stop/hand-over.ts';
-import { BulkSpace } from '../../durability/backup/write/bulk-space.ts';
+import type { BoundBackup } from '../../durability/backup/api-process.ts';
+import {
+  Activation,
+  BulkSpace,
+  bindBackup,
+  finishRestore,
+  HandOver,
+  isRestoredCopy,
+  Suspension,
+} from '../../durability/backup/api-process.ts';
 import { openScrub } from '../../durability/scrub/start.ts';
 import { hasRefusedRows } from '../../log-tree/operations/refused-rows.ts';
 import { openServerTree } from '../../log-tree/tree/open.ts';

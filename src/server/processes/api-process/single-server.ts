@@ -12,9 +12,13 @@ import type { Log } from '../../../base/log.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import { serverIdentity } from '../../../keys/hosts/preshared-key.ts';
 import { HostClient } from '../../../keys/hsm-host/client.ts';
-import { replaceData } from '../../durability/backup/replace-data.ts';
-import { endRestore } from '../../durability/backup/restore/finish.ts';
-import { LocalBacklog } from '../../durability/backup/write/local-backlog.ts';
+import {
+  endRestore,
+  importRestoredLog,
+  LocalBacklog,
+  replaceData,
+  singleServerBackup,
+} from '../../durability/backup/api-process.ts';
 import { saveRowStates } from '../../log-tree/check-rows.ts';
 import { bundlesInFolder } from '../../log-tree/tree/bundle-store.ts';
 import { prepareClients } from '../../operator/accounts/first-account.ts';
@@ -27,13 +31,11 @@ import { openSqliteStore, type SqliteStore } from '../../platform/database/sqlit
 import type { Settings } from '../../settings/settings.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { answerProbes } from '../startup/probes.ts';
-import { singleServerBackup } from './backup-deployments.ts';
 import type { Deployment, OpenDatabase } from './deployment.ts';
 import type { DatabaseWatch, Membership } from './membership.ts';
 import { nodeName } from './node-name.ts';
 import { waitForRestore } from './postgres.ts';
 import { enterRecoveryMode } from './recovery-mode.ts';
-import { importRestoredLog } from './restored-log.ts';
 import type { OpenApiProcess } from './stages.ts';
 
 /** The message for the server log and for health probes while an upgrade rebuilds the database. */

@@ -12,12 +12,14 @@ import type { EngineClient } from '../../../keys/engine/protocol/client.ts';
 import type { HsmHosts } from '../../../keys/hsm-host/hosts.ts';
 import type { CallSeal } from '../../../keys/seal/state.ts';
 import type { VolumeClient } from '../../../keys/volume-host/client.ts';
-import type { PendingRestore } from '../../durability/backup/restore/pending-restore.ts';
-import type { Suspension } from '../../durability/backup/restore/suspension.ts';
-import type { BoundBackup } from '../../durability/backup/start.ts';
-import type { BackupParts } from '../../durability/backup/status.ts';
-import type { HandOver } from '../../durability/backup/stop/hand-over.ts';
-import type { CommitTracker } from '../../durability/backup/write/commit-tracker.ts';
+import type {
+  BoundBackup,
+  CommitTracker,
+  HandOver,
+  PendingRestore,
+  Suspension,
+} from '../../durability/backup/api-process.ts';
+import type { BackupParts } from '../../durability/backup/index.ts';
 import type { Scrub } from '../../durability/scrub/start.ts';
 import type { HistoryFile } from '../../log-tree/history/history-file.ts';
 import type { WatchedLog } from '../../log-tree/problems.ts';

@@ -15,7 +15,7 @@
 
 import { lockDataFolder } from '../../../base/files/data-lock.ts';
 import { HOME_REGION, OPERATOR_ACCOUNT } from '../../../base/ids.ts';
-import { CommitTracker } from '../../durability/backup/write/commit-tracker.ts';
+import { CommitTracker } from '../../durability/backup/api-process.ts';
 import { HistoryFile } from '../../log-tree/history/history-file.ts';
 import { allTables, tables } from '../../operator/subsystems.ts';
 import { createEncoder } from '../../platform/audit/event.ts';

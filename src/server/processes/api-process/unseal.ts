@@ -7,12 +7,8 @@
 import { readFile } from 'node:fs/promises';
 import type { Log } from '../../../base/log.ts';
 import { declarationTable } from '../../custody/records/declarations.ts';
-import { backupTable } from '../../durability/backup/record.ts';
-import {
-  isInPlace,
-  readPendingRestore,
-  verifyRestored,
-} from '../../durability/backup/restore/pending-restore.ts';
+import { isInPlace, readPendingRestore, verifyRestored } from '../../durability/backup/api-process.ts';
+import { backupTable } from '../../durability/backup/state.ts';
 import { checkRowsAtStart } from '../../log-tree/check-rows.ts';
 import { findDecision } from '../../log-tree/history/history.ts';
 import { openCustodians } from '../../operator/custodians/start.ts';

@@ -3,7 +3,7 @@
  * retrieve`). Both work on a temporary restored copy of the server.
  */
 import type { FindShares } from '../../../keys/seal/offline-unseal.ts';
-import type { DrillCounts } from '../../durability/backup/drill-record.ts';
+import type { DrillCounts } from '../../durability/drill-record.ts';
 import type { BucketRow } from '../../services/s3/index.ts';
 
 export interface DrillOptions {

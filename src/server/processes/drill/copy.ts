@@ -9,14 +9,16 @@ import { openDataFolder, refuseDevelopmentFolder } from '../../../base/files/dat
 import { findOtherOwner } from '../../../base/files/folder-owner.ts';
 import { MIB } from '../../../base/lru-cache.ts';
 import { withCommandProxies } from '../../../base/net/proxy.ts';
-import { refuseDevelopmentBackup } from '../../durability/backup/development-backup.ts';
-import { bucketRepository } from '../../durability/backup/repository/bucket.ts';
-import { RepositoryCipher } from '../../durability/backup/repository/cipher.ts';
+import {
+  bucketRepository,
+  RepositoryCipher,
+  refuseDevelopmentBackup,
+} from '../../durability/backup/repositories.ts';
 import {
   type RestoreOptions,
   type RestoreResult,
   restoreBackup,
-} from '../../durability/backup/restore/restore.ts';
+} from '../../durability/backup/restore/index.ts';
 import { allTables } from '../../operator/subsystems.ts';
 import { BucketClient } from '../../platform/bucket/client.ts';
 import { backupBucket } from '../../settings/backup.ts';

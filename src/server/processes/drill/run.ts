@@ -4,9 +4,9 @@
  * (docs/internals/decisions/continuous-backup.md#drills).
  */
 
-import { type DrillCounts, recordDrill } from '../../durability/backup/drill-record.ts';
-import { captureGraceMs } from '../../durability/backup/problems.ts';
-import type { RestoreResult } from '../../durability/backup/restore/restore.ts';
+import { captureGraceMs } from '../../durability/backup/index.ts';
+import type { RestoreResult } from '../../durability/backup/restore/index.ts';
+import { type DrillCounts, recordDrill } from '../../durability/drill-record.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { DRILL_ARGUMENT } from '../startup/ipc.ts';
 import type { DrillOptions, DrillResult } from './contract.ts';

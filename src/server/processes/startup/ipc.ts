@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import type { JsonObject } from '../../../base/text/json.ts';
 import { type Lane, lanes } from '../../../keys/engine/protocol/ipc.ts';
 import type { SealRequest } from '../../../keys/seal/state.ts';
-import type { DrillCounts } from '../../durability/backup/drill-record.ts';
+import type { DrillCounts } from '../../durability/drill-record.ts';
 import type { SealAnswer } from '../../rotation/client.ts';
 import type { Reloaded } from '../../settings/live.ts';
 

@@ -19,9 +19,7 @@ import { loadSeal } from '../../../keys/seal/file/file.ts';
 import { refuseSealOfOtherVersion } from '../../../keys/seal/other-version.ts';
 import { requireUnusedSeal } from '../../../keys/seal/owner.ts';
 import { VOLUME_HOST } from '../../../keys/volume-host/layout.ts';
-import { isReplacing } from '../../durability/backup/replace-data.ts';
-import { folderReader } from '../../durability/backup/repository/folder-reader.ts';
-import { readIdentity } from '../../durability/backup/repository/identity.ts';
+import { isReplacing, readFolderIdentity } from '../../durability/backup/inspect.ts';
 import { isBucketUrl } from '../../platform/bucket/settings.ts';
 import { refuseDevelopmentServer } from '../../platform/database/development-folder.ts';
 import { withFreshStartSteps } from '../../settings/fresh-start.ts';
@@ -106,7 +104,7 @@ export async function checkFirstStart(settings: Settings): Promise<void> {
 /** Rejects if the backup is in a folder that has no repository. */
 export async function checkRepository({ backup }: Settings): Promise<void> {
   if (backup === null || isBucketUrl(backup)) return;
-  await readIdentity(folderReader(backup)).catch((cause: unknown) => {
+  await readFolderIdentity(backup).catch((cause: unknown) => {
     throw new Error(`backup ${backup}: ${messageOf(cause)}`, { cause });
   });
 }

@@ -16,7 +16,7 @@ import { childEnvironment } from '../../../base/processes/environment.ts';
 import { programFile } from '../../../base/program-file.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import { createLog } from '../../../base/wire/process-log.ts';
-import { isReplacing } from '../../durability/backup/replace-data.ts';
+import { isReplacing } from '../../durability/backup/inspect.ts';
 import { prepareSocketFolder } from '../../operator/socket.ts';
 import { authorityPath } from '../../operator/tls/authority-files.ts';
 import { loginLine } from '../../operator/tls/login-line.ts';

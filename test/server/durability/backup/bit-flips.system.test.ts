@@ -27,9 +27,9 @@ import {
 } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { verifyRestored } from '../../../../src/server/durability/backup/restore/pending-restore.ts';
 import { restoreBackup } from '../../../../src/server/durability/backup/restore/restore.ts';
-import { readRestoredLog } from '../../../../src/server/durability/backup/restore/restored-log.ts';
 import { KnownDamage } from '../../../../src/server/durability/backup/write/damage.ts';
 import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
+import { readRestoredLog } from '../../../../src/server/platform/audit/journal/restored-log.ts';
 import type { Row } from '../../../../src/server/platform/database/contract.ts';
 import type { RowAuthenticator } from '../../../../src/server/platform/database/rows-contract.ts';
 import { openUnverifiedRows } from '../../../../src/server/platform/database/sqlite/inspect.ts';

@@ -14,7 +14,7 @@ import { encodeDocument } from '../../../../src/keys/seal/file/document.ts';
 import { loadSeal, openByFile } from '../../../../src/keys/seal/file/file.ts';
 import { newQuorumSlot } from '../../../../src/keys/seal/file/quorum.ts';
 import { readPendingRestore } from '../../../../src/server/durability/backup/restore/pending-restore.ts';
-import { verifyBucket, verifyCiphertext } from '../../../../src/server/durability/backup/verify-bucket.ts';
+import { verifyBucket, verifyCiphertext } from '../../../../src/server/durability/backup/verify/bucket.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
 import type { BucketSettings } from '../../../../src/server/platform/bucket/settings.ts';
 import { succeeded } from '../../../support/any-service.ts';

@@ -6,7 +6,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Gmac } from '../../../../src/base/crypto/gcm.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { RecentEntries } from '../../../../src/server/platform/audit/journal/recent.ts';
 import { setUp } from './fixture.ts';
 

@@ -8,8 +8,8 @@ import {
   folderRepository,
   initRepository,
 } from '../../../../src/server/durability/backup/repository/folder.ts';
-import { isInRecoveryMode } from '../../../../src/server/durability/backup/stored-recovery-mode.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { isInRecoveryMode } from '../../../../src/server/durability/backup/restore/recovery-files.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { credentialsIn, succeeded } from '../../../support/any-service.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { processesOf } from '../../../support/processes.ts';

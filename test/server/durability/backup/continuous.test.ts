@@ -8,6 +8,7 @@ import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { JsonLog } from '../../../../src/base/log.ts';
 import { CallProcess } from '../../../../src/base/processes/call-process.ts';
+import { nodeBackup } from '../../../../src/server/durability/backup/deployment-kinds.ts';
 import { ReplacedError } from '../../../../src/server/durability/backup/errors.ts';
 import { backupTable, getBackup } from '../../../../src/server/durability/backup/record.ts';
 import { IDENTITY_FILE } from '../../../../src/server/durability/backup/repository/identity.ts';
@@ -16,7 +17,6 @@ import { ContinuousBackup } from '../../../../src/server/durability/backup/write
 import { OnDemandBackups } from '../../../../src/server/durability/backup/write/on-demand-backups.ts';
 import { DatabaseDownError } from '../../../../src/server/platform/database/contract.ts';
 import type { EventParts } from '../../../../src/server/platform/service/server-event.ts';
-import { nodeBackup } from '../../../../src/server/processes/api-process/backup-deployments.ts';
 import { createVolatileFolder } from '../../../support/power-cut.ts';
 import { failWith, hang, ignore, memoryServer, orWaiting } from './in-memory.ts';
 

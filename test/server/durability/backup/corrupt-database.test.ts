@@ -10,7 +10,7 @@ import { databasePath } from '../../../../src/base/files/data-files.ts';
 import { findRows } from '../../../../src/server/durability/backup/copies/rows.ts';
 import { writeCopy } from '../../../../src/server/durability/backup/repository/copies.ts';
 import { guardRemovals } from '../../../../src/server/durability/backup/repository/removals.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
 import type { BackupSource } from '../../../../src/server/durability/backup/write/source.ts';
 import { stateOf } from '../../../../src/server/platform/audit/fresh-rows/state-map.ts';

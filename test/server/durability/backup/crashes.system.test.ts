@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { getBackup } from '../../../../src/server/durability/backup/record.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { listSnapshots } from '../../../../src/server/durability/backup/write/prune.ts';
 import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';

@@ -10,7 +10,7 @@ import { ArchiveWriter, openArchive } from '../../../../src/server/durability/ba
 import { writeCopy } from '../../../../src/server/durability/backup/repository/copies.ts';
 import type { RecordHeader } from '../../../../src/server/durability/backup/repository/recovery-point.ts';
 import { copyName, pointName } from '../../../../src/server/durability/backup/repository/repository.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { listSnapshots } from '../../../../src/server/durability/backup/write/prune.ts';
 import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';

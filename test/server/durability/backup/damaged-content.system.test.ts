@@ -20,7 +20,7 @@ import {
   withoutAlias,
 } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { restoreBackup } from '../../../../src/server/durability/backup/restore/restore.ts';
-import { verifyBucket } from '../../../../src/server/durability/backup/verify-bucket.ts';
+import { verifyBucket } from '../../../../src/server/durability/backup/verify/bucket.ts';
 import { blockPath } from '../../../../src/server/durability/backup/volumes/capture.ts';
 import { allTables } from '../../../../src/server/operator/subsystems.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';

@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { entriesOfRecord } from '../../../../src/server/durability/backup/repository/point-entries.ts';
 import { unnumberedIn } from '../../../../src/server/durability/backup/repository/unnumbered.ts';
 import { snapshotInstant } from '../../../../src/server/durability/backup/write/log-copy.ts';
-import { entriesOfRecord } from '../../../../src/server/durability/recovery/point-entries.ts';
 import {
   encodeLogFrame,
   readLogFrames,

@@ -8,8 +8,8 @@ import { basename, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { readLastDrill } from '../../../../src/server/durability/backup/drill-record.ts';
 import { initRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
+import { readLastDrill } from '../../../../src/server/durability/drill-record.ts';
 import { accessKeyTable } from '../../../../src/server/platform/auth/access-keys.ts';
 import {
   createScratch,

@@ -13,10 +13,10 @@ import {
   folderRepository,
   initRepository,
 } from '../../../../src/server/durability/backup/repository/folder.ts';
+import { entriesOfRecord } from '../../../../src/server/durability/backup/repository/point-entries.ts';
 import { listRecoveryPoints } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { unnumberedIn } from '../../../../src/server/durability/backup/repository/unnumbered.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
-import { entriesOfRecord } from '../../../../src/server/durability/recovery/point-entries.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import type { EncodedEvent } from '../../../../src/server/platform/audit/contract.ts';
 import { succeeded } from '../../../support/any-service.ts';
 import { processesOf } from '../../../support/processes.ts';

@@ -7,6 +7,7 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { Gmac } from '../../../../src/base/crypto/gcm.ts';
+import { singleServerBackup } from '../../../../src/server/durability/backup/deployment-kinds.ts';
 import { writeCopy } from '../../../../src/server/durability/backup/repository/copies.ts';
 import {
   folderRepository,
@@ -17,18 +18,17 @@ import {
   type UnguardedAccess,
 } from '../../../../src/server/durability/backup/repository/removals.ts';
 import { restoreBackup } from '../../../../src/server/durability/backup/restore/restore.ts';
-import { readRestoredLog } from '../../../../src/server/durability/backup/restore/restored-log.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import type { ContinuousParts } from '../../../../src/server/durability/backup/write/continuous-parts.ts';
 import { snapshotInstant } from '../../../../src/server/durability/backup/write/log-copy.ts';
 import { Pruner } from '../../../../src/server/durability/backup/write/prune.ts';
 import { RecoveryPointWriter } from '../../../../src/server/durability/backup/write/recovery-point-writer.ts';
 import { readHead } from '../../../../src/server/durability/backup/write/rollback-check.ts';
 import type { BackupSource } from '../../../../src/server/durability/backup/write/source.ts';
+import { readRestoredLog } from '../../../../src/server/platform/audit/journal/restored-log.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
 import { defineTable, type FileRef, untypedTable } from '../../../../src/server/platform/database/table.ts';
-import { singleServerBackup } from '../../../../src/server/processes/api-process/backup-deployments.ts';
 import { silentLog } from '../../../support/calls.ts';
 import { journalAuthenticator as authenticator, openJournal } from '../../../support/journal.ts';
 import { event, NODE, temporaryFolder } from '../../platform/audit/sample.ts';

@@ -10,7 +10,7 @@ import { type TestContext, test } from 'node:test';
 import { type CopySource, writeCopy } from '../../../../src/server/durability/backup/repository/copies.ts';
 import { guardRemovals } from '../../../../src/server/durability/backup/repository/removals.ts';
 import { copyName, listCopies } from '../../../../src/server/durability/backup/repository/repository.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { listSnapshots } from '../../../../src/server/durability/backup/write/prune.ts';
 import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';

@@ -9,14 +9,11 @@ import {
   importJournal,
   type JournalImport,
 } from '../../../../src/server/durability/backup/restore/import-log.ts';
-import {
-  RESTORED_FRAMES,
-  RESTORED_LOG,
-} from '../../../../src/server/durability/backup/restore/restored-log.ts';
 import type { EncodedEvent } from '../../../../src/server/platform/audit/contract.ts';
 import { encodeLogFrame } from '../../../../src/server/platform/audit/journal/backup-frames.ts';
 import { encodeBlock } from '../../../../src/server/platform/audit/journal/format.ts';
 import { openLocalStore } from '../../../../src/server/platform/audit/journal/local/store.ts';
+import { RESTORED_FRAMES, RESTORED_LOG } from '../../../../src/server/platform/audit/journal/restored-log.ts';
 import { leafHash } from '../../../../src/verify/log/entry.ts';
 import { journalAuthenticator as authenticator, openJournal } from '../../../support/journal.ts';
 import { collect, event, NODE, temporaryFolder } from '../../platform/audit/sample.ts';

@@ -5,6 +5,7 @@
 
 import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
+import { singleServerBackup } from '../../../../src/server/durability/backup/deployment-kinds.ts';
 import { writeCopy } from '../../../../src/server/durability/backup/repository/copies.ts';
 import { IDENTITY_FILE, identityText } from '../../../../src/server/durability/backup/repository/identity.ts';
 import {
@@ -20,7 +21,6 @@ import type {
   Stored,
 } from '../../../../src/server/platform/database/rows-contract.ts';
 import { type FileRef, type Table, untypedTable } from '../../../../src/server/platform/database/table.ts';
-import { singleServerBackup } from '../../../../src/server/processes/api-process/backup-deployments.ts';
 
 export const ignore = async (): Promise<undefined> => undefined;
 export const failWith = (error: Error) => (): Promise<never> => Promise.reject(error);

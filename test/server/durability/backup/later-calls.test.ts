@@ -2,10 +2,8 @@ import assert from 'node:assert/strict';
 import { Readable } from 'node:stream';
 import { test } from 'node:test';
 import { OPERATOR_ACCOUNT } from '../../../../src/base/ids.ts';
-import {
-  describeLaterCalls,
-  toLaterCall,
-} from '../../../../src/server/durability/backup/restore/later-calls.ts';
+import { describeLaterCalls } from '../../../../src/cli/commands/account/later-calls.ts';
+import { toLaterCall } from '../../../../src/server/durability/backup/restore/later-calls.ts';
 import type { EventFacts } from '../../../../src/server/platform/audit/contract.ts';
 import { caller, event } from '../../platform/audit/sample.ts';
 

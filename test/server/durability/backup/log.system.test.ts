@@ -6,7 +6,6 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { listCopies } from '../../../../src/server/durability/backup/repository/repository.ts';
-import { readRestoredLog } from '../../../../src/server/durability/backup/restore/restored-log.ts';
 import { listSnapshots } from '../../../../src/server/durability/backup/write/prune.ts';
 import type { EncodedEvent } from '../../../../src/server/platform/audit/contract.ts';
 import {
@@ -16,6 +15,7 @@ import {
   readLogFrames,
 } from '../../../../src/server/platform/audit/journal/backup-frames.ts';
 import { BLOCK_MAX, recordSize } from '../../../../src/server/platform/audit/journal/format.ts';
+import { readRestoredLog } from '../../../../src/server/platform/audit/journal/restored-log.ts';
 import { hex, readVectors } from '../../../support/vectors.ts';
 import { event } from '../../platform/audit/sample.ts';
 import { setUp } from './fixture.ts';

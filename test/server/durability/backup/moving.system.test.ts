@@ -8,7 +8,7 @@ import { readdir, rename, rm } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { BLOCK_SIZE } from '../../../../src/keys/volume-host/layout.ts';
 import { folderRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { succeeded } from '../../../support/any-service.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { NbdClient, TRIM } from '../../../support/nbd-client.ts';

@@ -17,7 +17,7 @@ import {
   folderRepository,
   initRepository,
 } from '../../../../src/server/durability/backup/repository/folder.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
 import { anyCaller, succeeded } from '../../../support/any-service.ts';
 import { bucketFlags, startLockholmStore } from '../../../support/buckets.ts';

@@ -12,10 +12,10 @@ import {
 import { putFile } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { importJournal } from '../../../../src/server/durability/backup/restore/import-log.ts';
 import { restoreBackup } from '../../../../src/server/durability/backup/restore/restore.ts';
-import { readRestoredLog } from '../../../../src/server/durability/backup/restore/restored-log.ts';
 import { snapshotInstant } from '../../../../src/server/durability/backup/write/log-copy.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
 import type { BlockJournal } from '../../../../src/server/platform/audit/journal/journal.ts';
+import { readRestoredLog } from '../../../../src/server/platform/audit/journal/restored-log.ts';
 import { startPostgres } from '../../../support/postgres.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { authenticator, emptyDatabase } from '../../platform/audit/postgres.ts';

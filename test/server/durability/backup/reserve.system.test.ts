@@ -14,7 +14,7 @@ import { RepositoryCipher } from '../../../../src/server/durability/backup/repos
 import { writeCopy } from '../../../../src/server/durability/backup/repository/copies.ts';
 import { guardRemovals } from '../../../../src/server/durability/backup/repository/removals.ts';
 import { planRestore } from '../../../../src/server/durability/backup/restore/plan.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { freeFullRepository, openSession } from '../../../../src/server/durability/backup/write/session.ts';
 import { BucketError } from '../../../../src/server/platform/bucket/errors.ts';
 import { temporaryFolder } from '../../platform/audit/sample.ts';

@@ -9,7 +9,7 @@ import { DAY_MS } from '../../../../src/base/clock.ts';
 import { unsavedKeysPath } from '../../../../src/base/files/data-files.ts';
 import { firstRetained } from '../../../../src/cli/commands/audit/journal.ts';
 import { folderRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { ContinuousBackup } from '../../../../src/server/durability/backup/write/continuous.ts';
 import type { Status } from '../../../../src/server/operator/operations/get-status.ts';
 import type { DomainDescription } from '../../../../src/server/rotation/operations/describe-domain.ts';

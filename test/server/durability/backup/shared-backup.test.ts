@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { after, beforeEach, type TestContext, test } from 'node:test';
 import { CallProcess } from '../../../../src/base/processes/call-process.ts';
 import type { Term } from '../../../../src/base/scheduling/term.ts';
+import { nodeBackup, singleServerBackup } from '../../../../src/server/durability/backup/deployment-kinds.ts';
 import {
   LeaderBackup,
   type SharedBackupParts,
@@ -23,10 +24,6 @@ import { ContinuousBackup } from '../../../../src/server/durability/backup/write
 import { StoreError } from '../../../../src/server/platform/database/contract.ts';
 import { nodeTable } from '../../../../src/server/platform/database/nodes.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import {
-  nodeBackup,
-  singleServerBackup,
-} from '../../../../src/server/processes/api-process/backup-deployments.ts';
 import { withFaults } from '../../../support/faults.ts';
 import { overwriteRow } from '../../../support/rows.ts';
 import { temporaryFolder } from '../../platform/audit/sample.ts';

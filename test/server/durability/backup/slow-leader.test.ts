@@ -4,8 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { nodeBackup } from '../../../../src/server/durability/backup/deployment-kinds.ts';
 import { ContinuousBackup } from '../../../../src/server/durability/backup/write/continuous.ts';
-import { nodeBackup } from '../../../../src/server/processes/api-process/backup-deployments.ts';
 import { setUp, usualParts } from './fixture.ts';
 import { until } from './site.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
-import { unusedCopies } from '../../../../src/server/durability/backup/write/unused-copies.ts';
+import { unusedCopies } from '../../../../src/server/durability/backup/repository/unused-copies.ts';
 
 async function* names(from: number, to: number, times = 1): AsyncGenerator<string> {
   for (let i = 0; i < (to - from) * times; i++) yield `files/00/objects+${from + (i % (to - from))}`;

@@ -17,8 +17,8 @@ import {
   planRestore,
   waitForContent,
 } from '../../../../src/server/durability/backup/restore/plan.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
-import { verifyBucket, verifyCiphertext } from '../../../../src/server/durability/backup/verify-bucket.ts';
+import { verifyBucket, verifyCiphertext } from '../../../../src/server/durability/backup/verify/bucket.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { BucketError } from '../../../../src/server/platform/bucket/errors.ts';
 import { withFaults } from '../../../support/faults.ts';
 import { byHand, folderByHand } from './made-by-hand.ts';

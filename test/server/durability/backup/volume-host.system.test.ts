@@ -16,7 +16,7 @@ import {
   folderRepository,
   initRepository,
 } from '../../../../src/server/durability/backup/repository/folder.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import type { Status } from '../../../../src/server/operator/operations/get-status.ts';
 import { anyCaller, element, succeeded } from '../../../support/any-service.ts';
 import { lockholm } from '../../../support/command-line.ts';

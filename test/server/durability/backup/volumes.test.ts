@@ -7,6 +7,7 @@ import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { databasePath } from '../../../../src/base/files/data-files.ts';
 import { VolumeError } from '../../../../src/keys/volume-host/errors.ts';
+import { verifyChanges } from '../../../../src/server/durability/backup/verify/volume-changes.ts';
 import {
   captureTable,
   isDifferential,
@@ -14,7 +15,6 @@ import {
 } from '../../../../src/server/durability/backup/volumes/capture.ts';
 import { Captures, type CapturesParts } from '../../../../src/server/durability/backup/volumes/captures.ts';
 import { restoreVolumes } from '../../../../src/server/durability/backup/volumes/restore.ts';
-import { verifyChanges } from '../../../../src/server/durability/backup/volumes/verify.ts';
 import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
 import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
 import { listDisks } from '../../../../src/server/services/ec2/index.ts';

@@ -13,7 +13,7 @@ import {
 } from '../../../../src/server/durability/backup/repository/folder.ts';
 import { IDENTITY_FILE } from '../../../../src/server/durability/backup/repository/identity.ts';
 import { listCopies } from '../../../../src/server/durability/backup/repository/repository.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { succeeded } from '../../../support/any-service.ts';
 import { startSite } from './site.ts';
 

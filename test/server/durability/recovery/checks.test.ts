@@ -10,23 +10,24 @@ import { pendingRestorePath, recoveryChoicePath } from '../../../../src/base/fil
 import { HOME_REGION } from '../../../../src/base/ids.ts';
 import { BackupError } from '../../../../src/server/durability/backup/errors.ts';
 import {
-  isReplacing,
-  readyPath,
-  replaceData,
-} from '../../../../src/server/durability/backup/replace-data.ts';
-import {
   ArchiveWriter,
   openRecoveryPoint,
 } from '../../../../src/server/durability/backup/repository/archive.ts';
 import { pointName } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { readPendingRestore } from '../../../../src/server/durability/backup/restore/pending-restore.ts';
+import {
+  isInRecoveryMode,
+  isReplacing,
+  readyPath,
+} from '../../../../src/server/durability/backup/restore/recovery-files.ts';
+import { replaceData } from '../../../../src/server/durability/backup/restore/replace-data.ts';
 import { syncTree } from '../../../../src/server/durability/backup/restore/target-files.ts';
 import {
   acceptRolledBackData,
-  isInRecoveryMode,
   refuseInRecoveryMode,
   storeRecoveryMode,
 } from '../../../../src/server/durability/backup/stored-recovery-mode.ts';
+import { claimRepository } from '../../../../src/server/durability/backup/write/claim.ts';
 import { applyRecoveryChoice } from '../../../../src/server/durability/recovery/apply-choice.ts';
 import {
   type ReconcilerParts,
@@ -37,7 +38,6 @@ import { type NodeReport, Reconciler } from '../../../../src/server/durability/r
 import {
   applyPoints,
   canSkipPoints,
-  claimRepository,
   DivergedError,
   findMissed,
   type RollParts,

@@ -4,7 +4,7 @@ import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { databasePath, nodePath, replacedPath } from '../../../../src/base/files/data-files.ts';
-import { refuseCopiedFolder } from '../../../../src/server/durability/backup/copied-folder.ts';
+import { nodeBackup } from '../../../../src/server/durability/backup/deployment-kinds.ts';
 import {
   BackupError,
   OutdatedError,
@@ -19,13 +19,13 @@ import { writeCopy } from '../../../../src/server/durability/backup/repository/c
 import { guardRemovals } from '../../../../src/server/durability/backup/repository/removals.ts';
 import { firstRetained, pointName } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { ContinuousBackup } from '../../../../src/server/durability/backup/write/continuous.ts';
+import { refuseCopiedFolder } from '../../../../src/server/durability/backup/write/copied-folder.ts';
 import { RecoveryPointWriter } from '../../../../src/server/durability/backup/write/recovery-point-writer.ts';
 import { requireCurrentHead } from '../../../../src/server/durability/backup/write/rollback-check.ts';
 import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
 import { knownBackups } from '../../../../src/server/operator/custody/machine.ts';
 import { ClockGuard } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner, schedule } from '../../../../src/server/platform/jobs/job-runner.ts';
-import { nodeBackup } from '../../../../src/server/processes/api-process/backup-deployments.ts';
 import { setUp, usualParts } from '../backup/fixture.ts';
 import { until } from '../backup/site.ts';
 

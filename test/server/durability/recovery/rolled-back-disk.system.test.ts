@@ -9,13 +9,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { callOperator, callUnchecked } from '../../../../src/cli/client/operator-client.ts';
+import { initRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
 import {
+  isInRecoveryMode,
   readyPath,
   recoveringPath,
-  replaceData,
-} from '../../../../src/server/durability/backup/replace-data.ts';
-import { initRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
-import { isInRecoveryMode } from '../../../../src/server/durability/backup/stored-recovery-mode.ts';
+} from '../../../../src/server/durability/backup/restore/recovery-files.ts';
+import { replaceData } from '../../../../src/server/durability/backup/restore/replace-data.ts';
 import { Client } from '../../../../tools/cluster/client.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { establishCustodians } from '../../../support/custodians.ts';

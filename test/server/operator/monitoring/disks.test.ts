@@ -13,7 +13,7 @@ import { HostClient } from '../../../../src/keys/hsm-host/client.ts';
 import { Host } from '../../../../src/keys/hsm-host/host.ts';
 import { VolumeClient } from '../../../../src/keys/volume-host/client.ts';
 import { openVolumeHost } from '../../../../src/keys/volume-host/host.ts';
-import { backupReserveOf } from '../../../../src/server/durability/backup/repository/reserve.ts';
+import { backupReserveOf } from '../../../../src/server/durability/backup/repository/reserve-size.ts';
 import { describeLowDisks, diskGauges } from '../../../../src/server/operator/monitoring/disks.ts';
 import { loadSettings } from '../../../../src/server/settings/settings.ts';
 import { replaceBuiltin } from '../../../support/replace-builtin.ts';

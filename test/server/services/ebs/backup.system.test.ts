@@ -8,7 +8,7 @@ import { BLOCK_SIZE } from '../../../../src/keys/volume-host/layout.ts';
 import { backupFiles, dataFolderFiles } from '../../../../src/server/custody/records/inventory.ts';
 import { folderRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
 import { copyName } from '../../../../src/server/durability/backup/repository/repository.ts';
-import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { blockPath } from '../../../../src/server/durability/backup/volumes/capture.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { blockOf } from '../../../support/ebs.ts';

@@ -14,7 +14,7 @@ import { unfinishedBucketPath } from '../../../../base/files/data-files.ts';
 import { assertDefined } from '../../../../base/ids.ts';
 import { counted } from '../../../../base/text/counted.ts';
 import { shellCommand as sh } from '../../../../base/text/printable.ts';
-import type { RetrievalInput } from '../../../../server/durability/backup/operations/retrieve-objects.ts';
+import type { RetrievalInput } from '../../../../server/durability/backup/index.ts';
 import type { BucketRow, LifecycleRule } from '../../../../server/services/s3/index.ts';
 import { parseSignedFile } from '../../../../verify/approvals/signed-file.ts';
 import { ApiClient } from '../../../client/api-client.ts';

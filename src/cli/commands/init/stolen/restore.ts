@@ -22,7 +22,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { randomUUID } from '../../../../base/crypto/random.ts';
 import { isWithin } from '../../../../base/files/disks.ts';
-import { readPendingRestore } from '../../../../server/durability/backup/restore/pending-restore.ts';
+import { readPendingRestore } from '../../../../server/durability/backup/restore/index.ts';
 import { readSealState } from '../../../../server/processes/key-host/commands.ts';
 import { describeUnusableCertificates } from '../../../setup/certificates.ts';
 import { whileServing } from '../../../setup/child-commands.ts';

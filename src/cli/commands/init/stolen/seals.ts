@@ -10,7 +10,7 @@ import { requireOpensPoint } from '../../../../keys/seal/restore-check.ts';
 import { ServerSeal } from '../../../../keys/seal/server-seal.ts';
 import type { SealState } from '../../../../keys/seal/state.ts';
 import { BackupError } from '../../../../server/durability/backup/errors.ts';
-import { planRestore } from '../../../../server/durability/backup/restore/plan.ts';
+import { planRestore } from '../../../../server/durability/backup/restore/index.ts';
 import { SEAL_COPY } from '../../../setup/recovery-folder.ts';
 import { namesIn } from '../../../setup/service.ts';
 import { Failure } from '../../../terminal/failure.ts';

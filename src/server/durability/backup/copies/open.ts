@@ -9,8 +9,7 @@ import { missingFile } from '../errors.ts';
 import { accessThrough, type RepositoryPlace, repositoryProcess } from '../repository/access.ts';
 import { proofRow } from '../repository/archive.ts';
 import { type Repository, requireRepository } from '../repository/repository.ts';
-import type { Backup } from '../write/backup.ts';
-import { hasValidMacs } from '../write/check-rows.ts';
+import { hasValidMacs } from './check-rows.ts';
 import { readFile, readRanges } from './content.ts';
 import type { BackupCopies, GoodCopies, ReadThrottle } from './contract.ts';
 import { readBlocks } from './log.ts';
@@ -71,10 +70,15 @@ export const openGoodCopies = (open: OpenRepository, authenticator: RowAuthentic
     ),
 });
 
+/** The part of the backup's writer that repairs files, and reports the effects of damage. */
+interface RepairingWriter extends Pick<BackupCopies, 'repair'> {
+  readonly state: Partial<Pick<BackupCopies, 'pruningStopped' | 'lastGoodTime' | 'awaitsRetry'>>;
+}
+
 export interface CopiesParts extends Pick<BackupCopies, 'onFinding'> {
   readonly open: OpenRepository;
   readonly authenticator: RowAuthenticator;
-  readonly backup: Pick<Backup, 'state' | 'repair'>;
+  readonly backup: RepairingWriter;
   /** The folder for temporary files. */
   readonly scratch: string;
 }

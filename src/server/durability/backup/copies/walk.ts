@@ -29,7 +29,7 @@ import {
   requireRepository,
   withoutAlias,
 } from '../repository/repository.ts';
-import { unusedCopies } from '../write/unused-copies.ts';
+import { unusedCopies } from '../repository/unused-copies.ts';
 import type { CheckedFile } from './contract.ts';
 
 /**

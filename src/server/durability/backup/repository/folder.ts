@@ -28,7 +28,8 @@ import { folderReader, pathWithin } from './folder-reader.ts';
 import { IDENTITY_FILE, identityText, refuseDevelopmentRepository } from './identity.ts';
 import type { WritableRepository } from './repository.ts';
 import { newUpload, putFile } from './repository.ts';
-import { BULK_RESERVES, backupReserveOf } from './reserve.ts';
+import { BULK_RESERVES } from './reserve.ts';
+import { backupReserveOf } from './reserve-size.ts';
 
 /** Uploads are flushed at this interval, so that the final flush is not mistaken for a hung disk. */
 const FLUSH_BYTES = 16 * 1024 * 1024;

@@ -9,13 +9,8 @@
 import { isDiskFull } from '../../../../base/outage.ts';
 import { putFile, type Repository, type WritableRepository } from './repository.ts';
 
-const MIB = 1024 * 1024;
 const FIRST_PAUSE_MS = 10_000;
 const MAX_PAUSE_MS = 3_600_000;
-
-/** Returns a folder's reserve in bytes: 5% of its disk, from 64 MiB to 4 GiB, but at most a third. */
-export const backupReserveOf = (total: number): number =>
-  Math.min(Math.max(total / 20, 64 * MIB), 4096 * MIB, total / 3);
 
 /**
  * Bulk work (re-encryption and migration) leaves this multiple of the reserve free, so that ordinary uploads

@@ -7,6 +7,7 @@ import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { journalPath, laterCallsPath } from '../../../../base/files/data-files.ts';
 import type { EncodedEvent } from '../../../platform/audit/contract.ts';
+import { readRestoredLog } from '../../../platform/audit/journal/restored-log.ts';
 import { BackupError, damagedFile } from '../errors.ts';
 import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
 import { type CopiedRow, type RecoveryPoint, rowOfRecord } from '../repository/recovery-point.ts';
@@ -14,7 +15,6 @@ import type { Repository } from '../repository/repository.ts';
 import { unnumberedIn } from '../repository/unnumbered.ts';
 import { toLaterCall } from './later-calls.ts';
 import { planRestore, type RestorePlan } from './plan.ts';
-import { readRestoredLog } from './restored-log.ts';
 import { TargetFiles } from './target-files.ts';
 import { TargetLog } from './target-log.ts';
 

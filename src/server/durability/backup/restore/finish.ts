@@ -28,8 +28,8 @@ import { commitWithEvent, encodeServerEvent } from '../../../platform/service/se
 import { markStolen } from '../../../rotation/renewal.ts';
 import type { ClusterImages } from '../../../services/cloudhsm/index.ts';
 import { backupTable, listBackups, withPoint } from '../record.ts';
-import { settleHostedVolumes, settleVolumes } from '../volumes/restore.ts';
 import { isInPlace, isOfSingleServer, type PendingRestore } from './pending-restore.ts';
+import { settleHostedVolumes, settleVolumes } from './settle-volumes.ts';
 import { RESTORE_ROW, restoreTable } from './suspension.ts';
 
 export interface FinishParts extends EventParts {

@@ -16,14 +16,14 @@ import type { TileTree } from '../../../../base/tlog/tiles.ts';
 import { ENTRY_LOST, leafHash, parseEnvelope } from '../../../../verify/log/entry.ts';
 import { type JournalEntry, JournalError } from '../../../platform/audit/contract.ts';
 import { type LogParts, readHead } from '../../../platform/audit/journal/head.ts';
-import { importLog } from '../../../platform/audit/journal/transfer.ts';
 import {
   findRestoredLog,
   listRestoredSegments,
   RESTORED_FRAMES,
   RESTORED_LOG,
   readRestoredLog,
-} from './restored-log.ts';
+} from '../../../platform/audit/journal/restored-log.ts';
+import { importLog } from '../../../platform/audit/journal/transfer.ts';
 
 /** A Merkle tree, and the index of its first leaf that is the hash of a real entry. */
 export interface Leaves {

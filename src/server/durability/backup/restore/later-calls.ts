@@ -13,24 +13,6 @@ export interface LaterCall extends Pick<Envelope, 'account' | 'time' | 'name' | 
   readonly parameters?: JsonObject | undefined;
 }
 
-/** The calls on objects. They are only counted, because listing them would bury the revocations. */
-const CONTENT_CALLS: ReadonlySet<string> = new Set([
-  'AbortMultipartUpload',
-  'AdoptCiphertext',
-  'CompleteMultipartUpload',
-  'CopyObject',
-  'CreateMultipartUpload',
-  'DeleteObject',
-  'DeleteObjects',
-  'ExpireObjects',
-  'PostObject',
-  'PutMigrationRecord',
-  'PutObject',
-  'RekeyObjects',
-  'UploadPart',
-  'UploadPartCopy',
-]);
-
 /**
  * Converts an audit event to a `LaterCall`. Returns undefined for reads, failed calls, and the server's
  * events about itself.
@@ -49,19 +31,4 @@ export function toLaterCall(event: Pick<EncodedEvent, 'envelope' | 'body'>): Lat
     resources: body?.resources ?? resources,
     parameters: body?.requestParameters,
   };
-}
-
-/**
- * Yields a line for each call of the account or the operator, and then the totals for objects. Lines are not
- * escaped.
- */
-export async function* describeLaterCalls(lines: AsyncIterable<string>, id: string): AsyncGenerator<string> {
-  const counts = new Map<string, number>();
-  for await (const line of lines) {
-    const { account, time, name, resources, parameters } = JSON.parse(line) as LaterCall;
-    if (account !== id && account !== OPERATOR_ACCOUNT) continue;
-    if (CONTENT_CALLS.has(name)) counts.set(name, (counts.get(name) ?? 0) + 1);
-    else yield [time, name, ...resources, ...(parameters ? [JSON.stringify(parameters)] : [])].join(' ');
-  }
-  if (counts.size > 0) yield `Objects: ${[...counts].map(([name, count]) => `${count} ${name}`).join(', ')}`;
 }

@@ -20,13 +20,17 @@ import {
   parseLogFilePath,
 } from '../../../platform/audit/journal/backup-frames.ts';
 import { encodeBlock } from '../../../platform/audit/journal/format.ts';
+import {
+  RESTORED_FRAMES,
+  RESTORED_LOG,
+  type RestoredLog,
+} from '../../../platform/audit/journal/restored-log.ts';
 import { lockholmEvent } from '../../../platform/audit/lockholm-event.ts';
 import { framesOfFile, framesOfPoints } from '../copies/log.ts';
 import { BackupError, ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { copyName, type Repository } from '../repository/repository.ts';
-import { RESTORED_FRAMES, RESTORED_LOG, type RestoredLog } from './restored-log.ts';
 import type { TargetFiles } from './target-files.ts';
 
 const FRAMES_PATH = `${JOURNAL_FOLDER}/${RESTORED_FRAMES}`;

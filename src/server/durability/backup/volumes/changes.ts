@@ -16,15 +16,16 @@
  * pruning removes.
  */
 
+import type { Clock } from '../../../../base/clock.ts';
 import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
 import { BLOCK_SIZE } from '../../../../keys/volume-host/layout.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { type Disk, listDisks } from '../../../services/ec2/index.ts';
 import { BackupError } from '../errors.ts';
 import type { SkippedContent } from '../repository/recovery-point.ts';
 import type { RepositoryAccess } from '../repository/removals.ts';
 import { isRefusedWrite, type Reserve } from '../repository/reserve.ts';
-import { withSkipped } from '../write/skipped-content.ts';
-import type { BackupSource } from '../write/source.ts';
+import { withSkipped } from '../repository/skipped-content.ts';
 import {
   blockCopy,
   type Capture,
@@ -33,11 +34,11 @@ import {
   Manifest,
   manifestCopy,
 } from './capture.ts';
-import { isHostDown, savedTime } from './captures.ts';
+import { type Captures, isHostDown, savedTime } from './captures.ts';
 import { IntactRows } from './intact-rows.ts';
 
 export interface ChangesParts {
-  readonly source: Pick<BackupSource, 'captures' | 'rows' | 'clock'>;
+  readonly source: { readonly captures: Captures; readonly rows: Rows; readonly clock: Clock };
   readonly repository: RepositoryAccess;
   readonly reserve: Reserve;
   /** Whether content was skipped, so that the repository may lack blocks of any full capture. */

@@ -6,23 +6,15 @@
 import { hash } from 'node:crypto';
 import { isoTime } from '../../../../base/aws/operator-shapes.ts';
 import { databasePath } from '../../../../base/files/data-files.ts';
-import type { VolumeCalls, VolumeClient } from '../../../../keys/volume-host/client.ts';
-import type { VolumeError } from '../../../../keys/volume-host/errors.ts';
+import type { VolumeCalls } from '../../../../keys/volume-host/client.ts';
 import type { Writer } from '../../../../keys/volume-host/messages.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { openUnverifiedRows } from '../../../platform/database/sqlite/inspect.ts';
-import {
-  type Disk,
-  listDisks,
-  replaceHost,
-  scheduleFor,
-  settleRestoredDisks,
-} from '../../../services/ec2/index.ts';
+import { type Disk, listDisks, settleRestoredDisks } from '../../../services/ec2/index.ts';
 import { ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
 import type { Repository } from '../repository/repository.ts';
-import type { PendingRestore } from '../restore/pending-restore.ts';
 import {
   blockCopy,
   type Capture,
@@ -230,42 +222,6 @@ async function readBlock(
     block = chunk;
   }).catch(ignoreDamage);
   return hash('sha256', block, 'hex') === sha256 ? block : undefined;
-}
-
-/** Returns the changes that make the database agree with the volumes and snapshots that were restored. */
-export async function settleVolumes(
-  rows: Rows,
-  host: VolumeClient,
-  now: number,
-): Promise<readonly RowsChange[]> {
-  const exists = (id: string): Promise<boolean> =>
-    host.call('describe', { id }).then(
-      () => true,
-      (error: VolumeError) => (error.code === 'not-found' ? false : Promise.reject(error)),
-    );
-  return [await replaceHost(rows, '', now), ...(await reconcileDiskRows(rows, exists, now))];
-}
-
-/**
- * Like `settleVolumes`, for a high-availability cluster. It does not call the host, because keys must be
- * restorable even while the host is down or serves another database.
- */
-export async function settleHostedVolumes(
-  rows: Rows,
-  { volumeHost, newestPoint }: PendingRestore,
-  now: number,
-): Promise<readonly RowsChange[]> {
-  const intact = new IntactRows(rows);
-  const complete = (await listDisks(intact)).filter(({ hasContent }) => hasContent);
-  // After a rollback, the earlier host may have dropped any capture.
-  const kept = [...complete, ...(newestPoint === null ? [] : await listCaptures(intact))];
-  const images = new Set(volumeHost?.images ?? kept.map(({ id }) => id));
-  return [
-    ...(volumeHost
-      ? [await replaceHost(rows, volumeHost.id, now)]
-      : complete.map((disk) => scheduleFor('check-image', disk, now))),
-    ...(await reconcileDiskRows(rows, async (id) => images.has(id), now)),
-  ];
 }
 
 /**

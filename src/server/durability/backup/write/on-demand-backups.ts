@@ -26,12 +26,12 @@ import {
   backupTable,
   getBackup,
   listBackups,
-  newBackupId,
   updateBackup,
   withPoint,
 } from '../record.ts';
 import { backupIdAt } from '../remove.ts';
 import { accessThrough, removeRepository, repositoryProcess } from '../repository/access.ts';
+import { newBackupId } from '../repository/backup-id.ts';
 import { initRepository } from '../repository/folder.ts';
 import { IDENTITY_FILE } from '../repository/identity.ts';
 import { staleClusterText } from '../repository/recovery-point.ts';

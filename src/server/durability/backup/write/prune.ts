@@ -27,10 +27,10 @@ import {
   withoutAlias,
 } from '../repository/repository.ts';
 import { putMarker } from '../repository/reserve.ts';
+import { unusedCopies } from '../repository/unused-copies.ts';
 import { baseOfCopy } from '../volumes/capture.ts';
 import type { RecoveryPointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
-import { unusedCopies } from './unused-copies.ts';
 import { isOfEarlierSeal, openAuthentic } from './verify-macs.ts';
 
 const UNUSED_AT_ONCE = 10_000;

@@ -30,12 +30,12 @@ import {
   snapshotName,
 } from '../repository/repository.ts';
 import type { Reserve } from '../repository/reserve.ts';
+import { SkippedContentCounter } from '../repository/skipped-content.ts';
 import { ContentWriter, writeContent } from './content.ts';
 import type { KnownDamage } from './damage.ts';
 import { addsNothing, describeInstant } from './describe-point.ts';
 import { writeBlocks, writeLogFiles } from './log-copy.ts';
 import { takeRemoteImages } from './remote-images.ts';
-import { SkippedContentCounter } from './skipped-content.ts';
 import { writeSnapshotRows } from './snapshot-rows.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { writeRows } from './source.ts';

@@ -14,7 +14,6 @@
 import { isoTime } from '../../../../base/aws/operator-shapes.ts';
 import type { LogSnapshot } from '../../../platform/audit/journal/transfer.ts';
 import type { ClockGuard } from '../../../platform/jobs/clock-guard.ts';
-import { refuseCopiedFolder } from '../copied-folder.ts';
 import {
   BackupError,
   damagedFile,
@@ -32,6 +31,7 @@ import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { pointNumberOf } from '../repository/repository.ts';
 import { unnumberedIn } from '../repository/unnumbered.ts';
+import { refuseCopiedFolder } from './copied-folder.ts';
 import type { BackupSource } from './source.ts';
 import { isOfEarlierSeal, requireAuthentic } from './verify-macs.ts';
 

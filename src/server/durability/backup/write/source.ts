@@ -13,13 +13,13 @@ import type { FileRef, Table, Tables } from '../../../platform/database/table.ts
 import type { Domain } from '../../../rotation/domain-keys/domain.ts';
 import type { ClusterImages } from '../../../services/cloudhsm/index.ts';
 import type { ContentBucket } from '../../../services/s3/index.ts';
+import { markDamaged } from '../copies/check-rows.ts';
 import type { Finding } from '../copies/contract.ts';
 import type { BackupDeployment } from '../deployment.ts';
 import type { ArchiveWriter } from '../repository/archive.ts';
 import type { CopiedRow, RecoveryPoint } from '../repository/recovery-point.ts';
 import { writeUnnumbered } from '../repository/unnumbered.ts';
 import type { Captures } from '../volumes/captures.ts';
-import { markDamaged } from './check-rows.ts';
 
 export interface BackupSource extends Tables {
   readonly data: string;

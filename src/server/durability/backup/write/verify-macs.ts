@@ -3,6 +3,7 @@
  */
 import type { Row } from '../../../platform/database/contract.ts';
 import { provesRotation } from '../../../rotation/rotation-record.ts';
+import { hasValidMacs } from '../copies/check-rows.ts';
 import { BackupError, blameFile, damagedFile, ReplacedError } from '../errors.ts';
 import {
   type Archive,
@@ -14,7 +15,6 @@ import {
 } from '../repository/archive.ts';
 import { type CopiedRow, type RecoveryPoint, rowOfRecord } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
-import { hasValidMacs } from './check-rows.ts';
 import { type BackupSource, findTable, type SealedSource } from './source.ts';
 
 /**

@@ -6,7 +6,7 @@
 
 import { hash } from 'node:crypto';
 import { SpilledPairs, SpillFile } from '../../../../base/files/spill-file.ts';
-import { withoutAlias } from '../repository/repository.ts';
+import { withoutAlias } from './repository.ts';
 
 /** The minimum number of used names that are collected before they are subtracted. */
 const MIN_USED = 100_000;

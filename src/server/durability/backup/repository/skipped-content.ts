@@ -4,7 +4,7 @@
  * snapshot copies all content that is still needed.
  */
 
-import type { BytesByAccount, RecoveryPoint, SkippedContent } from '../repository/recovery-point.ts';
+import type { BytesByAccount, RecoveryPoint, SkippedContent } from './recovery-point.ts';
 
 /** A recovery point names this many accounts, so that it stays small. */
 const MAX_ACCOUNTS = 10;

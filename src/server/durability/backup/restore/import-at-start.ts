@@ -1,17 +1,17 @@
 /**
  * Imports the audit log that a restore has left in the data folder, at startup. This file supplies the log's
- * Merkle tree, against which ../backup/restore/import-log.ts checks the entries.
+ * Merkle tree, against which import-log.ts checks the entries.
  */
 
-import { journalPath } from '../../../base/files/data-files.ts';
-import { TileTree } from '../../../base/tlog/tiles.ts';
-import { importJournal, type Leaves } from '../../durability/backup/restore/import-log.ts';
-import { readTile } from '../../log-tree/tree/bundle.ts';
-import type { BundleStore } from '../../log-tree/tree/bundle-store.ts';
-import type { JournalStore } from '../../platform/audit/journal/store.ts';
-import { headOf, TREE_ROW, treeTable } from '../../platform/audit/tree-rows.ts';
-import type { LogAuthenticator, Rows } from '../../platform/database/rows-contract.ts';
-import type { StartContext } from '../../settings/start-context.ts';
+import { journalPath } from '../../../../base/files/data-files.ts';
+import { TileTree } from '../../../../base/tlog/tiles.ts';
+import { readTile } from '../../../log-tree/tree/bundle.ts';
+import type { BundleStore } from '../../../log-tree/tree/bundle-store.ts';
+import type { JournalStore } from '../../../platform/audit/journal/store.ts';
+import { headOf, TREE_ROW, treeTable } from '../../../platform/audit/tree-rows.ts';
+import type { LogAuthenticator, Rows } from '../../../platform/database/rows-contract.ts';
+import type { StartContext } from '../../../settings/start-context.ts';
+import { importJournal, type Leaves } from './import-log.ts';
 
 export interface ImportingApiProcess extends StartContext {
   readonly journalStore: JournalStore;

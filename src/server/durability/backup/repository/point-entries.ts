@@ -1,9 +1,9 @@
 /** Extracts audit log entries from the records of a backup's recovery point. */
 
-import type { EncodedEvent } from '../../platform/audit/contract.ts';
-import { entriesOfBlock, readLogFrames } from '../../platform/audit/journal/backup-frames.ts';
-import { BackupError } from '../backup/errors.ts';
-import type { RecordHeader } from '../backup/repository/recovery-point.ts';
+import type { EncodedEvent } from '../../../platform/audit/contract.ts';
+import { entriesOfBlock, readLogFrames } from '../../../platform/audit/journal/backup-frames.ts';
+import { BackupError } from '../errors.ts';
+import type { RecordHeader } from './recovery-point.ts';
 
 interface Entries {
   readonly beginsSegment: boolean;

@@ -7,12 +7,12 @@
  * folder. A server that starts under another path checks whether the original is still there.
  */
 import { readFile, stat } from 'node:fs/promises';
-import { databasePath, nodePath } from '../../../base/files/data-files.ts';
-import { isRefusedBySandbox } from '../../../base/processes/confined.ts';
-import { printable } from '../../../base/text/printable.ts';
-import { BackupError } from './errors.ts';
-import type { RecoveryPoint } from './repository/recovery-point.ts';
-import type { BackupSource } from './write/source.ts';
+import { databasePath, nodePath } from '../../../../base/files/data-files.ts';
+import { isRefusedBySandbox } from '../../../../base/processes/confined.ts';
+import { printable } from '../../../../base/text/printable.ts';
+import { BackupError } from '../errors.ts';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
+import type { BackupSource } from './source.ts';
 
 /**
  * Rejects with BackupError `behind` if the server that wrote the recovery point is still in another folder of

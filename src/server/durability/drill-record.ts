@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path';
-import { readFileIfExists, replaceFileDurably } from '../../../base/files/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
 
 /**
  * The numbers of items by outcome and kind, such as `read: { volumes: 2 }`, and the bytes of content that

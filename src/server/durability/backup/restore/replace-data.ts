@@ -9,8 +9,9 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readlink, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { replacedPath } from '../../../base/files/data-files.ts';
-import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
+import { replacedPath } from '../../../../base/files/data-files.ts';
+import { replaceFileDurably, syncFolder } from '../../../../base/files/durable-file.ts';
+import { isReplacing, movingPath, readyPath, recoveringPath } from './recovery-files.ts';
 
 /**
  * Matches the files and subfolders of the data folder that are replaced. The seal, certificates, settings and
@@ -18,14 +19,6 @@ import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file
  */
 const REPLACED_ENTRIES =
   /^(?:lockholm\.db.*|node|journal|tiles|objects|volumes|volume-captures|hsm|hsm-.*|unsaved-keys\.json)$/;
-
-export const recoveringPath = (data: string): string => join(data, 'recovering');
-export const readyPath = (data: string): string => join(recoveringPath(data), 'ready');
-const movingPath = (data: string): string => join(recoveringPath(data), 'moving');
-
-/** Whether a swap is pending or in progress. If so, the data folder may lack any part of its state. */
-export const isReplacing = (data: string): boolean =>
-  existsSync(readyPath(data)) || existsSync(movingPath(data));
 
 /** Swaps in the restored data, if any is waiting. The caller MUST hold the lock of the data folder. */
 export async function replaceData(data: string): Promise<void> {
@@ -56,11 +49,3 @@ async function recordLink(link: string, to: string): Promise<void> {
   await replaceFileDurably(`${to}.link`, `${await readlink(link)}\n`, 0o600);
   await rm(link);
 }
-
-/** Returns a warning for the custody report if replaced data is still on disk. */
-export const replacedWarnings = (data: string): readonly string[] =>
-  existsSync(replacedPath(data))
-    ? [
-        'The data folder still has a copy of an earlier state. With the seal, it can decrypt keys that were deleted since.',
-      ]
-    : [];

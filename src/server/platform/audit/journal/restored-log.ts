@@ -7,12 +7,8 @@
 import { createReadStream, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { readFileIfExists } from '../../../../base/files/durable-file.ts';
-import type { JournalEntry } from '../../../platform/audit/contract.ts';
-import {
-  entriesOfBlock,
-  type LogFrame,
-  readLogFrames,
-} from '../../../platform/audit/journal/backup-frames.ts';
+import type { JournalEntry } from '../contract.ts';
+import { entriesOfBlock, type LogFrame, readLogFrames } from './backup-frames.ts';
 
 export const RESTORED_FRAMES = 'restored.frames';
 /** The JSON file that contains a `RestoredLog`. */

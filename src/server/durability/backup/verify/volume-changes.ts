@@ -11,7 +11,14 @@ import { readCopy } from '../repository/copies.ts';
 import { type RecoveryPoint, rowOfRecord } from '../repository/recovery-point.ts';
 import { pointName, type Repository } from '../repository/repository.ts';
 import { planRestore } from '../restore/plan.ts';
-import { blockCopy, type Capture, captureTable, isDifferential, Manifest, manifestCopy } from './capture.ts';
+import {
+  blockCopy,
+  type Capture,
+  captureTable,
+  isDifferential,
+  Manifest,
+  manifestCopy,
+} from '../volumes/capture.ts';
 
 /**
  * Returns a message for each damaged file. A running server may replace a capture during the check. The

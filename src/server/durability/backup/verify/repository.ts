@@ -3,22 +3,22 @@
  * server with the seal can check the MACs.
  */
 
-import { PARTITIONS, SpillFile } from '../../../base/files/spill-file.ts';
-import { findTemporaryFolder } from '../../../base/files/temporary-folder.ts';
-import { CAPTURES_FOLDER } from '../../../keys/volume-host/layout.ts';
-import { collectDamage, ignoreDamage, missingFile } from './errors.ts';
-import type { Archive } from './repository/archive.ts';
-import { checkArchive, openArchive, readRecords } from './repository/archive.ts';
-import { readCopy } from './repository/copies.ts';
-import { readIdentity } from './repository/identity.ts';
-import type { ContentSummary, RecoveryPoint } from './repository/recovery-point.ts';
+import { PARTITIONS, SpillFile } from '../../../../base/files/spill-file.ts';
+import { findTemporaryFolder } from '../../../../base/files/temporary-folder.ts';
+import { CAPTURES_FOLDER } from '../../../../keys/volume-host/layout.ts';
+import { collectDamage, ignoreDamage, missingFile } from '../errors.ts';
+import type { Archive } from '../repository/archive.ts';
+import { checkArchive, openArchive, readRecords } from '../repository/archive.ts';
+import { readCopy } from '../repository/copies.ts';
+import { readIdentity } from '../repository/identity.ts';
+import type { ContentSummary, RecoveryPoint } from '../repository/recovery-point.ts';
 import {
   ABANDONED_MS,
   skippedContentText,
   snapshotWarnings,
   staleClusterText,
-} from './repository/recovery-point.ts';
-import type { Repository } from './repository/repository.ts';
+} from '../repository/recovery-point.ts';
+import type { Repository } from '../repository/repository.ts';
 import {
   copyName,
   findIdentityDamage,
@@ -31,8 +31,8 @@ import {
   rangesName,
   requireRepository,
   snapshotName,
-} from './repository/repository.ts';
-import { verifyChanges } from './volumes/verify.ts';
+} from '../repository/repository.ts';
+import { verifyChanges } from './volume-changes.ts';
 
 export interface VerifyResult {
   readonly points: number;
@@ -45,19 +45,6 @@ export interface VerifyResult {
   readonly losses: readonly string[];
   /** What the server has not copied yet. */
   readonly notices: readonly string[];
-}
-
-/** Returns a repository that reports the number of bytes read so far. */
-export function withProgress(repository: Repository, progress?: (bytes: number) => void): Repository {
-  let bytes = 0;
-  return {
-    ...repository,
-    read(name, at, size) {
-      bytes += size;
-      progress?.(bytes);
-      return repository.read(name, at, size);
-    },
-  };
 }
 
 /**

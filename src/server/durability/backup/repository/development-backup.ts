@@ -1,8 +1,8 @@
 /** Checks a backup before a command that needs it writes anything, or asks for the seal. */
-import { BucketClient } from '../../platform/bucket/client.ts';
-import type { BucketSettings } from '../../platform/bucket/settings.ts';
-import { folderReader } from './repository/folder-reader.ts';
-import { refuseDevelopmentBucket, refuseDevelopmentRepository } from './repository/identity.ts';
+import { BucketClient } from '../../../platform/bucket/client.ts';
+import type { BucketSettings } from '../../../platform/bucket/settings.ts';
+import { folderReader } from './folder-reader.ts';
+import { refuseDevelopmentBucket, refuseDevelopmentRepository } from './identity.ts';
 
 /**
  * Rejects with BackupError `development` if a development version wrote the backup in this folder or bucket.

@@ -3,16 +3,17 @@
  * its ciphertext can be checked.
  */
 
-import { printable } from '../../../base/text/printable.ts';
-import { BucketError } from '../../platform/bucket/errors.ts';
-import { BackupError, ignoreDamage, missingFile } from './errors.ts';
-import { openOutline } from './repository/archive.ts';
-import { bucketRepository, generationOfCopy, listKeys, type ObjectStore } from './repository/bucket.ts';
-import { matchesHash, type RepositoryCipher } from './repository/cipher.ts';
-import { IDENTITY_FILE, identityText } from './repository/identity.ts';
-import { needsOtherSeal } from './repository/recovery-point.ts';
-import { firstRetained, listRecoveryPoints, pointName, pointNumberOf } from './repository/repository.ts';
-import { type VerifyResult, verifyRepository, withProgress } from './verify.ts';
+import { printable } from '../../../../base/text/printable.ts';
+import { BucketError } from '../../../platform/bucket/errors.ts';
+import { BackupError, ignoreDamage, missingFile } from '../errors.ts';
+import { openOutline } from '../repository/archive.ts';
+import { bucketRepository, generationOfCopy, listKeys, type ObjectStore } from '../repository/bucket.ts';
+import { matchesHash, type RepositoryCipher } from '../repository/cipher.ts';
+import { IDENTITY_FILE, identityText } from '../repository/identity.ts';
+import { withProgress } from '../repository/progress.ts';
+import { needsOtherSeal } from '../repository/recovery-point.ts';
+import { firstRetained, listRecoveryPoints, pointName, pointNumberOf } from '../repository/repository.ts';
+import { type VerifyResult, verifyRepository } from './repository.ts';
 
 type Progress = (bytes: number) => void;
 

@@ -6,12 +6,13 @@
 import { freeSpace } from '../../../base/files/disk-space.ts';
 import { shareDisk } from '../../../base/files/disks.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
-import type { BackupDeployment } from '../../durability/backup/deployment.ts';
-import { PROGRESS_ROW, progressTable } from '../../durability/backup/nodes/records.ts';
-import { listBackups } from '../../durability/backup/record.ts';
-import { isInRecoveryMode, storeRecoveryMode } from '../../durability/backup/stored-recovery-mode.ts';
-import { BRIEF_WAIT_MS, LEADER_WAIT_MS, STALL_MS } from '../../durability/backup/write/deadlines.ts';
 import { listGaps } from '../../log-tree/history/gaps.ts';
+import type { BackupDeployment } from './deployment.ts';
+import { PROGRESS_ROW, progressTable } from './nodes/records.ts';
+import { listBackups } from './record.ts';
+import { isInRecoveryMode } from './restore/recovery-files.ts';
+import { storeRecoveryMode } from './stored-recovery-mode.ts';
+import { BRIEF_WAIT_MS, LEADER_WAIT_MS, STALL_MS } from './write/deadlines.ts';
 
 const MIN_FREE_BYTES = 2 * 1024 ** 3;
 /** How often the leader looks for backup snapshots that a crashed node has left unfinished. */

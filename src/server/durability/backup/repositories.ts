@@ -1,0 +1,55 @@
+/**
+ * Creates, opens and verifies backup repositories without a running server. Failures are BackupErrors.
+ *
+ * A repository in a folder is opened with `folderRepository`. A repository in a bucket is encrypted, and so is
+ * a copy of that bucket in a folder. Either is an `ObjectStore`, which `bucketRepository` opens with a
+ * `RepositoryCipher` made from the seal's backup key.
+ */
+
+import type { ObjectStore } from './repository/bucket.ts';
+import type { RepositoryCipher } from './repository/cipher.ts';
+import { folderRepository } from './repository/folder.ts';
+import { withProgress } from './repository/progress.ts';
+import type { VerifyResult } from './verify/repository.ts';
+
+// Creating an empty repository.
+export { newBackupId } from './repository/backup-id.ts';
+// Opening a repository.
+export { bucketRepository, initBucketRepository, type ObjectStore } from './repository/bucket.ts';
+export { RepositoryCipher } from './repository/cipher.ts';
+export { refuseDevelopmentBackup } from './repository/development-backup.ts';
+export { folderRepository, initRepository } from './repository/folder.ts';
+// The copies that an off-site backup host has pulled.
+export { isOffSiteRun, oldestTimeIn, openCopyOfBucket } from './repository/off-site-runs.ts';
+export type { Repository } from './repository/repository.ts';
+
+// Verification. Its code is loaded on demand, because most commands only open a repository.
+export type { VerifyResult } from './verify/repository.ts';
+
+/** Called with the number of bytes read so far. */
+type Progress = (bytes: number) => void;
+
+/**
+ * Checks every retained file of a repository against its hash. `place` is the path of a folder, or an encrypted
+ * repository, whose files are also authenticated. Damage is reported in the result.
+ */
+export async function verifyBackup(
+  place: string | { readonly client: ObjectStore; readonly cipher: RepositoryCipher },
+  progress: Progress,
+): Promise<VerifyResult> {
+  if (typeof place === 'string') {
+    const { verifyRepository } = await import('./verify/repository.ts');
+    return verifyRepository(withProgress(folderRepository(place), progress));
+  }
+  const { verifyBucket } = await import('./verify/bucket.ts');
+  return verifyBucket(place.client, place.cipher, progress);
+}
+
+/** Checks the hashes of an encrypted repository's objects, and that no recovery point is missing. */
+export async function verifyWithoutSeal(
+  client: ObjectStore,
+  progress: Progress,
+): Promise<Pick<VerifyResult, 'points' | 'damage'>> {
+  const { verifyCiphertext } = await import('./verify/bucket.ts');
+  return verifyCiphertext(client, progress);
+}

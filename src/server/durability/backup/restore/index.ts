@@ -1,0 +1,16 @@
+/**
+ * Restores a backup without a running server. The result is a data folder with a *pending restore*, which the
+ * server's first start authenticates and completes (../api-process.ts).
+ *
+ * This file loads the tables of the services, so a command should import it only when it runs.
+ */
+
+// Keeps the data of a server in recovery mode, and marks that data as restored to an earlier time.
+export { acceptRolledBackData } from '../stored-recovery-mode.ts';
+// What a restore leaves on disk: the calls that it undoes, its temporary folder, and the pending restore.
+export type { LaterCall } from './later-calls.ts';
+export { partialFolder } from './partial-folder.ts';
+export { type PendingRestore, readPendingRestore } from './pending-restore.ts';
+// `restoreBackup` does the whole restore. `planRestore` only finds the recovery point that it would use.
+export { planRestore } from './plan.ts';
+export { type RestoreOptions, type RestoreResult, restoreBackup } from './restore.ts';
