@@ -12,12 +12,12 @@ import { withRequestOptions, writeRequest } from '../../client/approval-request.
 import { commandLine } from '../../client/command-line.ts';
 import { ACCOUNT_HELP } from '../../client/id-arguments.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
+import { describeSecuring, findStepsTarget } from '../../client/recovery-steps.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { ask } from '../../terminal/prompt.ts';
 import { describeLaterCalls } from './later-calls.ts';
-import { describeSecuring, findStepsTarget } from './recovery-steps.ts';
 
 export function registerResume(account: Command): void {
   const command = account

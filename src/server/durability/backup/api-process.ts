@@ -13,8 +13,8 @@ import { repositoryBucket } from './start.ts';
 export type { BackupDeployment } from './deployment.ts';
 export { nodeBackup, singleServerBackup } from './deployment-kinds.ts';
 export { SharedBacklog } from './nodes/shared-backlog.ts';
-// 5. Create the guards. They hold back background work until a restored server is promoted, calls in suspended
-// accounts, changes during a hand-over, and bulk work while the repository is nearly full.
+// 5. Create the guards. They hold back background work until a restored server is promoted, calls in
+// suspended accounts, changes during a hand-over, and bulk work while the repository is nearly full.
 export { Activation } from './restore/activation.ts';
 // 4. At the first start after a restore, authenticate the data, import the audit log, and finish.
 export { endRestore, finishRestore } from './restore/finish.ts';

@@ -1,8 +1,8 @@
 /**
  * Creates, opens and verifies backup repositories without a running server. Failures are BackupErrors.
  *
- * A repository in a folder is opened with `folderRepository`. A repository in a bucket is encrypted, and so is
- * a copy of that bucket in a folder. Either is an `ObjectStore`, which `bucketRepository` opens with a
+ * A repository in a folder is opened with `folderRepository`. A repository in a bucket is encrypted, and so
+ * is a copy of that bucket in a folder. Either is an `ObjectStore`, which `bucketRepository` opens with a
  * `RepositoryCipher` made from the seal's backup key.
  */
 
@@ -30,8 +30,8 @@ export type { VerifyResult } from './verify/repository.ts';
 type Progress = (bytes: number) => void;
 
 /**
- * Checks every retained file of a repository against its hash. `place` is the path of a folder, or an encrypted
- * repository, whose files are also authenticated. Damage is reported in the result.
+ * Checks every retained file of a repository against its hash. `place` is the path of a folder, or an
+ * encrypted repository, whose files are also authenticated. Damage is reported in the result.
  */
 export async function verifyBackup(
   place: string | { readonly client: ObjectStore; readonly cipher: RepositoryCipher },
