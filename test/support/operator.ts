@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { assertDefined, OPERATOR_ACCOUNT, parseRegion } from '../../src/base/ids.ts';
 import { JsonLog } from '../../src/base/log.ts';
 import { callUnchecked } from '../../src/cli/client/operator-client.ts';
-import type { Declared } from '../../src/server/custody/records/declarations.ts';
+import type { Declared } from '../../src/server/custody/sources/records/declarations.ts';
 import { accountOperations } from '../../src/server/operator/accounts/index.ts';
 import { describeCustodians } from '../../src/server/operator/custodians/operations/describe-custodians.ts';
 import { reviewAction } from '../../src/server/operator/custodians/operations/review-action.ts';

@@ -10,7 +10,7 @@ import { assertDefined, FIRST_ACCOUNT } from '../../base/ids.ts';
 import { DIRECT } from '../../base/net/outgoing.ts';
 import type { AccessKeySecret } from '../../server/operator/accounts/access-key-secret.ts';
 import { credentialsSection, hasProfile } from '../../server/operator/accounts/aws-files.ts';
-import { COMPANY } from '../../server/operator/custody/company.ts';
+import { COMPANY } from '../../server/custody/sources/machines/company.ts';
 import { authorityPath } from '../../server/operator/tls/authority-files.ts';
 import { credentialsIn, parseSection } from '../../server/platform/bucket/aws-files.ts';
 import type { Settings } from '../../server/settings/settings.ts';

@@ -28,7 +28,7 @@ import {
   SEAL,
   SEAL_FILE,
 } from '../../custody/names.ts';
-import { THIS } from '../../server/custody/collect/parties/declared.ts';
+import { THIS } from '../../server/custody/collect/shared/declared.ts';
 import type {
   DeclarationsFile,
   DeclaredBy,

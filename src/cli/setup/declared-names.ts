@@ -9,7 +9,7 @@ import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
 import { builtInParties, issuerOfParty, issuerParty, OWNER } from '../../custody/names.ts';
 import { partyText } from '../../custody/party-names.ts';
-import { canHaveJurisdiction, isPlaceholder } from '../../server/custody/collect/parties/placeholders.ts';
+import { canHaveJurisdiction, isPlaceholder } from '../../custody/placeholders.ts';
 import type { Custodians } from '../../server/operator/custodians/operations/describe-custodians.ts';
 import { fetchReport } from '../client/custody-report.ts';
 import { callOperatorIfRunning } from '../client/operator-client.ts';

@@ -1,7 +1,7 @@
 /**
  * Converts `--off-site-backup` and `--off-site-since` of `lockholm custody declare` into facts (statements
  * for the custody report) about the off-site backup: who holds it, and how old its data is.
- * server/custody/records/off-site-backup.ts reads those facts.
+ * server/custody/sources/records/off-site-backup.ts reads those facts.
  */
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';

@@ -3,8 +3,8 @@
  * accounts, multi-party approval and custody reports.
  */
 
-import { nodeHostTable } from '../custody/collect/machines/node-hosts.ts';
-import { declarationTable } from '../custody/records/declarations.ts';
+import { nodeHostTable } from '../custody/sources/records/node-hosts.ts';
+import { declarationTable } from '../custody/sources/records/declarations.ts';
 import { accessKeyTable } from '../platform/auth/access-keys.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
 import { consoleKeyTable } from '../platform/auth/console-sessions.ts';

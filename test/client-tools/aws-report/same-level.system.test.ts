@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { OWN_MACHINE } from '../../../src/custody/names.ts';
-import type { HsmCluster } from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
+import type { HsmCluster } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
 import { recount } from '../../../src/server/platform/database/recount.ts';
 import { bucketTable, objectTable } from '../../../src/server/services/s3/index.ts';
 import { type Given, hsmKey, inClusters, reporterOf } from '../../server/custody/collected.ts';

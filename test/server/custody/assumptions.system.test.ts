@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { registerCustody } from '../../../src/cli/commands/custody/index.ts';
 import { assumptionsOf, missingOptions } from '../../../src/server/custody/evaluate/report/assumptions.ts';
-import type { Declared } from '../../../src/server/custody/records/declarations.ts';
+import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { inThisProcess } from '../../support/command-line.ts';
 import { startKms, type TestKms } from '../../support/kms.ts';

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { type AccountRegion, assertDefined, parseRegion } from '../../../src/base/ids.ts';
-import { type ClusterParts, Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
+import { type ClusterParts, Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
 import { hsmCosts } from '../../../src/server/custody/evaluate/model/cost.ts';
 import type { TableName } from '../../../src/server/platform/database/contract.ts';
 import type { RowsChange } from '../../../src/server/platform/database/rows-contract.ts';

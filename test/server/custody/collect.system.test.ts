@@ -4,7 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { assertDefined, parseAccountId } from '../../../src/base/ids.ts';
 import { reportText } from '../../../src/cli/commands/custody/text.ts';
-import { type HsmCluster, noHsms } from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
+import { type HsmCluster, noHsms } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
 import type { ReportPage } from '../../../src/server/custody/evaluate/model/report.ts';
 import { reportPage } from '../../../src/server/custody/present/html/page.ts';
 import { recordExport, recordExportReceipt } from '../../../src/server/services/kms/export-receipts.ts';

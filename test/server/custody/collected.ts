@@ -5,10 +5,10 @@ import {
   type HsmCluster,
   type HsmFacts,
   noHsms,
-} from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
-import type { KnownBackup, Machine, Sources } from '../../../src/server/custody/collect/sources.ts';
+} from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
+import type { KnownBackup, Machine, Sources } from '../../../src/server/custody/sources/sources.ts';
 import type { ReporterParts } from '../../../src/server/custody/evaluate/parts.ts';
-import type { Declared } from '../../../src/server/custody/records/declarations.ts';
+import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
 import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
 import { joinChanges, untypedTable } from '../../../src/server/platform/database/table.ts';
 import { keyRowId } from '../../../src/server/services/kms/key.ts';

@@ -10,8 +10,8 @@ import type {
   Declaration,
   Declared,
   DeclaredSince,
-} from '../../../src/server/custody/records/declarations.ts';
-import { changedDeclaration, declarationsIn } from '../../../src/server/custody/records/declarations.ts';
+} from '../../../src/server/custody/sources/records/declarations.ts';
+import { changedDeclaration, declarationsIn } from '../../../src/server/custody/sources/records/declarations.ts';
 import { alone, both } from '../../custody/verdicts.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startKms, type TestKms } from '../../support/kms.ts';

@@ -3,7 +3,7 @@
 import { DeclarationsFile } from '../../../src/cli/installation/declarations-file.ts';
 import { type Answers, declareAnswers } from '../../../src/cli/setup/declared-answers.ts';
 import { DeclaredNames } from '../../../src/cli/setup/declared-names.ts';
-import type { DeclaredSince } from '../../../src/server/custody/records/declarations.ts';
+import type { DeclaredSince } from '../../../src/server/custody/sources/records/declarations.ts';
 import { newEntityId } from '../../../src/server/platform/auth/directory/entity.ts';
 import { declaredFacts } from '../../../src/server/settings/facts.ts';
 import { ACCOUNT, type TestKms } from '../../support/kms.ts';

@@ -7,7 +7,7 @@ import type { Answers } from '../../../src/cli/setup/declared-answers.ts';
 import { isSafe } from '../../../src/custody/levels.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
 import { collectEvidence } from '../../../src/server/custody/evaluate/evidence/evidence.ts';
-import { findWithHistory } from '../../../src/server/custody/subjects/subjects.ts';
+import { findWithHistory } from '../../../src/server/custody/collect/subjects/subjects.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';
 import { type Random, rounds, seeded } from '../../support/random.ts';
 import { overwriteRow } from '../../support/rows.ts';

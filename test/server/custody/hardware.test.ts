@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { Level, OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
-import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
+import { Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
 import { HARDWARE_ASSUMPTION } from '../../../src/server/custody/collect/hsms/device.ts';
 import { compareEncryption } from '../../../src/server/custody/evaluate/ask/compare.ts';
-import type { Declared } from '../../../src/server/custody/records/declarations.ts';
+import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
 import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
 import { tableRows } from '../../support/documents.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';

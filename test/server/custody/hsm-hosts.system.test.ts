@@ -4,8 +4,8 @@ import { after, test } from 'node:test';
 import type { AccountRegion } from '../../../src/base/ids.ts';
 import type { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import { HsmHosts } from '../../../src/keys/hsm-host/hosts.ts';
-import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
-import type { KnownBackup } from '../../../src/server/custody/collect/sources.ts';
+import { Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
+import type { KnownBackup } from '../../../src/server/custody/sources/sources.ts';
 import { markHsmsLost } from '../../../src/server/services/cloudhsm/cluster/mark-lost.ts';
 import {
   type ClusterRecord,

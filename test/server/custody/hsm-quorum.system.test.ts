@@ -6,7 +6,7 @@ import { DAY_MS } from '../../../src/base/clock.ts';
 import type { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { requestIdOf } from '../../../src/keys/hsm/client/quorum.ts';
 import { publicKeyOfCode } from '../../../src/keys/hsm/client/unlock.ts';
-import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
+import { Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
 import { ADMIN, waitFor } from '../../support/cloudhsm.ts';
 import { activeCluster, startCloudHsm } from '../../support/cloudhsm-parts.ts';
 import { makeCustomerCa } from '../../support/customer-ca.ts';

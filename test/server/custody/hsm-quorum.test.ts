@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
-import type { KnownBackup } from '../../../src/server/custody/collect/sources.ts';
-import type { Declared } from '../../../src/server/custody/records/declarations.ts';
+import { Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
+import type { KnownBackup } from '../../../src/server/custody/sources/sources.ts';
+import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
 import { recordUnwrapped } from '../../../src/server/services/kms/export-receipts.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';

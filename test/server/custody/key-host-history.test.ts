@@ -1,12 +1,12 @@
 /** What a server remembers about its key hosts: from when they earn credit, and whose key is stolen. */
 import assert from 'node:assert/strict';
 import { after, beforeEach, test } from 'node:test';
-import { changedDeclaration, declarationTable } from '../../../src/server/custody/records/declarations.ts';
+import { changedDeclaration, declarationTable } from '../../../src/server/custody/sources/records/declarations.ts';
 import {
   readKeyHosts,
   recordKeyHosts,
   type SealObservation,
-} from '../../../src/server/custody/records/key-hosts.ts';
+} from '../../../src/server/custody/sources/records/key-hosts.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { settingTable } from '../../../src/server/platform/database/table.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { evaluateFacts } from '../../../src/custody/evaluate-facts.ts';
-import type { HsmCluster } from '../../../src/server/custody/collect/hsms/hsm-facts.ts';
+import type { HsmCluster } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
 import { startKms } from '../../support/kms.ts';
 import { HOST, hsmKey, inClusters, reporterOf } from './collected.ts';
 

@@ -7,8 +7,8 @@ import { DeclarationsFile } from '../../../src/cli/installation/declarations-fil
 import { type Answers, declareAnswers } from '../../../src/cli/setup/declared-answers.ts';
 import { DeclaredNames } from '../../../src/cli/setup/declared-names.ts';
 import { backupExists } from '../../../src/server/custody/collect/copies/backups.ts';
-import { changedDeclaration, type Declared } from '../../../src/server/custody/records/declarations.ts';
-import { findOffSiteBackup } from '../../../src/server/custody/records/off-site-backup.ts';
+import { changedDeclaration, type Declared } from '../../../src/server/custody/sources/records/declarations.ts';
+import { findOffSiteBackup } from '../../../src/server/custody/sources/records/off-site-backup.ts';
 import {
   type BackupRecord,
   updateBackup,
@@ -18,7 +18,7 @@ import {
 import { oldestTimeIn } from '../../../src/server/durability/backup/repository/off-site-runs.ts';
 import { putFile, startName } from '../../../src/server/durability/backup/repository/repository.ts';
 import { verifyRepository } from '../../../src/server/durability/backup/verify.ts';
-import { knownBackups } from '../../../src/server/operator/custody/machine.ts';
+import { knownBackups } from '../../../src/server/custody/sources/machines/machine.ts';
 import { declaredFacts } from '../../../src/server/settings/facts.ts';
 import { both } from '../../custody/verdicts.ts';
 import { startKms } from '../../support/kms.ts';

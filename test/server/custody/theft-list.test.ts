@@ -6,7 +6,7 @@ import { signInTrust } from '../../../src/base/aws/sign-in-trust.ts';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
-import { contentsOf } from '../../../src/server/custody/collect/copies/objects.ts';
+import { contentsOf } from '../../../src/server/custody/collect/shared/objects.ts';
 import { theftReport } from '../../../src/server/custody/evaluate/theft/report.ts';
 import { securingSteps } from '../../../src/server/custody/evaluate/theft/securing.ts';
 import { accountTable } from '../../../src/server/platform/auth/accounts.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { machineOf } from '../../../src/server/operator/custody/machine.ts';
+import { machineOf } from '../../../src/server/custody/sources/machines/machine.ts';
 import { describedSeal } from '../../support/seal.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 

@@ -11,7 +11,7 @@ import { hostSecretOf } from '../../../src/keys/seal/file/host-secret.ts';
 import { writePermit } from '../../../src/keys/seal/permit.ts';
 import { ServerSeal } from '../../../src/keys/seal/server-seal.ts';
 import type { NewSlot, SealChange } from '../../../src/keys/seal/state.ts';
-import { machineOf } from '../../../src/server/operator/custody/machine.ts';
+import { machineOf } from '../../../src/server/custody/sources/machines/machine.ts';
 import { readVectors } from '../../support/vectors.ts';
 import { shareOf, twoOfThree } from './commands.ts';
 

@@ -16,7 +16,7 @@ import { messageOf } from '../../../base/errors.ts';
 import { isWithin } from '../../../base/files/disks.ts';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
 import { printable, shellCommand as sh, unpadded } from '../../../base/text/printable.ts';
-import { MOVE_CREDENTIALS } from '../../../server/custody/text/seal-steps.ts';
+import { MOVE_CREDENTIALS } from '../../../custody/seal-steps.ts';
 import type { ProfileKey } from '../../../server/operator/accounts/aws-files.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { findProfiles, loadProfile, type Profile } from '../../client/api-profile.ts';

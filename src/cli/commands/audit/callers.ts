@@ -1,7 +1,7 @@
 /** Selects audit log events by the caller that `--who` names. */
 
 import { asWord } from '../../../base/text/printable.ts';
-import { isPerson, parsePerson } from '../../../server/custody/subjects/person-name.ts';
+import { isPerson, parsePerson } from '../../../custody/person-name.ts';
 import { type EventSummary, personIn, summarize } from '../../../server/platform/audit/event-summary.ts';
 import { personId } from '../../../server/platform/auth/people.ts';
 import { isEventOfPerson, isSameName } from '../../../server/platform/auth/person-search.ts';

@@ -12,7 +12,7 @@ import {
   abbreviatedKeyId,
   isStoredAt,
   normalizeSubject,
-} from '../../../server/custody/subjects/subject-name.ts';
+} from '../../../custody/subject-name.ts';
 import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
 import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
 import { callOperatorIfRunning } from '../../client/operator-client.ts';

@@ -10,7 +10,7 @@ import { dirname, join } from 'node:path';
 import { DAY_MS } from '../../../base/clock.ts';
 import { isInMemory, shareDisk } from '../../../base/files/disks.ts';
 import { openingSlots, otherSeals, type SealState } from '../../../keys/seal/state.ts';
-import { holdersIn } from '../../../server/custody/records/off-site-backup.ts';
+import { holdersIn } from '../../../server/custody/sources/records/off-site-backup.ts';
 import { readLastDrill } from '../../../server/durability/backup/drill-record.ts';
 import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { findDataBeside } from '../../installation/data-disk.ts';

@@ -1,8 +1,8 @@
 /** `lockholm policy who-can`: lists the principals that can perform an action on a resource. */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import { PERSON_HELP } from '../../../server/custody/subjects/person-name.ts';
-import { SUBJECT_HELP } from '../../../server/custody/subjects/subject-name.ts';
+import { PERSON_HELP } from '../../../custody/person-name.ts';
+import { SUBJECT_HELP } from '../../../custody/subject-name.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { entriesOfPerson } from '../../client/person-filter.ts';
 import { addServerOptions } from '../../program/program.ts';

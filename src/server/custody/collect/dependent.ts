@@ -6,17 +6,17 @@
 
 import type { Fact } from '../../../custody/facts.ts';
 import { filesTogetherFacts } from './copies/colocated-files.ts';
-import { withUntracedImports } from './copies/copies.ts';
+import { withUntracedImports } from './shared/copies.ts';
 import { disclosureFacts } from './copies/disclosures.ts';
-import { objectKeyFacts } from './copies/earlier-keys.ts';
+import { objectKeyFacts } from './shared/earlier-keys.ts';
 import { withMigrationSources } from './copies/migrated.ts';
-import { dependentFactsOfMachines } from './machines/kinds.ts';
+import { dependentFactsOfMachines } from './machine-kinds.ts';
 import { stolenPlaceFacts } from './machines/stolen-machine.ts';
 import { formerFacts } from './parties/former-parties.ts';
 import { sessionKeyFacts } from './secrets/secrets.ts';
 import { settingFileFacts } from './secrets/setting-files.ts';
 import { theftFacts } from './secrets/theft.ts';
-import type { SubjectContext } from './subject.ts';
+import type { SubjectContext } from './context.ts';
 
 /**
  * Returns `facts` with the dependent facts added. The facts about a stolen server come after those about

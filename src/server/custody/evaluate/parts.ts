@@ -6,8 +6,8 @@
 import type { WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import type { Journal } from '../../platform/audit/contract.ts';
 import type { Collected } from '../collect/collector.ts';
-import type { FoundSubject } from '../collect/found-subject.ts';
-import type { Sources } from '../collect/sources.ts';
+import type { FoundSubject } from '../collect/shared/found-subject.ts';
+import type { Sources } from '../sources/sources.ts';
 import type { ReportTree } from './report/checkpoint.ts';
 
 export interface ReporterParts extends Sources {

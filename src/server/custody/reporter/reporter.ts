@@ -26,9 +26,9 @@ import { isSafe, isYes, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts'
 import type { RemovedPermits } from '../collect/callers/access-path.ts';
 import type { Reach } from '../collect/callers/reach.ts';
 import { type Collected, Collector } from '../collect/collector.ts';
-import { countObjects } from '../collect/copies/objects.ts';
-import { UnknownContentError } from '../collect/copies/tallied-rows.ts';
-import { type FoundSubject, SubjectError } from '../collect/found-subject.ts';
+import { countObjects } from '../collect/shared/objects.ts';
+import { UnknownContentError } from '../collect/shared/tallied-rows.ts';
+import { type FoundSubject, SubjectError } from '../collect/shared/found-subject.ts';
 import { adviseOrAsk } from '../evaluate/advise/open-questions.ts';
 import { findCaller } from '../evaluate/ask/find-caller.ts';
 import { type Permitted, whoCan } from '../evaluate/ask/who-can.ts';
@@ -53,10 +53,10 @@ import { unsavedSecretsNotes } from '../present/notes/notes.ts';
 import { withQuorumReason } from '../present/notes/quorum-notes.ts';
 import { shortName } from '../present/report/text.ts';
 import { pathSteps } from '../present/words/proof-steps.ts';
-import { diskNotes } from '../subjects/disk-subjects.ts';
-import { transferredKeySubjects } from '../subjects/hsm-subjects.ts';
-import { pageOfSubjects } from '../subjects/pages.ts';
-import { findWithHistory } from '../subjects/subjects.ts';
+import { diskNotes } from '../collect/subjects/disk-subjects.ts';
+import { transferredKeySubjects } from '../collect/subjects/hsm-subjects.ts';
+import { pageOfSubjects } from '../collect/subjects/pages.ts';
+import { findWithHistory } from '../collect/subjects/subjects.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { inCallOrder, mapInBatches } from './batches.ts';
 

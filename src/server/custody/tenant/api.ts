@@ -22,7 +22,7 @@ import { aboutText, assumedText, exposureLines, shortName } from '../present/rep
 import { theftSummary } from '../present/report/theft.ts';
 import { declarationText } from '../present/words/declarations.ts';
 import { Reporter } from '../reporter/reporter.ts';
-import { listKeyDependents } from '../subjects/key-dependents.ts';
+import { listKeyDependents } from '../collect/subjects/key-dependents.ts';
 
 /**
  * Returns the operations. `sources` MUST be restricted to `account` by `tenantSources`. `show` replaces the

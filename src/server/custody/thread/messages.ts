@@ -8,7 +8,7 @@ import type { AccountId } from '../../../base/ids.ts';
 import type { ScanOptions, TableName } from '../../platform/database/contract.ts';
 import { untypedTable } from '../../platform/database/table.ts';
 import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../services/lockholm/index.ts';
-import type { ClusterParts } from '../collect/hsms/clusters.ts';
+import type { ClusterParts } from '../sources/hsms/clusters.ts';
 import type { Permitted } from '../evaluate/ask/who-can.ts';
 import type { ReporterParts } from '../evaluate/parts.ts';
 

@@ -15,7 +15,7 @@ import { RowError } from '../../platform/database/row-error.ts';
 import { custodyApi, refuseUnknown } from '../api.ts';
 import { Reporter } from '../reporter/reporter.ts';
 import { tenantApi } from '../tenant/api.ts';
-import { tenantSources } from '../tenant/sources.ts';
+import { tenantSources } from '../sources/tenant/sources.ts';
 import type {
   Failure,
   FromThread,

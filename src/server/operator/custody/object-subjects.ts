@@ -1,5 +1,5 @@
 import { accessDenied } from '../../../base/errors.ts';
-import { normalizeSubject } from '../../custody/subjects/subject-name.ts';
+import { normalizeSubject } from '../../../custody/subject-name.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import { getBucket, isBucketName } from '../../services/s3/index.ts';

@@ -5,10 +5,10 @@
 
 import { modes } from '../../../keys/hsm/protocol/values.ts';
 import type { SharedApi } from '../../custody/api.ts';
-import { machineCustody } from '../../custody/collect/machines/kinds.ts';
-import { withNodes } from '../../custody/collect/machines/node-hosts.ts';
-import { declarationsIn, suppliedIssuersOf } from '../../custody/records/declarations.ts';
-import { readKeyHosts } from '../../custody/records/key-hosts.ts';
+import { machineCustody } from '../../custody/collect/machine-kinds.ts';
+import { withNodes } from '../../custody/sources/records/node-hosts.ts';
+import { declarationsIn, suppliedIssuersOf } from '../../custody/sources/records/declarations.ts';
+import { readKeyHosts } from '../../custody/sources/records/key-hosts.ts';
 import { CustodyThread } from '../../custody/thread/client.ts';
 import type { ApiProcessSources } from '../../custody/thread/messages.ts';
 import { replacedWarnings } from '../../durability/backup/replace-data.ts';
@@ -32,10 +32,10 @@ import { widestHost } from '../../settings/console.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { type RegisterParts, readers } from '../machines/register.ts';
 import type { ServerFacts } from '../parts.ts';
-import { findFilesTogether } from './colocated-files.ts';
-import { findCompanyAccounts } from './company.ts';
-import { observeSeal } from './key-hosts.ts';
-import { copiedHsmBackups, knownBackups, machineOf } from './machine.ts';
+import { findFilesTogether } from '../../custody/sources/machines/colocated-files.ts';
+import { findCompanyAccounts } from '../../custody/sources/machines/company.ts';
+import { observeSeal } from '../../custody/sources/machines/observe-seal.ts';
+import { copiedHsmBackups, knownBackups, machineOf } from '../../custody/sources/machines/machine.ts';
 import { settingSecrets } from './setting-files.ts';
 
 interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {

@@ -22,7 +22,7 @@ import { BulkSpace } from '../../durability/backup/write/bulk-space.ts';
 import { openScrub } from '../../durability/scrub/start.ts';
 import { hasRefusedRows } from '../../log-tree/operations/refused-rows.ts';
 import { openServerTree } from '../../log-tree/tree/open.ts';
-import { keptBackups } from '../../operator/custody/machine.ts';
+import { keptBackups } from '../../custody/sources/machines/machine.ts';
 import { startOrders } from '../../operator/orders/index.ts';
 import { withDefinitions } from '../../operator/subsystems.ts';
 import type { RetentionRules } from '../../platform/audit/retention.ts';

@@ -59,7 +59,7 @@ export const bucketResource: ResourceType<BucketRow> = {
   },
   policy: { of: ({ policy }) => policy },
   // A bucket has no single KMS key, because each object has its own. The custody report examines the objects
-  // instead (server/custody/collect/copies/objects.ts).
+  // instead (server/custody/collect/shared/objects.ts).
   encryptedUnder: 'none',
   disclosure: bucketDisclosure,
 };

@@ -22,7 +22,7 @@ import { ContinuousBackup } from '../../../../src/server/durability/backup/write
 import { RecoveryPointWriter } from '../../../../src/server/durability/backup/write/recovery-point-writer.ts';
 import { requireCurrentHead } from '../../../../src/server/durability/backup/write/rollback-check.ts';
 import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
-import { knownBackups } from '../../../../src/server/operator/custody/machine.ts';
+import { knownBackups } from '../../../../src/server/custody/sources/machines/machine.ts';
 import { ClockGuard } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner, schedule } from '../../../../src/server/platform/jobs/job-runner.ts';
 import { nodeBackup } from '../../../../src/server/processes/api-process/backup-deployments.ts';

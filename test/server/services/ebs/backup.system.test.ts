@@ -5,7 +5,7 @@ import { hash } from 'node:crypto';
 import { readdir, rm, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { BLOCK_SIZE } from '../../../../src/keys/volume-host/layout.ts';
-import { backupFiles, dataFolderFiles } from '../../../../src/server/custody/records/inventory.ts';
+import { backupFiles, dataFolderFiles } from '../../../../src/server/custody/sources/records/inventory.ts';
 import { folderRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
 import { copyName } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { verifyRepository } from '../../../../src/server/durability/backup/verify.ts';

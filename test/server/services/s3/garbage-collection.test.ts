@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import {
   tallyBucket,
   UnknownContentError,
-} from '../../../../src/server/custody/collect/copies/tallied-rows.ts';
+} from '../../../../src/server/custody/collect/shared/tallied-rows.ts';
 import { tables } from '../../../../src/server/operator/subsystems.ts';
 import { noAmounts } from '../../../../src/server/platform/database/charges.ts';
 import { StoreError } from '../../../../src/server/platform/database/contract.ts';

@@ -15,11 +15,11 @@
 
 import { issuerParty } from '../../../../custody/names.ts';
 import { type Delivery, MAX_SESSION_MS } from '../../../platform/audit/views/deliveries.ts';
-import type { DeclaredSince, SuppliedIssuer } from '../../records/declarations.ts';
-import { declaredFacts } from '../parties/declared.ts';
-import { People } from '../parties/people.ts';
-import type { Sources } from '../sources.ts';
-import { originOf } from './issued.ts';
+import type { DeclaredSince, SuppliedIssuer } from '../../sources/records/declarations.ts';
+import { declaredFacts } from '../shared/declared.ts';
+import { People } from '../shared/party-facts.ts';
+import type { Sources } from '../../sources/sources.ts';
+import { originOf } from '../../sources/records/issued.ts';
 
 export type IssuerSources = Pick<Sources, 'suppliedIssuers' | 'declared' | 'declarations'>;
 

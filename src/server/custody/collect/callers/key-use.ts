@@ -13,9 +13,9 @@ import { API_PROCESS, COMMAND, credentialName, hsmName } from '../../../../custo
 import type { ClusterRecord } from '../../../services/cloudhsm/index.ts';
 import { isPermanent, isToBeDeleted, isUsableMaterial } from '../../../services/kms/index.ts';
 import type { ClusterWithMaterial } from '../hsms/hsm.ts';
-import type { People } from '../parties/people.ts';
-import { isPresent, type KeyHistory } from '../secrets/key-history.ts';
-import type { Machine } from '../sources.ts';
+import type { People } from '../shared/party-facts.ts';
+import { isPresent, type KeyHistory } from '../shared/key-history.ts';
+import type { Machine } from '../../sources/sources.ts';
 import type { AccessPath } from './access-path.ts';
 
 export interface AccountsWithAccess {

@@ -16,11 +16,11 @@ import {
   OFF_SITE_BACKUP,
   UNENCRYPTED,
 } from '../../../../custody/names.ts';
-import type { People } from '../parties/people.ts';
-import type { KeyHistory } from '../secrets/key-history.ts';
-import { overlapsBackup } from '../secrets/material-exposures.ts';
+import type { People } from '../shared/party-facts.ts';
+import type { KeyHistory } from '../shared/key-history.ts';
+import { overlapsBackup } from '../shared/material-exposures.ts';
 import { type StoredSecret, storedIn } from '../secrets/secrets.ts';
-import type { KnownBackup, Machine } from '../sources.ts';
+import type { KnownBackup, Machine } from '../../sources/sources.ts';
 
 export interface BackupGroup {
   readonly place: string;

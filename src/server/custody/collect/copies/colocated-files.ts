@@ -1,15 +1,15 @@
 /**
  * Adds facts (inputs of the custody report's rules) for files that are stored together. A person or company
  * that can read a backup's disk, the data folder or a bucket also gets everything else that is there, such as
- * a copy of the seal. server/operator/custody/colocated-files.ts detects what each such place contains.
+ * a copy of the seal. server/custody/sources/machines/colocated-files.ts detects what each such place contains.
  */
 
 import { assumed, isAssumed, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { backupName, DATA_FOLDER, hsmBackupName, hsmName, SEAL } from '../../../../custody/names.ts';
 import { hasEnginesElsewhere } from '../machines/key-hosts.ts';
-import type { People } from '../parties/people.ts';
-import type { FilesTogether, Machine } from '../sources.ts';
+import type { People } from '../shared/party-facts.ts';
+import type { FilesTogether, Machine } from '../../sources/sources.ts';
 import type { BackupGroup } from './backups.ts';
 
 /** Stands for the files of all HSMs on the server's machine. */

@@ -9,7 +9,7 @@ import { OBJECT_BUCKET } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { contentProviderTable } from '../../../services/s3/index.ts';
-import type { People } from '../parties/people.ts';
+import type { People } from '../shared/party-facts.ts';
 import type { BackupGroup } from './backups.ts';
 
 export interface ContentProvider {

@@ -21,8 +21,8 @@ import {
   serviceKeyName,
 } from '../../../platform/service/custodians/notices.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
-import { ORDER_SUFFIX } from '../parties/placeholders.ts';
-import type { RelatedPlace, RelatedPlaces } from './related.ts';
+import { ORDER_SUFFIX } from '../../../../custody/placeholders.ts';
+import type { RelatedPlace, RelatedPlaces } from '../shared/related.ts';
 
 /** Whether any disclosure under a legal order is on record. */
 export const hasNotices = async (rows: Rows): Promise<boolean> =>

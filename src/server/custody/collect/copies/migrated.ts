@@ -14,7 +14,7 @@ import { FORMER_AWS, FORMER_PROVIDER, MIGRATION_CAUSE } from '../../../../custod
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { hasRows } from '../../../platform/database/scan-all.ts';
 import { migrationRecordTable } from '../../../services/s3/index.ts';
-import type { Question, SubjectExposure } from '../question.ts';
+import type { Question, SubjectExposure } from '../shared/question.ts';
 
 const NEW_DATA_KEYS =
   'Use a new key and new data keys for what applications encrypt themselves, because data that was read cannot be taken back. New objects in S3 need no new key.';

@@ -16,11 +16,11 @@ import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { DEVICE_ROLE, deviceName, devicePinName } from '../../../../custody/names.ts';
 import { DISK_ATTACKER } from '../machines/stolen-machine.ts';
-import { declaredFacts, THIS } from '../parties/declared.ts';
-import { type AccessPeriod, accessToHsmHost } from '../parties/exposures.ts';
-import type { People } from '../parties/people.ts';
-import type { Machine, Sources } from '../sources.ts';
-import type { HsmCluster } from './hsm-facts.ts';
+import { declaredFacts, THIS } from '../shared/declared.ts';
+import { type AccessPeriod, accessToHsmHost } from '../shared/exposures.ts';
+import type { People } from '../shared/party-facts.ts';
+import type { Machine, Sources } from '../../sources/sources.ts';
+import type { HsmCluster } from '../../sources/hsms/hsm-facts.ts';
 
 type ClusterDevice = NonNullable<HsmCluster['device']>;
 

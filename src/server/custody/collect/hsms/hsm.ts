@@ -35,13 +35,13 @@ import {
   unlockName,
 } from '../../../../custody/names.ts';
 import { KEPT_COPY } from '../machines/stolen-machine.ts';
-import { claimFacts, simulatedPastHosting } from '../machines/tenant-machines.ts';
-import { buildFacts } from '../parties/people.ts';
-import type { KeyHistory, MaterialHistory } from '../secrets/key-history.ts';
-import type { ExposureContext } from '../secrets/material-exposures.ts';
+import { claimFacts, simulatedPastHosting } from './tenant-machines.ts';
+import { buildFacts } from '../shared/party-facts.ts';
+import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
+import type { ExposureContext } from '../shared/material-exposures.ts';
 import { deviceFacts, isInHardware } from './device.ts';
 import { hsmExposures, savedSecretsExposures } from './hsm-exposures.ts';
-import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from './hsm-facts.ts';
+import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from '../../sources/hsms/hsm-facts.ts';
 import { approvalFacts, exportFacts } from './hsm-quorum.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
 import { type OtherAccounts, sharingFacts } from './shared-backup-facts.ts';

@@ -27,12 +27,12 @@ import {
   SEAL,
 } from '../../../../custody/names.ts';
 import { stillStored } from '../../../../custody/rules/has.ts';
-import type { KeyHost } from '../../records/key-hosts.ts';
-import type { AccessPeriod } from '../parties/exposures.ts';
-import { buildFacts, type People, rootFacts } from '../parties/people.ts';
-import type { KeyHistory, MaterialHistory } from '../secrets/key-history.ts';
-import type { Machine } from '../sources.ts';
-import { machinesOf } from './nodes.ts';
+import type { KeyHost } from '../../sources/records/key-hosts.ts';
+import type { AccessPeriod } from '../shared/exposures.ts';
+import { buildFacts, type People, rootFacts } from '../shared/party-facts.ts';
+import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
+import type { Machine } from '../../sources/sources.ts';
+import { machinesOf } from '../shared/nodes.ts';
 import { KEPT_COPY, REMOTE_SERVICE } from './stolen-machine.ts';
 
 /** Returns the key hosts that have had the present root key. */

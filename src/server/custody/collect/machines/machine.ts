@@ -15,8 +15,8 @@ import {
   SEAL_SERVICE,
   SLOT_HOLDERS,
 } from '../../../../custody/names.ts';
-import { buildFacts, type People } from '../parties/people.ts';
-import type { Machine } from '../sources.ts';
+import { buildFacts, type People } from '../shared/party-facts.ts';
+import type { Machine } from '../../sources/sources.ts';
 import { hasEnginesElsewhere } from './key-hosts.ts';
 import { REMOTE_SERVICE } from './stolen-machine.ts';
 

@@ -6,9 +6,9 @@
 import { assumed, enforced, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../../custody/facts.ts';
 import { UNENCRYPTED, VOLUME_KEY, volumeHostName, volumesName } from '../../../../custody/names.ts';
-import { type AccessPeriod, accessToHost, exposures } from '../parties/exposures.ts';
-import { buildFacts, type People } from '../parties/people.ts';
-import type { KeyHistory, StoragePeriod } from '../secrets/key-history.ts';
+import { type AccessPeriod, accessToHost, exposures } from '../shared/exposures.ts';
+import { buildFacts, type People } from '../shared/party-facts.ts';
+import type { KeyHistory, StoragePeriod } from '../shared/key-history.ts';
 
 /**
  * Returns the facts about one volume host.

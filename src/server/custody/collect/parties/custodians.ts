@@ -30,9 +30,9 @@ import { MAX_SESSION_MS, UNKNOWN_HOLDER } from '../../../platform/audit/views/de
 import { idPrefixes } from '../../../platform/auth/directory/entity.ts';
 import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
 import type { Callers } from '../callers/callers.ts';
-import { type Issued, originOf } from '../callers/issued.ts';
-import type { Credentials, Machine, Sources } from '../sources.ts';
-import type { People } from './people.ts';
+import { type Issued, originOf } from '../../sources/records/issued.ts';
+import type { Credentials, Machine, Sources } from '../../sources/sources.ts';
+import type { People } from '../shared/party-facts.ts';
 
 /**
  * The approvable actions that can only destroy data. Every other action counts as a way to read, so a newly

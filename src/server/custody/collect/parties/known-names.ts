@@ -23,11 +23,11 @@ import {
   s3RootName,
 } from '../../../../custody/names.ts';
 import { backupExists } from '../copies/backups.ts';
-import { hostsWithRootKey, namesOfMachines } from '../machines/kinds.ts';
-import { machinesOf } from '../machines/nodes.ts';
-import { registerOf } from '../machines/register.ts';
-import type { KnownBackup, Machine } from '../sources.ts';
-import type { KnownNames } from './declared.ts';
+import { hostsWithRootKey, namesOfMachines } from '../machine-kinds.ts';
+import { machinesOf } from '../shared/nodes.ts';
+import { registerOf } from '../../sources/machines/register.ts';
+import type { KnownBackup, Machine } from '../../sources/sources.ts';
+import type { KnownNames } from '../shared/declared.ts';
 
 interface Inventory {
   readonly machine: Machine;

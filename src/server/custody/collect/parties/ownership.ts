@@ -25,11 +25,11 @@ import { accountAliases, externalParty, OWNER, SLOT_HOLDERS } from '../../../../
 import type { Account } from '../../../platform/auth/accounts.ts';
 import { plainBackupHolders } from '../hsms/device.ts';
 import { isQuorum } from '../machines/machine.ts';
-import { machinesOf } from '../machines/nodes.ts';
-import type { Machine } from '../sources.ts';
-import type { AccessPeriod } from './exposures.ts';
+import { machinesOf } from '../shared/nodes.ts';
+import type { Machine } from '../../sources/sources.ts';
+import type { AccessPeriod } from '../shared/exposures.ts';
 import { earlierJurisdictionFacts, earlierOperatorFacts } from './former-parties.ts';
-import type { People } from './people.ts';
+import type { People } from '../shared/party-facts.ts';
 
 export interface Owners {
   /** The accounts of the subject and of its keys. */

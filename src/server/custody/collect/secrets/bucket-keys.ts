@@ -11,7 +11,7 @@ import { API_PROCESS, sseS3Name } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { bucketsByAccount, getBucket, type StoredBucket } from '../../../services/s3/index.ts';
-import type { Machine } from '../sources.ts';
+import type { Machine } from '../../sources/sources.ts';
 
 export interface BucketKeyOf {
   readonly account: AccountId;

@@ -15,8 +15,8 @@ import {
 import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
-import { type People, tenantPartyFacts } from '../parties/people.ts';
-import type { Credentials, Machine } from '../sources.ts';
+import { type People, tenantPartyFacts } from '../shared/party-facts.ts';
+import type { Credentials, Machine } from '../../sources/sources.ts';
 
 /** Returns the active access keys of all accounts, without their secrets. */
 export async function activeCredentials(rows: Rows): Promise<readonly Credentials[]> {

@@ -7,8 +7,8 @@ import { recorded, withBasis } from '../../../../custody/basis.ts';
 import type { Fact } from '../../../../custody/facts.ts';
 import type { KeyOutputs } from '../../../platform/audit/views/key-outputs.ts';
 import { ignoreDamage } from '../../../platform/database/damage.ts';
-import type { Sources } from '../sources.ts';
-import type { KeyHistory } from './key-history.ts';
+import type { Sources } from '../../sources/sources.ts';
+import type { KeyHistory } from '../shared/key-history.ts';
 
 /**
  * Counts the ciphertexts, data keys and plaintexts that each KMS key has returned, from the audit log. SSE-S3

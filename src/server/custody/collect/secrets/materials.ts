@@ -10,10 +10,10 @@ import type { Fact, FactOf, FactWithoutBasis } from '../../../../custody/facts.t
 import { API_PROCESS, DATA_FOLDER, ENGINE } from '../../../../custody/names.ts';
 import type { Export, LineageRecord } from '../../../services/kms/index.ts';
 import { engineHostOf } from '../machines/key-hosts.ts';
-import { exposures } from '../parties/exposures.ts';
-import type { Machine } from '../sources.ts';
-import type { KeyHistory, MaterialHistory } from './key-history.ts';
-import { type ExposureContext, engineExposures } from './material-exposures.ts';
+import { exposures } from '../shared/exposures.ts';
+import type { Machine } from '../../sources/sources.ts';
+import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
+import { type ExposureContext, engineExposures } from '../shared/material-exposures.ts';
 import { storedIn } from './secrets.ts';
 
 export interface MaterialContext extends ExposureContext {

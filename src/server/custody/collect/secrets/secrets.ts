@@ -18,13 +18,13 @@ import {
   SESSION_KEY,
   unlockName,
 } from '../../../../custody/names.ts';
-import { type TrackedKind, trackedSecrets } from '../../records/inventory.ts';
+import { type TrackedKind, trackedSecrets } from '../../sources/records/inventory.ts';
 import { type ClusterWithMaterial, kmsUser } from '../hsms/hsm.ts';
 import { engineHostOf, hasEnginesElsewhere } from '../machines/key-hosts.ts';
-import { type AccessPeriod, exposures } from '../parties/exposures.ts';
-import type { People } from '../parties/people.ts';
-import type { Credentials, Machine } from '../sources.ts';
-import type { KeyHistory, StoragePeriod } from './key-history.ts';
+import { type AccessPeriod, exposures } from '../shared/exposures.ts';
+import type { People } from '../shared/party-facts.ts';
+import type { Credentials, Machine } from '../../sources/sources.ts';
+import type { KeyHistory, StoragePeriod } from '../shared/key-history.ts';
 
 export interface StoredSecret {
   readonly kind: TrackedKind;

@@ -9,13 +9,13 @@ import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../.
 import { API_PROCESS, DATABASE, volumeHostName } from '../../../../custody/names.ts';
 import type { FileSecret } from '../../../settings/path-facts.ts';
 import type { BackupGroup } from '../copies/backups.ts';
-import { isVolumeKey } from '../copies/disks.ts';
+import { isVolumeKey } from '../shared/disks.ts';
 import { presentKeyHosts } from '../machines/key-hosts.ts';
-import { machinesOf } from '../machines/nodes.ts';
-import { hostsOf, registerOf } from '../machines/register.ts';
-import type { People } from '../parties/people.ts';
-import type { Machine } from '../sources.ts';
-import type { KeyHistory } from './key-history.ts';
+import { machinesOf } from '../shared/nodes.ts';
+import { hostsOf, registerOf } from '../../sources/machines/register.ts';
+import type { People } from '../shared/party-facts.ts';
+import type { Machine } from '../../sources/sources.ts';
+import type { KeyHistory } from '../shared/key-history.ts';
 
 interface Context {
   readonly people: People;

@@ -20,10 +20,10 @@ import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { type ClusterRecord, clusterTable } from '../../../services/cloudhsm/index.ts';
 import type { Disk } from '../../../services/ec2/index.ts';
-import { type Copy, copiesOf } from '../copies/copies.ts';
-import { type Disks, protectionOf } from '../copies/disks.ts';
-import type { Machine, Sources } from '../sources.ts';
-import type { KeyHistory, MaterialHistory } from './key-history.ts';
+import { type Copy, copiesOf } from '../shared/copies.ts';
+import { type Disks, protectionOf } from '../shared/disks.ts';
+import type { Machine, Sources } from '../../sources/sources.ts';
+import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
 
 export const SECURE_ACCOUNT = 'lockholm account secure';
 

@@ -17,8 +17,8 @@ import { compareLevels, isYes, type Level } from '../../../../custody/levels.ts'
 import { ANYBODY, HIDDEN_ACCOUNT, XKS_CAUSE, XKS_PROVIDER } from '../../../../custody/names.ts';
 import { joinWords } from '../../../../custody/party-names.ts';
 import { isRemoved, type Permit, type RemovedPermits } from '../../collect/callers/access-path.ts';
-import type { FoundSubject } from '../../collect/found-subject.ts';
-import { isPresent } from '../../collect/secrets/key-history.ts';
+import type { FoundSubject } from '../../collect/shared/found-subject.ts';
+import { isPresent } from '../../collect/shared/key-history.ts';
 import type { CollectedEvidence } from '../evidence/evidence.ts';
 import type { Rating } from '../model/report.ts';
 import type { FoundActors } from '../rate/find-actors.ts';

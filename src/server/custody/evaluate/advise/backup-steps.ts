@@ -12,7 +12,7 @@ import { quoteForShell } from '../../../../base/text/printable.ts';
 import { toIsoTime } from '../../../../custody/basis.ts';
 import { OFF_SITE_BACKUP, REPLACED_DATA } from '../../../../custody/names.ts';
 import type { Collected } from '../../collect/collector.ts';
-import type { KnownBackup } from '../../collect/sources.ts';
+import type { KnownBackup } from '../../sources/sources.ts';
 
 export interface BackupSteps {
   readonly steps: readonly string[];

@@ -23,7 +23,7 @@ import { partyText } from '../../../../custody/party-names.ts';
 import { setUpAssumption } from '../../../../custody/set-up-text.ts';
 import type { AccessPath } from '../../collect/callers/access-path.ts';
 import { Collector } from '../../collect/collector.ts';
-import { canHaveJurisdiction, undeclaredIssuers } from '../../collect/parties/placeholders.ts';
+import { canHaveJurisdiction, undeclaredIssuers } from '../../../../custody/placeholders.ts';
 import { type Answer, answerOf, withoutAdvice } from '../../present/answer/answer.ts';
 import { declareHardware, undeclaredDevices } from '../../present/notes/device-notes.ts';
 import { ASSUMES } from '../../present/report/text.ts';

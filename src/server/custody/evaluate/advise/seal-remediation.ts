@@ -11,10 +11,10 @@ import { CLEAR, type Fact, factsOfKind, OPERATOR } from '../../../../custody/fac
 import { DATA_FOLDER, SEAL, SLOT_HOLDERS } from '../../../../custody/names.ts';
 import { isFromColocatedFiles } from '../../collect/copies/colocated-files.ts';
 import { isQuorum, slotHolderFacts } from '../../collect/machines/machine.ts';
-import { machinesOf } from '../../collect/machines/nodes.ts';
-import type { People } from '../../collect/parties/people.ts';
-import type { Machine } from '../../collect/sources.ts';
-import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../../text/seal-steps.ts';
+import { machinesOf } from '../../collect/shared/nodes.ts';
+import type { People } from '../../collect/shared/party-facts.ts';
+import type { Machine } from '../../sources/sources.ts';
+import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../../../../custody/seal-steps.ts';
 
 const ON_EVERY_NODE =
   'On several nodes, each change of the seal is a new file for every node: docs/deployment/high-availability.md#change-the-seal.';

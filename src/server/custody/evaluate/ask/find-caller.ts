@@ -12,10 +12,10 @@ import { userOrRoleArn } from '../../../platform/auth/caller-sets.ts';
 import { entityTable, idPrefixes } from '../../../platform/auth/directory/entity.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { Issuers } from '../../collect/callers/issuers.ts';
-import { SubjectError } from '../../collect/found-subject.ts';
-import type { NamedCaller } from '../../collect/question.ts';
-import type { Sources } from '../../collect/sources.ts';
-import { isPerson, type Person, parsePerson } from '../../subjects/person-name.ts';
+import { SubjectError } from '../../collect/shared/found-subject.ts';
+import type { NamedCaller } from '../../collect/shared/question.ts';
+import type { Sources } from '../../sources/sources.ts';
+import { isPerson, type Person, parsePerson } from '../../../../custody/person-name.ts';
 import { isActorKind } from '../rate/find-actors.ts';
 
 /**

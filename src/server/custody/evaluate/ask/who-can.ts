@@ -13,9 +13,9 @@ import { getBucket, isBucketName } from '../../../services/s3/index.ts';
 import { bucketGate, diskGate, type Gate, keyGate } from '../../collect/callers/gates.ts';
 import { type Path, Reach, rankOf } from '../../collect/callers/reach.ts';
 import { XksProxies } from '../../collect/callers/xks-proxies.ts';
-import type { Sources } from '../../collect/sources.ts';
-import { abbreviatedKeyId } from '../../subjects/subject-name.ts';
-import { findSubject } from '../../subjects/subjects.ts';
+import type { Sources } from '../../sources/sources.ts';
+import { abbreviatedKeyId } from '../../../../custody/subject-name.ts';
+import { findSubject } from '../../collect/subjects/subjects.ts';
 
 export interface Permitted {
   /** The ARN of the key or bucket. */

@@ -7,7 +7,7 @@
 import type { Facts } from '../../../../custody/facts.ts';
 import type { RemovedPermits } from '../../collect/callers/access-path.ts';
 import type { Collected, Collector, FactsOfCopies } from '../../collect/collector.ts';
-import type { FoundSubject } from '../../collect/found-subject.ts';
+import type { FoundSubject } from '../../collect/shared/found-subject.ts';
 import { findHardware } from '../../collect/hsms/device.ts';
 import type { ReporterParts } from '../parts.ts';
 import type { Evidence } from '../rate/level-rater.ts';

@@ -30,15 +30,15 @@ import { currentMaterialIfAny } from '../../../services/kms/index.ts';
 import { getBucket, isBucketName, type StoredBucket, uploadTable } from '../../../services/s3/index.ts';
 import { bucketGate, type Gate, keyGate } from '../../collect/callers/gates.ts';
 import type { PrincipalNode } from '../../collect/callers/steps.ts';
-import { materialsIn } from '../../collect/copies/objects.ts';
-import { SubjectError } from '../../collect/found-subject.ts';
+import { materialsIn } from '../../collect/shared/objects.ts';
+import { SubjectError } from '../../collect/shared/found-subject.ts';
 import {
   type KeyHistory,
   type KeyName,
   kmsKeyHistory,
   s3RootHistory,
-} from '../../collect/secrets/key-history.ts';
-import { findSubject } from '../../subjects/subjects.ts';
+} from '../../collect/shared/key-history.ts';
+import { findSubject } from '../../collect/subjects/subjects.ts';
 import type { ReporterParts } from '../parts.ts';
 import type { Protection, Scope } from './access.ts';
 import { Losses, type Move } from './losses.ts';

@@ -10,11 +10,11 @@ import { OPERATOR, TENANT } from '../../../../custody/facts.ts';
 import { type Jurisdiction, parseJurisdiction } from '../../../../custody/jurisdictions.ts';
 import { accountAliases, OWNER } from '../../../../custody/names.ts';
 import { getAccount } from '../../../platform/auth/accounts.ts';
-import { machinesOf } from '../../collect/machines/nodes.ts';
-import { declaredFacts, THIS } from '../../collect/parties/declared.ts';
-import { People } from '../../collect/parties/people.ts';
-import type { Sources } from '../../collect/sources.ts';
-import type { Declared } from '../../records/declarations.ts';
+import { machinesOf } from '../../collect/shared/nodes.ts';
+import { declaredFacts, THIS } from '../../collect/shared/declared.ts';
+import { People } from '../../collect/shared/party-facts.ts';
+import type { Sources } from '../../sources/sources.ts';
+import type { Declared } from '../../sources/records/declarations.ts';
 
 /**
  * A hosting company. In this file, an empty list of jurisdictions means that none is declared, so every

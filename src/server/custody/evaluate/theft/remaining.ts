@@ -33,18 +33,18 @@ import {
 } from '../../../services/lockholm/index.ts';
 import { uploadKeyExposure, uploadTable } from '../../../services/s3/index.ts';
 import { proxyArn } from '../../../services/xks/index.ts';
-import { materialsIn } from '../../collect/copies/objects.ts';
-import { ignoreUnknownContent } from '../../collect/copies/tallied-rows.ts';
+import { materialsIn } from '../../collect/shared/objects.ts';
+import { ignoreUnknownContent } from '../../collect/shared/tallied-rows.ts';
 import { bucketKeysOf } from '../../collect/secrets/bucket-keys.ts';
 import {
   hsmKeyHistory,
   type KeyHistory,
   kmsKeyHistory,
   s3RootHistory,
-} from '../../collect/secrets/key-history.ts';
+} from '../../collect/shared/key-history.ts';
 import type { Stolen, TheftParts } from '../../collect/secrets/stolen.ts';
-import { transferredKeys } from '../../subjects/hsm-subjects.ts';
-import { MOVE_CREDENTIALS } from '../../text/seal-steps.ts';
+import { transferredKeys } from '../../collect/subjects/hsm-subjects.ts';
+import { MOVE_CREDENTIALS } from '../../../../custody/seal-steps.ts';
 import { securingSteps } from './securing.ts';
 
 /** The account whose checklist is built, with the data about the theft. */

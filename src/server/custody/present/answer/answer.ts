@@ -14,7 +14,7 @@ import { isSafe, isYes } from '../../../../custody/levels.ts';
 import { VOLUME_HOST } from '../../../../custody/names.ts';
 import { capitalize } from '../../../../custody/party-names.ts';
 import type { AccessPath } from '../../collect/callers/access-path.ts';
-import type { AccessPeriod } from '../../collect/parties/exposures.ts';
+import type { AccessPeriod } from '../../collect/shared/exposures.ts';
 import type { Advice } from '../../evaluate/advise/advice.ts';
 import type { Rating } from '../../evaluate/model/report.ts';
 import { pathOf, type Standing } from '../../evaluate/rate/level-rater.ts';

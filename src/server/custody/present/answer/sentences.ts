@@ -15,7 +15,7 @@ import { isYes, levelOf } from '../../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT } from '../../../../custody/names.ts';
 import { capitalize, namesOf, partyText, UNDECLARED_AUTHORITY } from '../../../../custody/party-names.ts';
 import type { AccessPath } from '../../collect/callers/access-path.ts';
-import { canHaveJurisdiction } from '../../collect/parties/placeholders.ts';
+import { canHaveJurisdiction } from '../../../../custody/placeholders.ts';
 import { pathOf, type Standing } from '../../evaluate/rate/level-rater.ts';
 import { groupOfActor, groupOfParty, memberName, nameOfActor } from '../../evaluate/rate/main-parties.ts';
 import { hasCiphertext, isThroughKeyHost, isUnseen, whomText } from '../../evaluate/rate/rating.ts';

@@ -11,10 +11,10 @@ import { isReviewOverdue, listActions, REVIEW_DAYS } from '../../../platform/ser
 import { noticeTable } from '../../../platform/service/custodians/notices.ts';
 import type { Collector } from '../../collect/collector.ts';
 import { backupExists } from '../../collect/copies/backups.ts';
-import { machinesOf } from '../../collect/machines/nodes.ts';
+import { machinesOf } from '../../collect/shared/nodes.ts';
 import { weakestQuorum } from '../../collect/parties/custodians.ts';
-import type { People } from '../../collect/parties/people.ts';
-import type { Machine, Sources } from '../../collect/sources.ts';
+import type { People } from '../../collect/shared/party-facts.ts';
+import type { Machine, Sources } from '../../sources/sources.ts';
 import { noticeDelayDays } from './caveats.ts';
 
 /** The most IDs that a note lists. */

@@ -8,7 +8,7 @@ import { parseJurisdiction } from '../../../../custody/jurisdictions.ts';
 import { OWNER } from '../../../../custody/names.ts';
 import { capitalize, partyText } from '../../../../custody/party-names.ts';
 import { jurisdictionListText } from '../../../../custody/set-up-text.ts';
-import { THIS } from '../../collect/parties/declared.ts';
+import { THIS } from '../../collect/shared/declared.ts';
 import { thingText } from './proof-steps.ts';
 
 const groups = new Map([

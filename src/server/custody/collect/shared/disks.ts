@@ -1,0 +1,270 @@
+/**
+ * Finds every place and key that holds the content of a disk (a volume or snapshot), for the custody report:
+ * see docs/internals/decisions/custody-inventory.md#volumes.
+ *
+ * Disks that share stored blocks and a data key form a "pool". A copy under another key starts a new pool,
+ * and lists its sources in `earlier`. The disks in a disk's own pool and in its source pools are its
+ * "relatives". Access to any relative counts as access to the disk.
+ */
+
+import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
+import { heldKeyFact, holdsDataKey, VOLUME_KEY_LIFETIME } from '../../../../custody/data-keys.ts';
+import { CLEAR, type Fact, type FactWithoutBasis } from '../../../../custody/facts.ts';
+import {
+  API_PROCESS,
+  DATA_FOLDER,
+  DATABASE,
+  SEAL,
+  UNENCRYPTED,
+  VOLUME_HOST,
+  VOLUME_KEY,
+} from '../../../../custody/names.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
+import {
+  backedUpPoolTable,
+  type Disk,
+  listDisks,
+  type Provenance,
+  UNKNOWN_POOL,
+} from '../../../services/ec2/index.ts';
+import type { ObjectsUnder } from './found-subject.ts';
+import { type AccessPeriod, exposures } from './exposures.ts';
+import type { DiskSubject, Question } from './question.ts';
+import { type KeyHistory, kmsKeyHistory, type StoragePeriod } from './key-history.ts';
+import type { MaterialContext } from '../secrets/materials.ts';
+import type { KnownBackup } from '../../sources/sources.ts';
+import { type BackupGroup, backupExists } from '../copies/backups.ts';
+import { keyNameOf, resolveMaterial } from './objects.ts';
+
+/**
+ * Returns a pseudo-key that stands for unencrypted content, or for a data key in the volume host's memory, so
+ * that the custody rules for keys apply to both.
+ */
+function volumeKeyHistory(id: typeof UNENCRYPTED | typeof VOLUME_KEY, disk: Disk): KeyHistory {
+  const begin = { time: disk.earlier.length > 0 ? 0 : disk.created, entry: '' };
+  const storagePeriods = id === UNENCRYPTED ? [{ begin }] : [];
+  return {
+    nameInFacts: `access to ${id}`,
+    account: disk.account,
+    materials: [{ id, backend: 'volume', lineage: [], sourceHsms: [], storagePeriods }],
+  };
+}
+
+export const isVolumeKey = ({ materials }: KeyHistory): boolean => materials[0]?.backend === 'volume';
+
+/**
+ * Returns the material and the key that protect one pool. `history` is undefined if the key is hidden from
+ * the tenant.
+ */
+export async function protectionOf(rows: Rows, disk: Disk, { dataKey }: Provenance) {
+  const under: ObjectsUnder = await resolveMaterial(rows, {
+    material: dataKey ? dataKey.materialId || dataKey.keyArn : UNENCRYPTED,
+    key: dataKey && keyNameOf(dataKey.keyArn),
+    objects: 1,
+  });
+  return {
+    under,
+    history: under.key ? await kmsKeyHistory(rows, under.key) : volumeKeyHistory(UNENCRYPTED, disk),
+  };
+}
+
+/** All volumes and snapshots, read once for a page of a report. */
+export class Disks {
+  readonly #rows: Rows;
+  readonly #byPool: ReadonlyMap<string, readonly Disk[]>;
+  readonly #firstOfPool: ReadonlyMap<string, Disk>;
+  readonly #attached: readonly Disk[];
+  readonly #keyArns: ReadonlySet<string | undefined>;
+
+  private constructor(rows: Rows, all: readonly Disk[]) {
+    this.#rows = rows;
+    this.#byPool = Map.groupBy(all, ({ pool }) => pool);
+    this.#firstOfPool = new Map(all.flatMap((disk) => (disk.id === disk.pool ? [[disk.pool, disk]] : [])));
+    this.#attached = all.filter(({ attachment }) => attachment);
+    this.#keyArns = new Set(all.map(({ dataKey }) => dataKey?.keyArn));
+  }
+
+  static async open(rows: Rows): Promise<Disks> {
+    return new Disks(rows, await listDisks(rows));
+  }
+
+  inPool(pool: string): readonly Disk[] {
+    return this.#byPool.get(pool) ?? [];
+  }
+
+  /**
+   * Returns the earliest time at which the disk's content can have existed. That is the creation of its first
+   * source, or 0 if that source was deleted.
+   */
+  firstWritten(disk: Disk): number {
+    const [source] = disk.earlier;
+    const first = source === undefined ? disk : this.#firstOfPool.get(source.pool);
+    return first?.earlier.length === 0 ? first.created : 0;
+  }
+
+  /** Returns the disk, and all others that may have some of its content. */
+  relativesOf(disk: DiskSubject): readonly Disk[] {
+    const pools = new Set([disk, ...disk.earlier].map(({ pool }) => pool));
+    const others = [...pools].flatMap((pool) => this.inPool(pool)).filter(({ id }) => id !== disk.id);
+    return [disk, ...others].flatMap((each) => {
+      return disk.supposed === 'replaced' && each.account === disk.account ? [] : each;
+    });
+  }
+
+  /**
+   * Returns the question with `relatives` added, and with each key under which a relative or a backup has the
+   * content. `disk.supposed` is set by a simulation: the disk was `replaced` by a copy under a new key, or
+   * its old backups have `expired`.
+   */
+  async widen(question: Question, backups: readonly KnownBackup[]): Promise<Question> {
+    const { disk, subject } = question;
+    if ('key' in subject)
+      return {
+        ...question,
+        relatives: this.#attached.filter(({ dataKey }) => dataKey?.keyArn === subject.key),
+      };
+    if (disk === undefined) return question;
+    const relatives = this.relativesOf(disk);
+    const copies: Provenance[] = [...relatives];
+    const deletedSources: (number | undefined)[] = [];
+    for (const earlier of disk.supposed === 'replaced' ? [] : disk.earlier) {
+      // A copy that is in progress keeps the blocks of its source.
+      if (disk.isPending || this.#isOnServer(earlier.pool)) copies.push(earlier);
+      else if (disk.supposed !== 'expired' && (await this.remains(earlier.pool, backups))) {
+        copies.push(earlier);
+        deletedSources.push(
+          (await this.#rows.get(backedUpPoolTable, earlier.pool))?.value.until ?? undefined,
+        );
+      }
+    }
+    const distinct = new Map(
+      copies.map((each) => [`${each.dataKey?.keyArn} ${each.dataKey?.materialId}`, each]),
+    );
+    const found = await Array.fromAsync(distinct.values(), (each) => protectionOf(this.#rows, disk, each));
+    // If the first disk of a pool was deleted, the pool's data key is still no older than its KMS key.
+    const createdAt = ({ pool, dataKey }: Provenance) =>
+      this.#firstOfPool.get(pool)?.created ??
+      found.find(({ history }) => history?.nameInFacts === dataKey?.keyArn)?.history?.record?.created ??
+      0;
+    const dataKeysSince = copies
+      .filter(({ dataKey }) => dataKey !== undefined)
+      .reduce((first, each) => Math.min(first, createdAt(each)), Infinity);
+    // A new key does not change what the volume host sees of an attached volume.
+    const isAttached = disk.willBeAttached || disk.attachment !== undefined;
+    const isOpen = relatives.some(hasOpenKey) || (disk.supposed === 'replaced' && isAttached);
+    const keys = [
+      ...found.flatMap(({ history }) => history ?? []),
+      ...(isOpen ? [volumeKeyHistory(VOLUME_KEY, disk)] : []),
+      ...question.keys,
+    ];
+    const materials = [
+      ...(question.materials ?? []),
+      ...found.map(({ under }) => under.material),
+      ...(isOpen ? [VOLUME_KEY] : []),
+    ];
+    return {
+      ...question,
+      relatives,
+      deletedSources,
+      dataKeysSince,
+      keys: [...new Map(keys.map((key) => [key.nameInFacts, key])).values()],
+      materials: [...new Set(materials)],
+    };
+  }
+
+  /** Whether a question is about a volume or snapshot, or about the KMS key of such a disk. */
+  concern({ disk, subject }: Question): boolean {
+    return disk !== undefined || ('key' in subject && this.#keyArns.has(subject.key));
+  }
+
+  /** Whether the data folder or a backup may have blocks of the pool. */
+  async remains(pool: string, backups: readonly KnownBackup[]): Promise<boolean> {
+    if (this.#isOnServer(pool)) return true;
+    const { until = -1 } = (await this.#rows.get(backedUpPoolTable, pool))?.value ?? {};
+    return (
+      until === null ||
+      backups.some((backup) => backupExists(backup) && (backup.created <= until || backup.kind === 'unknown'))
+    );
+  }
+
+  #isOnServer(pool: string): boolean {
+    return pool === UNKNOWN_POOL || this.#byPool.has(pool);
+  }
+}
+
+/** Whether the volume host has the disk's data key in memory. */
+const hasOpenKey = ({ attachment, dataKey }: Disk): boolean =>
+  dataKey !== undefined && holdsDataKey(VOLUME_KEY_LIFETIME, attachment !== undefined);
+
+/**
+ * Returns the periods in which a volume host could get a data key of the subject's content. Past attachments
+ * and copies are not all on record, so a data key counts from its creation. A simulated replacement gets its
+ * data key `now`.
+ */
+export function dataKeyPeriods(
+  { disk, dataKeysSince = Infinity }: Question,
+  now: number,
+): readonly StoragePeriod[] {
+  const time = Math.min(dataKeysSince, disk?.supposed === 'replaced' ? now : Infinity);
+  return time === Infinity ? [] : [{ begin: { time, entry: '' } }];
+}
+
+/** Returns the relatives whose content this key or pseudo-key gives access to. */
+export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonly Disk[] =>
+  relatives.filter((disk) => {
+    if (!isVolumeKey(key)) return disk.dataKey?.keyArn === key.nameInFacts;
+    return key.materials[0]?.id === UNENCRYPTED ? disk.dataKey === undefined : hasOpenKey(disk);
+  });
+
+/**
+ * Returns facts (inputs of the custody rules) about the volume host's memory, now and in the past, and about
+ * content that is stored without encryption. `question` MUST be a result of `Disks.widen`.
+ */
+export function diskFacts(
+  { machine, accessPeriods, now }: MaterialContext & { readonly now: number },
+  question: Question,
+  backups: readonly BackupGroup[],
+): readonly Fact[] {
+  const { subject, keys, relatives = [] } = question;
+  const { host, user } = machine;
+  const exposed = exposures(
+    VOLUME_KEY,
+    dataKeyPeriods(question, now),
+    accessPeriods,
+    ({ server }) => server.memory,
+  );
+  const own = keys.filter(isVolumeKey);
+  const served = 'key' in subject && relatives.length > 0 ? keys : own;
+  if (served.length === 0) return exposed;
+  const materials = own.flatMap((key) => key.materials);
+  const clear = materials.find(({ id }) => id === UNENCRYPTED);
+  const copies = backups
+    .filter(({ place, secrets }) => place !== DATABASE && secrets.some(({ name }) => name === UNENCRYPTED))
+    .map(({ place, backups: [first] }) => ({ place, under: first?.where === 'bucket' ? SEAL : CLEAR }));
+  return [
+    ...withBasis(
+      enforced('the volume host, which serves an attached volume whatever the state of its KMS key', host),
+      { fact: 'proc', process: VOLUME_HOST, role: VOLUME_HOST, host, user, state: 'run' },
+      ...served.flatMap(({ nameInFacts: key }) =>
+        [VOLUME_HOST, API_PROCESS].map((process) => ({ fact: 'passes', process, key }) as const),
+      ),
+      ...materials.flatMap(({ id }): readonly FactWithoutBasis[] => [
+        heldKeyFact(VOLUME_HOST, id),
+        { fact: 'extractable', process: API_PROCESS, material: id, answer: 'no' },
+      ]),
+    ),
+    ...(clear ? [{ place: DATA_FOLDER, under: CLEAR }, ...copies] : []).flatMap((copy) =>
+      withBasis(recorded('store'), { fact: 'stored', secret: UNENCRYPTED, ...copy }),
+    ),
+    ...exposures(UNENCRYPTED, clear?.storagePeriods ?? [], accessPeriods, readersOfContent),
+    ...exposed,
+  ];
+}
+
+/**
+ * Returns who could have copied unencrypted content. That needs no seal, so every reader of a backup counts.
+ */
+const readersOfContent = ({ partiesWithAccess, people }: AccessPeriod): readonly string[] => [
+  ...partiesWithAccess,
+  ...people.each('reader').map(({ party }) => party),
+];

@@ -1,0 +1,37 @@
+/**
+ * Records the facts that the settings declare for the custody report, so that the report can also cover
+ * earlier times.
+ */
+
+import { hostname } from 'node:os';
+import { processUser } from '../../../../base/processes/process-user.ts';
+import { THIS } from '../../collect/shared/declared.ts';
+import { changedDeclaration, suppliedIssuersOf } from './declarations.ts';
+import { DECLARATIONS_CHANGED } from '../../../platform/audit/views/declarations.ts';
+import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
+import { joinChanges } from '../../../platform/database/table.ts';
+import { commitWithEvent, type EventParts, encodeServerEvent } from '../../../platform/service/server-event.ts';
+import type { Settings } from '../../../settings/settings.ts';
+
+/**
+ * Stores and logs the declared facts, the suppliers of the identity providers' keys, and the server's host
+ * and user, unless they are the same as last time.
+ *
+ * In a high-availability cluster, `sharedWhile` is the commit condition that the shared settings are still
+ * current. Nodes record their hosts elsewhere (server/custody/sources/records/node-hosts.ts).
+ */
+export async function recordDeclarations(
+  parts: EventParts & { readonly rows: Rows },
+  { facts, webIdentityKeys }: Pick<Settings, 'facts' | 'webIdentityKeys'>,
+  sharedWhile?: RowsChange,
+): Promise<void> {
+  const { rows, clock } = parts;
+  const machine = sharedWhile ? { host: THIS, user: '' } : { host: hostname(), user: processUser() };
+  const declaration = { facts, issuers: suppliedIssuersOf(webIdentityKeys), ...machine };
+  const event = encodeServerEvent(parts, DECLARATIONS_CHANGED, { facts: facts.length });
+  const change = await changedDeclaration(rows, clock.now(), declaration, event.id);
+  if (change === undefined) return;
+  await commitWithEvent(parts, event, () =>
+    rows.commit({ ...joinChanges(change, sharedWhile ?? {}), event }),
+  );
+}
