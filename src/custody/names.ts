@@ -178,3 +178,9 @@ export const FORMER_PROVIDER = 'former-provider';
 
 /** The `cause` of an `unproven` fact about the source of a migration. */
 export const MIGRATION_CAUSE = 'migration';
+
+/**
+ * In a declaration, this host name means the server's machine. In a high-availability cluster, it means every
+ * node's host.
+ */
+export const THIS = 'this';

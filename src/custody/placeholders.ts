@@ -5,9 +5,9 @@
 
 import { parseAccountId } from '../base/ids.ts';
 import { NETWORK, OPERATORS_ROOT } from './defaults.ts';
+import type { PartyKind } from './facts.ts';
 import { type Fact, factsOfKind } from './facts.ts';
 import { ANYBODY, HIDDEN_ACCOUNT, issuerOfParty } from './names.ts';
-import { UNNAMED } from '../server/custody/collect/shared/party-facts.ts';
 
 /**
  * The prefix for the assumed hosting provider of a machine that once had HSMs. The machine's name follows it.
@@ -50,3 +50,17 @@ export const undeclaredIssuers = (facts: readonly Fact[], among?: readonly strin
   factsOfKind(facts, 'party').flatMap(({ party, kind }) =>
     kind === 'other-account' && (among?.includes(party) ?? true) ? (issuerOfParty(party) ?? []) : [],
   );
+
+/** The roles that every server has. Their placeholders belong to the operator. */
+export const SERVER_ROLES: readonly PartyKind[] = [
+  'staff',
+  'service-account',
+  'root',
+  'seal-holder',
+  'build',
+];
+
+/**
+ * The prefix of a placeholder in a tenant's report. It stands for the parties that the tenant may not see.
+ */
+export const UNNAMED = 'an unnamed ';

@@ -27,8 +27,8 @@ import {
   issuerParty,
   SEAL,
   SEAL_FILE,
+  THIS,
 } from '../../custody/names.ts';
-import { THIS } from '../../server/custody/collect/shared/declared.ts';
 import type {
   DeclarationsFile,
   DeclaredBy,

@@ -9,7 +9,7 @@ import { messageOf } from '../../base/errors.ts';
 import { assertDefined, FIRST_ACCOUNT } from '../../base/ids.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { processUser } from '../../base/processes/process-user.ts';
-import { THIS } from '../../server/custody/collect/shared/declared.ts';
+import { THIS } from '../../custody/names.ts';
 import { hostNameOf } from '../../server/platform/api/bucket-host.ts';
 import { loadSettings, type Settings } from '../../server/settings/settings.ts';
 import { coveredActions, type Rules } from '../../verify/approvals/rules.ts';

@@ -8,7 +8,7 @@ import { parseStep } from '../../base/text/next-step.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { SLOT_HOLDERS } from '../../custody/names.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../custody/seal-steps.ts';
-import { COMPANY } from '../../server/custody/sources/machines/company.ts';
+import { COMPANY } from '../../server/platform/auth/accounts.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { REQUEST_DAYS } from '../../verify/approvals/actions.ts';
 import { findDataBeside } from '../installation/data-disk.ts';

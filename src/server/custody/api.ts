@@ -9,7 +9,7 @@ import { randomUUID } from '../../base/crypto/random.ts';
 import { ServiceError, validationError } from '../../base/errors.ts';
 import { TooManyWays } from '../../custody/evaluate/fixpoint.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
-import { EmptyBucketError, SubjectError } from './collect/shared/found-subject.ts';
+import { EmptyBucketError, SubjectError } from './collect/subjects.ts';
 import { compareEncryption, toApiRating } from './evaluate/ask/compare.ts';
 import type { ReporterParts } from './evaluate/parts.ts';
 import { withSetUp } from './evaluate/simulate/api-set-up.ts';

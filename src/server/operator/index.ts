@@ -3,8 +3,7 @@
  * accounts, multi-party approval and custody reports.
  */
 
-import { nodeHostTable } from '../custody/sources/records/node-hosts.ts';
-import { declarationTable } from '../custody/sources/records/declarations.ts';
+import { declarationTable, nodeHostTable } from '../custody/sources/server.ts';
 import { accessKeyTable } from '../platform/auth/access-keys.ts';
 import { accountTable } from '../platform/auth/accounts.ts';
 import { consoleKeyTable } from '../platform/auth/console-sessions.ts';

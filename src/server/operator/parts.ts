@@ -6,7 +6,7 @@ import type { DiskSpace } from '../../base/files/disk-gauge.ts';
 import type { FreeSpace } from '../../base/files/disk-space.ts';
 import type { Engine } from '../../keys/engine/protocol/messages.ts';
 import type { CallSeal } from '../../keys/seal/state.ts';
-import type { Declared } from '../custody/sources/records/declarations.ts';
+import type { Declared } from '../custody/sources/server.ts';
 import type { BackupStatus } from '../durability/backup/status.ts';
 import type { ServerTree } from '../log-tree/tree/tree.ts';
 import type { Ledger } from '../platform/api/ledger.ts';

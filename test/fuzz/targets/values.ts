@@ -18,10 +18,10 @@ import {
 } from '../../../src/base/ids.ts';
 import { parseJurisdiction } from '../../../src/custody/jurisdictions.ts';
 import { parseLevel } from '../../../src/custody/levels.ts';
+import { parsePerson } from '../../../src/custody/person-name.ts';
 import { parsePrivateKey } from '../../../src/keys/algorithms/pkcs8.ts';
 import { NAME_SIZE, parseHeader } from '../../../src/keys/engine/protocol/ciphertext.ts';
 import { parsePolicy } from '../../../src/policy/document.ts';
-import { parsePerson } from '../../../src/custody/person-name.ts';
 import { parseResourceArn } from '../../../src/server/platform/service/resource.ts';
 import { requireIdentityPolicy } from '../../../src/server/services/iam/identity-policy.ts';
 import { parseDocument } from '../../../src/server/services/kms/attestation/document.ts';

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { type AccountRegion, assertDefined, parseRegion } from '../../../src/base/ids.ts';
-import { type ClusterParts, Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
 import { hsmCosts } from '../../../src/server/custody/evaluate/model/cost.ts';
+import { type ClusterParts, Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
 import type { TableName } from '../../../src/server/platform/database/contract.ts';
 import type { RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
 import { type BackupContent, backupRowId, newBackup } from '../../../src/server/services/cloudhsm/backup.ts';

@@ -1,15 +1,15 @@
 /** Collectors on real rows, with a machine, backups and HSMs that a test chooses. */
 
 import { keyArn, newKeyId, type Region } from '../../../src/base/ids.ts';
+import type { ReporterParts } from '../../../src/server/custody/evaluate/parts.ts';
+import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
 import {
   type HsmCluster,
   type HsmFacts,
   noHsms,
 } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
-import type { KnownBackup, Machine, Sources } from '../../../src/server/custody/sources/sources.ts';
-import type { ReporterParts } from '../../../src/server/custody/evaluate/parts.ts';
 import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
-import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
+import type { KnownBackup, Machine, Sources } from '../../../src/server/custody/sources/sources.ts';
 import { joinChanges, untypedTable } from '../../../src/server/platform/database/table.ts';
 import { keyRowId } from '../../../src/server/services/kms/key.ts';
 import { recordGeneratedInHsm } from '../../../src/server/services/kms/lineage.ts';

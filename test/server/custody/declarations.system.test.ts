@@ -11,7 +11,10 @@ import type {
   Declared,
   DeclaredSince,
 } from '../../../src/server/custody/sources/records/declarations.ts';
-import { changedDeclaration, declarationsIn } from '../../../src/server/custody/sources/records/declarations.ts';
+import {
+  changedDeclaration,
+  declarationsIn,
+} from '../../../src/server/custody/sources/records/declarations.ts';
 import { alone, both } from '../../custody/verdicts.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startKms, type TestKms } from '../../support/kms.ts';

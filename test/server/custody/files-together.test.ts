@@ -4,9 +4,10 @@ import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
-import type { KnownBackup } from '../../../src/server/custody/sources/sources.ts';
 import { findingsOf } from '../../../src/server/custody/present/report/findings.ts';
 import { findFilesTogether } from '../../../src/server/custody/sources/machines/colocated-files.ts';
+import type { KnownBackup } from '../../../src/server/custody/sources/sources.ts';
+import { usedSecrets } from '../../../src/server/operator/custody/setting-files.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
@@ -47,7 +48,12 @@ async function repositoryAt(path: string): Promise<KnownBackup> {
 function serverWith(flags: Record<string, string>, backup: KnownBackup, given: Given = {}) {
   const settings = loadSettings({ flags: { data, ...flags }, env: {}, cwd: folder.path });
   const filesTogether = async () =>
-    findFilesTogether(settings, await describedSeal(settings.seal)({ call: 'describe' }), [backup]);
+    findFilesTogether(
+      settings,
+      await describedSeal(settings.seal)({ call: 'describe' }),
+      [backup],
+      usedSecrets(settings),
+    );
   return reporterOf(kms, {
     ...given,
     backups: [backup],
@@ -102,7 +108,9 @@ test('a recovery folder still has the copies of secrets after its root access ke
   };
   const settings = loadSettings({ flags, env: {}, cwd: folder.path });
   const seal = await describedSeal(settings.seal)({ call: 'describe' });
-  const beside = (await findFilesTogether(settings, seal, [backup])).flatMap(({ has }) => has);
+  const beside = (await findFilesTogether(settings, seal, [backup], usedSecrets(settings))).flatMap(
+    ({ has }) => has,
+  );
   assert.ok(
     beside.some((name) => name.startsWith('settings-file:')),
     beside.join(),

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { Level, OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
-import { Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
-import { HARDWARE_ASSUMPTION } from '../../../src/server/custody/collect/hsms/device.ts';
+import { HARDWARE_ASSUMPTION } from '../../../src/server/custody/collect/shared/vocabulary.ts';
 import { compareEncryption } from '../../../src/server/custody/evaluate/ask/compare.ts';
-import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
 import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
+import { Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
+import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
 import { tableRows } from '../../support/documents.ts';
 import { ACCOUNT, REGION, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';

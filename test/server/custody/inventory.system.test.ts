@@ -7,7 +7,11 @@ import { test } from 'node:test';
 import { ApiClient } from '../../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../../src/cli/client/api-profile.ts';
 import { tokenKinds } from '../../../src/keys/engine/protocol/binding.ts';
-import { backupFiles, dataFolderFiles, derivedKeys } from '../../../src/server/custody/sources/records/inventory.ts';
+import {
+  backupFiles,
+  dataFolderFiles,
+  derivedKeys,
+} from '../../../src/server/custody/sources/records/inventory.ts';
 import { allTables } from '../../../src/server/operator/subsystems.ts';
 import { HsmUser } from '../../support/cloudhsm.ts';
 import { allowOnDemandBackups } from '../../support/server.ts';

@@ -1,7 +1,10 @@
 /** What a server remembers about its key hosts: from when they earn credit, and whose key is stolen. */
 import assert from 'node:assert/strict';
 import { after, beforeEach, test } from 'node:test';
-import { changedDeclaration, declarationTable } from '../../../src/server/custody/sources/records/declarations.ts';
+import {
+  changedDeclaration,
+  declarationTable,
+} from '../../../src/server/custody/sources/records/declarations.ts';
 import {
   readKeyHosts,
   recordKeyHosts,

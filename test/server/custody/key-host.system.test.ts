@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
-import type { HsmCluster } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
-import type { Machine } from '../../../src/server/custody/sources/sources.ts';
 import { compareEncryption } from '../../../src/server/custody/evaluate/ask/compare.ts';
+import type { HsmCluster } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
 import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
 import type { KeyHosts } from '../../../src/server/custody/sources/records/key-hosts.ts';
+import type { Machine } from '../../../src/server/custody/sources/sources.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { importing } from '../services/kms/importing.ts';

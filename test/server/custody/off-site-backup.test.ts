@@ -6,9 +6,13 @@ import { DAY_MS } from '../../../src/base/clock.ts';
 import { DeclarationsFile } from '../../../src/cli/installation/declarations-file.ts';
 import { type Answers, declareAnswers } from '../../../src/cli/setup/declared-answers.ts';
 import { DeclaredNames } from '../../../src/cli/setup/declared-names.ts';
-import { backupExists } from '../../../src/server/custody/collect/copies/backups.ts';
-import { changedDeclaration, type Declared } from '../../../src/server/custody/sources/records/declarations.ts';
+import { knownBackups } from '../../../src/server/custody/sources/machines/machine.ts';
+import {
+  changedDeclaration,
+  type Declared,
+} from '../../../src/server/custody/sources/records/declarations.ts';
 import { findOffSiteBackup } from '../../../src/server/custody/sources/records/off-site-backup.ts';
+import { backupExists } from '../../../src/server/custody/sources/sources.ts';
 import {
   type BackupRecord,
   updateBackup,
@@ -18,7 +22,6 @@ import {
 import { oldestTimeIn } from '../../../src/server/durability/backup/repository/off-site-runs.ts';
 import { putFile, startName } from '../../../src/server/durability/backup/repository/repository.ts';
 import { verifyRepository } from '../../../src/server/durability/backup/verify.ts';
-import { knownBackups } from '../../../src/server/custody/sources/machines/machine.ts';
 import { declaredFacts } from '../../../src/server/settings/facts.ts';
 import { both } from '../../custody/verdicts.ts';
 import { startKms } from '../../support/kms.ts';

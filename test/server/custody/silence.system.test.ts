@@ -9,12 +9,12 @@ import { type Answers, jurisdictionsIn } from '../../../src/cli/setup/declared-a
 import { governmentUnder } from '../../../src/custody/actors.ts';
 import { compareLevels, type Level } from '../../../src/custody/levels.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
-import type { ClaimedMachine } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
-import { claimedMachines } from '../../../src/server/custody/collect/hsms/tenant-machines.ts';
+import { findWithHistory } from '../../../src/server/custody/collect/subjects/subjects.ts';
 import { collectEvidence } from '../../../src/server/custody/evaluate/evidence/evidence.ts';
 import { LevelRater } from '../../../src/server/custody/evaluate/rate/level-rater.ts';
 import { jointActor, jointGroups } from '../../../src/server/custody/evaluate/rate/main-parties.ts';
-import { findWithHistory } from '../../../src/server/custody/collect/subjects/subjects.ts';
+import { claimedMachines } from '../../../src/server/custody/sources/hsms/claimed-machines.ts';
+import type { ClaimedMachine } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
 import { copiesTopic } from '../../../src/server/platform/audit/views/deliveries.ts';
 import type { ClusterRecord } from '../../../src/server/services/cloudhsm/index.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseAccountId } from '../../../src/base/ids.ts';
-import { type ClusterParts, Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
 import type { ReporterParts } from '../../../src/server/custody/evaluate/parts.ts';
 import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
-import { tenantSources } from '../../../src/server/custody/sources/tenant/sources.ts';
+import { type ClusterParts, Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
+import { tenantSources } from '../../../src/server/custody/thread/tenant-sources.ts';
 import { readSharedMachines } from '../../../src/server/operator/custody/start.ts';
 import { REGION, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';

@@ -8,11 +8,7 @@
 
 import { parseKeyId } from '../../../base/ids.ts';
 import { didYouMean } from '../../../base/text/did-you-mean.ts';
-import {
-  abbreviatedKeyId,
-  isStoredAt,
-  normalizeSubject,
-} from '../../../custody/subject-name.ts';
+import { abbreviatedKeyId, isStoredAt, normalizeSubject } from '../../../custody/subject-name.ts';
 import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
 import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
 import { callOperatorIfRunning } from '../../client/operator-client.ts';

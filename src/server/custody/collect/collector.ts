@@ -14,29 +14,35 @@ import { distinctFacts, type Fact, type Facts, withNewParties } from '../../../c
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Disk } from '../../services/ec2/index.ts';
-import type { DeclaredSince } from '../sources/records/declarations.ts';
+import type {
+  Credentials,
+  DeclaredSince,
+  KnownBackup,
+  Machine,
+  Sources,
+  UnreachableClusters,
+} from '../sources/index.ts';
 import type { AccessPath, RemovedPermits } from './callers/access-path.ts';
 import type { Callers } from './callers/callers.ts';
 import { EVERY_CREDENTIAL } from './callers/key-use.ts';
 import type { Reach } from './callers/reach.ts';
 import { type Common, readCommon } from './common.ts';
-import type { BackupGroup } from './copies/backups.ts';
+import { findContext, keyUseFacts, ownAccount, type SubjectContext } from './context.ts';
 import { contentProviderNotes } from './copies/content-providers.ts';
-import { type HsmExports, withUntracedImports } from './shared/copies.ts';
-import type { Disks } from './shared/disks.ts';
+import { withUntracedImports } from './copies/material-copies.ts';
 import { hasMigratedFromAws } from './copies/migrated.ts';
-import type { Related } from './shared/related.ts';
 import { withDependentFacts } from './dependent.ts';
 import { gatherFacts } from './gather.ts';
-import type { ClusterWithMaterial } from './hsms/hsm.ts';
-import type { UnreachableClusters } from '../sources/hsms/hsm-facts.ts';
 import { type CustodianContext, withCustodians } from './parties/custodians.ts';
-import type { AccessPeriod } from './shared/exposures.ts';
 import { applyDeployment } from './parties/ownership.ts';
-import type { Question } from './shared/question.ts';
 import type { TheftParts } from './secrets/stolen.ts';
-import type { Credentials, KnownBackup, Machine, Sources } from '../sources/sources.ts';
-import { findContext, keyUseFacts, ownAccount, type SubjectContext } from './context.ts';
+import type { HsmExports } from './shared/copies.ts';
+import type { Disks } from './shared/disks.ts';
+import type { AccessPeriod } from './shared/exposures.ts';
+import type { ClusterWithMaterial } from './shared/holdings.ts';
+import type { Question } from './shared/question.ts';
+import type { Related } from './shared/related.ts';
+import type { BackupGroup } from './shared/stored-secrets.ts';
 
 /** The facts about one subject, with the details that notes and advice need. */
 export interface Collected {

@@ -6,29 +6,35 @@
 
 import { DEV_FOLDER } from '../../../custody/doubts.ts';
 import type { Fact } from '../../../custody/facts.ts';
+import { People } from '../../../custody/people.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
 import { s3RootTable } from '../../services/s3/index.ts';
-import { type DeclaredSince, missingDeclarations } from '../sources/records/declarations.ts';
+import type {
+  Credentials,
+  FilesTogether,
+  KnownBackup,
+  Machine,
+  Sources,
+  UnreachableClusters,
+} from '../sources/index.ts';
+import { type DeclaredSince, declaredFacts, missingDeclarations } from '../sources/index.ts';
 import { Callers } from './callers/callers.ts';
 import { Reach } from './callers/reach.ts';
 import { XksProxies } from './callers/xks-proxies.ts';
 import { type ContentProvider, listContentProviders } from './copies/content-providers.ts';
 import { hasNotices } from './copies/disclosures.ts';
-import { Disks } from './shared/disks.ts';
-import type { UnreachableClusters } from '../sources/hsms/hsm-facts.ts';
 import { keyHostWarnings } from './machines/key-hosts.ts';
-import { databaseHistory, withDistinctNodes } from './shared/nodes.ts';
-import { checkDeclarations, declaredFacts } from './shared/declared.ts';
-import { type AccessPeriod, accessPeriodsOf } from './shared/exposures.ts';
 import { collectKnownNames } from './parties/known-names.ts';
-import { People } from './shared/party-facts.ts';
 import { activeCredentials } from './secrets/credentials.ts';
 import { countWarnings } from './secrets/data-keys.ts';
 import { Stolen, theftWarnings } from './secrets/stolen.ts';
-import type { Credentials, FilesTogether, KnownBackup, Machine, Sources } from '../sources/sources.ts';
+import { checkDeclarations } from './shared/declared.ts';
+import { Disks } from './shared/disks.ts';
+import { type AccessPeriod, accessPeriodsOf } from './shared/exposures.ts';
+import { databaseHistory, withDistinctNodes } from './shared/nodes.ts';
 
 export interface Common {
   /** Describes who has access through the API. */

@@ -7,11 +7,17 @@ import type { AccountId } from '../../../base/ids.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import { ANY_ACCOUNT, XKS_PROVIDER } from '../../../custody/names.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
+import type { Sources } from '../sources/index.ts';
 import type { RemovedPermits } from './callers/access-path.ts';
 import type { Callers } from './callers/callers.ts';
 import { isUsable, useFacts } from './callers/key-use.ts';
 import type { Common } from './common.ts';
-import { type BackupGroup, groupBackups } from './copies/backups.ts';
+import { groupBackups } from './copies/backups.ts';
+import { withDeclaredHolders } from './hsms/hsm-quorum.ts';
+import type { MachineContext } from './machine-kinds.ts';
+import type { AccountCredentials } from './secrets/credentials.ts';
+import { keyOutputsOf } from './secrets/data-keys.ts';
+import { findSecrets } from './secrets/secrets.ts';
 import {
   arrivedIn,
   exportsOfMaterial,
@@ -20,16 +26,11 @@ import {
   hsmExportsOf,
   namesInHsms,
 } from './shared/copies.ts';
-import { findRelated } from './shared/related.ts';
-import { type ClusterWithMaterial, mayHaveUnknownExports } from './hsms/hsm.ts';
-import { withDeclaredHolders } from './hsms/hsm-quorum.ts';
-import type { MachineContext } from './machine-kinds.ts';
-import type { Question } from './shared/question.ts';
-import type { AccountCredentials } from './secrets/credentials.ts';
-import { keyOutputsOf } from './secrets/data-keys.ts';
+import { type ClusterWithMaterial, mayHaveUnknownExports } from './shared/holdings.ts';
 import { isPresent, type KeyHistory } from './shared/key-history.ts';
-import { findSecrets, type StoredSecret } from './secrets/secrets.ts';
-import type { Sources } from '../sources/sources.ts';
+import type { Question } from './shared/question.ts';
+import { findRelated } from './shared/related.ts';
+import type { BackupGroup, StoredSecret } from './shared/stored-secrets.ts';
 
 type KeyAccess = Awaited<ReturnType<Callers['accessTo']>>;
 

@@ -5,18 +5,18 @@
  */
 
 import type { Fact } from '../../../custody/facts.ts';
+import type { SubjectContext } from './context.ts';
 import { filesTogetherFacts } from './copies/colocated-files.ts';
-import { withUntracedImports } from './shared/copies.ts';
 import { disclosureFacts } from './copies/disclosures.ts';
-import { objectKeyFacts } from './shared/earlier-keys.ts';
+import { withUntracedImports } from './copies/material-copies.ts';
 import { withMigrationSources } from './copies/migrated.ts';
-import { dependentFactsOfMachines } from './machine-kinds.ts';
+import { objectKeyFacts } from './copies/object-keys.ts';
+import { dependentFactsOfMachines, stolenPresharedKeys } from './machine-kinds.ts';
 import { stolenPlaceFacts } from './machines/stolen-machine.ts';
 import { formerFacts } from './parties/former-parties.ts';
 import { sessionKeyFacts } from './secrets/secrets.ts';
 import { settingFileFacts } from './secrets/setting-files.ts';
 import { theftFacts } from './secrets/theft.ts';
-import type { SubjectContext } from './context.ts';
 
 /**
  * Returns `facts` with the dependent facts added. The facts about a stolen server come after those about
@@ -36,6 +36,7 @@ export async function withDependentFacts(
   const stolenFacts = stolenPlaceFacts([...facts, ...inFiles]);
   const together = filesTogetherFacts(context, [...facts, ...inFiles]);
   const accounts = [...owners, ...outsiders];
+  const presharedKeys = stolen ? stolenPresharedKeys(machine, stolen.before) : [];
   const objectKeys = objectKeyFacts(question, context, [...facts, ...stolenFacts, ...together]);
   const all = [
     ...(await withUntracedImports(sources, keys, facts)),
@@ -45,7 +46,7 @@ export async function withDependentFacts(
     ...sessionKeyFacts(machine, facts),
     ...objectKeys,
     ...formerFacts(context.accessPeriods, [...facts, ...objectKeys], callers.undeclaredSuppliers),
-    ...(stolen ? await theftFacts(stolen, { rows, machine, disks, related, secrets, accounts }) : []),
+    ...(stolen ? await theftFacts(stolen, { rows, presharedKeys, disks, related, secrets, accounts }) : []),
     ...(context.hasNotices ? await disclosureFacts(rows, related) : []),
     ...callers.questionFacts(question, facts),
   ];

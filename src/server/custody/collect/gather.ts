@@ -7,20 +7,20 @@
 import { recorded, withBasis } from '../../../custody/basis.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import { EVERY_CREDENTIAL } from './callers/key-use.ts';
+import { keyUseFacts, type SubjectContext } from './context.ts';
 import { backupFacts, restoringFacts } from './copies/backups.ts';
 import { contentProviderFacts } from './copies/content-providers.ts';
-import { copyFacts } from './shared/copies.ts';
-import { diskFacts } from './shared/disks.ts';
+import { diskFacts } from './copies/disk-facts.ts';
+import { copyFacts } from './copies/material-copies.ts';
 import { clusterFacts, factsOfMachines } from './machine-kinds.ts';
 import { machineFacts } from './machines/machine.ts';
-import { machinesOf } from './shared/nodes.ts';
-import { peopleFacts } from './shared/party-facts.ts';
 import { bucketKeyFacts } from './secrets/bucket-keys.ts';
 import { credentialFacts, otherAccountFacts } from './secrets/credentials.ts';
 import { dataKeyFacts } from './secrets/data-keys.ts';
 import { materialFacts } from './secrets/materials.ts';
 import { secretFacts } from './secrets/secrets.ts';
-import { keyUseFacts, type SubjectContext } from './context.ts';
+import { machinesOf } from './shared/nodes.ts';
+import { peopleFacts } from './shared/party-facts.ts';
 
 /**
  * Returns the facts. The order matters where two facts describe the same person, company or process, because

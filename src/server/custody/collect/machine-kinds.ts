@@ -10,25 +10,19 @@
  */
 
 import type { Fact } from '../../../custody/facts.ts';
-import {
-  type Names,
-  sealAtName,
-  sealPlaceAt,
-  volumeHostName,
-  volumesName,
-} from '../../../custody/names.ts';
 import { type KindName, kindNames } from '../../platform/machines/names.ts';
-import type { RegisteredMachine } from '../../platform/machines/register.ts';
 import type { FileSecret } from '../../settings/path-facts.ts';
+import type { Machine } from '../sources/index.ts';
+import { hostsOf, machineTraits, registerOf } from '../sources/index.ts';
 import type { Callers } from './callers/callers.ts';
-import { type Disks, dataKeyPeriods, isVolumeKey } from './shared/disks.ts';
-import type { Related } from './shared/related.ts';
-import { type ClusterWithMaterial, claimsOf, hsmFacts } from './hsms/hsm.ts';
-import type { MaterialContext } from './secrets/materials.ts';
-import type { Machine } from '../sources/sources.ts';
-import { keyHostAccessFacts, keyHostMachineFacts, presentKeyHosts } from './machines/key-hosts.ts';
-import { hostsOf, registerOf } from '../sources/machines/register.ts';
+import { hsmFacts } from './hsms/hsm.ts';
+import { keyHostAccessFacts, keyHostMachineFacts } from './machines/key-hosts.ts';
 import { volumeMachineFacts } from './machines/volume-machines.ts';
+import type { MaterialContext } from './secrets/materials.ts';
+import { type Disks, dataKeyPeriods, isVolumeKey } from './shared/disks.ts';
+import { type ClusterWithMaterial, claimsOf } from './shared/holdings.ts';
+import { presentKeyHosts } from './shared/key-hosts.ts';
+import type { Related } from './shared/related.ts';
 
 /** The data about the server and the evaluated key or bucket that the facts about machines depend on. */
 export interface MachineContext extends MaterialContext {
@@ -59,8 +53,6 @@ interface PresharedKey {
 }
 
 interface MachineCustody {
-  /** Returns the names by which declarations can refer to the things on a host. */
-  names(host: string): Omit<Names, 'hosts'>;
   /**
    * Returns the facts about who can read what on these machines. `hosts` has the names of all machines of
    * this kind, if the kind is shown to every tenant.
@@ -70,44 +62,22 @@ interface MachineCustody {
   dependentFacts(context: MachineContext, facts: readonly Fact[]): readonly Fact[];
   /** The key of the machine's link with the server, or the reason why that key gives no access to data. */
   readonly presharedKey: PresharedKey | { readonly harmless: string };
-  /**
-   * Whether the machine has the root key. If so, its former root users and providers count like the server's.
-   */
-  readonly hasRootKey: boolean;
-  /**
-   * Whose reports may name the machine. A machine that is shown only to its users is not in `Machine`, which
-   * every tenant gets. Such a machine is found through the database rows that the asking tenant may read.
-   */
-  readonly shownTo: 'every tenant' | 'its users';
 }
 
-const NO_NAMES = { users: [], processes: [], places: [], secrets: [] } as const;
 const none = (): readonly Fact[] => [];
-
-/** Returns the name of the operating system user of an HSM host. It is printed after the words "the user". */
-export const hsmHostUser = (host: string): string => `of the HSM host ${host}`;
 
 const hsmMachine = (kind: 'hsm-host' | 'tenant-hsm-host') =>
   ({
-    names: (host) => ({
-      ...NO_NAMES,
-      users: [hsmHostUser(host)],
-      places: [sealPlaceAt(host)],
-      secrets: [sealAtName(host)],
-    }),
     facts: (context) => clusterFacts(context, kind),
     dependentFacts: none,
     presharedKey: {
       harmless:
         'It lets its holder reach the HSMs, as every thief is assumed to. Logins and backups need other secrets.',
     },
-    hasRootKey: false,
-    shownTo: 'its users',
   }) satisfies MachineCustody;
 
-export const machineCustody = {
+const kinds: Readonly<Record<KindName, MachineCustody>> = {
   'key-host': {
-    names: () => NO_NAMES,
     facts: ({ people, machine }) => keyHostMachineFacts(people, machine),
     dependentFacts(context, facts) {
       const { keys, interchangeable } = context.related;
@@ -125,13 +95,10 @@ export const machineCustody = {
           : 'Run lockholm machine code there, and the command that it prints on the server.',
       ],
     },
-    hasRootKey: true,
-    shownTo: 'every tenant',
   },
   'hsm-host': hsmMachine('hsm-host'),
   'tenant-hsm-host': hsmMachine('tenant-hsm-host'),
   'volume-host': {
-    names: (host) => ({ ...NO_NAMES, processes: [volumeHostName(host)], places: [volumesName(host)] }),
     facts(context, hosts) {
       const { question } = context.related;
       const { keys } = question;
@@ -155,19 +122,15 @@ export const machineCustody = {
         'For each node, run lockholm machine code there. On that node, run the command that it prints.',
       ],
     },
-    hasRootKey: false,
-    shownTo: 'every tenant',
   },
-} as const satisfies Readonly<Record<KindName, MachineCustody>>;
-
-const kinds: Readonly<Record<KindName, MachineCustody>> = machineCustody;
+};
 
 /** Returns the facts about the machines of every kind, split by whether the machine has the root key. */
 export function factsOfMachines(context: MachineContext) {
   const register = registerOf(context.machine);
   const part = (hasRootKey: boolean): readonly Fact[] =>
     kindNames
-      .filter((kind) => kinds[kind].hasRootKey === hasRootKey)
+      .filter((kind) => machineTraits[kind].hasRootKey === hasRootKey)
       .flatMap((kind) => kinds[kind].facts(context, hostsOf(register, kind)));
   return { withRootKey: part(true), others: part(false) };
 }
@@ -192,25 +155,6 @@ export const stolenPresharedKeys = (server: Machine, before: number) =>
       .stolenAt(server, before)
       .map((host) => ({ host, secret, why, steps: key.steps(host, server) }));
   });
-
-/** Returns the names by which declarations can refer to these machines, and to the things on them. */
-export function namesOfMachines(machines: readonly Pick<RegisteredMachine, 'kind' | 'names'>[]): Names {
-  const all = kindNames.flatMap((kind) =>
-    hostsOf(machines, kind).map((host): Names => ({ hosts: [host], ...kinds[kind].names(host) })),
-  );
-  const distinct = (member: keyof Names) => [...new Set(all.flatMap((names) => names[member]))];
-  return {
-    hosts: distinct('hosts'),
-    users: distinct('users'),
-    processes: distinct('processes'),
-    places: distinct('places'),
-    secrets: distinct('secrets'),
-  };
-}
-
-/** Returns the names of the machines, other than servers, that have had a root key. */
-export const hostsWithRootKey = (machine: Machine): readonly string[] =>
-  kindNames.filter((kind) => kinds[kind].hasRootKey).flatMap((kind) => hostsOf(registerOf(machine), kind));
 
 type HsmLocation = 'server' | 'hsm-host' | 'tenant-hsm-host';
 

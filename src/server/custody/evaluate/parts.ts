@@ -5,9 +5,8 @@
 
 import type { WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import type { Journal } from '../../platform/audit/contract.ts';
-import type { Collected } from '../collect/collector.ts';
-import type { FoundSubject } from '../collect/shared/found-subject.ts';
-import type { Sources } from '../sources/sources.ts';
+import type { Collected, Sources } from '../collect/index.ts';
+import type { FoundSubject } from '../collect/subjects.ts';
 import type { ReportTree } from './report/checkpoint.ts';
 
 export interface ReporterParts extends Sources {

@@ -23,15 +23,20 @@ import { TooManyWays } from '../../../custody/evaluate/fixpoint.ts';
 import type { Question } from '../../../custody/evaluate-facts.ts';
 import { explain } from '../../../custody/explain.ts';
 import { isSafe, isYes, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
-import type { RemovedPermits } from '../collect/callers/access-path.ts';
-import type { Reach } from '../collect/callers/reach.ts';
-import { type Collected, Collector } from '../collect/collector.ts';
-import { countObjects } from '../collect/shared/objects.ts';
-import { UnknownContentError } from '../collect/shared/tallied-rows.ts';
-import { type FoundSubject, SubjectError } from '../collect/shared/found-subject.ts';
+import type { Reach, RemovedPermits } from '../collect/access.ts';
+import { type Permitted, whoCan } from '../collect/access.ts';
+import { type Collected, Collector } from '../collect/index.ts';
+import {
+  countObjects,
+  type FoundSubject,
+  findWithHistory,
+  pageOfSubjects,
+  SubjectError,
+  transferredKeySubjects,
+  UnknownContentError,
+} from '../collect/subjects.ts';
 import { adviseOrAsk } from '../evaluate/advise/open-questions.ts';
 import { findCaller } from '../evaluate/ask/find-caller.ts';
-import { type Permitted, whoCan } from '../evaluate/ask/who-can.ts';
 import { collectEvidence } from '../evaluate/evidence/evidence.ts';
 import type { Omitted, ReportPage, SubjectReport } from '../evaluate/model/report.ts';
 import type { ReporterParts } from '../evaluate/parts.ts';
@@ -49,14 +54,11 @@ import { type Answer, inUseNotes } from '../present/answer/answer.ts';
 import { diagramsOf } from '../present/answer/diagram.ts';
 import { caveatsOf, keyHostCaveats, stolenServerCaveats } from '../present/notes/caveats.ts';
 import { custodianNotes } from '../present/notes/custodian-notes.ts';
+import { diskNotes } from '../present/notes/disk-notes.ts';
 import { unsavedSecretsNotes } from '../present/notes/notes.ts';
 import { withQuorumReason } from '../present/notes/quorum-notes.ts';
 import { shortName } from '../present/report/text.ts';
 import { pathSteps } from '../present/words/proof-steps.ts';
-import { diskNotes } from '../collect/subjects/disk-subjects.ts';
-import { transferredKeySubjects } from '../collect/subjects/hsm-subjects.ts';
-import { pageOfSubjects } from '../collect/subjects/pages.ts';
-import { findWithHistory } from '../collect/subjects/subjects.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { inCallOrder, mapInBatches } from './batches.ts';
 

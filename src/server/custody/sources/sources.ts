@@ -18,9 +18,9 @@ import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { RegisteredMachine } from '../../platform/machines/register.ts';
 import type { SignInSettings } from '../../platform/service/platform.ts';
 import type { FileSecret } from '../../settings/path-facts.ts';
+import type { HsmFacts } from './hsms/hsm-facts.ts';
 import type { Declared, DeclaredSince, SuppliedIssuer } from './records/declarations.ts';
 import type { KeyHosts } from './records/key-hosts.ts';
-import type { HsmFacts } from './hsms/hsm-facts.ts';
 
 /** The machine that the server runs on, and the other machines that it works with. */
 export interface Machine {
@@ -218,3 +218,16 @@ export interface Sources {
   readonly approvedActions?: () => Promise<readonly ApprovedAction[]>;
   readonly hsm: HsmFacts;
 }
+
+/**
+ * Whether a backup counts as existing. A backup that was declared gone still counts if it is found at its
+ * original path, or if it was in a bucket.
+ */
+export const backupExists = ({ deleted, where }: KnownBackup): boolean =>
+  deleted === undefined || (deleted.how === 'declared' && where !== 'moved');
+
+/** Stands for the files of all HSMs on the server's machine. */
+export const HSM_FILES = 'hsm-files';
+
+/** Returns the name of the storage place that stands for the secret's file in the facts. */
+export const placeOfSecret = (secret: FileSecret): string => `settings-file:${secret}`;

@@ -9,6 +9,7 @@ import { partyText } from '../../../custody/party-names.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import type { CustodyApi } from '../../services/lockholm/index.ts';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
+import { listKeyDependents } from '../collect/subjects.ts';
 import { toReader } from '../evaluate/ask/compare.ts';
 import type { SubjectReport } from '../evaluate/model/report.ts';
 import type { ReporterParts } from '../evaluate/parts.ts';
@@ -22,7 +23,6 @@ import { aboutText, assumedText, exposureLines, shortName } from '../present/rep
 import { theftSummary } from '../present/report/theft.ts';
 import { declarationText } from '../present/words/declarations.ts';
 import { Reporter } from '../reporter/reporter.ts';
-import { listKeyDependents } from '../collect/subjects/key-dependents.ts';
 
 /**
  * Returns the operations. `sources` MUST be restricted to `account` by `tenantSources`. `show` replaces the

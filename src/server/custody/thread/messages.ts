@@ -8,9 +8,9 @@ import type { AccountId } from '../../../base/ids.ts';
 import type { ScanOptions, TableName } from '../../platform/database/contract.ts';
 import { untypedTable } from '../../platform/database/table.ts';
 import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../services/lockholm/index.ts';
-import type { ClusterParts } from '../sources/hsms/clusters.ts';
-import type { Permitted } from '../evaluate/ask/who-can.ts';
+import type { Permitted } from '../collect/access.ts';
 import type { ReporterParts } from '../evaluate/parts.ts';
+import type { ClusterParts } from '../sources/hsms/clusters.ts';
 
 /** The members of the data sources that the worker adds by itself, for a tenant or for a simulation. */
 type Added = 'viewer' | 'supposedJurisdictions' | 'approvedActions' | 'isStopped' | 'whatIf' | 'admit';

@@ -9,8 +9,8 @@ import type { ScanOptions } from '../../platform/database/contract.ts';
 import type { DamagedRow } from '../../platform/database/damage.ts';
 import type { ReadTable, Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { Clusters } from '../sources/hsms/clusters.ts';
-import type { ServerSources } from '../sources/tenant/sources.ts';
 import type { ApiProcessSources, Calls, Readings, ThreadOptions } from './messages.ts';
+import type { ServerSources } from './tenant-sources.ts';
 
 export interface ApiProcessCalls {
   /** Returns a function that yields the value from the main thread's latest message. */

@@ -15,7 +15,6 @@ import { RowError } from '../../platform/database/row-error.ts';
 import { custodyApi, refuseUnknown } from '../api.ts';
 import { Reporter } from '../reporter/reporter.ts';
 import { tenantApi } from '../tenant/api.ts';
-import { tenantSources } from '../sources/tenant/sources.ts';
 import type {
   Failure,
   FromThread,
@@ -27,6 +26,7 @@ import type {
   ToThread,
 } from './messages.ts';
 import { type ApiProcessCalls, remoteSources } from './remote-sources.ts';
+import { tenantSources } from './tenant-sources.ts';
 
 const port = assertDefined(parentPort ?? undefined, 'port');
 const options = workerData as ThreadOptions;

@@ -22,14 +22,10 @@ function hasSecrets(init: string): boolean {
 }
 
 /** Returns the secrets that the server uses. An init file counts only if it lists a secret. */
-const usedSecrets = (settings: Settings): readonly UsedSecret[] =>
+export const usedSecrets = (settings: Settings): readonly UsedSecret[] =>
   settingRows
     .flatMap(({ name, paths }) => paths.secrets(settings[name], settings))
     .filter(({ path, secret }) => secret !== 'init-material' || path === null || hasSecrets(path));
-
-/** Returns the files of the secrets that the settings use. */
-export const secretFiles = (settings: Settings) =>
-  usedSecrets(settings).flatMap(({ path, secret }) => (path === null ? [] : { path, secret }));
 
 /** Returns the secrets that the settings use. */
 export const settingSecrets = (settings: Settings): readonly FileSecret[] =>

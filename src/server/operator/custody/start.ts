@@ -5,10 +5,19 @@
 
 import { modes } from '../../../keys/hsm/protocol/values.ts';
 import type { SharedApi } from '../../custody/api.ts';
-import { machineCustody } from '../../custody/collect/machine-kinds.ts';
-import { withNodes } from '../../custody/sources/records/node-hosts.ts';
-import { declarationsIn, suppliedIssuersOf } from '../../custody/sources/records/declarations.ts';
-import { readKeyHosts } from '../../custody/sources/records/key-hosts.ts';
+import {
+  copiedHsmBackups,
+  declarationsIn,
+  findCompanyAccounts,
+  findFilesTogether,
+  knownBackups,
+  machineOf,
+  machineTraits,
+  observeSeal,
+  readKeyHosts,
+  suppliedIssuersOf,
+  withNodes,
+} from '../../custody/sources/server.ts';
 import { CustodyThread } from '../../custody/thread/client.ts';
 import type { ApiProcessSources } from '../../custody/thread/messages.ts';
 import { replacedWarnings } from '../../durability/backup/replace-data.ts';
@@ -32,11 +41,7 @@ import { widestHost } from '../../settings/console.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { type RegisterParts, readers } from '../machines/register.ts';
 import type { ServerFacts } from '../parts.ts';
-import { findFilesTogether } from '../../custody/sources/machines/colocated-files.ts';
-import { findCompanyAccounts } from '../../custody/sources/machines/company.ts';
-import { observeSeal } from '../../custody/sources/machines/observe-seal.ts';
-import { copiedHsmBackups, knownBackups, machineOf } from '../../custody/sources/machines/machine.ts';
-import { settingSecrets } from './setting-files.ts';
+import { settingSecrets, usedSecrets } from './setting-files.ts';
 
 interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {
   readonly rows: Rows;
@@ -139,7 +144,12 @@ async function sourcesOf(
     declarationsEntries: audit.declarations,
     backups,
     filesTogether: async () =>
-      findFilesTogether(settings, await server.seal({ call: 'describe' }), await backups()),
+      findFilesTogether(
+        settings,
+        await server.seal({ call: 'describe' }),
+        await backups(),
+        usedSecrets(settings),
+      ),
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,
@@ -171,7 +181,7 @@ async function sourcesOf(
 export async function readSharedMachines(register: RegisterParts) {
   const keyHosts = await register.keyHosts();
   const parts = { ...register, keyHosts: async () => keyHosts };
-  const kinds = kindNames.filter((kind) => machineCustody[kind].shownTo === 'every tenant');
+  const kinds = kindNames.filter((kind) => machineTraits[kind].shownTo === 'every tenant');
   const registered = (await Array.fromAsync(kinds, (kind) => readers[kind].read(parts))).flat();
   return { registered, ...(keyHosts && { keyHosts }) };
 }

@@ -5,7 +5,7 @@
 
 import type { HsmHosts } from '../../../keys/hsm-host/hosts.ts';
 import type { VolumeClient } from '../../../keys/volume-host/client.ts';
-import { type KeyHosts, registeredKeyHosts } from '../../custody/sources/records/key-hosts.ts';
+import { type KeyHosts, registeredKeyHosts } from '../../custody/sources/server.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import type { KindName } from '../../platform/machines/names.ts';
 import type { RegisteredMachine } from '../../platform/machines/register.ts';

@@ -1,6 +1,6 @@
 import { flag, structure } from '../../../base/aws/operator-shapes.ts';
 import { ServiceError } from '../../../base/errors.ts';
-import { eraseAndRecord } from '../../custody/sources/records/erasures.ts';
+import { eraseAndRecord } from '../../custody/sources/server.ts';
 import { StoreError } from '../../platform/database/contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 

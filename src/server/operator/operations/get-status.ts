@@ -14,7 +14,7 @@ import {
 } from '../../../base/aws/operator-shapes.ts';
 import { type Engine, EngineError } from '../../../keys/engine/protocol/messages.ts';
 import { hasPlaintextKeyIn, sealShape } from '../../../keys/seal/state.ts';
-import type { Declared } from '../../custody/sources/records/declarations.ts';
+import type { Declared } from '../../custody/sources/server.ts';
 import { backupStatusShape } from '../../durability/backup/status.ts';
 import { checkpointShape, describeCheckpoint } from '../../log-tree/operations/tree.ts';
 import { type Account, accountTable } from '../../platform/auth/accounts.ts';

@@ -96,3 +96,6 @@ export const listAccountIds = (rows: Rows): Promise<readonly string[]> =>
 export async function listAccounts(rows: Rows): Promise<readonly Account[]> {
   return Array.fromAsync(scanAll(rows, accountTable, ''), ({ value }) => value);
 }
+
+/** `init` gives this name to the company's account or, if that exists already, to its new root access key. */
+export const COMPANY = 'company';

@@ -7,11 +7,9 @@
 import type { Region } from '../../../base/ids.ts';
 import { HOME_REGION, OPERATOR_ACCOUNT } from '../../../base/ids.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
-import { recordKeyHosts } from '../../custody/sources/records/key-hosts.ts';
+import { observeSeal, recordDeclarations, recordKeyHosts } from '../../custody/sources/server.ts';
 import type { EnsureAccount } from '../../operator/accounts/ensure-account.ts';
 import { ensureAccount } from '../../operator/accounts/ensure-account.ts';
-import { observeSeal } from '../../custody/sources/machines/observe-seal.ts';
-import { recordDeclarations } from '../../custody/sources/records/record-declarations.ts';
 import { devProtocol } from '../../operator/dev/protocol.ts';
 import { applyInitFile } from '../../operator/init/start.ts';
 import { placeOperatorSocket } from '../../operator/socket.ts';

@@ -6,7 +6,7 @@
 
 import { readFile } from 'node:fs/promises';
 import type { Log } from '../../../base/log.ts';
-import { declarationTable } from '../../custody/sources/records/declarations.ts';
+import { declarationTable } from '../../custody/sources/server.ts';
 import { backupTable } from '../../durability/backup/record.ts';
 import {
   isInPlace,

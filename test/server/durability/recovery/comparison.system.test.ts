@@ -4,6 +4,7 @@ import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { databasePath, nodePath, replacedPath } from '../../../../src/base/files/data-files.ts';
+import { knownBackups } from '../../../../src/server/custody/sources/machines/machine.ts';
 import { refuseCopiedFolder } from '../../../../src/server/durability/backup/copied-folder.ts';
 import {
   BackupError,
@@ -22,7 +23,6 @@ import { ContinuousBackup } from '../../../../src/server/durability/backup/write
 import { RecoveryPointWriter } from '../../../../src/server/durability/backup/write/recovery-point-writer.ts';
 import { requireCurrentHead } from '../../../../src/server/durability/backup/write/rollback-check.ts';
 import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
-import { knownBackups } from '../../../../src/server/custody/sources/machines/machine.ts';
 import { ClockGuard } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner, schedule } from '../../../../src/server/platform/jobs/job-runner.ts';
 import { nodeBackup } from '../../../../src/server/processes/api-process/backup-deployments.ts';

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
+import { copiedHsmBackups } from '../../../../src/server/custody/sources/machines/machine.ts';
 import { eraseAndRecord, listErasures } from '../../../../src/server/custody/sources/records/erasures.ts';
 import { backupTable } from '../../../../src/server/durability/backup/record.ts';
-import { copiedHsmBackups } from '../../../../src/server/custody/sources/machines/machine.ts';
 import { findStolenAccessKeys } from '../../../../src/server/platform/auth/theft.ts';
 import type { TableName } from '../../../../src/server/platform/database/contract.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';

@@ -12,7 +12,11 @@ import {
   materialsIn,
 } from '../../../../src/server/custody/collect/shared/objects.ts';
 import { UnknownContentError } from '../../../../src/server/custody/collect/shared/tallied-rows.ts';
-import { eraseAndRecord, lastStored, listErasures } from '../../../../src/server/custody/sources/records/erasures.ts';
+import {
+  eraseAndRecord,
+  lastStored,
+  listErasures,
+} from '../../../../src/server/custody/sources/records/erasures.ts';
 import { recount } from '../../../../src/server/platform/database/recount.ts';
 import { joinChanges } from '../../../../src/server/platform/database/table.ts';
 import { startCounting } from '../../../../src/server/processes/api-process/recounts.ts';

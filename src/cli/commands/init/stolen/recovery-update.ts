@@ -11,8 +11,8 @@ import { readFileIfExists, replaceFileDurably, syncFolder } from '../../../../ba
 import { assertDefined, FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import { retiredPath } from '../../../../keys/seal/server-seal.ts';
 import { credentialsSection } from '../../../../server/operator/accounts/aws-files.ts';
-import { COMPANY } from '../../../../server/custody/sources/machines/company.ts';
 import { authorityPath } from '../../../../server/operator/tls/authority-files.ts';
+import { COMPANY } from '../../../../server/platform/auth/accounts.ts';
 import { credentialsIn, parseSection } from '../../../../server/platform/bucket/aws-files.ts';
 import { callOperator } from '../../../client/operator-client.ts';
 import {

@@ -99,18 +99,3 @@ export const isRemoved = (cuts: RemovedPermits, { kind, on, id, position, policy
       cut.position === position &&
       cut.policy === policy,
   );
-
-/** Describes a step in one sentence. */
-export function stepSentence({ from, to, action, effect, permits, conditions }: AccessStep): string {
-  const gain = { reads: 'read', becomes: 'act as', resource: 'give itself access to', account: 'take over' };
-  const by = permits.map(permitText).join(' and ');
-  const parts = [`${from} can ${gain[effect]} ${to}${action && ` with ${action}`}`, by && `through ${by}`];
-  return `${[...parts, ...conditions].filter((part) => part !== '').join(', ')}.`;
-}
-
-const permitText = ({ kind, id, position, policy }: Permit): string =>
-  kind === 'sharing'
-    ? `its sharing with account ${id}`
-    : position === undefined
-      ? `${kind} ${id}`
-      : `statement ${id} of the ${policy ? `policy ${policy}` : kind}`;

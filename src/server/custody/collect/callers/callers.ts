@@ -31,9 +31,9 @@ import {
 } from '../../../../custody/names.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
 import { disksUnder } from '../shared/disks.ts';
-import type { RelatedPlaces } from '../shared/related.ts';
-import type { Question } from '../shared/question.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
+import type { Question } from '../shared/question.ts';
+import type { RelatedPlaces } from '../shared/related.ts';
 import type { RemovedPermits } from './access-path.ts';
 import { bucketGate, type Gate, keyGate, relativeGates } from './gates.ts';
 import type { AccountsWithAccess } from './key-use.ts';

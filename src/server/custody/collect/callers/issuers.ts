@@ -14,12 +14,10 @@
  */
 
 import { issuerParty } from '../../../../custody/names.ts';
+import { People } from '../../../../custody/people.ts';
 import { type Delivery, MAX_SESSION_MS } from '../../../platform/audit/views/deliveries.ts';
-import type { DeclaredSince, SuppliedIssuer } from '../../sources/records/declarations.ts';
-import { declaredFacts } from '../shared/declared.ts';
-import { People } from '../shared/party-facts.ts';
-import type { Sources } from '../../sources/sources.ts';
-import { originOf } from '../../sources/records/issued.ts';
+import type { DeclaredSince, Sources, SuppliedIssuer } from '../../sources/index.ts';
+import { declaredFacts, originOf } from '../../sources/index.ts';
 
 export type IssuerSources = Pick<Sources, 'suppliedIssuers' | 'declared' | 'declarations'>;
 

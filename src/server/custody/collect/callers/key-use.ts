@@ -10,12 +10,12 @@
 import { enforced, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, type Facts, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { API_PROCESS, COMMAND, credentialName, hsmName } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
 import type { ClusterRecord } from '../../../services/cloudhsm/index.ts';
 import { isPermanent, isToBeDeleted, isUsableMaterial } from '../../../services/kms/index.ts';
-import type { ClusterWithMaterial } from '../hsms/hsm.ts';
-import type { People } from '../shared/party-facts.ts';
+import type { Machine } from '../../sources/index.ts';
+import type { ClusterWithMaterial } from '../shared/holdings.ts';
 import { isPresent, type KeyHistory } from '../shared/key-history.ts';
-import type { Machine } from '../../sources/sources.ts';
 import type { AccessPath } from './access-path.ts';
 
 export interface AccountsWithAccess {

@@ -6,9 +6,9 @@
 
 import { toIsoTime } from '../../../../custody/basis.ts';
 import { type Delivery, UNKNOWN_HOLDER } from '../../../platform/audit/views/deliveries.ts';
-import type { Sources } from '../../sources/sources.ts';
+import type { Sources } from '../../sources/index.ts';
+import { originOf } from '../../sources/index.ts';
 import type { Gate } from './gates.ts';
-import { originOf } from '../../sources/records/issued.ts';
 import type { Reach } from './reach.ts';
 
 /** A key or bucket. */

@@ -17,9 +17,9 @@ import {
 } from '../../../platform/auth/directory/entity.ts';
 import { CallerPermissions } from '../../../platform/auth/permissions.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
-import type { Sources } from '../../sources/sources.ts';
+import type { Sources } from '../../sources/index.ts';
+import { Issued, originOf } from '../../sources/index.ts';
 import type { Permit } from './access-path.ts';
-import { Issued, originOf } from '../../sources/records/issued.ts';
 import { type IssuerSources, Issuers } from './issuers.ts';
 
 export type GraphSources = IssuerSources &

@@ -30,10 +30,10 @@ import {
   permissionsOf,
   tokenBearers,
 } from '../../../platform/auth/caller-sets.ts';
+import type { Issued } from '../../sources/index.ts';
 import { SubjectError } from '../shared/found-subject.ts';
 import { type AccessStep, isRemoved, type RemovedPermits } from './access-path.ts';
 import { entityGate, type Gate, takeovers } from './gates.ts';
-import type { Issued } from '../../sources/records/issued.ts';
 import type { Issuers } from './issuers.ts';
 import { NodeIndex } from './node-index.ts';
 import { type GraphSources, readSnapshot, type Snapshot } from './reach-snapshot.ts';

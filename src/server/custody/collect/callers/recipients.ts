@@ -7,14 +7,14 @@
 
 import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../../../../custody/doubts.ts';
 import { ANYBODY, sseS3Name, XKS_CAUSE, XKS_PROVIDER } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
 import { MAX_SESSION_MS, UNKNOWN_HOLDER } from '../../../platform/audit/views/deliveries.ts';
 import { UNKNOWN_POOL } from '../../../services/ec2/index.ts';
-import type { RelatedPlaces } from '../shared/related.ts';
-import type { People } from '../shared/party-facts.ts';
-import type { Question } from '../shared/question.ts';
+import type { Credentials, KnownBackup, Sources } from '../../sources/index.ts';
+import { originOf } from '../../sources/index.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
-import type { Credentials, KnownBackup, Sources } from '../../sources/sources.ts';
-import { originOf } from '../../sources/records/issued.ts';
+import type { Question } from '../shared/question.ts';
+import type { RelatedPlaces } from '../shared/related.ts';
 import type { Reach } from './reach.ts';
 import type { XksProxies } from './xks-proxies.ts';
 

@@ -16,17 +16,13 @@ import {
   OFF_SITE_BACKUP,
   UNENCRYPTED,
 } from '../../../../custody/names.ts';
-import type { People } from '../shared/party-facts.ts';
+import type { People } from '../../../../custody/people.ts';
+import type { KnownBackup, Machine } from '../../sources/index.ts';
+import { backupExists } from '../../sources/index.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
 import { overlapsBackup } from '../shared/material-exposures.ts';
-import { type StoredSecret, storedIn } from '../secrets/secrets.ts';
-import type { KnownBackup, Machine } from '../../sources/sources.ts';
-
-export interface BackupGroup {
-  readonly place: string;
-  readonly backups: readonly KnownBackup[];
-  readonly secrets: readonly StoredSecret[];
-}
+import type { BackupGroup } from '../shared/stored-secrets.ts';
+import { type StoredSecret, storedIn } from '../shared/stored-secrets.ts';
 
 /**
  * Groups the existing backups by content and location. A backup that the operator has named in a declaration
@@ -66,13 +62,6 @@ const placeNames: Readonly<Record<KnownBackup['where'], string>> = {
   bucket: 'backups in a bucket',
   database: DATABASE,
 };
-
-/**
- * Whether a backup counts as existing. A backup that was declared gone still counts if it is found at its
- * original path, or if it was in a bucket.
- */
-export const backupExists = ({ deleted, where }: KnownBackup): boolean =>
-  deleted === undefined || (deleted.how === 'declared' && where !== 'moved');
 
 /** Returns the location, the readers and the contents of each group of backups. */
 export const backupFacts = (

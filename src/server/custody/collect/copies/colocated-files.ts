@@ -4,21 +4,16 @@
  * a copy of the seal. server/custody/sources/machines/colocated-files.ts detects what each such place contains.
  */
 
-import { assumed, isAssumed, withBasis } from '../../../../custody/basis.ts';
+import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { backupName, DATA_FOLDER, hsmBackupName, hsmName, SEAL } from '../../../../custody/names.ts';
-import { hasEnginesElsewhere } from '../machines/key-hosts.ts';
-import type { People } from '../shared/party-facts.ts';
-import type { FilesTogether, Machine } from '../../sources/sources.ts';
-import type { BackupGroup } from './backups.ts';
-
-/** Stands for the files of all HSMs on the server's machine. */
-export const HSM_FILES = 'hsm-files';
+import type { People } from '../../../../custody/people.ts';
+import type { FilesTogether, Machine } from '../../sources/index.ts';
+import { HSM_FILES } from '../../sources/index.ts';
+import { hasEnginesElsewhere } from '../shared/key-hosts.ts';
+import type { BackupGroup } from '../shared/stored-secrets.ts';
 
 const TOGETHER = 'files in one folder, on one disk or at one provider are taken together';
-
-/** Whether the fact holds only because files are stored together. */
-export const isFromColocatedFiles = ({ basis }: Fact): boolean => isAssumed(basis, 'files-together');
 
 interface Context {
   readonly people: People;

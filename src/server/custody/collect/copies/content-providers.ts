@@ -6,11 +6,11 @@
 import { assumed, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, FactWithoutBasis } from '../../../../custody/facts.ts';
 import { OBJECT_BUCKET } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { contentProviderTable } from '../../../services/s3/index.ts';
-import type { People } from '../shared/party-facts.ts';
-import type { BackupGroup } from './backups.ts';
+import type { BackupGroup } from '../shared/stored-secrets.ts';
 
 export interface ContentProvider {
   readonly endpoint: string;

@@ -10,6 +10,7 @@ import { recorded, withBasis } from '../../../../custody/basis.ts';
 import { NEW_DATA } from '../../../../custody/doubts.ts';
 import type { Fact, FactWithoutBasis } from '../../../../custody/facts.ts';
 import { sseS3Name } from '../../../../custody/names.ts';
+import { ORDER_SUFFIX } from '../../../../custody/placeholders.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import {
@@ -21,7 +22,6 @@ import {
   serviceKeyName,
 } from '../../../platform/service/custodians/notices.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
-import { ORDER_SUFFIX } from '../../../../custody/placeholders.ts';
 import type { RelatedPlace, RelatedPlaces } from '../shared/related.ts';
 
 /** Whether any disclosure under a legal order is on record. */

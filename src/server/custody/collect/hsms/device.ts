@@ -14,18 +14,14 @@
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
-import { DEVICE_ROLE, deviceName, devicePinName } from '../../../../custody/names.ts';
-import { DISK_ATTACKER } from '../machines/stolen-machine.ts';
-import { declaredFacts, THIS } from '../shared/declared.ts';
+import { DEVICE_ROLE, deviceName, devicePinName, THIS } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
+import type { HsmCluster, Machine, Sources } from '../../sources/index.ts';
+import { declaredFacts } from '../../sources/index.ts';
 import { type AccessPeriod, accessToHsmHost } from '../shared/exposures.ts';
-import type { People } from '../shared/party-facts.ts';
-import type { Machine, Sources } from '../../sources/sources.ts';
-import type { HsmCluster } from '../../sources/hsms/hsm-facts.ts';
+import { DISK_ATTACKER } from '../shared/vocabulary.ts';
 
 type ClusterDevice = NonNullable<HsmCluster['device']>;
-
-export const HARDWARE_ASSUMPTION =
-  'the key was generated in the declared hardware, which stays where it is, and whose PIN cannot extract a key or make a backup';
 
 /**
  * Returns the `hardware` declarations for a token. Tokens on different machines may share a name, so the host
@@ -40,26 +36,6 @@ const declarationsOf = (
 /** Whether the cluster's keys are in a device that these facts declare to be hardware. */
 export const isInHardware = (facts: readonly Fact[], { device }: HsmCluster): boolean =>
   device !== undefined && declarationsOf(factsOfKind(facts, 'hardware'), device).length > 0;
-
-/** Returns the place name of the token that stores the secret, or undefined if no token does. */
-export const deviceWith = (stored: readonly FactOf<'stored'>[], secret: string): string | undefined =>
-  stored.find((fact) => fact.secret === secret && fact.place.startsWith(deviceName('')))?.place;
-
-/**
- * Returns the declared holders of hardware backups about whom nothing else is known, except perhaps their
- * jurisdiction.
- */
-export function plainBackupHolders(facts: readonly Fact[]): readonly string[] {
-  const holders = new Set(factsOfKind(facts, 'hardware').map(({ party }) => party));
-  if (holders.size === 0) return [];
-  const stored = factsOfKind(facts, 'stored');
-  for (const fact of facts) {
-    const isBackup = fact.fact === 'holder' && deviceWith(stored, fact.secret) !== undefined;
-    if ('party' in fact && fact.fact !== 'hardware' && fact.fact !== 'jurisdiction' && !isBackup)
-      holders.delete(fact.party);
-  }
-  return [...holders];
-}
 
 /** Returns a device of the account on the server's machine that is declared to be hardware, if any. */
 export async function findHardware(

@@ -12,11 +12,10 @@ import {
   lockedCopyName,
   unlockName,
 } from '../../../../custody/names.ts';
+import type { HsmCluster, KnownBackup } from '../../sources/index.ts';
 import { type AccessPeriod, accessToHsmHost, exposures } from '../shared/exposures.ts';
 import type { MaterialHistory, StoragePeriod } from '../shared/key-history.ts';
 import { type ExposureContext, readersOfStorage, untilBackupsExpire } from '../shared/material-exposures.ts';
-import type { KnownBackup } from '../../sources/sources.ts';
-import type { HsmCluster } from '../../sources/hsms/hsm-facts.ts';
 
 const periodOf = (from: number, to: number | undefined, entry: string): StoragePeriod => ({
   begin: { time: from, entry },

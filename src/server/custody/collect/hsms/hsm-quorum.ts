@@ -7,9 +7,9 @@
 import { assumed, enforced, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, FactWithoutBasis, PartyKind } from '../../../../custody/facts.ts';
 import { administratorName, approvalName, unlockName } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
+import type { HsmCluster } from '../../sources/index.ts';
 import type { AccessPeriod } from '../shared/exposures.ts';
-import type { People } from '../shared/party-facts.ts';
-import type { HsmCluster } from '../../sources/hsms/hsm-facts.ts';
 
 /** Returns the size of the cluster's quorum if the report counts it, or else undefined. */
 export const countedQuorum = ({ quorum }: HsmCluster): number | undefined =>

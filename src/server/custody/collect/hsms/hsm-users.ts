@@ -5,8 +5,9 @@
 import { enforced, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, PartyKind } from '../../../../custody/facts.ts';
 import { administratorName, cryptoUserName, unlockName } from '../../../../custody/names.ts';
-import { type People, tenantPartyFacts } from '../shared/party-facts.ts';
-import type { HsmCluster } from '../../sources/hsms/hsm-facts.ts';
+import type { People } from '../../../../custody/people.ts';
+import type { HsmCluster } from '../../sources/index.ts';
+import { tenantPartyFacts } from '../shared/party-facts.ts';
 import { countedQuorum } from './hsm-quorum.ts';
 
 export interface HsmUsers {

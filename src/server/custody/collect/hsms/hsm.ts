@@ -23,7 +23,6 @@ import {
   hsmBackupName,
   hsmName,
   hsmStoreName,
-  kmsUserName,
   OWN_MACHINE,
   recoveryKeyName,
   SEAL,
@@ -34,35 +33,18 @@ import {
   storageKeyName,
   unlockName,
 } from '../../../../custody/names.ts';
-import { KEPT_COPY } from '../machines/stolen-machine.ts';
-import { claimFacts, simulatedPastHosting } from './tenant-machines.ts';
-import { buildFacts } from '../shared/party-facts.ts';
-import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
+import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from '../../sources/index.ts';
+import type { ClusterWithMaterial } from '../shared/holdings.ts';
+import { claimsOf, kmsUser } from '../shared/holdings.ts';
 import type { ExposureContext } from '../shared/material-exposures.ts';
+import { buildFacts } from '../shared/party-facts.ts';
+import { KEPT_COPY } from '../shared/vocabulary.ts';
 import { deviceFacts, isInHardware } from './device.ts';
 import { hsmExposures, savedSecretsExposures } from './hsm-exposures.ts';
-import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from '../../sources/hsms/hsm-facts.ts';
 import { approvalFacts, exportFacts } from './hsm-quorum.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
 import { type OtherAccounts, sharingFacts } from './shared-backup-facts.ts';
-
-export interface ClusterWithMaterial {
-  readonly key: KeyHistory;
-  readonly material: MaterialHistory;
-  readonly cluster: HsmCluster;
-}
-/** Whether the material is extractable, and was in an HSM whose exports may not all be on record. */
-export const mayHaveUnknownExports = (
-  holdings: readonly ClusterWithMaterial[],
-  { id }: MaterialHistory,
-): boolean =>
-  holdings.some(
-    ({ material, cluster }) => material.id === id && cluster.extractable && cluster.mayHaveUnknownExports,
-  );
-
-/** Returns the machines that the key's owner has added as its own ("claimed"). */
-export const claimsOf = ({ key, cluster: { claimed = [] } }: ClusterWithMaterial) =>
-  claimed.filter(({ account }) => account === key.account);
+import { claimFacts, simulatedPastHosting } from './tenant-machines.ts';
 
 interface HsmContext extends ExposureContext {
   readonly tenant: string;
@@ -353,10 +335,3 @@ function restoreFacts(context: HsmContext, holding: ClusterWithMaterial): readon
     ...(cluster.extractable ? [{ ...accepted, key: material.id, for: 'wrap' } as const] : []),
   );
 }
-
-/**
- * Returns the name of the key store's password, if it is valid. It counts as valid after a disconnect, until
- * the HSMs have confirmed that they discarded it.
- */
-export const kmsUser = ({ store }: HsmCluster): readonly string[] =>
-  store === undefined || (!store.isConnected && store.passwordDiscarded) ? [] : [kmsUserName(store.id)];

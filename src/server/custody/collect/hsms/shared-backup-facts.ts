@@ -6,8 +6,8 @@ import { assumed, withBasis } from '../../../../custody/basis.ts';
 import type { Doubt } from '../../../../custody/doubts.ts';
 import type { Fact, FactWithoutBasis } from '../../../../custody/facts.ts';
 import { ANYBODY } from '../../../../custody/names.ts';
+import type { HsmSharing } from '../../sources/index.ts';
 import type { MaterialHistory } from '../shared/key-history.ts';
-import type { HsmSharing } from '../../sources/hsms/hsm-facts.ts';
 
 /** Produces the facts about another account. `Callers` in ../callers/callers.ts implements it. */
 export interface OtherAccounts {

@@ -12,7 +12,6 @@
  * - A machine that once had the root key may have kept it, with all material of that time.
  */
 
-import { quoteForShell } from '../../../../base/text/printable.ts';
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import { FactIndex } from '../../../../custody/clause.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
@@ -26,50 +25,24 @@ import {
   PAST_ATTACKER,
   SEAL,
 } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
 import { stillStored } from '../../../../custody/rules/has.ts';
-import type { KeyHost } from '../../sources/records/key-hosts.ts';
+import type { Machine } from '../../sources/index.ts';
 import type { AccessPeriod } from '../shared/exposures.ts';
-import { buildFacts, type People, rootFacts } from '../shared/party-facts.ts';
 import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
-import type { Machine } from '../../sources/sources.ts';
+import {
+  engineHostOf,
+  hasEnginesElsewhere,
+  isDeclared,
+  isOnServer,
+  keyHostsWith,
+  partiesAt,
+  presentKeyHosts,
+  wasOnServer,
+} from '../shared/key-hosts.ts';
 import { machinesOf } from '../shared/nodes.ts';
-import { KEPT_COPY, REMOTE_SERVICE } from './stolen-machine.ts';
-
-/** Returns the key hosts that have had the present root key. */
-export const presentKeyHosts = ({ keyHosts }: Machine): readonly KeyHost[] =>
-  keyHosts?.all.filter(({ until }) => until === undefined) ?? [];
-
-/**
- * Returns the name of the machine that runs the engines: the key host if there is one, or else the server.
- */
-export const engineHostOf = (machine: Machine): string =>
-  (machine.seal.isOnKeyHost && presentKeyHosts(machine)[0]?.host) || machine.host;
-
-/**
- * Returns the people and companies ("parties") that the operator has declared as root or hosting provider of
- * a machine.
- */
-const partiesAt = (people: People, host: string): readonly string[] =>
-  [...people.each('root'), ...people.each('provider')].flatMap((fact) =>
-    fact.host === host ? fact.party : [],
-  );
-
-export const isDeclared = ({ host }: KeyHost, people: People): boolean => partiesAt(people, host).length > 0;
-
-/** Whether the key host runs on the machine of the server or of a node. */
-export const isOnServer = ({ host, isLocal }: KeyHost, machine: Machine): boolean =>
-  isLocal || machinesOf(machine).some((each) => each.host === host);
-
-const isApart = (keyHost: KeyHost, machine: Machine, people: People): boolean =>
-  isDeclared(keyHost, people) && !isOnServer(keyHost, machine);
-
-/** Whether the engines and the seal count as being on another machine than this one. */
-export function hasEnginesElsewhere(machine: Machine, people: People): boolean {
-  const { isOnKeyHost, earlierSealSteps } = machine.seal;
-  const hosts = presentKeyHosts(machine);
-  const isAllApart = hosts.length > 0 && hosts.every((each) => isApart(each, machine, people));
-  return isOnKeyHost === true && earlierSealSteps === undefined && isAllApart;
-}
+import { buildFacts, rootFacts } from '../shared/party-facts.ts';
+import { declareKeyHost, KEPT_COPY, REMOTE_SERVICE } from '../shared/vocabulary.ts';
 
 /** Returns the facts about the machines that have the present root key. */
 export const keyHostMachineFacts = (people: People, machine: Machine): readonly Fact[] =>
@@ -184,38 +157,6 @@ const stolenKeyFacts = (opened: readonly Fact[]): readonly Fact[] =>
     ),
   );
 
-/** Whether the material existed before a time. The material of a simulated key does not exist yet. */
-function existedBefore({ record, isSupposed }: KeyHistory, material: MaterialHistory, time: number): boolean {
-  if (isSupposed && record === undefined) return false;
-  // Use the earlier of the two times, because a replica key's history begins after its material was created.
-  const created = record?.materials.find(({ id }) => id === material.id)?.created ?? Infinity;
-  return Math.min(created, material.storagePeriods[0]?.begin.time ?? 0) <= time;
-}
-
-/** Returns the present and former key hosts that have had a root key under which the material was stored. */
-export const keyHostsWith = (
-  machine: Machine,
-  key: KeyHistory,
-  material: MaterialHistory,
-): readonly KeyHost[] =>
-  machine.keyHosts?.all.filter(({ until }) => until === undefined || existedBefore(key, material, until)) ??
-  [];
-
-/** Whether a machine of the server has had a root key under which the material was stored. */
-export function wasOnServer(
-  { machine, people }: Context,
-  key: KeyHistory,
-  material: MaterialHistory,
-): boolean {
-  const since = machine.keyHosts?.since;
-  return (
-    since === undefined ||
-    existedBefore(key, material, since) ||
-    !machinesOf(machine).every((each) => hasEnginesElsewhere(each, people)) ||
-    keyHostsWith(machine, key, material).some((each) => !isApart(each, machine, people))
-  );
-}
-
 /**
  * Returns facts that assume a copy of the material on each machine that had the root key while the material
  * existed, but runs no engine now.
@@ -259,10 +200,6 @@ function formerAdministratorFacts({ machine, accessPeriods }: Context): readonly
     ...[...former].map((party) => ({ fact: 'holder', party, secret: SEAL }) as const),
   );
 }
-
-/** Returns the command that declares a key host. `provider` is the name of a hosting company, or `nobody`. */
-export const declareKeyHost = (host: string, provider: string): string =>
-  `lockholm custody declare --machine ${quoteForShell(host)} --provider ${provider}`;
 
 /** Returns a warning for each reason why the report does not count a key host as protection. */
 export function keyHostWarnings(machine: Machine, people: People): readonly string[] {

@@ -15,10 +15,11 @@ import {
   SEAL_SERVICE,
   SLOT_HOLDERS,
 } from '../../../../custody/names.ts';
-import { buildFacts, type People } from '../shared/party-facts.ts';
-import type { Machine } from '../../sources/sources.ts';
-import { hasEnginesElsewhere } from './key-hosts.ts';
-import { REMOTE_SERVICE } from './stolen-machine.ts';
+import type { People } from '../../../../custody/people.ts';
+import type { Machine } from '../../sources/index.ts';
+import { hasEnginesElsewhere } from '../shared/key-hosts.ts';
+import { buildFacts } from '../shared/party-facts.ts';
+import { isQuorum, REMOTE_SERVICE } from '../shared/vocabulary.ts';
 
 /** Returns the facts about the server itself, which are the same for every key and bucket. */
 export function machineFacts(people: People, machine: Machine): readonly Fact[] {
@@ -80,8 +81,6 @@ function sealFacts(people: People, machine: Machine): readonly Fact[] {
       : withBasis(recorded('store'), { fact: 'stored', secret: SEAL, place, under: CLEAR })),
   ];
 }
-
-export const isQuorum = (slot: string): boolean => slot.startsWith('quorum');
 
 /**
  * Whether unsealing needs another machine. The server cannot distinguish a local TPM from a remote service,

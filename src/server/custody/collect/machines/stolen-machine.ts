@@ -10,12 +10,7 @@
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
-
-export const DISK_ATTACKER = 'attacker-with-disk';
-
-/** Two kinds of place that a machine's administrators can read, but that are not stolen with the machine. */
-export const KEPT_COPY = 'kept copy';
-export const REMOTE_SERVICE = 'remote service';
+import { DISK_ATTACKER, KEPT_COPY, REMOTE_SERVICE } from '../shared/vocabulary.ts';
 
 /**
  * Returns facts (inputs of the custody rules) that let the attacker read each place that `facts` put on a

@@ -6,9 +6,10 @@
 import { assumed, enforced, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis } from '../../../../custody/facts.ts';
 import { UNENCRYPTED, VOLUME_KEY, volumeHostName, volumesName } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
 import { type AccessPeriod, accessToHost, exposures } from '../shared/exposures.ts';
-import { buildFacts, type People } from '../shared/party-facts.ts';
 import type { KeyHistory, StoragePeriod } from '../shared/key-history.ts';
+import { buildFacts } from '../shared/party-facts.ts';
 
 /**
  * Returns the facts about one volume host.

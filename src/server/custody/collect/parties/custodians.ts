@@ -20,6 +20,7 @@ import {
   isApprovable,
   XKS_PROVIDER,
 } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
 import {
   approvingRoles,
   type CoveredAction,
@@ -29,10 +30,8 @@ import {
 import { MAX_SESSION_MS, UNKNOWN_HOLDER } from '../../../platform/audit/views/deliveries.ts';
 import { idPrefixes } from '../../../platform/auth/directory/entity.ts';
 import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
-import type { Callers } from '../callers/callers.ts';
-import { type Issued, originOf } from '../../sources/records/issued.ts';
-import type { Credentials, Machine, Sources } from '../../sources/sources.ts';
-import type { People } from '../shared/party-facts.ts';
+import type { Credentials, Machine, Sources } from '../../sources/index.ts';
+import { type Issued, originOf } from '../../sources/index.ts';
 
 /**
  * The approvable actions that can only destroy data. Every other action counts as a way to read, so a newly
@@ -89,7 +88,7 @@ function accountsWithOlderSessions(
  */
 export function withCustodians(
   facts: readonly Fact[],
-  context: CustodianContext & { readonly callers: Pick<Callers, 'reach'> },
+  context: CustodianContext & { readonly callers: { readonly reach: { readonly issued: Issued } } },
   sources: Pick<Sources, 'viewer' | 'now' | 'sessionKeysSince'>,
 ): readonly Fact[] {
   const { custodians, people, machine, credentials } = context;

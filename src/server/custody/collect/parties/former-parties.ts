@@ -16,8 +16,9 @@ import {
   TENANT,
 } from '../../../../custody/facts.ts';
 import { parseJurisdiction } from '../../../../custody/jurisdictions.ts';
+import type { People } from '../../../../custody/people.ts';
+import { SERVER_ROLES } from '../../../../custody/placeholders.ts';
 import { type AccessPeriod, accessSpans, fillFromNext, secretHolders } from '../shared/exposures.ts';
-import { type People, SERVER_ROLES } from '../shared/party-facts.ts';
 
 /** A former party of these kinds keeps its kind, so that a question about the provider includes it. */
 const PROVIDER_KINDS: readonly string[] = ['host-provider', 'backup-provider', 'database-provider'];

@@ -22,12 +22,10 @@ import {
   SESSION_KEY,
   s3RootName,
 } from '../../../../custody/names.ts';
-import { backupExists } from '../copies/backups.ts';
-import { hostsWithRootKey, namesOfMachines } from '../machine-kinds.ts';
-import { machinesOf } from '../shared/nodes.ts';
-import { registerOf } from '../../sources/machines/register.ts';
-import type { KnownBackup, Machine } from '../../sources/sources.ts';
+import type { KnownBackup, Machine } from '../../sources/index.ts';
+import { backupExists, hostsWithRootKey, namesOfMachines, registerOf } from '../../sources/index.ts';
 import type { KnownNames } from '../shared/declared.ts';
+import { machinesOf } from '../shared/nodes.ts';
 
 interface Inventory {
   readonly machine: Machine;

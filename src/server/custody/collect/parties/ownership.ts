@@ -22,14 +22,13 @@ import {
   TENANT,
 } from '../../../../custody/facts.ts';
 import { accountAliases, externalParty, OWNER, SLOT_HOLDERS } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
 import type { Account } from '../../../platform/auth/accounts.ts';
-import { plainBackupHolders } from '../hsms/device.ts';
-import { isQuorum } from '../machines/machine.ts';
-import { machinesOf } from '../shared/nodes.ts';
-import type { Machine } from '../../sources/sources.ts';
+import type { Machine } from '../../sources/index.ts';
 import type { AccessPeriod } from '../shared/exposures.ts';
+import { machinesOf } from '../shared/nodes.ts';
+import { deviceWith, isQuorum } from '../shared/vocabulary.ts';
 import { earlierJurisdictionFacts, earlierOperatorFacts } from './former-parties.ts';
-import type { People } from '../shared/party-facts.ts';
 
 export interface Owners {
   /** The accounts of the subject and of its keys. */
@@ -236,4 +235,20 @@ function withInheritedJurisdictions(
       ),
     ),
   ];
+}
+
+/**
+ * Returns the declared holders of hardware backups about whom nothing else is known, except perhaps their
+ * jurisdiction.
+ */
+function plainBackupHolders(facts: readonly Fact[]): readonly string[] {
+  const holders = new Set(factsOfKind(facts, 'hardware').map(({ party }) => party));
+  if (holders.size === 0) return [];
+  const stored = factsOfKind(facts, 'stored');
+  for (const fact of facts) {
+    const isBackup = fact.fact === 'holder' && deviceWith(stored, fact.secret) !== undefined;
+    if ('party' in fact && fact.fact !== 'hardware' && fact.fact !== 'jurisdiction' && !isBackup)
+      holders.delete(fact.party);
+  }
+  return [...holders];
 }

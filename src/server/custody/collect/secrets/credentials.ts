@@ -12,11 +12,12 @@ import {
   externalParty,
   RECOVERY_FOLDER,
 } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
 import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
-import { type People, tenantPartyFacts } from '../shared/party-facts.ts';
-import type { Credentials, Machine } from '../../sources/sources.ts';
+import type { Credentials, Machine } from '../../sources/index.ts';
+import { tenantPartyFacts } from '../shared/party-facts.ts';
 
 /** Returns the active access keys of all accounts, without their secrets. */
 export async function activeCredentials(rows: Rows): Promise<readonly Credentials[]> {

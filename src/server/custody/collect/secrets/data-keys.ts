@@ -7,7 +7,7 @@ import { recorded, withBasis } from '../../../../custody/basis.ts';
 import type { Fact } from '../../../../custody/facts.ts';
 import type { KeyOutputs } from '../../../platform/audit/views/key-outputs.ts';
 import { ignoreDamage } from '../../../platform/database/damage.ts';
-import type { Sources } from '../../sources/sources.ts';
+import type { Sources } from '../../sources/index.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
 
 /**

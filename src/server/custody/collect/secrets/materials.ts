@@ -5,16 +5,16 @@
  */
 
 import type { AccountId } from '../../../../base/ids.ts';
-import { assumed, enforced, isAssumed, recorded, withBasis } from '../../../../custody/basis.ts';
+import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, FactOf, FactWithoutBasis } from '../../../../custody/facts.ts';
 import { API_PROCESS, DATA_FOLDER, ENGINE } from '../../../../custody/names.ts';
 import type { Export, LineageRecord } from '../../../services/kms/index.ts';
-import { engineHostOf } from '../machines/key-hosts.ts';
+import type { Machine } from '../../sources/index.ts';
 import { exposures } from '../shared/exposures.ts';
-import type { Machine } from '../../sources/sources.ts';
 import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
+import { engineHostOf } from '../shared/key-hosts.ts';
 import { type ExposureContext, engineExposures } from '../shared/material-exposures.ts';
-import { storedIn } from './secrets.ts';
+import { storedIn } from '../shared/stored-secrets.ts';
 
 export interface MaterialContext extends ExposureContext {
   /** Returns the party that owns an account. */
@@ -92,9 +92,6 @@ function originFacts(context: MaterialContext, key: KeyHistory, material: Materi
 }
 
 const IMPORTER_ONLY = 'only whoever imported the key has its original';
-
-/** Whether the fact is the assumption that the owner has the only original of an imported key. */
-export const isImportersOnly = ({ basis }: Fact): boolean => isAssumed(basis, 'importer-only');
 
 /**
  * Assumes that only the importer has the original of an imported key, unless a holder is declared. No record

@@ -6,7 +6,7 @@
  */
 
 import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
-import { type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
+import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
 import {
   API_PROCESS,
   COMMAND,
@@ -18,20 +18,15 @@ import {
   SESSION_KEY,
   unlockName,
 } from '../../../../custody/names.ts';
-import { type TrackedKind, trackedSecrets } from '../../sources/records/inventory.ts';
-import { type ClusterWithMaterial, kmsUser } from '../hsms/hsm.ts';
-import { engineHostOf, hasEnginesElsewhere } from '../machines/key-hosts.ts';
+import type { People } from '../../../../custody/people.ts';
+import type { Credentials, Machine } from '../../sources/index.ts';
+import { type TrackedKind, trackedSecrets } from '../../sources/index.ts';
 import { type AccessPeriod, exposures } from '../shared/exposures.ts';
-import type { People } from '../shared/party-facts.ts';
-import type { Credentials, Machine } from '../../sources/sources.ts';
+import { type ClusterWithMaterial, kmsUser } from '../shared/holdings.ts';
 import type { KeyHistory, StoragePeriod } from '../shared/key-history.ts';
-
-export interface StoredSecret {
-  readonly kind: TrackedKind;
-  readonly name: string;
-  /** The periods in which the database had a value of the secret that is still valid. */
-  readonly periods: readonly StoragePeriod[];
-}
+import { engineHostOf, hasEnginesElsewhere } from '../shared/key-hosts.ts';
+import type { StoredSecret } from '../shared/stored-secrets.ts';
+import { storedIn } from '../shared/stored-secrets.ts';
 
 interface SecretSources {
   readonly keys: readonly KeyHistory[];
@@ -73,19 +68,6 @@ export const findSecrets = (sources: SecretSources): readonly StoredSecret[] =>
   (Object.keys(finders) as TrackedKind[]).flatMap((kind) =>
     finders[kind](sources).map((found) => ({ kind, ...found })),
   );
-
-/** Returns the `stored` facts of a secret in a database or backup that has these domain keys. */
-export const storedIn = (
-  place: string,
-  domainKeys: readonly number[],
-  { kind, name }: Pick<StoredSecret, 'kind' | 'name'>,
-): readonly FactWithoutBasis[] =>
-  (trackedSecrets[kind].openedBy === 'seal' ? [SEAL] : domainKeys.map(domainKeyName)).map((under) => ({
-    fact: 'stored',
-    secret: name,
-    place,
-    under,
-  }));
 
 interface Context {
   readonly people: People;

@@ -7,15 +7,15 @@
 import { enforced, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { API_PROCESS, DATABASE, volumeHostName } from '../../../../custody/names.ts';
+import type { People } from '../../../../custody/people.ts';
 import type { FileSecret } from '../../../settings/path-facts.ts';
-import type { BackupGroup } from '../copies/backups.ts';
+import type { Machine } from '../../sources/index.ts';
+import { hostsOf, placeOfSecret, registerOf } from '../../sources/index.ts';
 import { isVolumeKey } from '../shared/disks.ts';
-import { presentKeyHosts } from '../machines/key-hosts.ts';
-import { machinesOf } from '../shared/nodes.ts';
-import { hostsOf, registerOf } from '../../sources/machines/register.ts';
-import type { People } from '../shared/party-facts.ts';
-import type { Machine } from '../../sources/sources.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
+import { presentKeyHosts } from '../shared/key-hosts.ts';
+import { machinesOf } from '../shared/nodes.ts';
+import type { BackupGroup } from '../shared/stored-secrets.ts';
 
 interface Context {
   readonly people: People;
@@ -37,9 +37,6 @@ type DescribeSecret = (
   readonly facts: readonly FactWithoutBasis[];
   readonly inFile: readonly string[];
 };
-
-/** Returns the name of the storage place that stands for the secret's file in the facts. */
-export const placeOfSecret = (secret: FileSecret): string => `settings-file:${secret}`;
 
 const credential = (secret: string, facts: readonly FactWithoutBasis[]): ReturnType<DescribeSecret> =>
   facts.length === 0

@@ -20,12 +20,11 @@ import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { type ClusterRecord, clusterTable } from '../../../services/cloudhsm/index.ts';
 import type { Disk } from '../../../services/ec2/index.ts';
+import type { Machine, Sources } from '../../sources/index.ts';
 import { type Copy, copiesOf } from '../shared/copies.ts';
 import { type Disks, protectionOf } from '../shared/disks.ts';
-import type { Machine, Sources } from '../../sources/sources.ts';
 import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
-
-export const SECURE_ACCOUNT = 'lockholm account secure';
+import { SECURE_ACCOUNT } from '../shared/vocabulary.ts';
 
 export interface TheftParts {
   readonly rows: Rows;

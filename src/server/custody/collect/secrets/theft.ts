@@ -11,12 +11,10 @@ import type { Fact, FactWithoutBasis } from '../../../../custody/facts.ts';
 import { credentialName, issuerOfParty, PAST_ATTACKER, UNENCRYPTED } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import type { Disks } from '../shared/disks.ts';
-import type { Related } from '../shared/related.ts';
-import { stolenPresharedKeys } from '../machine-kinds.ts';
 import type { Question } from '../shared/question.ts';
-import type { Machine } from '../../sources/sources.ts';
+import type { Related } from '../shared/related.ts';
+import type { StoredSecret } from '../shared/stored-secrets.ts';
 import type { AccountCredentials } from './credentials.ts';
-import type { StoredSecret } from './secrets.ts';
 import type { Stolen } from './stolen.ts';
 
 /**
@@ -26,7 +24,8 @@ const STOLEN_DATA_KEY = 'stolen-data-key';
 
 interface TheftContext {
   readonly rows: Rows;
-  readonly machine: Machine;
+  /** The pre-shared keys of other machines that the stolen copy may contain. */
+  readonly presharedKeys: readonly { readonly secret: string }[];
   readonly disks: Disks;
   readonly related: Related;
   readonly secrets: readonly StoredSecret[];
@@ -47,7 +46,7 @@ const doubt = (because: string, settle: string): FactWithoutBasis => ({
 });
 
 export async function theftFacts(stolen: Stolen, context: TheftContext): Promise<readonly Fact[]> {
-  const { machine, related, secrets, accounts } = context;
+  const { presharedKeys, related, secrets, accounts } = context;
   const materials = related.keys.flatMap((key) =>
     key.materials.filter(
       (each) => each.id === UNENCRYPTED || (!key.isSupposed && stolen.hasMaterial(key, each)),
@@ -62,7 +61,7 @@ export async function theftFacts(stolen: Stolen, context: TheftContext): Promise
     { fact: 'party', party: PAST_ATTACKER, kind: PAST_ATTACKER, owner: 'nobody' },
     ...materials.map(({ id }) => keeps(id)),
     ...passwords.map(({ name }) => keeps(name)),
-    ...stolenPresharedKeys(machine, stolen.before).map(({ secret }) => keeps(secret)),
+    ...presharedKeys.map(({ secret }) => keeps(secret)),
     ...accounts.flatMap((account) => credentialFacts(stolen, account)),
     ...(await contentFacts(stolen, context)),
   );

@@ -2,25 +2,14 @@
  * Finds the other KMS keys on this server that have the same key material as a given key, because it was
  * replicated, imported twice, or exported from an HSM and imported. The custody report must count them,
  * because access to any copy of the material gives access to the data. A "lineage" ID is shared by all copies
- * of one key material in HSMs. Results are returned as facts, the input of the report's rules.
+ * of one key material in HSMs.
  */
+
 import { type AccountId, parseAccountId, parseKeyId, parseRegion } from '../../../../base/ids.ts';
-import { assumed, recorded, withBasis } from '../../../../custody/basis.ts';
-import { ASK_OPERATOR } from '../../../../custody/doubts.ts';
-import type { Subject } from '../../../../custody/evaluate-facts.ts';
-import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
-import { ANYBODY } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
-import { allImports, type Export, exportsOf, importsOf, sameMaterial } from '../../../services/kms/index.ts';
-import type { HsmFacts, HsmMaterialName } from '../../sources/hsms/hsm-facts.ts';
-import {
-  type KeyHistory,
-  type KeyName,
-  kmsKeyHistory,
-  type MaterialHistory,
-} from './key-history.ts';
-import { isImportersOnly } from '../secrets/materials.ts';
-import type { Sources } from '../../sources/sources.ts';
+import { type Export, exportsOf, importsOf, sameMaterial } from '../../../services/kms/index.ts';
+import type { HsmFacts, HsmMaterialName } from '../../sources/index.ts';
+import { type KeyHistory, type KeyName, kmsKeyHistory, type MaterialHistory } from './key-history.ts';
 
 /** One export of key material from an HSM. */
 export interface HsmExport extends Export {
@@ -121,58 +110,6 @@ async function placesOf(
   return [...places];
 }
 
-/**
- * Checks the `sole` facts, which state that one person or company has the only external copy of a material.
- * That party may have imported its copy into another account too, and fingerprints cannot be compared across
- * accounts. Unless such an import is ruled out, the fact is weakened to `holder` ("has a copy"), so an
- * unknown party may again have the material.
- */
-export async function withUntracedImports(
-  { rows, viewer }: Sources,
-  keys: readonly KeyHistory[],
-  facts: readonly Fact[],
-): Promise<readonly Fact[]> {
-  const soles = factsOfKind(facts, 'sole').filter((fact) => !isImportersOnly(fact));
-  if (soles.length === 0) return facts;
-  const evaluation = new Map(
-    keys.flatMap((key) => key.materials.map((material) => [material.id, { key, material }])),
-  );
-  const outside = factsOfKind(facts, 'came').flatMap(({ material, from }) =>
-    from === 'outside' ? material : [],
-  );
-  const mayHaveTwin = async ({ party, material: id }: FactOf<'sole'>): Promise<boolean> => {
-    const own = evaluation.get(id);
-    if (own === undefined || own.material.backend === 'client' || !outside.includes(id)) return false;
-    // A tenant's answer must not depend on what other accounts have imported.
-    if (viewer !== undefined) return true;
-    for await (const { account, materialId } of allImports(rows)) {
-      const isCompared = account === own.key.account && own.material.backend === 'engine';
-      const isOthers = soles.some((sole) => sole.material === materialId && sole.party !== party);
-      if (!isCompared && !isOthers && !evaluation.has(materialId)) return true;
-    }
-    return false;
-  };
-  const because =
-    viewer === undefined
-      ? 'may have access through another imported key, whose material cannot be compared and is not declared to have a different holder'
-      : 'may have access through an import of the same material into another account, which only the operator’s report can rule out';
-  const settle =
-    viewer === undefined
-      ? 'Declare who has each other imported key: lockholm custody declare --only-copy KEY=NAME'
-      : ASK_OPERATOR;
-  const checked = await Array.fromAsync(facts, async (fact) =>
-    fact.fact === 'sole' && soles.includes(fact) && (await mayHaveTwin(fact))
-      ? withBasis(
-          assumed('its only holder may have imported the material twice'),
-          { fact: 'holder', party: fact.party, secret: fact.material },
-          { fact: 'party', party: ANYBODY, kind: 'other-account', owner: ANYBODY },
-          { fact: 'unproven', party: ANYBODY, because, settle },
-        )
-      : [fact],
-  );
-  return checked.flat();
-}
-
 function materialIn(place: string): { readonly key: KeyName; readonly id: string } | undefined {
   const [account = '', region = '', key = '', id = ''] = place.split('/');
   const name = { account: parseAccountId(account), region: parseRegion(region), id: parseKeyId(key) };
@@ -205,22 +142,3 @@ export const arrivedIn = (
 /** Returns all recorded exports of the material from HSMs. */
 export const exportsOfMaterial = (hsmExports: HsmExports, material: MaterialHistory): readonly HsmExport[] =>
   namesInHsms(material).flatMap(({ lineage = '' }) => hsmExports.get(lineage) ?? []);
-
-/**
- * Returns facts that count each copy as a material of the evaluated key or object, because a copy decrypts
- * the same data.
- */
-export const copyFacts = (
-  subject: Subject,
-  evaluation: readonly string[],
-  copies: readonly Copy[],
-): readonly Fact[] =>
-  withBasis(
-    recorded('lineage'),
-    ...copies.flatMap(({ of, material }): readonly FactWithoutBasis[] => {
-      if ('key' in subject) return [{ fact: 'material', key: of.key.nameInFacts, material }];
-      return evaluation.includes(of.material.id)
-        ? [{ fact: 'object', object: subject.object, material }]
-        : [];
-    }),
-  );

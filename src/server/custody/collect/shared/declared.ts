@@ -1,20 +1,12 @@
 /**
- * Converts declarations to facts (the input of the custody report's rules), and validates them against what
- * the server observes. A declaration is a statement by the operator about something that the server cannot
- * see, such as who is root on a machine, or which jurisdiction a party (a person, company or role) is
- * subject to.
+ * Validates declarations against what the server observes. A declaration is a statement by the operator about
+ * something that the server cannot see, such as who is root on a machine, or which jurisdiction a party (a
+ * person, company or role) is subject to.
  */
 
 import { didYouMean } from '../../../../base/text/did-you-mean.ts';
 import { partiesIn } from '../../../../custody/defaults.ts';
-import {
-  type Fact,
-  type FactName,
-  factText,
-  OPERATOR,
-  TENANT,
-  vocabulary,
-} from '../../../../custody/facts.ts';
+import { type Fact, type FactName, factText, OPERATOR, TENANT } from '../../../../custody/facts.ts';
 import { parseJurisdiction, unknownJurisdiction } from '../../../../custody/jurisdictions.ts';
 import {
   API_PROCESS,
@@ -26,26 +18,10 @@ import {
   OFF_SITE_BACKUP,
   OWNER,
   SEAL,
+  THIS,
 } from '../../../../custody/names.ts';
-import type { Declared } from '../../sources/records/declarations.ts';
-import type { Machine } from '../../sources/sources.ts';
 import { isPlaceholder } from '../../../../custody/placeholders.ts';
-
-const isFactName = (name: string): name is FactName => Object.hasOwn(vocabulary, name);
-
-/** Converts declarations to facts without checking them. Unknown kinds of fact are skipped. */
-export const declaredFacts = (declared: readonly Declared[]): readonly Fact[] =>
-  declared.flatMap(({ fact, about, declaredBy: by, declaredAt: at }) => {
-    if (!isFactName(fact)) return [];
-    const basis = { basis: 'declared', by, at } as const;
-    const fields = Object.entries(about).map(([key, value]) => [key, fieldValue(fact, key, value)]);
-    return [{ fact, ...Object.fromEntries(fields), basis } as Fact];
-  });
-
-function fieldValue(fact: FactName, key: string, value: string): unknown {
-  const fields: Readonly<Record<string, unknown>> = vocabulary[fact];
-  return fields[key] === 'count' ? Number(value) : value;
-}
+import type { Machine } from '../../sources/index.ts';
 
 /** The names that exist on the server, against which declarations are checked. */
 export interface KnownNames extends Names {
@@ -72,12 +48,6 @@ export interface CheckedDeclarations {
   /** One message for each invalid declaration, with the reason. */
   readonly warnings: readonly string[];
 }
-
-/**
- * In a declaration, this host name means the server's machine. In a high-availability cluster, it means every
- * node's host.
- */
-export const THIS = 'this';
 
 /**
  * Validates declarations, which never override what the server observes. If a declaration gives a party

@@ -7,18 +7,8 @@
  * "relatives". Access to any relative counts as access to the disk.
  */
 
-import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';
-import { heldKeyFact, holdsDataKey, VOLUME_KEY_LIFETIME } from '../../../../custody/data-keys.ts';
-import { CLEAR, type Fact, type FactWithoutBasis } from '../../../../custody/facts.ts';
-import {
-  API_PROCESS,
-  DATA_FOLDER,
-  DATABASE,
-  SEAL,
-  UNENCRYPTED,
-  VOLUME_HOST,
-  VOLUME_KEY,
-} from '../../../../custody/names.ts';
+import { holdsDataKey, VOLUME_KEY_LIFETIME } from '../../../../custody/data-keys.ts';
+import { UNENCRYPTED, VOLUME_KEY } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import {
   backedUpPoolTable,
@@ -27,14 +17,12 @@ import {
   type Provenance,
   UNKNOWN_POOL,
 } from '../../../services/ec2/index.ts';
+import type { KnownBackup } from '../../sources/index.ts';
+import { backupExists } from '../../sources/index.ts';
 import type { ObjectsUnder } from './found-subject.ts';
-import { type AccessPeriod, exposures } from './exposures.ts';
-import type { DiskSubject, Question } from './question.ts';
 import { type KeyHistory, kmsKeyHistory, type StoragePeriod } from './key-history.ts';
-import type { MaterialContext } from '../secrets/materials.ts';
-import type { KnownBackup } from '../../sources/sources.ts';
-import { type BackupGroup, backupExists } from '../copies/backups.ts';
 import { keyNameOf, resolveMaterial } from './objects.ts';
+import type { DiskSubject, Question } from './question.ts';
 
 /**
  * Returns a pseudo-key that stands for unencrypted content, or for a data key in the volume host's memory, so
@@ -215,56 +203,3 @@ export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonl
     if (!isVolumeKey(key)) return disk.dataKey?.keyArn === key.nameInFacts;
     return key.materials[0]?.id === UNENCRYPTED ? disk.dataKey === undefined : hasOpenKey(disk);
   });
-
-/**
- * Returns facts (inputs of the custody rules) about the volume host's memory, now and in the past, and about
- * content that is stored without encryption. `question` MUST be a result of `Disks.widen`.
- */
-export function diskFacts(
-  { machine, accessPeriods, now }: MaterialContext & { readonly now: number },
-  question: Question,
-  backups: readonly BackupGroup[],
-): readonly Fact[] {
-  const { subject, keys, relatives = [] } = question;
-  const { host, user } = machine;
-  const exposed = exposures(
-    VOLUME_KEY,
-    dataKeyPeriods(question, now),
-    accessPeriods,
-    ({ server }) => server.memory,
-  );
-  const own = keys.filter(isVolumeKey);
-  const served = 'key' in subject && relatives.length > 0 ? keys : own;
-  if (served.length === 0) return exposed;
-  const materials = own.flatMap((key) => key.materials);
-  const clear = materials.find(({ id }) => id === UNENCRYPTED);
-  const copies = backups
-    .filter(({ place, secrets }) => place !== DATABASE && secrets.some(({ name }) => name === UNENCRYPTED))
-    .map(({ place, backups: [first] }) => ({ place, under: first?.where === 'bucket' ? SEAL : CLEAR }));
-  return [
-    ...withBasis(
-      enforced('the volume host, which serves an attached volume whatever the state of its KMS key', host),
-      { fact: 'proc', process: VOLUME_HOST, role: VOLUME_HOST, host, user, state: 'run' },
-      ...served.flatMap(({ nameInFacts: key }) =>
-        [VOLUME_HOST, API_PROCESS].map((process) => ({ fact: 'passes', process, key }) as const),
-      ),
-      ...materials.flatMap(({ id }): readonly FactWithoutBasis[] => [
-        heldKeyFact(VOLUME_HOST, id),
-        { fact: 'extractable', process: API_PROCESS, material: id, answer: 'no' },
-      ]),
-    ),
-    ...(clear ? [{ place: DATA_FOLDER, under: CLEAR }, ...copies] : []).flatMap((copy) =>
-      withBasis(recorded('store'), { fact: 'stored', secret: UNENCRYPTED, ...copy }),
-    ),
-    ...exposures(UNENCRYPTED, clear?.storagePeriods ?? [], accessPeriods, readersOfContent),
-    ...exposed,
-  ];
-}
-
-/**
- * Returns who could have copied unencrypted content. That needs no seal, so every reader of a backup counts.
- */
-const readersOfContent = ({ partiesWithAccess, people }: AccessPeriod): readonly string[] => [
-  ...partiesWithAccess,
-  ...people.each('reader').map(({ party }) => party),
-];

@@ -18,11 +18,12 @@ import {
   factsOfKind,
   type PartyKind,
 } from '../../../../custody/facts.ts';
-import { DATA_FOLDER, SEAL } from '../../../../custody/names.ts';
-import type { DeclaredSince } from '../../sources/records/declarations.ts';
+import { DATA_FOLDER, SEAL, THIS } from '../../../../custody/names.ts';
+import { People } from '../../../../custody/people.ts';
+import type { DeclaredSince } from '../../sources/index.ts';
+import { declaredFacts } from '../../sources/index.ts';
+import { checkDeclarations, type KnownNames } from './declared.ts';
 import type { StoragePeriod } from './key-history.ts';
-import { checkDeclarations, declaredFacts, type KnownNames, THIS } from './declared.ts';
-import { People } from './party-facts.ts';
 
 /** A time span in which the declarations did not change, with the parties that had access. */
 export interface AccessPeriod {

@@ -5,8 +5,9 @@
 
 import type { AccountId } from '../../../../base/ids.ts';
 import type { ClusterRecord } from '../../../services/cloudhsm/index.ts';
-import type { Question } from './question.ts';
 import type { KeyName } from './key-history.ts';
+import type { Question } from './question.ts';
+import type { SubjectKind } from './vocabulary.ts';
 
 /** The number of objects that are encrypted under one key material. */
 export interface ObjectsUnder {
@@ -15,19 +16,6 @@ export interface ObjectsUnder {
   readonly key: KeyName | undefined;
   readonly objects: number;
 }
-
-export const subjectKinds = [
-  'key',
-  'bucket',
-  'object',
-  's3-root',
-  'hsm-cluster',
-  'hsm-key',
-  'volume',
-  'snapshot',
-  'resource',
-] as const;
-export type SubjectKind = (typeof subjectKinds)[number];
 
 export interface FoundSubject extends Question {
   readonly kind: SubjectKind;

@@ -37,7 +37,7 @@ import {
   lineageOf,
 } from '../../../services/kms/index.ts';
 import { s3RootTable } from '../../../services/s3/index.ts';
-import type { HsmMaterialName } from '../../sources/hsms/hsm-facts.ts';
+import type { HsmMaterialName } from '../../sources/index.ts';
 
 export interface KeyName {
   readonly account: AccountId;

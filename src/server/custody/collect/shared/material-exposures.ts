@@ -8,11 +8,11 @@
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { Fact } from '../../../../custody/facts.ts';
 import { encryptedCopyName, OBJECT_BUCKET } from '../../../../custody/names.ts';
-import { keyHostsWith, wasOnServer } from '../machines/key-hosts.ts';
+import type { People } from '../../../../custody/people.ts';
+import type { KnownBackup, Machine } from '../../sources/index.ts';
 import { type AccessPeriod, exposures } from './exposures.ts';
-import type { People } from './party-facts.ts';
-import type { KnownBackup, Machine } from '../../sources/sources.ts';
 import type { KeyHistory, MaterialHistory, StoragePeriod } from './key-history.ts';
+import { keyHostsWith, wasOnServer } from './key-hosts.ts';
 
 export interface ExposureContext {
   readonly accessPeriods: readonly AccessPeriod[];

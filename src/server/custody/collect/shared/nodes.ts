@@ -5,9 +5,8 @@
 
 import { DAY_MS } from '../../../../base/clock.ts';
 import { DATABASE } from '../../../../custody/names.ts';
-import type { Declared } from '../../sources/records/declarations.ts';
-import type { People } from './party-facts.ts';
-import type { KnownBackup, Machine, NodeHost } from '../../sources/sources.ts';
+import type { People } from '../../../../custody/people.ts';
+import type { Declared, KnownBackup, Machine, NodeHost } from '../../sources/index.ts';
 
 /**
  * Returns the machine with duplicate node hosts removed, because a cluster may have had thousands. Hosts give

@@ -19,12 +19,12 @@ import {
   type TalliedRows,
   worstOf,
 } from '../../../services/s3/index.ts';
-import { lastStored, listErasures } from '../../sources/records/erasures.ts';
+import type { Sources } from '../../sources/index.ts';
+import { lastStored, listErasures } from '../../sources/index.ts';
+import { type BucketKeyOf, bucketKeyOf } from './bucket-keys.ts';
 import type { ObjectsUnder } from './found-subject.ts';
-import type { EarlierBucket, EarlierMaterial } from './question.ts';
-import { type BucketKeyOf, bucketKeyOf } from '../secrets/bucket-keys.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from './key-history.ts';
-import type { Sources } from '../../sources/sources.ts';
+import type { EarlierBucket, EarlierMaterial } from './question.ts';
 import {
   ignoreUnknownContent,
   tallyBucket,

@@ -8,7 +8,7 @@ import type { Exposure } from '../../../../base/aws/migration.ts';
 import type { Subject } from '../../../../custody/evaluate-facts.ts';
 import type { Disk } from '../../../services/ec2/index.ts';
 import type { StoredBucket } from '../../../services/s3/index.ts';
-import type { BucketKeyOf } from '../secrets/bucket-keys.ts';
+import type { BucketKeyOf } from './bucket-keys.ts';
 import type { KeyHistory } from './key-history.ts';
 
 /** The subject to evaluate, with its keys. */

@@ -10,12 +10,12 @@
 import { poolTopic } from '../../../platform/audit/views/deliveries.ts';
 import { relatedArns } from '../../../services/kms/index.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
-import type { EarlierBucket, Question } from './question.ts';
-import type { KeyHistory } from './key-history.ts';
-import type { KnownBackup, Sources } from '../../sources/sources.ts';
+import type { KnownBackup, Sources } from '../../sources/index.ts';
 import { type Copy, copiesOf, interchangeableKeys } from './copies.ts';
 import type { Disks } from './disks.ts';
 import { withEarlierMaterials } from './earlier-keys.ts';
+import type { KeyHistory } from './key-history.ts';
+import type { EarlierBucket, Question } from './question.ts';
 
 /** A key, a bucket or a pool of blocks, whose reads and copies the audit log records. */
 export interface RelatedPlace {

@@ -9,13 +9,18 @@ import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { defaultsTable, listDisks } from '../../../services/ec2/index.ts';
 import { aliasesByKey } from '../../../services/kms/index.ts';
-import { bucketsByAccount, getBucket, type Protection, type StoredBucket } from '../../../services/s3/index.ts';
+import {
+  bucketsByAccount,
+  getBucket,
+  type Protection,
+  type StoredBucket,
+} from '../../../services/s3/index.ts';
 import { listProxies } from '../../../services/xks/index.ts';
-import { keyNameOf } from '../shared/objects.ts';
-import { tallyBucket } from '../shared/tallied-rows.ts';
+import type { Sources } from '../../sources/index.ts';
 import { SubjectError } from '../shared/found-subject.ts';
 import { type KeyName, kmsKeyHistory } from '../shared/key-history.ts';
-import type { Sources } from '../../sources/sources.ts';
+import { keyNameOf } from '../shared/objects.ts';
+import { tallyBucket } from '../shared/tallied-rows.ts';
 
 const MAX_DEPENDENTS = 1000;
 

@@ -11,8 +11,8 @@ import type { TableName } from '../../../platform/database/contract.ts';
 import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { untypedTable } from '../../../platform/database/table.ts';
 import { keyRowId, keyTable } from '../../../services/kms/index.ts';
+import { encryptedTypes } from '../../sources/index.ts';
 import type { KeyName } from '../shared/key-history.ts';
-import { encryptedTypes } from './resource-subjects.ts';
 import { keyInRow } from './subjects.ts';
 
 export interface SubjectPage {

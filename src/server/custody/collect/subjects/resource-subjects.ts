@@ -5,16 +5,12 @@
 
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { parseResourceArn } from '../../../platform/service/resource.ts';
-import { services } from '../../../services/index.ts';
-import { keyNameOf, resolveMaterial } from '../shared/objects.ts';
+import { encryptedTypes } from '../../sources/index.ts';
 import type { FoundSubject } from '../shared/found-subject.ts';
 import { SubjectError } from '../shared/found-subject.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
 import { kmsKeyHistory } from '../shared/key-history.ts';
-
-export const encryptedTypes = services
-  .flatMap(({ resources }) => resources)
-  .filter(({ encryptedUnder }) => encryptedUnder !== 'none');
+import { keyNameOf, resolveMaterial } from '../shared/objects.ts';
 
 /**
  * Looks up a resource. Returns undefined if `arn` is not of such a type. Rejects with SubjectError if the

@@ -12,6 +12,7 @@ import {
   parseRegion,
 } from '../../../../base/ids.ts';
 import { bucketName, customerKeysName, objectName } from '../../../../custody/names.ts';
+import { abbreviatedKeyId, normalizeSubject } from '../../../../custody/subject-name.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import {
@@ -23,23 +24,17 @@ import {
   regionsOf,
 } from '../../../services/kms/index.ts';
 import { bucketTable, isBucketName, isKey } from '../../../services/s3/index.ts';
+import type { Sources } from '../../sources/index.ts';
+import { bucketKeysOf } from '../shared/bucket-keys.ts';
 import { hasCopy } from '../shared/earlier-keys.ts';
-import { contentsOf, keyNameOf, usedMaterials } from '../shared/objects.ts';
 import { EmptyBucketError, type FoundSubject, SubjectError } from '../shared/found-subject.ts';
+import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from '../shared/key-history.ts';
+import { contentsOf, keyNameOf, usedMaterials } from '../shared/objects.ts';
 import type { EarlierMaterial } from '../shared/question.ts';
-import { bucketKeysOf } from '../secrets/bucket-keys.ts';
-import {
-  customerKeyHistory,
-  type KeyName,
-  kmsKeyHistory,
-  s3RootHistory,
-} from '../shared/key-history.ts';
-import type { Sources } from '../../sources/sources.ts';
 import { findDiskSubject } from './disk-subjects.ts';
 import { findInHsms } from './hsm-subjects.ts';
 import { suggestNames } from './name-suggestions.ts';
 import { distinctKeys, findResource } from './resource-subjects.ts';
-import { abbreviatedKeyId, normalizeSubject } from '../../../../custody/subject-name.ts';
 
 /**
  * Looks up a subject. Accepts a key id, a key ARN, `alias/...`, `s3://bucket`, `s3://bucket/key`, a bucket

@@ -11,8 +11,8 @@ import { DAY_MS } from '../../../../base/clock.ts';
 import { quoteForShell } from '../../../../base/text/printable.ts';
 import { toIsoTime } from '../../../../custody/basis.ts';
 import { OFF_SITE_BACKUP, REPLACED_DATA } from '../../../../custody/names.ts';
-import type { Collected } from '../../collect/collector.ts';
-import type { KnownBackup } from '../../sources/sources.ts';
+import type { Collected } from '../../collect/index.ts';
+import type { KnownBackup } from '../../collect/state.ts';
 
 export interface BackupSteps {
   readonly steps: readonly string[];

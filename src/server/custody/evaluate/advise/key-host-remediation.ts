@@ -4,11 +4,11 @@
  */
 
 import { OWN_HARDWARE } from '../../../../custody/jurisdictions.ts';
-import { declareKeyHost, isDeclared, isOnServer, presentKeyHosts } from '../../collect/machines/key-hosts.ts';
-import { machinesOf } from '../../collect/shared/nodes.ts';
-import type { People } from '../../collect/shared/party-facts.ts';
-import type { Machine } from '../../sources/sources.ts';
+import type { People } from '../../../../custody/people.ts';
 import { ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../../../custody/seal-steps.ts';
+import { declareKeyHost } from '../../collect/shared/vocabulary.ts';
+import type { Machine } from '../../collect/state.ts';
+import { isDeclared, isOnServer, machinesOf, presentKeyHosts } from '../../collect/state.ts';
 
 const CONSIDER_COST =
   'Consider the cost first. Someone who steals the server can then use the keys until you revoke its access, even if the server must be unsealed manually. They keep any data or data keys that they have decrypted.';

@@ -8,9 +8,8 @@
 import { secretsTagCommand, WITH_HOLDER } from '../../../../base/aws/secrets-tag.ts';
 import { REPLACED_DATA } from '../../../../custody/names.ts';
 import { joinWords, namesOf } from '../../../../custody/party-names.ts';
-import type { Collected } from '../../collect/collector.ts';
-import type { EarlierBackup, FamilyQuorum, QuorumGap } from '../../sources/hsms/hsm-facts.ts';
-import type { KnownBackup } from '../../sources/sources.ts';
+import type { Collected } from '../../collect/index.ts';
+import type { EarlierBackup, FamilyQuorum, KnownBackup, QuorumGap } from '../../collect/state.ts';
 import { dayAfter, deletionSteps, ERASE_REPLACED, endOfCopies } from './backup-steps.ts';
 
 interface GapWords {

@@ -24,16 +24,14 @@ import {
   SECRETS_FOLDER,
   SESSION_KEY,
 } from '../../../../custody/names.ts';
-import { isOnYourMachine } from '../../../../custody/set-up-text.ts';
-import type { Permit, RemovedPermits } from '../../collect/callers/access-path.ts';
-import type { Collected } from '../../collect/collector.ts';
-import type { FoundSubject } from '../../collect/shared/found-subject.ts';
-import { isInHardware } from '../../collect/hsms/device.ts';
-import type { People } from '../../collect/shared/party-facts.ts';
-import type { KeyHistory } from '../../collect/shared/key-history.ts';
-import type { Credentials, Machine } from '../../sources/sources.ts';
-import { trackedSecrets } from '../../sources/records/inventory.ts';
+import type { People } from '../../../../custody/people.ts';
 import { MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../../../../custody/seal-steps.ts';
+import { isOnYourMachine } from '../../../../custody/set-up-text.ts';
+import type { Permit, RemovedPermits } from '../../collect/access.ts';
+import type { Collected } from '../../collect/index.ts';
+import type { Credentials, Machine } from '../../collect/state.ts';
+import { isInHardware, trackedSecrets } from '../../collect/state.ts';
+import type { FoundSubject, KeyHistory } from '../../collect/subjects.ts';
 import { soleHolderAdvice } from '../report/assumptions.ts';
 import { type Audience, describeOption, hsmPlace } from '../simulate/encryption-option-text.ts';
 import { type Option, optionNamed, options } from '../simulate/encryption-options.ts';

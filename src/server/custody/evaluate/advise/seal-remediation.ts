@@ -9,12 +9,12 @@ import { basename } from 'node:path';
 import { quoteForShell } from '../../../../base/text/printable.ts';
 import { CLEAR, type Fact, factsOfKind, OPERATOR } from '../../../../custody/facts.ts';
 import { DATA_FOLDER, SEAL, SLOT_HOLDERS } from '../../../../custody/names.ts';
-import { isFromColocatedFiles } from '../../collect/copies/colocated-files.ts';
-import { isQuorum, slotHolderFacts } from '../../collect/machines/machine.ts';
-import { machinesOf } from '../../collect/shared/nodes.ts';
-import type { People } from '../../collect/shared/party-facts.ts';
-import type { Machine } from '../../sources/sources.ts';
+import type { People } from '../../../../custody/people.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../../../../custody/seal-steps.ts';
+import { slotHolderFacts } from '../../collect/index.ts';
+import { isFromColocatedFiles, isQuorum } from '../../collect/shared/vocabulary.ts';
+import type { Machine } from '../../collect/state.ts';
+import { machinesOf } from '../../collect/state.ts';
 
 const ON_EVERY_NODE =
   'On several nodes, each change of the seal is a new file for every node: docs/deployment/high-availability.md#change-the-seal.';

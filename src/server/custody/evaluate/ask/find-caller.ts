@@ -6,16 +6,10 @@
  * the account of the tenant who asks, and is undefined for the operator.
  */
 
-import { ANY_ACCOUNT, ANYBODY, HIDDEN_ACCOUNT } from '../../../../custody/names.ts';
-import { listAccounts } from '../../../platform/auth/accounts.ts';
-import { userOrRoleArn } from '../../../platform/auth/caller-sets.ts';
-import { entityTable, idPrefixes } from '../../../platform/auth/directory/entity.ts';
-import { scanAll } from '../../../platform/database/scan-all.ts';
-import { Issuers } from '../../collect/callers/issuers.ts';
-import { SubjectError } from '../../collect/shared/found-subject.ts';
-import type { NamedCaller } from '../../collect/shared/question.ts';
-import type { Sources } from '../../sources/sources.ts';
-import { isPerson, type Person, parsePerson } from '../../../../custody/person-name.ts';
+import { ANY_ACCOUNT, HIDDEN_ACCOUNT } from '../../../../custody/names.ts';
+import type { NamedCaller } from '../../collect/access.ts';
+import { findNamedCaller } from '../../collect/access.ts';
+import type { Sources } from '../../collect/index.ts';
 import { isActorKind } from '../rate/find-actors.ts';
 
 /**
@@ -23,56 +17,9 @@ import { isActorKind } from '../rate/find-actors.ts';
  * if the user or role does not exist, because a misspelled name must not yield "No".
  */
 export async function findCaller(sources: Sources, who: string): Promise<NamedCaller | undefined> {
-  const { rows, viewer, declared } = sources;
+  const { viewer } = sources;
   if (who === 'any account') return { origin: ANY_ACCOUNT };
   if (who === HIDDEN_ACCOUNT && viewer !== undefined) return { origin: who };
   if (isActorKind(who)) return undefined;
-  const person = parsePerson(who);
-  // If the operator has declared this user or role as a party of the report, leave the name to
-  // find-actors.ts. Accounts are always resolved here, because an account's ID and name must give the same
-  // answer.
-  if (person?.principal && declared.some(({ about }) => about.party === who)) return undefined;
-  if (person === undefined) return findByName(sources, who);
-  const { account, principal } = person;
-  if (account === ANYBODY) return { origin: ANYBODY };
-  // A tenant cannot see the users and roles of another account, so the answer is for that whole account.
-  const isWhole =
-    principal === undefined || principal.startsWith('federated-user/') || (viewer ?? account) !== account;
-  if (account !== undefined && isWhole) return { origin: account };
-  const found = await Array.fromAsync(principalsCalled(rows, person));
-  if (found.length === 0) throw new SubjectError(`there is no ${who}`);
-  return onlyOne(who, found);
-}
-
-async function findByName(sources: Sources, who: string): Promise<NamedCaller | undefined> {
-  const { rows } = sources;
-  const issuers = await Issuers.open(sources);
-  const origins = new Set<string>();
-  for await (const { value } of scanAll(rows, entityTable('oidc-provider'), idPrefixes['oidc-provider'])) {
-    const origin = issuers.originIn(value.name, value.account);
-    if (who === origin) return { origin };
-    if (who === `issuer ${value.name}`) origins.add(origin);
-  }
-  if (origins.size > 0)
-    return onlyOne(
-      who,
-      [...origins].map((origin) => ({ origin })),
-    );
-  return onlyOne(
-    who,
-    (await listAccounts(rows)).flatMap(({ id, name }) => (name === who ? { origin: id } : [])),
-  );
-}
-
-async function* principalsCalled(rows: Sources['rows'], person: Person): AsyncGenerator<NamedCaller> {
-  const kind = person.principal?.startsWith('user/') ? 'user' : 'role';
-  for await (const { value } of scanAll(rows, entityTable(kind), idPrefixes[kind])) {
-    const origin = userOrRoleArn(value);
-    if (isPerson(person, origin)) yield { origin, holder: `${value.account}/${value.id}` };
-  }
-}
-
-function onlyOne(who: string, found: readonly NamedCaller[]): NamedCaller | undefined {
-  if (found.length <= 1) return found[0];
-  throw new SubjectError(`${who} is ambiguous. Name one of ${found.map(({ origin }) => origin).join(', ')}`);
+  return findNamedCaller(sources, who);
 }

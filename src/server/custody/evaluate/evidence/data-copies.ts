@@ -16,16 +16,19 @@ import { ANYBODY, bucketName } from '../../../../custody/names.ts';
 import { doubtAbout, hasUnknownOrigin } from '../../../../custody/rules/unknown.ts';
 import { copiesTopic, IN_PLACE, poolTopic } from '../../../platform/audit/views/deliveries.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
-import type { Collected, Collector, FactsOfCopies } from '../../collect/collector.ts';
-import { disclosedCopyFacts } from '../../collect/copies/disclosures.ts';
-import { hasCopy } from '../../collect/shared/earlier-keys.ts';
-import { usedMaterials } from '../../collect/shared/objects.ts';
-import { type RelatedPlace, sourcePlaces } from '../../collect/shared/related.ts';
-import { UnknownContentError } from '../../collect/shared/tallied-rows.ts';
-import { type FoundSubject, SubjectError } from '../../collect/shared/found-subject.ts';
-import type { Sources } from '../../sources/sources.ts';
-import { transferredKeySubjects } from '../../collect/subjects/hsm-subjects.ts';
-import { findWithHistory } from '../../collect/subjects/subjects.ts';
+import type { Collected, Collector, FactsOfCopies, Sources } from '../../collect/index.ts';
+import { disclosedCopyFacts } from '../../collect/index.ts';
+import {
+  type FoundSubject,
+  findWithHistory,
+  hasCopy,
+  type RelatedPlace,
+  SubjectError,
+  sourcePlaces,
+  transferredKeySubjects,
+  UnknownContentError,
+  usedMaterials,
+} from '../../collect/subjects.ts';
 import type { ReporterParts } from '../parts.ts';
 import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties } from '../rate/main-parties.ts';

@@ -5,10 +5,10 @@
  */
 
 import type { Facts } from '../../../../custody/facts.ts';
-import type { RemovedPermits } from '../../collect/callers/access-path.ts';
-import type { Collected, Collector, FactsOfCopies } from '../../collect/collector.ts';
-import type { FoundSubject } from '../../collect/shared/found-subject.ts';
-import { findHardware } from '../../collect/hsms/device.ts';
+import type { RemovedPermits } from '../../collect/access.ts';
+import type { Collected, Collector, FactsOfCopies } from '../../collect/index.ts';
+import { findHardware } from '../../collect/state.ts';
+import type { FoundSubject } from '../../collect/subjects.ts';
 import type { ReporterParts } from '../parts.ts';
 import type { Evidence } from '../rate/level-rater.ts';
 import { simulateKeyHost } from '../simulate/key-host.ts';

@@ -4,7 +4,7 @@
  */
 
 import { HOURS_PER_YEAR, type Price, prices } from '../../../../custody/prices.ts';
-import type { HsmHours } from '../../sources/hsms/hsm-facts.ts';
+import type { HsmHours } from '../../collect/state.ts';
 
 export interface Figure {
   readonly what: string;

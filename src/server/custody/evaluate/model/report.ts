@@ -12,8 +12,8 @@ import type { CellReport } from '../../../../custody/cell.ts';
 import type { Question, Subject } from '../../../../custody/evaluate-facts.ts';
 import type { Fact } from '../../../../custody/facts.ts';
 import type { Level } from '../../../../custody/levels.ts';
-import type { AccessPath } from '../../collect/callers/access-path.ts';
-import type { SubjectKind } from '../../collect/shared/found-subject.ts';
+import type { AccessPath } from '../../collect/access.ts';
+import type { SubjectKind } from '../../collect/shared/vocabulary.ts';
 import type { Assumption } from '../report/assumptions.ts';
 import type { Cost, Figure } from './cost.ts';
 

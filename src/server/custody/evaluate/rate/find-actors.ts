@@ -31,7 +31,7 @@ import {
   partyText,
 } from '../../../../custody/party-names.ts';
 import { declaredJurisdictions } from '../../../../custody/rules/authority.ts';
-import { SubjectError } from '../../collect/shared/found-subject.ts';
+import { SubjectError } from '../../collect/subjects.ts';
 import { type Evidence, LevelRater, withFacts } from './level-rater.ts';
 import { jointActor, jointGroups, mainParties } from './main-parties.ts';
 

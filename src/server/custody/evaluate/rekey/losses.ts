@@ -14,8 +14,7 @@ import { shellCommand as sh } from '../../../../base/text/printable.ts';
 import type { CompiledPolicy } from '../../../../policy/compile.ts';
 import { compile } from '../../../platform/auth/permissions.ts';
 import { bucketArn, objectArn } from '../../../services/s3/index.ts';
-import type { Gate } from '../../collect/callers/gates.ts';
-import type { PrincipalNode } from '../../collect/callers/steps.ts';
+import type { Gate, PrincipalNode } from '../../collect/access.ts';
 import {
   type Access,
   AccessCheck,

@@ -28,17 +28,17 @@ import { CallerPermissions } from '../../../platform/auth/permissions.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { currentMaterialIfAny } from '../../../services/kms/index.ts';
 import { getBucket, isBucketName, type StoredBucket, uploadTable } from '../../../services/s3/index.ts';
-import { bucketGate, type Gate, keyGate } from '../../collect/callers/gates.ts';
-import type { PrincipalNode } from '../../collect/callers/steps.ts';
-import { materialsIn } from '../../collect/shared/objects.ts';
-import { SubjectError } from '../../collect/shared/found-subject.ts';
+import type { PrincipalNode } from '../../collect/access.ts';
+import { bucketGate, type Gate, keyGate } from '../../collect/access.ts';
 import {
+  findSubject,
   type KeyHistory,
   type KeyName,
   kmsKeyHistory,
+  materialsIn,
+  SubjectError,
   s3RootHistory,
-} from '../../collect/shared/key-history.ts';
-import { findSubject } from '../../collect/subjects/subjects.ts';
+} from '../../collect/subjects.ts';
 import type { ReporterParts } from '../parts.ts';
 import type { Protection, Scope } from './access.ts';
 import { Losses, type Move } from './losses.ts';

@@ -12,8 +12,7 @@ import type { Fact, Facts } from '../../../../custody/facts.ts';
 import { factsOfKind, isAttacker, partyKinds } from '../../../../custody/facts.ts';
 import { API_PROCESS, credentialName, issuerParty, SLOT_HOLDERS } from '../../../../custody/names.ts';
 import { tenantKinds } from '../../../../custody/party-names.ts';
-import { SERVER_ROLES } from '../../collect/shared/party-facts.ts';
-import { canHaveJurisdiction, undeclaredIssuers } from '../../../../custody/placeholders.ts';
+import { canHaveJurisdiction, SERVER_ROLES, undeclaredIssuers } from '../../../../custody/placeholders.ts';
 
 export interface Assumption {
   /** The topic, such as `who is root on the machine`. */

@@ -5,8 +5,7 @@
 
 import type { OptionId } from '../../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../../base/ids.ts';
-import type { FoundSubject } from '../../collect/shared/found-subject.ts';
-import type { MaterialHistory } from '../../collect/shared/key-history.ts';
+import type { FoundSubject, MaterialHistory } from '../../collect/subjects.ts';
 import { HSMS_OF_A_STORE, hsmMonth, keyMonth } from '../model/cost.ts';
 import { exportToKms, NEW_KEY, newClusters, newMaterial, preferHardware } from './what-if.ts';
 

@@ -6,9 +6,9 @@
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import type { Fact } from '../../../../custody/facts.ts';
-import { isDeclared, isOnServer, presentKeyHosts } from '../../collect/machines/key-hosts.ts';
-import type { People } from '../../collect/shared/party-facts.ts';
-import type { Machine } from '../../sources/sources.ts';
+import type { People } from '../../../../custody/people.ts';
+import type { Machine } from '../../collect/state.ts';
+import { isDeclared, isOnServer, presentKeyHosts } from '../../collect/state.ts';
 
 const NEW_HOST = { host: 'the new key host', isLocal: false, admitted: 0 };
 

@@ -8,13 +8,12 @@ import type { AccountId } from '../../../../base/ids.ts';
 import { toIsoTime } from '../../../../custody/basis.ts';
 import { OPERATOR, TENANT } from '../../../../custody/facts.ts';
 import { type Jurisdiction, parseJurisdiction } from '../../../../custody/jurisdictions.ts';
-import { accountAliases, OWNER } from '../../../../custody/names.ts';
+import { accountAliases, OWNER, THIS } from '../../../../custody/names.ts';
+import { People } from '../../../../custody/people.ts';
 import { getAccount } from '../../../platform/auth/accounts.ts';
-import { machinesOf } from '../../collect/shared/nodes.ts';
-import { declaredFacts, THIS } from '../../collect/shared/declared.ts';
-import { People } from '../../collect/shared/party-facts.ts';
-import type { Sources } from '../../sources/sources.ts';
-import type { Declared } from '../../sources/records/declarations.ts';
+import type { Declared, Sources } from '../../collect/index.ts';
+import { declaredFacts } from '../../collect/index.ts';
+import { machinesOf } from '../../collect/state.ts';
 
 /**
  * A hosting company. In this file, an empty list of jurisdictions means that none is declared, so every

@@ -11,10 +11,10 @@ import { type AccountId, HOME_REGION } from '../../../../base/ids.ts';
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, factsOfKind, TENANT } from '../../../../custody/facts.ts';
 import { hsmKeyName, OWN_CLUSTER, OWN_MACHINE } from '../../../../custody/names.ts';
-import type { Collected } from '../../collect/collector.ts';
-import type { FoundSubject } from '../../collect/shared/found-subject.ts';
-import type { HsmCluster, HsmFacts } from '../../sources/hsms/hsm-facts.ts';
-import { isPresent, type KeyHistory, type MaterialHistory } from '../../collect/shared/key-history.ts';
+import type { Collected, HsmFacts } from '../../collect/index.ts';
+import type { HsmCluster } from '../../collect/state.ts';
+import type { FoundSubject } from '../../collect/subjects.ts';
+import { isPresent, type KeyHistory, type MaterialHistory } from '../../collect/subjects.ts';
 
 /** The ids of simulated clusters. They contain a space, so they cannot collide with a real id. */
 export const newClusters = { onServer: 'a new cluster', own: OWN_CLUSTER } as const;

@@ -12,6 +12,7 @@ import type { AccountId } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { shellCommand as sh } from '../../../../base/text/printable.ts';
 import { bucketName } from '../../../../custody/names.ts';
+import { MOVE_CREDENTIALS } from '../../../../custody/seal-steps.ts';
 import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { clusterTable } from '../../../services/cloudhsm/index.ts';
@@ -33,18 +34,17 @@ import {
 } from '../../../services/lockholm/index.ts';
 import { uploadKeyExposure, uploadTable } from '../../../services/s3/index.ts';
 import { proxyArn } from '../../../services/xks/index.ts';
-import { materialsIn } from '../../collect/shared/objects.ts';
-import { ignoreUnknownContent } from '../../collect/shared/tallied-rows.ts';
-import { bucketKeysOf } from '../../collect/secrets/bucket-keys.ts';
+import type { Stolen, TheftParts } from '../../collect/index.ts';
 import {
+  bucketKeysOf,
   hsmKeyHistory,
+  ignoreUnknownContent,
   type KeyHistory,
   kmsKeyHistory,
+  materialsIn,
   s3RootHistory,
-} from '../../collect/shared/key-history.ts';
-import type { Stolen, TheftParts } from '../../collect/secrets/stolen.ts';
-import { transferredKeys } from '../../collect/subjects/hsm-subjects.ts';
-import { MOVE_CREDENTIALS } from '../../../../custody/seal-steps.ts';
+  transferredKeys,
+} from '../../collect/subjects.ts';
 import { securingSteps } from './securing.ts';
 
 /** The account whose checklist is built, with the data about the theft. */

@@ -16,7 +16,8 @@ import {
   secureWithNewKeyCommands,
 } from '../../../platform/auth/root-key-steps.ts';
 import { getRules } from '../../../platform/service/custodians/rules.ts';
-import { SECURE_ACCOUNT, type TheftParts } from '../../collect/secrets/stolen.ts';
+import type { TheftParts } from '../../collect/index.ts';
+import { SECURE_ACCOUNT } from '../../collect/shared/vocabulary.ts';
 
 type Parts = Pick<TheftParts, 'rows' | 'stolen'>;
 

@@ -13,7 +13,7 @@ import { prove, type Step } from '../../../../custody/explain.ts';
 import { isYes } from '../../../../custody/levels.ts';
 import { ANYBODY, credentialName } from '../../../../custody/names.ts';
 import { capitalize, joinWords, partyText } from '../../../../custody/party-names.ts';
-import { type AccessPath, isRemoved } from '../../collect/callers/access-path.ts';
+import { type AccessPath, isRemoved } from '../../collect/access.ts';
 import type { Change } from '../../evaluate/advise/advice.ts';
 import { type LevelRater, pathOf, type Standing } from '../../evaluate/rate/level-rater.ts';
 import { labelOfActor } from '../../evaluate/rate/main-parties.ts';

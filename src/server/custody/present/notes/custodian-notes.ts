@@ -5,16 +5,14 @@
 
 import { toIsoTime } from '../../../../custody/basis.ts';
 import { joinWords, partyText } from '../../../../custody/party-names.ts';
+import type { People } from '../../../../custody/people.ts';
 import { quorumText, type Rules } from '../../../../verify/approvals/rules.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { isReviewOverdue, listActions, REVIEW_DAYS } from '../../../platform/service/custodians/actions.ts';
 import { noticeTable } from '../../../platform/service/custodians/notices.ts';
-import type { Collector } from '../../collect/collector.ts';
-import { backupExists } from '../../collect/copies/backups.ts';
-import { machinesOf } from '../../collect/shared/nodes.ts';
-import { weakestQuorum } from '../../collect/parties/custodians.ts';
-import type { People } from '../../collect/shared/party-facts.ts';
-import type { Machine, Sources } from '../../sources/sources.ts';
+import type { Collector, Sources } from '../../collect/index.ts';
+import type { Machine } from '../../collect/state.ts';
+import { backupExists, machinesOf, weakestQuorum } from '../../collect/state.ts';
 import { noticeDelayDays } from './caveats.ts';
 
 /** The most IDs that a note lists. */

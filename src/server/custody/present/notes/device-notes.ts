@@ -8,8 +8,8 @@ import { isAssumed } from '../../../../custody/basis.ts';
 import { factsOfKind } from '../../../../custody/facts.ts';
 import { API_PROCESS, devicePinName } from '../../../../custody/names.ts';
 import { joinWords } from '../../../../custody/party-names.ts';
-import type { Collected } from '../../collect/collector.ts';
-import { isInHardware } from '../../collect/hsms/device.ts';
+import type { Collected } from '../../collect/index.ts';
+import { isInHardware } from '../../collect/state.ts';
 import { declareCommand } from '../../evaluate/report/assumptions.ts';
 import { ASSUMES, assumption, type Note } from '../report/text.ts';
 

@@ -24,20 +24,18 @@ import {
   XKS_PROVIDER,
 } from '../../../../custody/names.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../../services/kms/index.ts';
-import type { Collected } from '../../collect/collector.ts';
-import { exportsOfMaterial, type HsmExport } from '../../collect/shared/copies.ts';
-import { backupsWith } from '../../collect/shared/earlier-keys.ts';
-import { migrationNotes } from '../../collect/copies/migrated.ts';
-import type { FoundSubject } from '../../collect/shared/found-subject.ts';
-import { claimsOf, mayHaveUnknownExports } from '../../collect/hsms/hsm.ts';
-import type { HsmSharing } from '../../sources/hsms/hsm-facts.ts';
-import type { KeyHistory, MaterialHistory } from '../../collect/shared/key-history.ts';
-import { isImportersOnly } from '../../collect/secrets/materials.ts';
+import type { Collected } from '../../collect/index.ts';
+import { migrationNotes } from '../../collect/index.ts';
+import { isImportersOnly } from '../../collect/shared/vocabulary.ts';
+import type { HsmSharing } from '../../collect/state.ts';
+import { claimsOf, exportsOfMaterial, type HsmExport, mayHaveUnknownExports } from '../../collect/state.ts';
+import type { FoundSubject, KeyHistory, MaterialHistory } from '../../collect/subjects.ts';
+import { backupsWith } from '../../collect/subjects.ts';
 import { soleHolderAdvice } from '../../evaluate/report/assumptions.ts';
-import { diskNotes } from '../../collect/subjects/disk-subjects.ts';
 import { ASSUMES, assumption, type Note } from '../report/text.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 import { deviceNotes } from './device-notes.ts';
+import { diskNotes } from './disk-notes.ts';
 import { quorumNotes } from './quorum-notes.ts';
 
 /** Returns the caveats that apply to a subject, as paragraphs for display. */

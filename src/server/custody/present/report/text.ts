@@ -6,7 +6,7 @@
 import type { Question } from '../../../../custody/evaluate-facts.ts';
 import { levelOfVerdict, levelText } from '../../../../custody/levels.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
-import type { SubjectKind } from '../../collect/shared/found-subject.ts';
+import type { SubjectKind } from '../../collect/shared/vocabulary.ts';
 import type {
   ArrangementName,
   LineageReport,

@@ -5,10 +5,9 @@
 
 import { type FactName, OPERATOR, vocabulary } from '../../../../custody/facts.ts';
 import { parseJurisdiction } from '../../../../custody/jurisdictions.ts';
-import { OWNER } from '../../../../custody/names.ts';
+import { OWNER, THIS } from '../../../../custody/names.ts';
 import { capitalize, partyText } from '../../../../custody/party-names.ts';
 import { jurisdictionListText } from '../../../../custody/set-up-text.ts';
-import { THIS } from '../../collect/shared/declared.ts';
 import { thingText } from './proof-steps.ts';
 
 const groups = new Map([

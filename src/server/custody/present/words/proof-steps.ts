@@ -20,7 +20,7 @@ import {
   OWN_MACHINE,
 } from '../../../../custody/names.ts';
 import { capitalize, partyText } from '../../../../custody/party-names.ts';
-import { type AccessPath, type AccessStep, stepSentence } from '../../collect/callers/access-path.ts';
+import type { AccessPath, AccessStep, Permit } from '../../collect/access.ts';
 
 /**
  * Returns the steps in the order in which an actor would take them, each once. `calls` has the API calls and
@@ -206,3 +206,18 @@ function factDescription(fact: Fact): string {
       return `the facts include ${factText(fact)}`;
   }
 }
+
+/** Describes a step in one sentence. */
+function stepSentence({ from, to, action, effect, permits, conditions }: AccessStep): string {
+  const gain = { reads: 'read', becomes: 'act as', resource: 'give itself access to', account: 'take over' };
+  const by = permits.map(permitText).join(' and ');
+  const parts = [`${from} can ${gain[effect]} ${to}${action && ` with ${action}`}`, by && `through ${by}`];
+  return `${[...parts, ...conditions].filter((part) => part !== '').join(', ')}.`;
+}
+
+const permitText = ({ kind, id, position, policy }: Permit): string =>
+  kind === 'sharing'
+    ? `its sharing with account ${id}`
+    : position === undefined
+      ? `${kind} ${id}`
+      : `statement ${id} of the ${policy ? `policy ${policy}` : kind}`;

@@ -51,10 +51,10 @@ import {
   keyStoreRowId,
   keyStoreTable,
 } from '../../../services/kms/index.ts';
-import { backupExists } from '../../collect/copies/backups.ts';
-import { hsmHostUser, namesOfMachines } from '../../collect/machine-kinds.ts';
-import { claimedMachines } from '../../collect/hsms/tenant-machines.ts';
+import { hsmHostUser, namesOfMachines } from '../machines/kinds.ts';
 import type { KnownBackup, Machine } from '../sources.ts';
+import { backupExists } from '../sources.ts';
+import { claimedMachines } from './claimed-machines.ts';
 import {
   fileName,
   filesHistory,

@@ -19,12 +19,11 @@ import { backupName, DATA_FOLDER, OBJECT_BUCKET, RECOVERY_FOLDER, SEAL } from '.
 import { hsmsPath } from '../../../../keys/hsm-host/files.ts';
 import { findHsmHome } from '../../../../keys/hsm-host/home.ts';
 import { openingSlots, otherSeals, type SealState } from '../../../../keys/seal/state.ts';
-import { HSM_FILES } from '../../collect/copies/colocated-files.ts';
-import { placeOfSecret } from '../../collect/secrets/setting-files.ts';
-import type { FilesTogether, KnownBackup } from '../sources.ts';
 import { isBucketUrl } from '../../../platform/bucket/settings.ts';
+import type { UsedSecret } from '../../../settings/path-facts.ts';
 import type { Settings } from '../../../settings/settings.ts';
-import { secretFiles, settingSecrets } from '../../../operator/custody/setting-files.ts';
+import type { FilesTogether, KnownBackup } from '../sources.ts';
+import { HSM_FILES, placeOfSecret } from '../sources.ts';
 
 /** A file or folder, and the name by which the custody report refers to its content. */
 interface Content {
@@ -39,12 +38,14 @@ interface Location {
   readonly disks: readonly string[] | undefined;
 }
 
+/** Returns what is stored in each place. `secrets` are the secrets that the settings use. */
 export async function findFilesTogether(
   settings: Settings,
   seal: SealState,
   backups: readonly KnownBackup[],
+  secrets: readonly UsedSecret[],
 ): Promise<readonly FilesTogether[]> {
-  const files = await locateAll([...sealCopies(seal, settings), ...filesOfSettings(settings)]);
+  const files = await locateAll([...sealCopies(seal, settings), ...filesOfSettings(settings, secrets)]);
   const data = await locate(settings.data);
   if (data === undefined) return [];
   const namesOf = (isThere: (file: Location) => boolean) => [
@@ -91,19 +92,19 @@ function sealCopies(state: SealState, { recoveryFolder, data }: Settings): reado
  * Returns the secret files that the settings name. The recovery folder has a copy of each key and password
  * that the settings name.
  */
-function filesOfSettings(settings: Settings): readonly Content[] {
+function filesOfSettings(settings: Settings, secrets: readonly UsedSecret[]): readonly Content[] {
   const { recoveryFolder: path } = settings;
   // Either of these two files shows that the copies exist. `credentials` alone is not enough, because the
   // copies remain if the root access key is handed to its owner.
   const inRecovery = [
     { file: 'credentials', name: RECOVERY_FOLDER },
     ...['credentials', 'lockholm.yaml'].flatMap((file) =>
-      settingSecrets(settings).map((secret) => ({ file, name: placeOfSecret(secret) })),
+      secrets.map(({ secret }) => ({ file, name: placeOfSecret(secret) })),
     ),
   ];
   return [
     { path: hsmsPath(findHsmHome(settings)), name: HSM_FILES },
-    ...secretFiles(settings).map(({ path, secret }) => ({ path, name: placeOfSecret(secret) })),
+    ...secrets.flatMap(({ path, secret }) => (path === null ? [] : { path, name: placeOfSecret(secret) })),
     ...(path === null ? [] : inRecovery.map(({ file, name }) => ({ path: join(path, file), name }))),
   ];
 }

@@ -3,14 +3,12 @@
  * copy of the secrets that a restore needs. The custody report counts that folder as a way to act in those
  * accounts.
  */
+
 import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
-import { accountTable } from '../../../platform/auth/accounts.ts';
+import { accountTable, COMPANY } from '../../../platform/auth/accounts.ts';
 import { isDamaged } from '../../../platform/database/damage.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAllPastDamage } from '../../../platform/database/scan-all.ts';
-
-/** `init` gives this name to the company's account or, if that exists already, to its new root access key. */
-export const COMPANY = 'company';
 
 /**
  * Returns the ids of those accounts. The API process cannot read the folder, and settings change, so the

@@ -16,11 +16,9 @@ import { isLoopback } from '../../../../base/net/loopback.ts';
 import { processUser } from '../../../../base/processes/process-user.ts';
 import { quoteForShell } from '../../../../base/text/printable.ts';
 import { OFF_SITE_BACKUP, REPLACED_DATA } from '../../../../custody/names.ts';
-import { hasPlaintextKeyIn, openingSlots, otherSeals, type SealState } from '../../../../keys/seal/state.ts';
-import type { KnownBackup, Machine } from '../sources.ts';
-import { declarationsIn } from '../records/declarations.ts';
-import { findOffSiteBackup } from '../records/off-site-backup.ts';
 import { moveOffMachine, ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../../../custody/seal-steps.ts';
+import type { CallSeal } from '../../../../keys/seal/state.ts';
+import { hasPlaintextKeyIn, openingSlots, otherSeals, type SealState } from '../../../../keys/seal/state.ts';
 import {
   type BackupFacts,
   type BackupRecord,
@@ -33,11 +31,21 @@ import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll, scanAllPastDamage } from '../../../platform/database/scan-all.ts';
 import { clusterTable, hsmBackupTable } from '../../../services/cloudhsm/index.ts';
 import type { Settings } from '../../../settings/settings.ts';
-import type { ServerFacts } from '../../../operator/parts.ts';
+import { declarationsIn } from '../records/declarations.ts';
+import { findOffSiteBackup } from '../records/off-site-backup.ts';
+import type { KnownBackup, Machine } from '../sources.ts';
+
+interface RunningServer {
+  /** The path of the data folder. */
+  readonly data: string;
+  readonly seal: CallSeal;
+  /** Returns the URL that clients use. */
+  readonly endpoint: () => string;
+}
 
 /** Describes the server's machine, including where the seal and the credentials file are now. */
 export async function machineOf(
-  { data, seal, endpoint }: Pick<ServerFacts, 'data' | 'seal' | 'endpoint'>,
+  { data, seal, endpoint }: RunningServer,
   listenHost: string,
   recoveryFolder: string | null = null,
 ): Promise<Machine> {

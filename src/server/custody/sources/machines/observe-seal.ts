@@ -1,10 +1,10 @@
 /** Supplies the custody report with what this API process can see of a key host. */
 
 import type { CallSeal } from '../../../../keys/seal/state.ts';
-import type { SealObservation } from '../records/key-hosts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { getRotationRecord } from '../../../rotation/rotation-record.ts';
 import type { Settings } from '../../../settings/settings.ts';
+import type { SealObservation } from '../records/key-hosts.ts';
 
 interface Parts {
   readonly seal: CallSeal;

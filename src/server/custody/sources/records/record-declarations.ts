@@ -5,13 +5,17 @@
 
 import { hostname } from 'node:os';
 import { processUser } from '../../../../base/processes/process-user.ts';
-import { THIS } from '../../collect/shared/declared.ts';
-import { changedDeclaration, suppliedIssuersOf } from './declarations.ts';
+import { THIS } from '../../../../custody/names.ts';
 import { DECLARATIONS_CHANGED } from '../../../platform/audit/views/declarations.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
-import { commitWithEvent, type EventParts, encodeServerEvent } from '../../../platform/service/server-event.ts';
+import {
+  commitWithEvent,
+  type EventParts,
+  encodeServerEvent,
+} from '../../../platform/service/server-event.ts';
 import type { Settings } from '../../../settings/settings.ts';
+import { changedDeclaration, suppliedIssuersOf } from './declarations.ts';
 
 /**
  * Stores and logs the declared facts, the suppliers of the identity providers' keys, and the server's host

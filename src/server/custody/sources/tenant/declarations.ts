@@ -6,9 +6,10 @@
 
 import { OPERATOR, TENANT } from '../../../../custody/facts.ts';
 import { accountAliases, builtInParties, IDENTITY_PROVIDER, issuerParty } from '../../../../custody/names.ts';
-import { declaredFacts } from '../../collect/shared/declared.ts';
-import { People, SERVER_ROLES, UNNAMED } from '../../collect/shared/party-facts.ts';
+import { People } from '../../../../custody/people.ts';
+import { SERVER_ROLES, UNNAMED } from '../../../../custody/placeholders.ts';
 import type { Declared } from '../records/declarations.ts';
+import { declaredFacts } from '../records/declared-facts.ts';
 
 /** The account that asks for the report. */
 export interface Viewer {

@@ -12,7 +12,7 @@ import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { getPastDamage } from '../../../platform/database/scan-all.ts';
 import type { Table } from '../../../platform/database/table.ts';
 import { bucketsByAccount, bucketTable } from '../../../services/s3/index.ts';
-import { encryptedTypes } from '../../collect/subjects/resource-subjects.ts';
+import { encryptedTypes } from '../encrypted-types.ts';
 
 /**
  * How a table's rows are attributed to an account: by the start of the ID, by the member `account`, or by the

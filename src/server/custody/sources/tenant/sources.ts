@@ -6,7 +6,6 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { type AccountId, accountInArn } from '../../../../base/ids.ts';
-import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { HIDDEN_ACCOUNT, issuerOfParty, type Names } from '../../../../custody/names.ts';
 import { type Delivery, ISSUED, UNKNOWN_HOLDER } from '../../../platform/audit/views/deliveries.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';
@@ -19,28 +18,23 @@ import { getRules } from '../../../platform/service/custodians/rules.ts';
 import { clusterTable } from '../../../services/cloudhsm/index.ts';
 import { lineageIds } from '../../../services/kms/index.ts';
 import { bucketsByAccount, s3RootTable } from '../../../services/s3/index.ts';
-import { originOf } from '../records/issued.ts';
-import type { Collected } from '../../collect/collector.ts';
-import { type FoundSubject, SubjectError } from '../../collect/shared/found-subject.ts';
 import { type ClusterParts, Clusters } from '../hsms/clusters.ts';
 import { registerOf } from '../machines/register.ts';
-import type { ReporterParts } from '../../evaluate/parts.ts';
 import { type Declared, missingDeclarations, type SuppliedIssuer } from '../records/declarations.ts';
+import { originOf } from '../records/issued.ts';
+import type { Sources } from '../sources.ts';
 import { declarationsFor, type Viewer } from './declarations.ts';
 import { rowsOfAccount } from './rows.ts';
-
-export interface ServerSources {
-  readonly all: ReporterParts;
-  readonly clusters: ClusterParts;
-}
 
 const HIDDEN =
   'Some stored data of this server is damaged. Until it is repaired, this answer may ignore declarations, and assume the worst instead.';
 
-export async function tenantSources(
-  { all, clusters }: ServerSources,
+/** Returns the sources as `account` may see them. `clusters` are the parts from which `all.hsm` was built. */
+export async function restrictSources(
+  all: Sources,
+  clusters: ClusterParts,
   account: AccountId,
-): Promise<ReporterParts> {
+): Promise<Sources> {
   const rows = rowsOfAccount(all.rows, account);
   const own = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
   const otherMachine = own.some(({ elsewhere, machines }) => elsewhere && !machines)
@@ -99,34 +93,7 @@ export async function tenantSources(
     },
     checksNoSignatures: all.checksNoSignatures,
     deliveries: async (topic) => deliveriesFor(account, await all.deliveries(topic)),
-    // A tenant learns the audit log's size only from the checkpoint (the log's signed hash), which is public.
-    // So the audit log itself (`journal`) appears empty.
-    tree: all.tree,
-    journal: { size: 0, catchUp: async () => {}, read: async function* () {} },
-    admit: async (found, collected) => {
-      requireEvaluable(found, collected);
-      await yieldIfDue();
-    },
   };
-}
-
-/**
- * Limits on a tenant's question. An evaluation blocks all other questions, and its time grows faster than the
- * numbers of facts (inputs of the custody rules) and of other accounts, both of which tenants control.
- */
-const MAX_FACTS = 500;
-const MAX_EXTERNAL_PRINCIPALS = 20;
-
-function requireEvaluable({ name, account, under }: FoundSubject, { facts }: Collected): void {
-  if (under.some(({ key }) => key !== undefined && key.account !== account))
-    throw new SubjectError(
-      `${name} is under a key of another account: ask that account about the key, or ask the operator`,
-    );
-  const outsiders = facts.facts.filter((fact) => fact.fact === 'party' && fact.kind === 'other-account');
-  if (facts.facts.length > MAX_FACTS || outsiders.length > MAX_EXTERNAL_PRINCIPALS)
-    throw new SubjectError(
-      `${name} involves too many keys or people: ask about single objects, or ask the operator`,
-    );
 }
 
 /**
@@ -143,7 +110,7 @@ const issuersFor = (account: AccountId, all: readonly SuppliedIssuer[]): readonl
  * Returns the account's registered issuers, and those that it has had sessions from. Sessions, and what they
  * have read, outlast an issuer's registration.
  */
-async function issuersOfAccount(all: ReporterParts, rows: Rows, account: AccountId): Promise<string[]> {
+async function issuersOfAccount(all: Sources, rows: Rows, account: AccountId): Promise<string[]> {
   const registered = scanAll(rows, entityTable('oidc-provider'), idPrefixes['oidc-provider']);
   const sessions = (await all.deliveries(ISSUED)).filter(({ of }) => originOf(of) === account);
   return [
@@ -206,7 +173,7 @@ async function idParts(rows: Rows, declared: readonly Declared[]): Promise<Reado
  * are hidden, and the answer assumes the worst instead.
  */
 async function viewerOf(
-  all: ReporterParts,
+  all: Sources,
   id: AccountId,
   hsms: Names,
   ids: ReadonlySet<string>,

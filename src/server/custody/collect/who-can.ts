@@ -3,19 +3,19 @@
  * volume or snapshot, directly or by assuming roles. It searches the graph of IAM principals in
  * ../collect/callers/reach.ts, in which a "gate" is a resource with its policies.
  */
-import { ServiceError } from '../../../../base/errors.ts';
-import { parseKeyId } from '../../../../base/ids.ts';
-import type { Rows } from '../../../platform/database/rows-contract.ts';
-import { effectsByAction } from '../../../platform/service/effects.ts';
-import { services } from '../../../services/index.ts';
-import { findNamedKey } from '../../../services/kms/index.ts';
-import { getBucket, isBucketName } from '../../../services/s3/index.ts';
-import { bucketGate, diskGate, type Gate, keyGate } from '../../collect/callers/gates.ts';
-import { type Path, Reach, rankOf } from '../../collect/callers/reach.ts';
-import { XksProxies } from '../../collect/callers/xks-proxies.ts';
-import type { Sources } from '../../sources/sources.ts';
-import { abbreviatedKeyId } from '../../../../custody/subject-name.ts';
-import { findSubject } from '../../collect/subjects/subjects.ts';
+import { ServiceError } from '../../../base/errors.ts';
+import { parseKeyId } from '../../../base/ids.ts';
+import { abbreviatedKeyId } from '../../../custody/subject-name.ts';
+import type { Rows } from '../../platform/database/rows-contract.ts';
+import { effectsByAction } from '../../platform/service/effects.ts';
+import { services } from '../../services/index.ts';
+import { findNamedKey } from '../../services/kms/index.ts';
+import { getBucket, isBucketName } from '../../services/s3/index.ts';
+import type { Sources } from '../sources/index.ts';
+import { bucketGate, diskGate, type Gate, keyGate } from './callers/gates.ts';
+import { type Path, Reach, rankOf } from './callers/reach.ts';
+import { XksProxies } from './callers/xks-proxies.ts';
+import { findSubject } from './subjects/subjects.ts';
 
 export interface Permitted {
   /** The ARN of the key or bucket. */

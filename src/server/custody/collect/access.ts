@@ -1,0 +1,23 @@
+/** Answers questions about IAM permissions alone, without the custody rules. */
+
+// Who can perform an action, and which caller a name means.
+
+export { findNamedCaller } from './callers/named-caller.ts';
+export type { NamedCaller } from './shared/question.ts';
+export { type Permitted, whoCan } from './who-can.ts';
+
+// The graph of principals, and the paths through it.
+
+export {
+  type AccessPath,
+  type AccessStep,
+  isRemoved,
+  type Permit,
+  type RemovedPermits,
+} from './callers/access-path.ts';
+export { Reach } from './callers/reach.ts';
+
+// Evaluation of one principal against one resource (a "gate"), to preview a change of key.
+
+export { bucketGate, type Gate, keyGate } from './callers/gates.ts';
+export { type GatePolicy, type PrincipalNode, Steps } from './callers/steps.ts';
