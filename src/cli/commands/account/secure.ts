@@ -25,6 +25,7 @@ import { actsAsTenant } from '../../client/custody-connection.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
 import { personalKeyPath } from '../../client/personal-key.ts';
 import { filesWithKey, replaceKey } from '../../client/profile-file.ts';
+import { findStepsTarget, resumeCommand } from '../../client/recovery-steps.ts';
 import { addTaskOptions, ignoreError } from '../../client/task.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -32,7 +33,6 @@ import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
-import { findStepsTarget, resumeCommand } from './recovery-steps.ts';
 
 /** The exit code if the owner must still review permissions, or if a KMS key could not be rotated. */
 const EXIT_UNFINISHED = 3;
