@@ -12,9 +12,10 @@ import { erasureFailedPath } from '../../../base/files/data-files.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import type { HsmHosts } from '../../../keys/hsm-host/hosts.ts';
 import type { VolumeClient } from '../../../keys/volume-host/client.ts';
-import type { BoundBackup } from '../../durability/backup/api-process.ts';
+import { keptBackups } from '../../custody/sources/server.ts';
 import {
   Activation,
+  type BoundBackup,
   BulkSpace,
   bindBackup,
   finishRestore,
@@ -25,7 +26,6 @@ import {
 import { openScrub } from '../../durability/scrub/start.ts';
 import { hasRefusedRows } from '../../log-tree/operations/refused-rows.ts';
 import { openServerTree } from '../../log-tree/tree/open.ts';
-import { keptBackups } from '../../operator/custody/machine.ts';
 import { startOrders } from '../../operator/orders/index.ts';
 import { withDefinitions } from '../../operator/subsystems.ts';
 import type { RetentionRules } from '../../platform/audit/retention.ts';

@@ -4,6 +4,7 @@ import { mkdir, rename, rm, symlink, writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { databasePath, nodePath, replacedPath } from '../../../../src/base/files/data-files.ts';
+import { knownBackups } from '../../../../src/server/custody/sources/machines/machine.ts';
 import { nodeBackup } from '../../../../src/server/durability/backup/deployment-kinds.ts';
 import {
   BackupError,
@@ -23,7 +24,6 @@ import { refuseCopiedFolder } from '../../../../src/server/durability/backup/wri
 import { RecoveryPointWriter } from '../../../../src/server/durability/backup/write/recovery-point-writer.ts';
 import { requireCurrentHead } from '../../../../src/server/durability/backup/write/rollback-check.ts';
 import { openSession } from '../../../../src/server/durability/backup/write/session.ts';
-import { knownBackups } from '../../../../src/server/operator/custody/machine.ts';
 import { ClockGuard } from '../../../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner, schedule } from '../../../../src/server/platform/jobs/job-runner.ts';
 import { setUp, usualParts } from '../backup/fixture.ts';

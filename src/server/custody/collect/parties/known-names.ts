@@ -22,12 +22,10 @@ import {
   SESSION_KEY,
   s3RootName,
 } from '../../../../custody/names.ts';
-import { backupExists } from '../copies/backups.ts';
-import { hostsWithRootKey, namesOfMachines } from '../machines/kinds.ts';
-import { machinesOf } from '../machines/nodes.ts';
-import { registerOf } from '../machines/register.ts';
-import type { KnownBackup, Machine } from '../sources.ts';
-import type { KnownNames } from './declared.ts';
+import type { KnownBackup, Machine } from '../../sources/index.ts';
+import { backupExists, hostsWithRootKey, namesOfMachines, registerOf } from '../../sources/index.ts';
+import type { KnownNames } from '../shared/declared.ts';
+import { machinesOf } from '../shared/nodes.ts';
 
 interface Inventory {
   readonly machine: Machine;
