@@ -16,7 +16,7 @@ import { messageOf } from '../../../base/errors.ts';
 import { isWithin } from '../../../base/files/disks.ts';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
 import { printable, shellCommand as sh, unpadded } from '../../../base/text/printable.ts';
-import { MOVE_CREDENTIALS } from '../../../server/custody/text/seal-steps.ts';
+import { MOVE_CREDENTIALS } from '../../../custody/seal-steps.ts';
 import type { ProfileKey } from '../../../server/operator/accounts/aws-files.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { findProfiles, loadProfile, type Profile } from '../../client/api-profile.ts';
@@ -25,6 +25,7 @@ import { actsAsTenant } from '../../client/custody-connection.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
 import { personalKeyPath } from '../../client/personal-key.ts';
 import { filesWithKey, replaceKey } from '../../client/profile-file.ts';
+import { findStepsTarget, resumeCommand } from '../../client/recovery-steps.ts';
 import { addTaskOptions, ignoreError } from '../../client/task.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -32,7 +33,6 @@ import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
-import { findStepsTarget, resumeCommand } from '../../client/recovery-steps.ts';
 
 /** The exit code if the owner must still review permissions, or if a KMS key could not be rotated. */
 const EXIT_UNFINISHED = 3;

@@ -5,18 +5,15 @@
 
 import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
-import {
-  RESTORE_ROW,
-  restoreTable,
-  suspendingRestore,
-} from '../../../durability/backup/restore/suspension.ts';
+import { getLastRestore, suspendingRestore } from '../../../durability/backup/state.ts';
 import {
   issueRootKeyCommand,
   secureWithIssuedKeyCommands,
   secureWithNewKeyCommands,
 } from '../../../platform/auth/root-key-steps.ts';
 import { getRules } from '../../../platform/service/custodians/rules.ts';
-import { SECURE_ACCOUNT, type TheftParts } from '../../collect/secrets/stolen.ts';
+import type { TheftParts } from '../../collect/index.ts';
+import { SECURE_ACCOUNT } from '../../collect/shared/vocabulary.ts';
 
 type Parts = Pick<TheftParts, 'rows' | 'stolen'>;
 
@@ -30,7 +27,7 @@ const needsIssuedKey = async ({ rows }: Parts, account: string): Promise<boolean
 
 async function isSuspended({ rows, stolen }: Parts, id: string): Promise<boolean> {
   const account = stolen.accounts.find((each) => each.id === id);
-  const restore = await rows.get(restoreTable, RESTORE_ROW);
+  const restore = await getLastRestore(rows);
   return account !== undefined && suspendingRestore(account, restore?.value) !== undefined;
 }
 
