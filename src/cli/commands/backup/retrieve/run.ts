@@ -19,7 +19,7 @@ import {
   readRules,
   retrieveObjects,
 } from '../../../../client-tools/copier/retrieve.ts';
-import type { RetrievalInput } from '../../../../server/durability/backup/operations/retrieve-objects.ts';
+import type { RetrievalInput } from '../../../../server/durability/backup/index.ts';
 import type { BucketRow, LifecycleRule } from '../../../../server/services/s3/index.ts';
 import { parseSignedFile } from '../../../../verify/approvals/signed-file.ts';
 import { ApiClient } from '../../../client/api-client.ts';

@@ -16,16 +16,19 @@ import { ANYBODY, bucketName } from '../../../../custody/names.ts';
 import { doubtAbout, hasUnknownOrigin } from '../../../../custody/rules/unknown.ts';
 import { copiesTopic, IN_PLACE, poolTopic } from '../../../platform/audit/views/deliveries.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
-import type { Collected, Collector, FactsOfCopies } from '../../collect/collector.ts';
-import { disclosedCopyFacts } from '../../collect/copies/disclosures.ts';
-import { hasCopy } from '../../collect/copies/earlier-keys.ts';
-import { usedMaterials } from '../../collect/copies/objects.ts';
-import { type RelatedPlace, sourcePlaces } from '../../collect/copies/related.ts';
-import { UnknownContentError } from '../../collect/copies/tallied-rows.ts';
-import { type FoundSubject, SubjectError } from '../../collect/found-subject.ts';
-import type { Sources } from '../../collect/sources.ts';
-import { transferredKeySubjects } from '../../subjects/hsm-subjects.ts';
-import { findWithHistory } from '../../subjects/subjects.ts';
+import type { Collected, Collector, FactsOfCopies, Sources } from '../../collect/index.ts';
+import { disclosedCopyFacts } from '../../collect/index.ts';
+import {
+  type FoundSubject,
+  findWithHistory,
+  hasCopy,
+  type RelatedPlace,
+  SubjectError,
+  sourcePlaces,
+  transferredKeySubjects,
+  UnknownContentError,
+  usedMaterials,
+} from '../../collect/subjects.ts';
 import type { ReporterParts } from '../parts.ts';
 import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties } from '../rate/main-parties.ts';
