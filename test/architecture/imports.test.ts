@@ -103,7 +103,9 @@ test('directories that import each other are found, even if no files do', () => 
 test('commands start without loading a service', () => {
   const loaded = new Set(
     sourceFiles().filter((path) =>
-      /^src\/(?:cli\/(?!commands\/init|setup)|main|server\/processes\/supervisor\/serve)/.test(path),
+      /^src\/(?:cli\/(?!restore\/(?:lost-server|stolen)|commands\/init|setup)|main|server\/processes\/supervisor\/serve)/.test(
+        path,
+      ),
     ),
   );
   for (const path of loaded)
@@ -125,7 +127,7 @@ test('commands make unchecked calls only to draft a request, to run one, and to 
   );
 });
 
-test('src/ has the seven folders, each with a README, and one entry point', () => {
+test('src/ has the eight folders, each with a README, and one entry point', () => {
   const names = projectFiles()
     .filter((path) => path.startsWith('src/'))
     .map((path) => path.split('/')[1]);
@@ -161,6 +163,8 @@ test('an import against the layout is refused', () => {
     ['server/custody/ask/x.ts', 'server/custody/report/x.ts'],
     ['cli/client/x.ts', 'cli/commands/serve.ts'],
     ['cli/terminal/x.ts', 'cli/client/api-client.ts'],
+    ['server/operator/x.ts', 'client-tools/copier/contract.ts'],
+    ['client-tools/migration/x.ts', 'cli/terminal/output.ts'],
     ['cli/x.ts', 'base/ids.ts'],
     ['unknown/x.ts', 'base/ids.ts'],
     ['server/unknown/x.ts', 'base/ids.ts'],
@@ -172,7 +176,7 @@ test('an import along the layout is allowed', () => {
   const allowed = [
     ['server/services/kms/keys.ts', 'keys/engine/protocol/messages.ts'],
     ['server/services/kms/keys.ts', 'server/services/kms/rules/key-states.ts'],
-    ['server/services/kms/backend.ts', 'keys/hsm/client/connection.ts'],
+    ['server/services/kms/backend.ts', 'keys/hsm/client/index.ts'],
     ['server/processes/supervisor/supervisor.ts', 'keys/seal/file/file.ts'],
     ['keys/engine/dispatch.ts', 'keys/engine/tokens.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/protocol/binding.ts'],

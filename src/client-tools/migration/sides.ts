@@ -1,0 +1,112 @@
+/**
+ * Creates the API clients for the two sides of a migration: the source, which is only read, and the
+ * destination.
+ *
+ * Both profiles share one environment, in which AWS_ENDPOINT_URL would redirect the calls of both. So the
+ * source's endpoint comes only from its profile, and each client gets its endpoint explicitly.
+ */
+
+import { ApiFailure } from '../../base/aws/api-failure.ts';
+import { isAwsHost } from '../../base/aws/hosts.ts';
+import { AWS_SOURCE } from '../../base/aws/migration.ts';
+import { ProfileError } from '../../base/aws/profiles/errors.ts';
+import type { Environment } from '../../base/aws/profiles/files.ts';
+import { messageOf } from '../../base/errors.ts';
+import { EXIT_USAGE, Failure } from '../../base/failure.ts';
+import type { CallLockholm } from '../copier/contract.ts';
+import type { Destination, ServerProfile } from '../copier/destination.ts';
+import type { Endpoint } from '../sdk/clients.ts';
+import { type Clients, openClients } from '../sdk/clients.ts';
+import { describeError, isOutage, throwIfFatal } from '../sdk/errors.ts';
+import { type Identity, identify, identifyIfSupported } from '../sdk/identity.ts';
+import type { AskCode } from '../sdk/profile.ts';
+import { connectProfile } from '../sdk/profile.ts';
+import type { OnOutage } from '../sdk/retries.ts';
+import { explainProfileError, resolveSource, type SourceProfile } from './source-profile.ts';
+
+export interface Source extends Clients {
+  /** The source's name in the destination's migration records: `aws`, or a host and port. */
+  readonly name: string;
+  readonly isLockholm: boolean;
+  /** The caller's identity, or undefined for a store that has only the S3 API. */
+  readonly identity: Identity | undefined;
+}
+
+export interface Sides {
+  readonly from: Source;
+  readonly to: Destination;
+}
+
+/** What the migration needs from its caller to sign in to the source. */
+interface SourceAccess {
+  /** The name of the source's profile. */
+  readonly from: string;
+  /** The data folder of a local server, whose AWS files are not trusted. */
+  readonly data: string;
+  readonly env: Environment;
+  readonly askMfaCode: AskCode;
+  readonly onOutage: OnOutage;
+  /** Returns a client of Lockholm's own API that does not retry. */
+  connectToLockholm(profile: ServerProfile): CallLockholm;
+}
+
+/**
+ * Signs in to the source, and pairs it with the destination. The caller must `close` both sides. Rejects with
+ * a Failure if the profile is unusable, or if both sides are the same account.
+ */
+export async function openSides(access: SourceAccess, to: Destination): Promise<Sides> {
+  const { accessKeyId } = await to.endpoint.credentials();
+  const from = await openSource(await resolveSource(access, accessKeyId, access.env), access);
+  if (from.endpoint.url?.origin === to.endpoint.url?.origin && from.identity?.account === to.identity.account)
+    throw new Failure('The source is the destination. Name the Lockholm account with --profile.', EXIT_USAGE);
+  return { from, to };
+}
+
+async function openSource({ profile, url }: SourceProfile, access: SourceAccess): Promise<Source> {
+  const { askMfaCode, onOutage } = access;
+  const { region, ca, credentials, clientSettings } = await connectProfile(profile, undefined, askMfaCode);
+  const endpoint = { url, region, credentials, ca, onOutage };
+  const newHandler = () => clientSettings('STS').requestHandler;
+  const clients = openClients({
+    label: `the profile ${profile.name}`,
+    endpoint,
+    credentials,
+    profile,
+    newHandler,
+    isReadOnly: true,
+  });
+  await credentials().catch((error: unknown) => {
+    if (error instanceof ProfileError) throw explainProfileError(error, profile.profiles);
+    throwIfFatal(error, clients.label);
+    throw new Failure(`Signing in with ${clients.label} failed: ${describeError(error)}`);
+  });
+  if (url === undefined || isAwsHost(url.hostname))
+    return { ...clients, name: AWS_SOURCE, isLockholm: false, identity: await identify(clients) };
+  if (await isLockholm(url, endpoint, access))
+    return { ...clients, name: url.host, isLockholm: true, identity: await identify(clients) };
+  // A store without STS may return any error, so its credentials are verified only when its buckets are
+  // listed.
+  const identity = await identifyIfSupported(clients);
+  // A server with STS that is not Lockholm is treated as AWS.
+  return { ...clients, name: identity ? AWS_SOURCE : url.host, isLockholm: false, identity };
+}
+
+/** Detects a Lockholm server, which either serves GetAccountUsage or names that action in its refusal. */
+async function isLockholm(
+  url: URL,
+  { region, ca, credentials }: Endpoint,
+  access: SourceAccess,
+): Promise<boolean> {
+  const { accessKeyId, secretAccessKey, sessionToken } = await credentials();
+  const signer = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
+  const call = access.connectToLockholm({ endpoint: url, region, ca, credentials: signer });
+  return call('GetAccountUsage', {}).then(
+    (usage) => typeof usage.RowBytes === 'number',
+    (error: unknown) => {
+      // Fail if there is no response. Otherwise a Lockholm source would be mistaken for AWS, and its
+      // migration records would not be found.
+      if (isOutage(error) || (error instanceof Failure && !(error instanceof ApiFailure))) throw error;
+      return messageOf(error).includes('lockholm:GetAccountUsage');
+    },
+  );
+}
