@@ -125,7 +125,7 @@ test('keys are listed, and found by label or reference', async () => {
   );
 });
 
-test('encryption inside the HSM', async () => {
+test('data that is encrypted inside the HSM decrypts only with the same additional data', async () => {
   commands.write('plain.txt', 'attack at dawn');
   const key = ['--filter', 'attr.label=stays'];
   const encrypt = ['crypto', 'encrypt', 'aes-gcm', ...key];

@@ -47,16 +47,26 @@ const hosted = also(
 const simple = (change: Partial<Arrangement>) => arrange(change);
 
 const flips: readonly (readonly [name: string, before: Facts, after: Facts, expected: Expected])[] = [
-  ['seal', simple({}), simple({ seal: 'passphrase' }), { 'attacker-with-disk M': ['alone', 'K'] }],
   [
-    'credentials file',
+    'a passphrase on the seal keeps key material from a thief of the disk',
+    simple({}),
+    simple({ seal: 'passphrase' }),
+    { 'attacker-with-disk M': ['alone', 'K'] },
+  ],
+  [
+    'removing the credentials file stops a thief of the disk from using the key alone',
     simple({ seal: 'passphrase' }),
     simple({ seal: 'passphrase', credentialsFile: false }),
     { 'attacker-with-disk U': ['alone', 'K or X'] },
   ],
-  ['credentials file beside a file seal', simple({}), simple({ credentialsFile: false }), {}],
   [
-    'mode',
+    'removing the credentials file changes nothing if the seal is a plain file',
+    simple({}),
+    simple({ credentialsFile: false }),
+    {},
+  ],
+  [
+    'automatic unlock exposes an HSM’s key to whoever has the seal',
     hsm(),
     hsm({ mode: 'automatic' }),
     {
@@ -69,7 +79,7 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     },
   ],
   [
-    'connection',
+    'disconnecting a key store changes who can use its key, but not who can read it',
     hsm(),
     hsm(disconnected),
     {
@@ -82,7 +92,7 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     },
   ],
   [
-    'host',
+    'moving the HSMs to the tenant’s machine keeps key material from the operator',
     hsm(),
     hsm({ host: 'tenant' }),
     {
@@ -94,7 +104,7 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     },
   ],
   [
-    'lock',
+    'stopping the HSMs of a disconnected key store makes the operator need the tenant',
     hsm(disconnected),
     hsm({ ...disconnected, state: 'stopped' }),
     {
@@ -106,13 +116,13 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     },
   ],
   [
-    'extractable',
+    'making a key extractable lets the service account and the tenant read it alone',
     hsm(),
     hsm({ extractable: true }),
     { 'service-account M': ['T', 'alone'], 'tenant M': ['O', 'alone'] },
   ],
   [
-    'OS user',
+    'running the HSMs as the server’s user lets the service account read their keys',
     hsm(),
     hsm({ user: 'shared' }),
     {
@@ -122,7 +132,7 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     },
   ],
   [
-    'export',
+    'exporting an HSM’s key to KMS lets the operator read and use it alone',
     simple({ inKms: 'never', hsm: exported }),
     simple({ inKms: 'imported with receipt', hsm: exported }),
     {
@@ -139,7 +149,7 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     },
   ],
   [
-    'deletion, while a backup has the material',
+    'deleting a key ends its use through the API, but leaves its material in the backup',
     simple({}),
     simple({ deleted: true }),
     {
@@ -153,25 +163,25 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
     },
   ],
   [
-    'backup of a live key',
+    'removing the backups of a live key affects only a thief of a backup',
     simple({}),
     simple({ backups: false }),
     { 'attacker-with-backup M': ['K', 'O.'], 'attacker-with-backup U': ['K or X', 'X'] },
   ],
   [
-    'access keys in the backup',
+    'access keys in a backup let its thief use the key with the seal holder’s help',
     hsm(),
     arrange({ inKms: 'never', hsm: cluster, accessKeysInBackup: true }),
     { 'attacker-with-backup U': ['X or T', 'K or X or T'] },
   ],
   [
-    'jurisdiction',
+    'putting root under a jurisdiction lets its authority read the key alone',
     operatorsJurisdiction,
     also(operatorsJurisdiction, jurisdiction('root', 'de')),
     { 'authority:DE M': ['O.', 'alone'], 'authority:DE P': ['O.', 'alone'] },
   ],
   [
-    'sealed memory',
+    'sealed memory makes the hosting provider need the seal holder',
     hosted,
     also(hosted, { fact: 'sealedmem', host: 'host' }),
     {
@@ -188,7 +198,7 @@ const flips: readonly (readonly [name: string, before: Facts, after: Facts, expe
 ];
 
 for (const [name, before, after, expected] of flips) {
-  test(`flip: ${name}`, () => {
+  test(name, () => {
     assert.deepEqual(changes(cellsOf(before), cellsOf(after)), expected);
   });
 }

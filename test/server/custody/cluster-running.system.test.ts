@@ -1,7 +1,7 @@
 /**
- * Worked case 9 out of a running system: a cluster whose users have their keys there themselves, without a
- * key store. Its HSMs have the server's user, so on the operator's machine the service account reads their
- * memory: docs/internals/custody-model.md.
+ * Tests a running server's custody report for a cluster whose users keep their keys there without a key
+ * store. Its HSMs run as the server's user, so on the operator's machine the service account can read their
+ * memory (docs/internals/custody-model.md).
  */
 import assert from 'node:assert/strict';
 import { constants, createSecretKey, generateKeyPairSync, privateDecrypt } from 'node:crypto';
@@ -70,14 +70,14 @@ async function running(facts?: readonly object[]): Promise<RunningServer> {
 test("a cluster on the operator's machine is evaluated like a disconnected key store", async () => {
   const server = await running();
   const { id, user, alice, handle } = await clusterOn(server);
-  const case5 = [
+  const inUnlockedHsm = [
     both(onlyThrough('operator', 'tenant')),
     both(alone),
     both(alone),
     both(needs('tenant')),
     both(needs('tenant')),
   ];
-  assert.deepEqual(await server.cells(id, actors), case5);
+  assert.deepEqual(await server.cells(id, actors), inUnlockedHsm);
 
   const off = await server.report(id, '--stopped');
   assert.deepEqual(schemaProblems(reportSchema(), packReport(off)), []);
@@ -108,7 +108,7 @@ test("a cluster on the operator's machine is evaluated like a disconnected key s
   assert.equal((await server.custody('report', id, '--html', page)).code, 0);
   assert.match(await readFile(page, 'utf8'), new RegExp(id));
   const arn = `arn:aws:cloudhsm:us-east-1:000000000000:cluster/${id}`;
-  assert.deepEqual(await server.cells(arn, actors), case5);
+  assert.deepEqual(await server.cells(arn, actors), inUnlockedHsm);
 
   // The tenant makes HSMs of a backup. They are locked, and their administrator has the unlock code.
   const [newest] = await user.readyBackups(id, 1);

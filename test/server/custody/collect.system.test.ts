@@ -45,7 +45,7 @@ async function evaluation(subject: string, given: Given = {}) {
 const cells = async (subject: string, given: Given = {}) =>
   reportedCells(await evaluation(subject, given), actors);
 
-test('case 2d: a destroyed key has no recorded reader once the last backup is gone and the store erased', async () => {
+test('a destroyed key has no recorded reader once the last backup is gone and the store erased', async () => {
   const arn = await newKey();
   const kept = backupAt(kms.clock.time);
   await kms.call('ScheduleKeyDeletion', { KeyId: arn, PendingWindowInDays: 7 });
@@ -127,12 +127,12 @@ const useOnly = { material: needs('tenant'), use: alone };
 const openedBySeal = [both(alone), both(alone), both(alone), both(needs('seal holder', 'tenant'))];
 // The report assumes that the server's user and root could copy a key from unlocked HSMs on the server.
 const [inDoubt, inDoubtAndUsing] = [both('not known'), { material: 'not known', use: alone }];
-const case5s = [both(onlyThrough('tenant')), inDoubt, inDoubt, withTenant, withTenant];
+const inLockedHsm = [both(onlyThrough('tenant')), inDoubt, inDoubt, withTenant, withTenant];
 
 /** Beside `as`, a case has its real facts: access keys are in backups, whose thief needs K for them. */
 for (const [name, given, backed, ...expected] of [
   [
-    '4',
+    'the operator can use the key of a connected key store alone',
     cluster,
     true,
     { material: onlyThrough('operator', 'tenant'), use: alone },
@@ -140,7 +140,7 @@ for (const [name, given, backed, ...expected] of [
     { material: needs('tenant'), use: needs('seal holder', 'tenant') },
   ],
   [
-    '4t',
+    'the operator can use a key on the tenant’s machine, but cannot read it alone',
     { ...cluster, members: [{ ...member, host: 'tenants' }], open: onTenants },
     true,
     { material: onlyThrough('tenant'), use: alone },
@@ -148,29 +148,34 @@ for (const [name, given, backed, ...expected] of [
     { material: needs('tenant'), use: needs('seal holder', 'tenant') },
   ],
   [
-    '5',
+    'thieves need the tenant once the key store is disconnected',
     { ...cluster, store: disconnected },
     true,
     both(onlyThrough('operator', 'tenant')),
     ...[inDoubt, both(alone), withTenant, withTenant],
   ],
-  ['5s', { ...cluster, members: [{ ...member, isUnlocked: false }], store: disconnected }, true, ...case5s],
   [
-    '4 without the HSM’s receipt',
+    'the operator may have copied a key before its HSMs were locked',
+    { ...cluster, members: [{ ...member, isUnlocked: false }], store: disconnected },
+    true,
+    ...inLockedHsm,
+  ],
+  [
+    'the service account can use a disconnected key store whose password was not discarded',
     { ...cluster, store: { ...disconnected, passwordDiscarded: false } },
     false,
     both(onlyThrough('operator', 'tenant')),
     ...[inDoubtAndUsing, both(alone), withTenant, withTenant],
   ],
   [
-    '7',
+    'automatic unlock exposes the key to whoever has the seal',
     { ...cluster, mode: 'automatic', backups: [{ ...cluster.backups[0], sealOpens: true }] },
     true,
     { material: onlyThrough('operator'), use: alone },
     ...openedBySeal,
   ],
   [
-    '5s, with a backup of auto-unlock days',
+    'a backup from a time of automatic unlock exposes the key of locked HSMs',
     {
       ...cluster,
       members: [{ ...member, isUnlocked: false }],
@@ -182,12 +187,12 @@ for (const [name, given, backed, ...expected] of [
     ...openedBySeal,
   ],
 ] as const) {
-  test(`case ${name}, from the state that its HSMs report`, async () => {
+  test(`by the state that HSMs report, ${name}`, async () => {
     const arn = await hsmKey(kms);
     const backups = backed ? [backupAt(kms.clock.time)] : [];
     const machine = { listensBeyondHost: true };
     const tenants = ['root', 'provider'].map((fact) => declare(fact, { party: 'tenant', host: 'tenants' }));
-    const declared = name === '4t' ? [...commandOnly, ...tenants] : commandOnly;
+    const declared = given.open === onTenants ? [...commandOnly, ...tenants] : commandOnly;
     assert.deepEqual(
       await cells(arn, { hsm: inClusters(given as HsmCluster), backups, machine, declared }),
       expected,
@@ -260,7 +265,7 @@ async function importedFromHsm(lineage: string): Promise<string> {
   return KeyId;
 }
 
-test('case 6: made in an HSM, wrapped out, imported, with the HSM’s receipt', async () => {
+test('imported material is traced to the HSM that exported it, by the HSM’s receipt', async () => {
   const KeyId = await importedFromHsm('lineage-6');
   const kept = { ...cluster, members: [], extractable: true, store: undefined };
   const hsm = { ...noHsms, clustersWithMaterial: async () => [kept] };
@@ -286,7 +291,7 @@ test('case 6: made in an HSM, wrapped out, imported, with the HSM’s receipt', 
   // If this server does not know the HSMs, the import is like any other.
   assert.match((await evaluation(KeyId, { backups })).notes.join(), /assumes that you imported the key/);
   await kms.call('DeleteImportedKeyMaterial', { KeyId });
-  assert.deepEqual(await cells(KeyId, { hsm }), case5s);
+  assert.deepEqual(await cells(KeyId, { hsm }), inLockedHsm);
 });
 
 test("material also exported under an unknown wrapping key counts as held by that key's holder", async () => {
@@ -312,7 +317,7 @@ test('an export to an unknown holder counts even from a deleted cluster of anoth
   assert.match((await cells(KeyId, { hsm }))[0]?.material ?? '', /^O or (?:T or )?not known/);
 });
 
-test("case 3d: deleted material whose only copy is the importer's, whether that is assumed or declared", async () => {
+test('deleted material remains only with its importer, whether that is assumed or declared', async () => {
   const { KeyId } = await emptyKey();
   await importInto(KeyId, randomBytes(32));
   await kms.call('DeleteImportedKeyMaterial', { KeyId });

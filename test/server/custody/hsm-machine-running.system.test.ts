@@ -1,5 +1,5 @@
 /**
- * Worked cases 4t and 5s out of a running system: the HSMs are on the tenant's machine, the server on the
+ * Tests a running server's custody report when the HSMs are on the tenant's machine, and the server is on the
  * operator's.
  */
 import assert from 'node:assert/strict';

@@ -34,7 +34,7 @@ after(async () => {
 const actors = ['staff', 'service-account', 'operator-as-one', 'attacker-with-disk', 'attacker-with-backup'];
 const state = async () => (await server.report(arn)).subjects[0]?.state;
 
-test('case 4, connected: the operator uses the key alone', async () => {
+test('while the key store is connected, the operator uses the key alone', async () => {
   const { id, hsm } = await user.active();
   await user.join(id, hsm);
   login = () => user.login(id, hsm);
@@ -73,7 +73,7 @@ test("an object under a key store's key gets the same verdicts as the key", asyn
   assert.equal(subject?.lineage[0]?.objects, 1);
 });
 
-test('case 5s: with the machine off, whoever could not copy the key before needs the tenant', async () => {
+test('with the machine off, whoever could not copy the key before needs the tenant', async () => {
   // There is no backup.
   const locked = [
     both(onlyThrough('tenant')),
@@ -86,7 +86,7 @@ test('case 5s: with the machine off, whoever could not copy the key before needs
   assert.deepEqual(await server.cells(arn, actors, '--stopped'), locked);
 });
 
-test('case 5, disconnected: staff and thieves need the tenant', async () => {
+test('once the key store is disconnected, staff and thieves need the tenant', async () => {
   await server.kms.send(new DisconnectCustomKeyStoreCommand({ CustomKeyStoreId: store }));
   await storeReaches(server, store, 'DISCONNECTED');
   assert.equal(await state(), 'Unavailable');
@@ -113,7 +113,7 @@ test('a disconnected store counts as usable once it has a password, because one 
   assert.equal(staff?.use, alone);
 });
 
-test('case 7, automatic unlock: evaluated like a KMS key, and either the seal or the tenant opens a backup', async () => {
+test('with automatic unlock, the key is evaluated like a KMS key, and the seal or the tenant opens a backup', async () => {
   const { id, hsm } = await user.active({ TagList: [{ Key: 'lockholm:mode', Value: 'automatic' }] });
   const second = await user.createHsm(id, ZONES[1]);
   await user.hsmReaches(id, second, 'ACTIVE');

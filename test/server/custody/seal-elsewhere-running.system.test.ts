@@ -1,6 +1,6 @@
 /**
- * Worked cases 2p and 2t out of a running system: its seal was taken away after the start, by whom the
- * settings say. And 2s: 2t, asked as if it were stopped.
+ * Tests a running server's custody report after the operator or the tenant has taken the seal away, and the
+ * report for the same server as if it were stopped.
  */
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
@@ -19,9 +19,13 @@ const by = { 'declared-by': 'A', 'declared-at': '2026-11-24' };
 const takenAway = { fact: 'place', place: 'seal-file', kind: 'seal', until: '2026-11-24', ...by };
 
 for (const [name, holder, helper] of [
-  ['2p: the operator keeps the seal', [], 'seal holder'],
   [
-    '2t: the tenant keeps the seal',
+    'thieves need the seal holder for key material if the operator keeps the seal elsewhere',
+    [],
+    'seal holder',
+  ],
+  [
+    'thieves need the tenant for key material if the tenant keeps the seal',
     [
       { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant', ...by },
       { fact: 'holder', party: 'Example', secret: 'seal', ...by },

@@ -1,6 +1,6 @@
 /**
- * Facts of a running server, evaluated as if its machine were off: the worked cases that are stopped come
- * out.
+ * Evaluates the facts of a running server as if its machine were off. The verdicts must equal those of a
+ * server that is really stopped.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -20,14 +20,14 @@ const reached = (facts: Facts) => {
   return actors.map((actor) => ({ material: cells.get(`${actor} M`), use: cells.get(`${actor} U`) }));
 };
 
-test('with the machine off, case 2t equals case 2s in every cell', () => {
+test('with the machine off, a server whose seal the tenant holds gets the verdicts of a stopped one', () => {
   assert.deepEqual(off(arrange({ seal: 'tenant' })), cellsOf(arrange({ seal: 'tenant', running: false })));
 });
 
-test('with the machine off, cases 4 and 5 equal case 5s: connections end and HSMs lock', () => {
-  const case5s = cellsOf(hsm({ state: 'stopped', connected: false }, { running: false }));
-  assert.deepEqual(off(hsm({ connected: false })), case5s);
-  assert.deepEqual(off(hsm({})), case5s);
+test('with the machine off, key stores disconnect and HSMs lock', () => {
+  const withStoppedHsms = cellsOf(hsm({ state: 'stopped', connected: false }, { running: false }));
+  assert.deepEqual(off(hsm({ connected: false })), withStoppedHsms);
+  assert.deepEqual(off(hsm({})), withStoppedHsms);
 });
 
 test('an actor who has both the seal and the sealed data can read it', () => {

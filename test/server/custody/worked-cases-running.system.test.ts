@@ -41,7 +41,7 @@ before(async () => {
 after(() => server.stop());
 
 const actors = ['staff', 'service-account', 'operator-as-one', 'attacker-with-disk', 'attacker-with-backup'];
-const case2 = [
+const ofGeneratedKey = [
   { material: onlyThrough('operator'), use: alone },
   both(alone),
   both(alone),
@@ -49,7 +49,10 @@ const case2 = [
   both(needs('seal holder')),
 ];
 /** The report assumes that only the importer has the original. */
-const case3 = [{ material: onlyThrough('operator', 'tenant'), use: alone }, ...case2.slice(1)];
+const ofImportedKey = [
+  { material: onlyThrough('operator', 'tenant'), use: alone },
+  ...ofGeneratedKey.slice(1),
+];
 /** The service account, and with it the operator, could copy imported material while the server had it. */
 const afterDeletion = actors.map((actor) =>
   both(['service-account', 'operator-as-one'].includes(actor) ? 'not known' : onlyThrough('tenant')),
@@ -96,17 +99,17 @@ async function imported(): Promise<string> {
   return KeyId;
 }
 
-test('case 2: a customer managed key', async () => {
+test('the operator and a thief of the disk can read a customer managed key alone', async () => {
   const { KeyMetadata } = await server.kms.send(new CreateKeyCommand({}));
   const id = await backup();
-  assert.deepEqual(await server.cells(KeyMetadata?.KeyId ?? '', actors), case2);
+  assert.deepEqual(await server.cells(KeyMetadata?.KeyId ?? '', actors), ofGeneratedKey);
   await drop(id);
   // Without a backup its thief has nothing.
   const [last] = (await server.cells(KeyMetadata?.KeyId ?? '', actors)).slice(-1);
   assert.equal(last?.material, onlyThrough('operator'));
 });
 
-test('case 1: an object under SSE-S3, one under SSE-KMS, and the bucket of both', async () => {
+test('objects under SSE-S3 and SSE-KMS, and their bucket, have the same readers as a KMS key', async () => {
   const s3 = s3Client();
   await s3.send(new CreateBucketCommand({ Bucket: 'cases' }));
   await s3.send(new PutObjectCommand({ Bucket: 'cases', Key: 'a/b', Body: 'x' }));
@@ -116,7 +119,7 @@ test('case 1: an object under SSE-S3, one under SSE-KMS, and the bucket of both'
   s3.destroy();
   const id = await backup();
   for (const subject of ['s3://cases/a/b', 's3://cases/c', 's3://cases', 'cases', 'alias/aws/s3'])
-    assert.deepEqual(await server.cells(subject, actors), case2, subject);
+    assert.deepEqual(await server.cells(subject, actors), ofGeneratedKey, subject);
   const [bucket] = (await server.report('cases')).subjects;
   assert.deepEqual(
     bucket?.lineage.map(({ objects }) => objects),
@@ -152,10 +155,10 @@ test('an object is evaluated by all its versions', async () => {
   );
 });
 
-test('cases 3 and 3d: imported material, and after its deletion', async () => {
+test('imported material is also held by its importer, and outlives its deletion in a backup', async () => {
   const KeyId = await imported();
   const id = await backup();
-  assert.deepEqual(await server.cells(KeyId, actors), case3);
+  assert.deepEqual(await server.cells(KeyId, actors), ofImportedKey);
   await server.kms.send(new DeleteImportedKeyMaterialCommand({ KeyId }));
   const [found] = (await server.report(KeyId)).subjects;
   assert.deepEqual(found?.lineage[0]?.inBackups, [id]);

@@ -22,7 +22,7 @@ const newKey = async (KeySpec: string, KeyUsage: string): Promise<unknown> =>
 
 const publicKeyFields = ['CustomerMasterKeySpec', 'KeyId', 'KeyOrigin', 'KeySpec', 'KeyUsage', 'PublicKey'];
 
-test('GetPublicKey, Sign and Verify', async () => {
+test('GetPublicKey, Sign and Verify return exactly the expected fields', async () => {
   const KeyId = await newKey('ECC_NIST_P256', 'SIGN_VERIFY');
   await answer('GetPublicKey', { KeyId }, [...publicKeyFields, 'SigningAlgorithms']);
   const input = { KeyId, Message: 'YQ==', SigningAlgorithm: 'ECDSA_SHA_256' };
@@ -31,7 +31,7 @@ test('GetPublicKey, Sign and Verify', async () => {
   assert.equal((await answer('Verify', { ...input, Signature }, verified)).SignatureValid, true);
 });
 
-test('DeriveSharedSecret', async () => {
+test('DeriveSharedSecret returns the secret with its key and algorithm', async () => {
   const KeyId = await newKey('ECC_NIST_P256', 'KEY_AGREEMENT');
   const { PublicKey } = await answer('GetPublicKey', { KeyId }, [
     ...publicKeyFields,
@@ -45,7 +45,7 @@ test('DeriveSharedSecret', async () => {
   ]);
 });
 
-test('Encapsulate and Decapsulate', async () => {
+test('Encapsulate and Decapsulate return the same shared secret', async () => {
   const KeyId = await newKey('ML_KEM_768', 'ENCAPSULATE_DECAPSULATE');
   const EncapsulationAlgorithm = 'ML_KEM';
   const fields = ['EncapsulationAlgorithm', 'KeyId', 'SharedSecret'];
@@ -58,7 +58,7 @@ test('Encapsulate and Decapsulate', async () => {
   assert.equal((await answer('Decapsulate', input, fields)).SharedSecret, SharedSecret);
 });
 
-test('GenerateDataKeyPair, with and without plaintext', async () => {
+test('GenerateDataKeyPair, with and without plaintext, returns exactly the expected fields', async () => {
   const input = { KeyId: await newKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT'), KeyPairSpec: 'ECC_NIST_P256' };
   const fields = [
     'KeyId',
@@ -72,7 +72,7 @@ test('GenerateDataKeyPair, with and without plaintext', async () => {
   await answer('GenerateDataKeyPairWithoutPlaintext', input, fields);
 });
 
-test('CreateGrant, RetireGrant and RevokeGrant', async () => {
+test('CreateGrant, RetireGrant and RevokeGrant return exactly the expected fields', async () => {
   const KeyId = await newKey('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT');
   const root = 'arn:aws:iam::000000000000:root';
   const input = { KeyId, GranteePrincipal: root, RetiringPrincipal: root, Operations: ['Encrypt'] };

@@ -69,7 +69,7 @@ describe('responses', () => {
     KeyId = String((KeyMetadata as Fields).KeyId);
   });
 
-  test('CreateKey and DescribeKey', async () => {
+  test('CreateKey and DescribeKey return the same metadata', async () => {
     const created = (await answer('CreateKey', {}, ['KeyMetadata'])).KeyMetadata as Fields;
     const described = (await answer('DescribeKey', { KeyId: created.KeyId }, ['KeyMetadata'])).KeyMetadata;
     assert.deepEqual(described, created);
@@ -94,7 +94,7 @@ describe('responses', () => {
     });
   });
 
-  test('ListKeys', async () => {
+  test('ListKeys returns ids and ARNs, and a marker only if it is truncated', async () => {
     const { Keys, Truncated } = await answer('ListKeys', {}, ['Keys', 'Truncated']);
     assert.equal(Truncated, false);
     assert.deepEqual(fieldsOf(first(Keys)), ['KeyArn', 'KeyId']);
@@ -104,13 +104,13 @@ describe('responses', () => {
     assert.match(String(page.NextMarker), /^[\u0020-\u00FF]{1,1024}$/);
   });
 
-  test('UpdateKeyDescription, DisableKey and EnableKey', async () => {
+  test('UpdateKeyDescription, DisableKey and EnableKey return an empty body', async () => {
     await nothing('UpdateKeyDescription', { KeyId, Description: 'other' });
     await nothing('DisableKey', { KeyId });
     await nothing('EnableKey', { KeyId });
   });
 
-  test('Encrypt, Decrypt and ReEncrypt', async () => {
+  test('Encrypt, Decrypt and ReEncrypt name the key by its ARN', async () => {
     const encrypted = await answer('Encrypt', { KeyId, Plaintext: base64('a') }, [
       'CiphertextBlob',
       'EncryptionAlgorithm',
@@ -149,7 +149,7 @@ describe('responses', () => {
     assert.equal(moved.SourceKeyMaterialId, KeyMaterialId);
   });
 
-  test('GenerateDataKey, with and without plaintext, and GenerateRandom', async () => {
+  test('data keys and random bytes have the expected fields and the requested length', async () => {
     const withPlaintext = await answer('GenerateDataKey', { KeyId, KeySpec: 'AES_256' }, [
       'CiphertextBlob',
       'KeyId',
@@ -171,7 +171,7 @@ describe('responses', () => {
     assert.equal(Buffer.from(String(Plaintext), 'base64').length, 1024);
   });
 
-  test('aliases', async () => {
+  test('aliases are listed with their ARN, target and dates', async () => {
     const AliasName = 'alias/wire';
     await nothing('CreateAlias', { AliasName, TargetKeyId: KeyId });
     await nothing('UpdateAlias', { AliasName, TargetKeyId: KeyId });
@@ -184,14 +184,14 @@ describe('responses', () => {
     await nothing('DeleteAlias', { AliasName });
   });
 
-  test('tags', async () => {
+  test('tags are listed as they were set, and removing an absent tag succeeds', async () => {
     await nothing('TagResource', { KeyId, Tags: [{ TagKey: 'a', TagValue: 'b' }] });
     const listed = await answer('ListResourceTags', { KeyId }, ['Tags', 'Truncated']);
     assert.deepEqual(listed, { Tags: [{ TagKey: 'a', TagValue: 'b' }], Truncated: false });
     await nothing('UntagResource', { KeyId, TagKeys: ['a', 'never there'] });
   });
 
-  test('policies', async () => {
+  test('a key has one policy, named default', async () => {
     const { Policy, PolicyName } = await answer('GetKeyPolicy', { KeyId }, ['Policy', 'PolicyName']);
     assert.equal(PolicyName, 'default');
     assert.equal(JSON.parse(String(Policy)).Statement.length, 1);
@@ -202,7 +202,7 @@ describe('responses', () => {
     });
   });
 
-  test('rotation', async () => {
+  test('the rotation status and the list of rotations omit the fields that do not apply', async () => {
     const off = await answer('GetKeyRotationStatus', { KeyId }, ['KeyId', 'KeyRotationEnabled']);
     assert.equal(off.KeyRotationEnabled, false);
     await nothing('EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });
@@ -231,7 +231,7 @@ describe('responses', () => {
     assert.deepEqual(fieldsOf(first(all.Rotations)), ['KeyId', 'KeyMaterialId', 'KeyMaterialState']);
   });
 
-  test('lists of grants', async () => {
+  test('empty lists of grants have a count of zero', async () => {
     const RetiringPrincipal = 'arn:aws:iam::000000000000:root';
     for (const [operation, input] of [
       ['ListGrants', { KeyId }],
@@ -244,7 +244,7 @@ describe('responses', () => {
       });
   });
 
-  test('GenerateMac and VerifyMac', async () => {
+  test('GenerateMac and VerifyMac return the key and the algorithm', async () => {
     const kind = { KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' };
     const { KeyMetadata } = await answer('CreateKey', kind, ['KeyMetadata']);
     const { KeyId: id } = KeyMetadata as Fields;
@@ -269,7 +269,7 @@ describe('responses', () => {
     );
   });
 
-  test('GetKeyLastUsage', async () => {
+  test('GetKeyLastUsage is empty for an unused key, and then identifies the last request', async () => {
     const { KeyMetadata } = await answer('CreateKey', {}, ['KeyMetadata']);
     const { KeyId: unused } = KeyMetadata as Fields;
     const fields = ['KeyCreationDate', 'KeyId', 'KeyLastUsage', 'TrackingStartDate'];
@@ -284,7 +284,7 @@ describe('responses', () => {
     assert.deepEqual(rest, { Operation: 'Encrypt', KmsRequestId: used.headers.get('x-amzn-requestid') });
   });
 
-  test('ScheduleKeyDeletion and CancelKeyDeletion', async () => {
+  test('ScheduleKeyDeletion returns the deletion date, and CancelKeyDeletion only the key', async () => {
     const scheduled = await answer('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 }, [
       'DeletionDate',
       'KeyId',

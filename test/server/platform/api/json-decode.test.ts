@@ -40,7 +40,7 @@ const refused = (text: string, message: string | undefined): void =>
   );
 
 describe('decoding AWS JSON', () => {
-  test('every type', () => {
+  test('members of every type are decoded', () => {
     const value = from(
       '{"S":"é","B":"AAEC","I":-5,"L":9007199254740991,"F":true,"T":1700000000.25,"List":["a"],"Map":{"k":"v"},"Inner":{"S":"x"}}',
     );

@@ -19,7 +19,7 @@ describe("validation with AWS's messages", () => {
     });
   });
 
-  test('missing members, in the order of the model', () => {
+  test('missing members are reported in the order of the model', () => {
     failed(
       Encrypt.input,
       {},
@@ -28,7 +28,7 @@ describe("validation with AWS's messages", () => {
     );
   });
 
-  test('length of a string, with its value', () => {
+  test('a string of the wrong length is reported with its value', () => {
     const long = 'x'.repeat(2049);
     failed(
       Encrypt.input,
@@ -56,7 +56,7 @@ describe("validation with AWS's messages", () => {
     );
   });
 
-  test('enum, with the whole value set', () => {
+  test('an unknown enum value is reported with all allowed values', () => {
     failed(
       CreateKey.input,
       { Origin: 'MOON' },
@@ -65,7 +65,7 @@ describe("validation with AWS's messages", () => {
     );
   });
 
-  test('pattern', () => {
+  test('a string that does not match its pattern is refused', () => {
     failed(
       CreateKey.input,
       { XksKeyId: 'a b' },
@@ -83,7 +83,7 @@ describe("validation with AWS's messages", () => {
     );
   });
 
-  test('range', () => {
+  test('a number outside its range is refused', () => {
     failed(
       ListKeys.input,
       { Limit: 0 },
@@ -132,7 +132,7 @@ describe("validation with AWS's messages", () => {
     );
   });
 
-  test('map members and keys', () => {
+  test('the values and keys of a map are validated', () => {
     const inner: StructureShape = {
       type: 'structure',
       members: { Name: { type: 'string', min: 2 } },

@@ -59,7 +59,7 @@ describe('incorrectly signed requests', () => {
     );
   });
 
-  test('no Authorization, another scheme, a presigned URL', async () => {
+  test('a missing Authorization header, another scheme and a presigned URL count as unsigned', async () => {
     const none = sign();
     delete none.Authorization;
     for (const head of [
@@ -71,7 +71,7 @@ describe('incorrectly signed requests', () => {
     }
   });
 
-  test('Authorization twice, and in the query too', async () => {
+  test('a second authorization, in a header or in the query, is refused', async () => {
     const lines = [...Object.entries(sign()), ...Object.entries(REPEATED)].flat();
     const twice = new HttpHead('POST', '/', lines, '127.0.0.1');
     await refused(
@@ -86,14 +86,14 @@ describe('incorrectly signed requests', () => {
     );
   });
 
-  test('another algorithm', () =>
+  test('another algorithm is refused', () =>
     refused(
       withAuthorization((text) => text.replace('AWS4-HMAC-SHA256', 'AWS4-HMAC-SHA512')),
       'IncompleteSignatureException',
       "Unsupported AWS 'algorithm': 'AWS4-HMAC-SHA512'.",
     ));
 
-  test('a field without equals sign, and missing fields', async () => {
+  test('a field without equals sign, and missing fields, are refused', async () => {
     const malformed = 'AWS4-HMAC-SHA256 Credential, SignedHeaders=host, Signature=00';
     await refused(
       withAuthorization(() => malformed),
@@ -112,7 +112,7 @@ describe('incorrectly signed requests', () => {
     );
   });
 
-  test('a credential without five parts', () =>
+  test('a credential without five parts is refused', () =>
     refused(
       withAuthorization((text) => text.replace('/aws4_request', '')),
       'IncompleteSignatureException',
@@ -133,7 +133,7 @@ describe('incorrectly signed requests', () => {
         "'20261123' != '20261124', from '20261124T120000Z'.",
     ));
 
-  test('a Region name that is too long', () => {
+  test('a Region name that is too long is refused', () => {
     const name = `eu-${'a'.repeat(40)}-1`;
     return refused(
       withAuthorization((text) => text.replace('eu-central-1', name)),
@@ -142,7 +142,7 @@ describe('incorrectly signed requests', () => {
     );
   });
 
-  test('a Region that is not served', async () => {
+  test('a Region that is not served is refused', async () => {
     const verifier = new SigV4Verifier({ ...world, regions: new Set(['us-east-1']) });
     assert.throws(() => verifier.authenticate(headOf(sign()), 'kms', bodyHash), {
       code: 'InvalidSignatureException',
@@ -150,7 +150,7 @@ describe('incorrectly signed requests', () => {
     });
   });
 
-  test('an invalid date', () =>
+  test('an invalid date is refused', () =>
     refused(
       headOf({ ...sign(), 'X-Amz-Date': '2026-11-24T12:00:00Z' }),
       'IncompleteSignatureException',
@@ -182,7 +182,7 @@ describe('incorrectly signed requests', () => {
     return headOf({ ...headers, Authorization: `${fieldsFor(names)}, Signature=${signature}` });
   };
 
-  test('a signed declaration of a hash that the body does not have', async () => {
+  test('a signed declaration of a hash that the body does not have is refused', async () => {
     const headers = {
       host: 'localhost',
       'x-amz-content-sha256': 'UNSIGNED-PAYLOAD',
@@ -206,7 +206,7 @@ describe('incorrectly signed requests', () => {
     assert.equal((await authenticate(headOf(sign()))).chunkSeed, undefined);
   });
 
-  test('white space in values, as the SDKs sign it', async () => {
+  test('white space in values is accepted as the SDKs sign it', async () => {
     const voila = Buffer.from('voilà').toString('latin1');
     for (const [sent, signed] of [
       [voila, voila],
@@ -246,7 +246,7 @@ describe('incorrectly signed requests', () => {
     );
   });
 
-  test('host and x-amz-... that are not signed', async () => {
+  test('unsigned Host and x-amz-... headers are refused', async () => {
     const unsign = (name: string) => withAuthorization((text) => text.replace(new RegExp(`${name};?`), ''));
     const told = (name: string) => `'${name}' must be a 'SignedHeader' in the AWS Authorization.`;
     await refused(unsign('host'), 'InvalidSignatureException', told("Host' or ':authority"));
@@ -262,7 +262,7 @@ describe('incorrectly signed requests', () => {
     );
   });
 
-  test('a service that signs its path as it is sent', async () => {
+  test('a path that is signed as it is sent is accepted only by a service that expects that', async () => {
     const path = '/bucket//a%20b/../c';
     const policies = new Map([['s3', { path: 'encoded-once' as const }]]);
     const verifier = new SigV4Verifier(world, policies);
@@ -272,7 +272,7 @@ describe('incorrectly signed requests', () => {
     await assert.rejects(standard, { summary: MISMATCH });
   });
 
-  test('an unknown host, and two Host headers', async () => {
+  test('an unknown host, and two Host headers, are refused', async () => {
     const verifier = new SigV4Verifier({ ...world, hosts: new Set(['localhost']) });
     await verifier.authenticate(headOf(sign({ host: 'localhost:4566' })), 'kms', bodyHash);
     assert.throws(() => verifier.authenticate(headOf(sign({ host: 'elsewhere' })), 'kms', bodyHash), {
@@ -282,7 +282,7 @@ describe('incorrectly signed requests', () => {
     await refused(twice, 'InvalidSignatureException', MISMATCH);
   });
 
-  test('an altered body, and unsigned payloads', async () => {
+  test('an altered body, and unsigned payloads, are refused', async () => {
     const other = hash('sha256', '{ }', 'hex');
     await assert.rejects(authenticate(headOf(sign()), other), { summary: MISMATCH });
     for (const declared of [other, 'UNSIGNED-PAYLOAD', 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD']) {
@@ -292,7 +292,7 @@ describe('incorrectly signed requests', () => {
     await authenticate(headOf(sign({ headers: { 'X-Amz-Content-Sha256': bodyHash } })));
   });
 
-  test('an access key that is unknown or inactive, and a session token', async () => {
+  test('an unknown or inactive access key, and an invalid session token, are refused', async () => {
     for (const id of ['AKIANOBODY', 'AKIAINACTIVE']) {
       const head = headOf(sign({}, { ...credentials, accessKeyId: id }));
       await refused(head, 'UnrecognizedClientException', UNKNOWN_TOKEN);
@@ -301,7 +301,7 @@ describe('incorrectly signed requests', () => {
     await refused(withToken, 'UnrecognizedClientException', UNKNOWN_TOKEN);
   });
 
-  test('a wrong secret, and malformed signatures', async () => {
+  test('a wrong secret, and malformed signatures, are refused', async () => {
     await refused(
       headOf(sign({}, { ...credentials, secretAccessKey: 'wrong' })),
       'InvalidSignatureException',

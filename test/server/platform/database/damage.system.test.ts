@@ -119,7 +119,7 @@ test('with nearly all rows of one tenant damaged, the server starts, and serves 
   );
 });
 
-test('on PostgreSQL', async (t) => {
+test('on PostgreSQL, damaged rows grant no access and hide no revocation', async (t) => {
   const url = await postgres.createDatabase();
   const cluster = await startNodes(url, 1, { refusesRows: true });
   t.after(cluster.stop);

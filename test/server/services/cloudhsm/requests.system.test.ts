@@ -165,7 +165,7 @@ test('clusters are listed by filters and in pages', async () => {
   await refused(page('nothing'), /NextToken/);
 });
 
-test('tags', async () => {
+test('tags can be added, replaced and removed, and reserved or excess tags are refused', async () => {
   const tag = (Key: string, Value: string) =>
     user.client.send(new TagResourceCommand({ ResourceId: id, TagList: [{ Key, Value }] }));
   const tags = async () => (await user.client.send(new ListTagsCommand({ ResourceId: id }))).TagList;
