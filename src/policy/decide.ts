@@ -86,7 +86,7 @@ export function decide(request: AccessRequest, subject: PolicySubject, policies:
   return decideByCallerPolicies(request, policies, resourceAllowance, isSameAccount);
 }
 
-/** Completes `decide` with the caller's identity-based policies, permissions boundary and session policies. */
+/** Completes `decide` with the caller's identity-based policies, boundary and session policies. */
 function decideByCallerPolicies(
   request: AccessRequest,
   { identity, boundary, session }: Policies,

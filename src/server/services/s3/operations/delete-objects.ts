@@ -80,7 +80,7 @@ function recordRefusals(refused: Rejections, { record }: S3Call): void {
   if (first) record.additionalEventData = { refused: { count: refused.size, firstKey: first.key } };
 }
 
-/** Returns the outcome of each removal, in order. `attempted` has those of the accepted removals, in order. */
+/** Returns the outcome of each removal, in order. `attempted` has those of the accepted removals. */
 function mergeOutcomes(
   removals: readonly Removal[],
   refused: Rejections,

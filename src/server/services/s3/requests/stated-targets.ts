@@ -4,14 +4,14 @@
  * headers (model/migration/source-version.ts).
  */
 
-import type { Call, Target } from '../../../../base/aws/call.ts';
+import type { Target } from '../../../../base/aws/call.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { MaybePromise } from '../../../../base/scheduling/maybe-promise.ts';
 import { type Retrieved, requestedRetrieval, requireRetrieval } from '../model/migration/retrieval.ts';
 import { sourceVersionTargets } from '../model/migration/source-version.ts';
 import { objectArn } from '../model/names.ts';
 import { getBucket, type StoredBucket } from '../model/rows.ts';
-import type { S3 } from '../model/s3.ts';
+import type { S3, S3Call } from '../model/s3.ts';
 import { openMetadata } from '../model/stored-object.ts';
 import type { Tags } from '../model/tags.ts';
 import { findVersion } from '../model/versions/find-version.ts';
@@ -34,7 +34,7 @@ export function migrationWriteTargets(
   head: HttpHead,
   target: Target,
   write: Write,
-  call: Call,
+  call: S3Call,
   s3: S3,
 ): MaybePromise<readonly Target[]> {
   const stating = sourceVersionTargets(head, target);
@@ -51,7 +51,7 @@ export function migrationWriteTargets(
 async function readTargets(
   retrieved: Retrieved,
   { bucket, key, conditions, tags }: Write,
-  call: Call,
+  call: S3Call,
   s3: S3,
 ): Promise<readonly Target[]> {
   const { rows } = s3;
