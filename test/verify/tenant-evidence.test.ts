@@ -13,7 +13,6 @@ import { TlogError } from '../../src/base/tlog/error.ts';
 import { parseNote, parseVerifierKey, verifierKey } from '../../src/base/tlog/note.ts';
 import { readEvidence } from '../../src/cli/commands/audit/tenant/export-file.ts';
 import { custodyApi } from '../../src/server/custody/api.ts';
-import { describeLog, witnessNotes } from '../../src/server/custody/evaluate/report/checkpoint.ts';
 import { unpackReport } from '../../src/server/custody/format/packed.ts';
 import {
   mergePages,
@@ -22,6 +21,7 @@ import {
   signPage,
   verifySignedReport,
 } from '../../src/server/custody/format/signed.ts';
+import { describeLog, witnessNotes } from '../../src/server/custody/reporter/checkpoint.ts';
 import { reviewAction } from '../../src/server/operator/custodians/operations/review-action.ts';
 import type { Entry, EvidenceHeader } from '../../src/verify/tenant/evidence.ts';
 import { newCall } from '../support/calls.ts';

@@ -8,7 +8,7 @@ import {
   printableLines,
   quoteForShell as quoteForPosix,
 } from '../../base/text/printable.ts';
-import { textTable } from './text-layout.ts';
+import { textTable } from '../../base/text/text-layout.ts';
 
 /** Prints text and a line feed. Line breaks in the text are preserved. */
 export const print = (text: string): void => console.log(printableLines(text));

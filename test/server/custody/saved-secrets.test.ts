@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { SECRETS_TAG } from '../../../src/base/aws/secrets-tag.ts';
-import { overviewText } from '../../../src/cli/commands/custody/overview-text.ts';
 import { locateThisMachine } from '../../../src/cli/commands/key-store/secrets-location.ts';
 import { findingsOf } from '../../../src/server/custody/present/report/findings.ts';
+import { overviewText } from '../../../src/server/custody/present/terminal/overview.ts';
 import { Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
 import type { ClusterRecord, SecretsHistory } from '../../../src/server/services/cloudhsm/cluster.ts';
 import { recordSecretsTag } from '../../../src/server/services/cloudhsm/saved-secrets.ts';

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { signatureLine, verifierKey } from '../../../src/base/tlog/note.ts';
 import { checkpointLines } from '../../../src/cli/commands/audit/checkpoint.ts';
-import { describeLog } from '../../../src/server/custody/evaluate/report/checkpoint.ts';
+import { describeLog } from '../../../src/server/custody/reporter/checkpoint.ts';
 import { HistoryFile } from '../../../src/server/log-tree/history/history-file.ts';
 import { describeCheckpoint } from '../../../src/server/log-tree/operations/tree.ts';
 import type { TreeParts } from '../../../src/server/log-tree/tree/parts.ts';

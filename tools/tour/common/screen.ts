@@ -1,6 +1,6 @@
 /** The output of the tour. */
 
-import { splitTable, textTable, paragraph as wrapParagraph } from '../../../src/cli/terminal/text-layout.ts';
+import { splitTable, textTable, paragraph as wrapParagraph } from '../../../src/base/text/text-layout.ts';
 
 const started = performance.now();
 /** The last table needs this width to keep each row on one line. */

@@ -10,14 +10,14 @@ import {
   whatIfValues,
 } from '../../../base/aws/shapes/lockholm.ts';
 import { printable } from '../../../base/text/printable.ts';
+import { paragraph } from '../../../base/text/text-layout.ts';
 import { answerParagraphs, assumptions, levelStyles } from '../../../custody/levels.ts';
+import { pathBlocks, questionLine } from '../../../server/custody/present/terminal/paths.ts';
 import { stepLines } from '../../../server/custody/present/words/proof-steps.ts';
 import { withTarget } from '../../client/command-line.ts';
 import { addCustodyOptions, callCustody } from '../../client/custody-connection.ts';
 import { namesOf, type OptionsOf } from '../../terminal/options.ts';
 import { printJson, printLines, printNotice } from '../../terminal/output.ts';
-import { paragraph } from '../../terminal/text-layout.ts';
-import { pathBlocks, questionLine } from './paths-text.ts';
 
 const MAX_WIDTH = 80;
 /**

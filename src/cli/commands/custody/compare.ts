@@ -8,6 +8,7 @@
 
 import type { Command } from 'commander';
 import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
+import { paragraph, splitTable, textTable } from '../../../base/text/text-layout.ts';
 import { firstConcern, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
 import { isUndeclared, setUpText } from '../../../custody/set-up-text.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
@@ -15,7 +16,6 @@ import { withTarget } from '../../client/command-line.ts';
 import { type CustodyOptions, callCustody, isTenant } from '../../client/custody-connection.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { print, printJson, quoteForShell } from '../../terminal/output.ts';
-import { paragraph, splitTable, textTable } from '../../terminal/text-layout.ts';
 import { nextParagraphs } from './ask.ts';
 
 /** The line width if the output is not a terminal. */

@@ -1,8 +1,8 @@
 /** Formats the custody report for a terminal. */
 
+import { paragraph, section, wrapText } from '../../../base/text/text-layout.ts';
 import { namesOf } from '../../../custody/party-names.ts';
 import type { Report } from '../../../server/custody/evaluate/model/report.ts';
-import { witnessSentence } from '../../../server/custody/evaluate/report/checkpoint.ts';
 import { crosswalk } from '../../../server/custody/present/report/common-claims.ts';
 import { legend, notices, receivers, validity } from '../../../server/custody/present/report/footer.ts';
 import { COST_TITLE, groupIdentical } from '../../../server/custody/present/report/overview.ts';
@@ -16,11 +16,11 @@ import {
   UNDECLARED,
   undeclared,
 } from '../../../server/custody/present/report/text.ts';
+import { formatMoney, historyText, questionsText } from '../../../server/custody/present/terminal/details.ts';
+import { overviewText } from '../../../server/custody/present/terminal/overview.ts';
+import { subjectText } from '../../../server/custody/present/terminal/subject.ts';
+import { witnessSentence } from '../../../server/custody/reporter/checkpoint.ts';
 import type { Target } from '../../client/command-line.ts';
-import { paragraph, section, wrapText } from '../../terminal/text-layout.ts';
-import { formatMoney, historyText, questionsText } from './details-text.ts';
-import { overviewText } from './overview-text.ts';
-import { subjectText } from './subject-text.ts';
 import { theftText } from './theft-text.ts';
 
 const MIN_WIDTH = 40;

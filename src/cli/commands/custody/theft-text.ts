@@ -4,13 +4,13 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { printable, unpadded } from '../../../base/text/printable.ts';
+import { paragraph, wrapText } from '../../../base/text/text-layout.ts';
 import type { TheftReport } from '../../../server/custody/evaluate/model/report.ts';
 import { describeFinishedList } from '../../../server/custody/present/report/theft.ts';
 import { USE_RECOVERY_CREDENTIALS } from '../../client/api-profile.ts';
 import { type Target, withTarget } from '../../client/command-line.ts';
 import { isTenant } from '../../client/custody-connection.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import { paragraph, wrapText } from '../../terminal/text-layout.ts';
 
 type Item = TheftReport['remaining'][number];
 

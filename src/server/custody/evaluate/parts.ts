@@ -7,7 +7,7 @@ import type { WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import type { Journal } from '../../platform/audit/contract.ts';
 import type { Collected, Sources } from '../collect/index.ts';
 import type { FoundSubject } from '../collect/subjects.ts';
-import type { ReportTree } from './report/checkpoint.ts';
+import type { ReportTree } from '../reporter/checkpoint.ts';
 
 export interface ReporterParts extends Sources {
   /** The audit log. */

@@ -14,7 +14,7 @@ import { TlogError } from '../../../base/tlog/error.ts';
 import type { VerifierKey } from '../../../base/tlog/note.ts';
 import { REPORT_VERSION, type Report } from '../evaluate/model/report.ts';
 import { mergedAssumptions } from '../evaluate/report/assumptions.ts';
-import type { ReportTree } from '../evaluate/report/checkpoint.ts';
+import type { ReportTree } from '../reporter/checkpoint.ts';
 import { type PackedReport, unpackReport } from './packed.ts';
 
 const FORMAT = 'lockholm-signed-custody-report/1';

@@ -16,8 +16,8 @@ import { allPrices, classicCosts } from '../evaluate/model/cost.ts';
 import { type Omitted, REPORT_FORMAT, REPORT_VERSION, type ReportPage } from '../evaluate/model/report.ts';
 import type { ReporterParts } from '../evaluate/parts.ts';
 import { assumptionsOf } from '../evaluate/report/assumptions.ts';
-import { describeLog } from '../evaluate/report/checkpoint.ts';
 import { custodianNotes } from '../present/notes/custodian-notes.ts';
+import { describeLog } from './checkpoint.ts';
 
 export async function assemblePage(
   parts: ReporterParts,

@@ -44,7 +44,6 @@ import { findActors } from '../evaluate/rate/find-actors.ts';
 import { LevelRater } from '../evaluate/rate/level-rater.ts';
 import { rateEverybody, ratingOf } from '../evaluate/rate/rating.ts';
 import { type BuildParts, subjectReport } from '../evaluate/report/build.ts';
-import { describeLog, witnessNotes } from '../evaluate/report/checkpoint.ts';
 import { audienceOf } from '../evaluate/simulate/encryption-option-text.ts';
 import { optionNamed, optionSubject } from '../evaluate/simulate/encryption-options.ts';
 import { simulatedNotes, simulatedSentences, simulateSubject } from '../evaluate/simulate/what-if.ts';
@@ -61,6 +60,7 @@ import { shortName } from '../present/report/text.ts';
 import { pathSteps } from '../present/words/proof-steps.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { inCallOrder, mapInBatches } from './batches.ts';
+import { describeLog, witnessNotes } from './checkpoint.ts';
 
 export interface FullAnswer extends Answer {
   readonly subject: string;

@@ -1,5 +1,6 @@
 /** The summary of the report on AWS accounts, for the terminal. It shows one example of each finding. */
 
+import { paragraph, wrapText } from '../../../../base/text/text-layout.ts';
 import { findingKinds, findingRows } from '../../../../client-tools/aws-report/evaluate/findings.ts';
 import type { AwsReport } from '../../../../client-tools/aws-report/evaluate/report.ts';
 import {
@@ -24,7 +25,6 @@ import {
   some,
 } from '../../../../client-tools/aws-report/render/text.ts';
 import { type Level, levels } from '../../../../custody/levels.ts';
-import { paragraph, wrapText } from '../../../terminal/text-layout.ts';
 
 const MOST_CHANGES = 3;
 const MOST_NAMES = 3;

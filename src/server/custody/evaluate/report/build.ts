@@ -21,12 +21,12 @@ import { type Group, withExposures } from '../../format/packed.ts';
 import { notesOf } from '../../present/notes/notes.ts';
 import type { Note } from '../../present/report/text.ts';
 import { type Figure, hsmCosts, hsmMonth, keyCosts, keyMonth } from '../model/cost.ts';
+import { exposuresOf } from '../model/exposure.ts';
 import type { ArrangementName, LineageReport, SubjectReport } from '../model/report.ts';
 import { type Evidence, LevelRater } from '../rate/level-rater.ts';
 import { rateEverybody } from '../rate/rating.ts';
 import { declareJurisdiction } from './assumptions.ts';
 import { diskState } from './disk-state.ts';
-import { exposuresOf } from './exposure.ts';
 
 export interface BuildParts {
   readonly rows: Rows;

@@ -1,7 +1,7 @@
 /** The legend and closing notices of the custody report, shared by its HTML and terminal forms. */
 import { assumptions, levelStyles, levels, levelText, terms } from '../../../../custody/levels.ts';
 import type { Report } from '../../evaluate/model/report.ts';
-import { witnessSentence } from '../../evaluate/report/checkpoint.ts';
+import { witnessSentence } from '../../reporter/checkpoint.ts';
 import { received } from './text.ts';
 
 export const legend = [

@@ -7,6 +7,7 @@ import type { Question } from '../../../../custody/evaluate-facts.ts';
 import { levelOfVerdict, levelText } from '../../../../custody/levels.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
 import type { SubjectKind } from '../../collect/shared/vocabulary.ts';
+import { exposedText } from '../../evaluate/model/exposure.ts';
 import type {
   ArrangementName,
   LineageReport,
@@ -15,7 +16,6 @@ import type {
   SubjectReport,
 } from '../../evaluate/model/report.ts';
 import { type DeclareOption, missingOptions, topicText } from '../../evaluate/report/assumptions.ts';
-import { exposedText } from '../../evaluate/report/exposure.ts';
 
 /**
  * Returns, in words, whether an actor can obtain the key material (M), use the key (U) or see plaintext (P).

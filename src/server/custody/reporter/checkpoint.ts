@@ -3,16 +3,11 @@
  * of the log, and a witness is an external server that cosigns checkpoints, so that removed entries are
  * detected.
  */
-import { TlogError } from '../../../../base/tlog/error.ts';
-import { toIsoTime } from '../../../../custody/basis.ts';
-import { joinWords } from '../../../../custody/party-names.ts';
-import {
-  hasCosigned,
-  type LogTree,
-  type WitnessState,
-  witnessName,
-} from '../../../platform/audit/log-tree.ts';
-import type { Report, ReportCheckpoint } from '../model/report.ts';
+import { TlogError } from '../../../base/tlog/error.ts';
+import { toIsoTime } from '../../../custody/basis.ts';
+import { joinWords } from '../../../custody/party-names.ts';
+import { hasCosigned, type LogTree, type WitnessState, witnessName } from '../../platform/audit/log-tree.ts';
+import type { Report, ReportCheckpoint } from '../evaluate/model/report.ts';
 
 export type ReportTree = Pick<LogTree, 'confirmed' | 'sign'>;
 

@@ -2,13 +2,13 @@
  * Formats the custody report for one subject, such as a key or bucket: whether the hosting provider,
  * governments and the other main parties can read it.
  */
-import { parseInstruction } from '../../../base/text/next-step.ts';
-import { printable } from '../../../base/text/printable.ts';
-import type { RatedParty, SubjectReport } from '../../../server/custody/evaluate/model/report.ts';
-import { askHint, shownAnswers } from '../../../server/custody/present/report/overview.ts';
-import { aboutText, shortName } from '../../../server/custody/present/report/text.ts';
-import { type Target, withTarget } from '../../client/command-line.ts';
-import { paragraph, textTable, wrapText } from '../../terminal/text-layout.ts';
+import { parseInstruction } from '../../../../base/text/next-step.ts';
+import { printable } from '../../../../base/text/printable.ts';
+import { paragraph, textTable, wrapText } from '../../../../base/text/text-layout.ts';
+import { type Target, withTarget } from '../../../../cli/client/command-line.ts';
+import type { RatedParty, SubjectReport } from '../../evaluate/model/report.ts';
+import { askHint, shownAnswers } from '../report/overview.ts';
+import { aboutText, shortName } from '../report/text.ts';
 
 export const answersText = (answers: readonly RatedParty[], width: number): readonly string[] =>
   textTable(

@@ -3,7 +3,7 @@
  * copied key material.
  */
 import type { FactOf } from '../../../../custody/facts.ts';
-import type { Exposure } from '../model/report.ts';
+import type { Exposure } from './report.ts';
 
 /**
  * Returns the periods for each key material and each person or company, from the report's `ever` facts.

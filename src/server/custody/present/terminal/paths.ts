@@ -3,9 +3,9 @@
  * steps by which a person or organization could get the key or the data.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { ExplainCustodyResponse, Path } from '../../../base/aws/shapes/lockholm.ts';
-import { joinWords, partyText } from '../../../custody/party-names.ts';
-import { stepLines } from '../../../server/custody/present/words/proof-steps.ts';
+import type { ExplainCustodyResponse, Path } from '../../../../base/aws/shapes/lockholm.ts';
+import { joinWords, partyText } from '../../../../custody/party-names.ts';
+import { stepLines } from '../words/proof-steps.ts';
 
 /** Returns the line that answers the question chosen with `--question`. `asked` is the question's label. */
 export const questionLine = ({ Subject, Stopped, Answer }: ExplainCustodyResponse, asked: string): string =>

@@ -1,6 +1,7 @@
 /** Formats tables and paragraphs to fit the terminal. Long cells wrap. */
-import { printable } from '../../base/text/printable.ts';
+
 import { wrapLines } from './line-wrap.ts';
+import { printable } from './printable.ts';
 
 const GAP = 2;
 const INDENT = 2;

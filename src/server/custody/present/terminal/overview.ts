@@ -1,16 +1,11 @@
 /** Formats the overview of a custody report that covers several subjects (keys, buckets and clusters). */
 
-import { namesOf } from '../../../custody/party-names.ts';
-import type { SubjectReport } from '../../../server/custody/evaluate/model/report.ts';
-import { findingsOf } from '../../../server/custody/present/report/findings.ts';
-import {
-  assumptionNotes,
-  COST_HEAD,
-  costSentence,
-  overviewOf,
-} from '../../../server/custody/present/report/overview.ts';
-import { shortName } from '../../../server/custody/present/report/text.ts';
-import { paragraph, section, splitTable, textTable } from '../../terminal/text-layout.ts';
+import { paragraph, section, splitTable, textTable } from '../../../../base/text/text-layout.ts';
+import { namesOf } from '../../../../custody/party-names.ts';
+import type { SubjectReport } from '../../evaluate/model/report.ts';
+import { findingsOf } from '../report/findings.ts';
+import { assumptionNotes, COST_HEAD, costSentence, overviewOf } from '../report/overview.ts';
+import { shortName } from '../report/text.ts';
 
 const SSE_S3_NOTE = 'sse-s3:ACCOUNT is the key that S3 uses for that account’s default encryption (SSE-S3).';
 

@@ -3,12 +3,12 @@
  * question (who can obtain the key, use the key, or see data in transit), the history of its key material
  * (its lineage), and its cost.
  */
-import { printable } from '../../../base/text/printable.ts';
-import { questions } from '../../../custody/evaluate-facts.ts';
-import type { LineageReport, SubjectReport } from '../../../server/custody/evaluate/model/report.ts';
-import { exposureLines, origins, verdictText } from '../../../server/custody/present/report/text.ts';
-import { textTable, wrapText } from '../../terminal/text-layout.ts';
-import { answersText } from './subject-text.ts';
+import { printable } from '../../../../base/text/printable.ts';
+import { textTable, wrapText } from '../../../../base/text/text-layout.ts';
+import { questions } from '../../../../custody/evaluate-facts.ts';
+import type { LineageReport, SubjectReport } from '../../evaluate/model/report.ts';
+import { exposureLines, origins, verdictText } from '../report/text.ts';
+import { answersText } from './subject.ts';
 
 const HEAD = ['NAME IN COMMANDS', 'CAN OBTAIN THE KEY', 'CAN USE THE KEY', 'SEES DATA IN TRANSIT'];
 
