@@ -9,6 +9,8 @@ import { OPERATOR, partyKinds } from './facts.ts';
 import { declaredJurisdictions, partiesUnderJurisdiction } from './rules/authority.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
 
+export { declaredJurisdictions, UNKNOWN_PARTY };
+
 export interface Actor {
   /** The name used in commands, such as `root`, `operator-as-one` or `authority:de`. */
   readonly id: string;

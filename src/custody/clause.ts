@@ -122,3 +122,24 @@ export const joined = <A, B>(
   together: (a: A, b: B) => boolean,
 ): readonly (readonly [A, B])[] =>
   left.flatMap((a) => right.filter((b) => together(a, b)).map((b) => [a, b] as const));
+
+const BY_OPENING = ' by opening ';
+
+/** Returns a variant of the atom that holds only if its derivation decrypts a copy stored in `place`. */
+export const opening = (place: string, atom: Atom): Atom => `${atom}${BY_OPENING}${place}` as Atom;
+
+/** Returns the atom of a proof's conclusion, without the place that `opening` has added. */
+export const withoutOpening = (conclusion: string): Atom => conclusion.split(BY_OPENING)[0] as Atom;
+
+/** Returns the stored copies of secrets, except those that were destroyed or whose place has expired. */
+export const stillStored = (world: FactIndex): readonly FactOf<'stored'>[] =>
+  world
+    .each('stored')
+    .filter(
+      ({ secret, place }) =>
+        !world.each('destroyed').some((gone) => gone.secret === secret && gone.place === place) &&
+        !world.each('place').some((known) => known.place === place && isOver(known.until, world.at)),
+    );
+
+const isOver = (until: string | undefined, now: number): boolean =>
+  until !== undefined && Date.parse(until) <= now;

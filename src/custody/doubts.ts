@@ -9,6 +9,8 @@ import { decryptsSubject, exposuresTo } from './kept-secrets.ts';
 import { ANYBODY, encryptedCopyName, LOCKED_COPY, OBJECT_KEY, UNENCRYPTED, VOLUME_KEY } from './names.ts';
 import { doubtAbout, hasUnknownOrigin } from './rules/unknown.ts';
 
+export { doubtAbout, hasUnknownOrigin };
+
 /**
  * The text of a doubt. `because` continues a sentence that begins with the party's name. `settle` is the step
  * that resolves the doubt, as a sentence in the imperative.

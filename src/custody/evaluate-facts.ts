@@ -17,27 +17,19 @@
  * "verdict") for each party or group of parties.
  */
 
-import { type Atom, type Clause, FactIndex, has, pass, use } from './clause.ts';
+import { type Atom, type Clause, FactIndex, has, pass, stillStored, use } from './clause.ts';
 import { partiesIn, withDefaults } from './defaults.ts';
-import { Classes } from './evaluate/coalition.ts';
+import { Classes, coversAny } from './evaluate/coalition.ts';
 import { leastFixpoint, type Ways } from './evaluate/fixpoint.ts';
 import { openingClauses } from './evaluate/verdict.ts';
 import { CLEAR, type Facts } from './facts.ts';
 import { Parties, signatures } from './parties.ts';
-import { stillStored } from './rules/has.ts';
+import type { Question } from './questions.ts';
 import { materialsOfKey, materialsOfObject } from './rules/objects.ts';
 import { clausesFromNextStart, clausesNow } from './rules/rules.ts';
 import { UNKNOWN_PARTY } from './rules/unknown.ts';
 
-/**
- * The three questions. Their letters are part of the JSON report and of the API.
- *
- * - M, for material: can the actor obtain the key material?
- * - U, for use: can it use the key, even without having the material?
- * - P, for plaintext: can it see the plaintext in transit?
- */
-export const questions = ['M', 'U', 'P'] as const;
-export type Question = (typeof questions)[number];
+export { TooManyWays } from './evaluate/fixpoint.ts';
 
 export type Subject = { readonly key: string } | { readonly object: string };
 
@@ -72,6 +64,16 @@ export interface Evaluation {
   /** Computes the minimal coalitions from only the given clauses. */
   readonly solve: (clauses: readonly Clause[]) => Ways;
 }
+
+/** The part of an evaluation that describes its input. It has no results, and cannot compute any. */
+export type EvaluatedFacts = Pick<Evaluation, 'world' | 'parties' | 'materials'>;
+
+/** Whether the parties together can obtain the secret, now or after the next start. */
+export const canObtain = (
+  { classes, nextStart }: Evaluation,
+  parties: readonly string[],
+  secret: string,
+): boolean => coversAny(classes.of(parties), nextStart.ways.get(has(secret)) ?? []);
 
 /** Returns the conclusion ("atom") that holds for a coalition if the answer to the question is yes. */
 export const goal = (question: Question): Atom => `goal(${question})` as Atom;

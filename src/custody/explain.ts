@@ -3,9 +3,9 @@
  * person, a company or a group of them) and its helpers gain access to a key or its data.
  */
 import type { Actor } from './actors.ts';
-import { type Atom, type Clause, member } from './clause.ts';
+import { type Atom, type Clause, member, opening } from './clause.ts';
 import type { Coalition } from './evaluate/coalition.ts';
-import { type NeededParties, opening } from './evaluate/verdict.ts';
+import type { NeededParties } from './evaluate/verdict.ts';
 import { type Evaluation, goal, type Question } from './evaluate-facts.ts';
 import type { Fact } from './facts.ts';
 import { partiesNeededBy } from './table.ts';

@@ -5,14 +5,10 @@ import type { Need } from '../../src/custody/answers.ts';
 import { recorded, withBasis } from '../../src/custody/basis.ts';
 import { withDefaults } from '../../src/custody/defaults.ts';
 import { doubtOf } from '../../src/custody/doubts.ts';
-import {
-  type Evaluation,
-  evaluateFacts,
-  type Question,
-  questions,
-} from '../../src/custody/evaluate-facts.ts';
+import { type Evaluation, evaluateFacts, type Question } from '../../src/custody/evaluate-facts.ts';
 import { explain, type Step } from '../../src/custody/explain.ts';
 import type { Fact, Facts } from '../../src/custody/facts.ts';
+import { questions } from '../../src/custody/questions.ts';
 import { UNKNOWN_PARTY } from '../../src/custody/rules/unknown.ts';
 import { verdictsOf } from '../../src/custody/table.ts';
 import { rounds, seeded } from '../support/random.ts';

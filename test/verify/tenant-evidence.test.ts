@@ -21,7 +21,8 @@ import {
   signPage,
   verifySignedReport,
 } from '../../src/server/custody/format/signed.ts';
-import { describeLog, witnessNotes } from '../../src/server/custody/reporter/checkpoint.ts';
+import { witnessNotes } from '../../src/server/custody/present/report/witnesses.ts';
+import { describeLog } from '../../src/server/custody/reporter/checkpoint.ts';
 import { reviewAction } from '../../src/server/operator/custodians/operations/review-action.ts';
 import type { Entry, EvidenceHeader } from '../../src/verify/tenant/evidence.ts';
 import { newCall } from '../support/calls.ts';

@@ -11,17 +11,9 @@
  * for which each atom holds.
  */
 
-import { type Atom, type Clause, reads, ruleNumbers } from '../clause.ts';
+import { type Atom, type Clause, opening, reads, ruleNumbers } from '../clause.ts';
 import { type Coalition, coversAny, difference, minimalCoalitions } from './coalition.ts';
 import { dependentsOf, type Ways } from './fixpoint.ts';
-
-const BY_OPENING = ' by opening ';
-
-/** Returns a variant of the atom that holds only if its derivation decrypts a copy stored in `place`. */
-export const opening = (place: string, atom: Atom): Atom => `${atom}${BY_OPENING}${place}` as Atom;
-
-/** Returns the atom of a proof's conclusion, without the place that `opening` has added. */
-export const withoutOpening = (conclusion: string): Atom => conclusion.split(BY_OPENING)[0] as Atom;
 
 /**
  * Returns clauses that derive the `opening` atoms: everything that follows from decrypting a copy in a place.

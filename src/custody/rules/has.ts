@@ -4,18 +4,8 @@
  * premises in its `body`. The rule numbers are those in docs/internals/custody-model.md.
  */
 
-import {
-  type FactIndex,
-  has,
-  inside,
-  joined,
-  member,
-  type Rule,
-  reach,
-  reads,
-  ruleNumbers,
-} from '../clause.ts';
-import { CLEAR, type FactOf } from '../facts.ts';
+import { has, inside, joined, member, type Rule, reach, reads, ruleNumbers, stillStored } from '../clause.ts';
+import { CLEAR } from '../facts.ts';
 import { ANYBODY } from '../names.ts';
 
 /**
@@ -92,16 +82,3 @@ export const wrappingRevealsMaterial: Rule = (world) =>
     body: [has(accepts.credential), reach(accepts.process), ...body],
     facts: [accepts, ...facts],
   }));
-
-/** Returns the stored copies of secrets, except those that were destroyed or whose place has expired. */
-export const stillStored = (world: FactIndex): readonly FactOf<'stored'>[] =>
-  world
-    .each('stored')
-    .filter(
-      ({ secret, place }) =>
-        !world.each('destroyed').some((gone) => gone.secret === secret && gone.place === place) &&
-        !world.each('place').some((known) => known.place === place && isOver(known.until, world.at)),
-    );
-
-const isOver = (until: string | undefined, now: number): boolean =>
-  until !== undefined && Date.parse(until) <= now;

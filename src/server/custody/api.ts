@@ -10,12 +10,14 @@ import { ServiceError, validationError } from '../../base/errors.ts';
 import { TooManyWays } from '../../custody/evaluate/fixpoint.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
 import { EmptyBucketError, SubjectError } from './collect/subjects.ts';
-import { compareEncryption, toApiRating } from './evaluate/ask/compare.ts';
+import { toApiRating } from './evaluate/model/api-ratings.ts';
 import type { ReporterParts } from './evaluate/parts.ts';
 import { withSetUp } from './evaluate/simulate/api-set-up.ts';
 import { packReport } from './format/packed.ts';
 import { signPage } from './format/signed.ts';
-import { type ExplainedPath, Reporter } from './reporter/reporter.ts';
+import type { ExplainedPath } from './present/answer/explanation.ts';
+import { compareEncryption } from './reporter/compare.ts';
+import { Reporter } from './reporter/reporter.ts';
 
 /** Subjects per page. Within a page, subjects that are protected identically share one evaluation. */
 export const PAGE = 200;

@@ -5,7 +5,7 @@ import { after, before, test } from 'node:test';
 import { assertDefined, parseAccountId } from '../../../src/base/ids.ts';
 import { reportText } from '../../../src/cli/commands/custody/text.ts';
 import type { ReportPage } from '../../../src/server/custody/evaluate/model/report.ts';
-import { reportPage } from '../../../src/server/custody/present/html/page.ts';
+import { reportPage } from '../../../src/server/custody/report-analysis.ts';
 import { type HsmCluster, noHsms } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
 import { recordExport, recordExportReceipt } from '../../../src/server/services/kms/export-receipts.ts';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
-import { compareEncryption } from '../../../src/server/custody/evaluate/ask/compare.ts';
+import { compareEncryption } from '../../../src/server/custody/reporter/compare.ts';
 import type { HsmCluster } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
 import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
 import type { KeyHosts } from '../../../src/server/custody/sources/records/key-hosts.ts';

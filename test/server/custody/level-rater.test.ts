@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { actorsOf, governmentUnder } from '../../../src/custody/actors.ts';
-import { questions } from '../../../src/custody/evaluate-facts.ts';
 import type { Fact, Facts } from '../../../src/custody/facts.ts';
 import {
   answerParagraphs,
@@ -13,12 +12,18 @@ import {
   levels,
   parseLevel,
 } from '../../../src/custody/levels.ts';
+import { questions } from '../../../src/custody/questions.ts';
 import { UNKNOWN_PARTY } from '../../../src/custody/rules/unknown.ts';
 import { verdictsOf } from '../../../src/custody/table.ts';
+import { withoutAdvice } from '../../../src/server/custody/evaluate/advise/next-step.ts';
+import { groupOfParty } from '../../../src/server/custody/evaluate/model/groups.ts';
 import { breachesOf, parseCondition } from '../../../src/server/custody/evaluate/rate/fail-if.ts';
+import type { Standing } from '../../../src/server/custody/evaluate/rate/level-rater.ts';
 import { LevelRater } from '../../../src/server/custody/evaluate/rate/level-rater.ts';
-import { groupOfParty, mainParties } from '../../../src/server/custody/evaluate/rate/main-parties.ts';
-import { answerOf } from '../../../src/server/custody/present/answer/answer.ts';
+import { mainParties } from '../../../src/server/custody/evaluate/rate/main-parties.ts';
+import { outcomeOf } from '../../../src/server/custody/evaluate/rate/outcome.ts';
+import { describeNextStep } from '../../../src/server/custody/present/answer/next-step.ts';
+import { noticeOf, pathSentence } from '../../../src/server/custody/present/answer/sentences.ts';
 import { NOW } from '../../custody/arrangement.ts';
 import { positiveFact, randomFacts } from '../../custody/random-facts.ts';
 import { type Random, rounds, seeded } from '../../support/random.ts';
@@ -95,7 +100,7 @@ test('the main parties hide nobody who can read, and every answer is well formed
       if (!isSafe(bestLevel(levelRater, [party]))) assert.ok(!isSafe(levelRater.place(group).level), party);
     }
     for (const actor of everybodyIn(levelRater)) {
-      const { answer, because, noticed, next } = answerOf(levelRater.place(actor), []);
+      const { answer, because, noticed, next } = answerOf(levelRater.place(actor));
       const text = answerParagraphs([answer, because, noticed], next, undefined).join(' ');
       assert.doesNotMatch(text, /undefined| {2}| [.,]/);
     }
@@ -158,7 +163,7 @@ test('a government that can order you only because your jurisdiction is undeclar
     const levelRater = new LevelRater({ facts: adding(rest, [...yours, ...more]) }, { key: 'k' });
     const standing = levelRater.place(governmentUnder(levelRater.evaluation, 'US'));
     assert.equal(standing.through, 'order');
-    return answerOf(standing, []).next;
+    return answerOf(standing).next;
   };
   assert.match(next(), /^Your own jurisdiction is not declared/);
   assert.match(
@@ -166,3 +171,14 @@ test('a government that can order you only because your jurisdiction is undeclar
     /^No change would improve this/,
   );
 });
+
+/** Returns the sentences of an answer for which no change is advised. */
+function answerOf(standing: Standing) {
+  const outcome = outcomeOf(standing);
+  return {
+    ...outcome.rating,
+    because: pathSentence(outcome, []),
+    ...noticeOf(outcome, []),
+    ...describeNextStep(withoutAdvice(standing) ?? { kind: 'no-advice', reason: 'no-change-helps' }),
+  };
+}

@@ -16,7 +16,7 @@ import { evaluateFacts } from '../../../src/custody/evaluate-facts.ts';
 import { factsSchema, parseFacts } from '../../../src/custody/facts-file.ts';
 import { packReport, unpackReport } from '../../../src/server/custody/format/packed.ts';
 import { reportSchema } from '../../../src/server/custody/format/schema.ts';
-import { reportPage } from '../../../src/server/custody/present/html/page.ts';
+import { reportPage } from '../../../src/server/custody/report-analysis.ts';
 import { type RunningServer, startRunning } from './running.ts';
 
 let server: RunningServer;

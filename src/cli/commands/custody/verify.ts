@@ -10,7 +10,7 @@ import { parseVerifierKey } from '../../../base/tlog/note.ts';
 import { packReport } from '../../../server/custody/format/packed.ts';
 import { mergePages, parseSignedReport, verifySignedReport } from '../../../server/custody/format/signed.ts';
 import { withDistinctAliases } from '../../../server/custody/present/report/overview.ts';
-import { checkpointAge } from '../../../server/custody/reporter/checkpoint.ts';
+import { checkpointAge } from '../../../server/custody/present/report/witnesses.ts';
 import { requireCosignatures } from '../../../verify/log/witnesses.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printFacts, printJson } from '../../terminal/output.ts';

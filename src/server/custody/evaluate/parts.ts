@@ -5,9 +5,9 @@
 
 import type { WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import type { Journal } from '../../platform/audit/contract.ts';
+import type { LogTree } from '../../platform/audit/log-tree.ts';
 import type { Collected, Sources } from '../collect/index.ts';
 import type { FoundSubject } from '../collect/subjects.ts';
-import type { ReportTree } from '../reporter/checkpoint.ts';
 
 export interface ReporterParts extends Sources {
   /** The audit log. */
@@ -21,3 +21,8 @@ export interface ReporterParts extends Sources {
   /** Called before each evaluation, to delay it or to refuse it with SubjectError. */
   readonly admit?: (found: FoundSubject, collected: Collected) => Promise<void>;
 }
+
+export type ReportTree = Pick<LogTree, 'confirmed' | 'sign'>;
+
+/** Who asks a question, and what the question simulates. */
+export type QuestionOptions = Pick<ReporterParts, 'viewer' | 'whatIf' | 'isStopped'>;

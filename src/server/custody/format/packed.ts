@@ -5,14 +5,9 @@
  * small.
  */
 
-import type { Exposure, LineageReport, Report, RowReport, SubjectReport } from '../evaluate/model/report.ts';
-
-/** The part of an actor's detailed results (its "row") that all subjects of a group share. */
-type SharedRow = Omit<RowReport, 'exposed'>;
-type SharedMember = 'evaluated' | 'facts' | 'factsInUse' | 'answers';
-export interface Group extends Pick<SubjectReport, SharedMember> {
-  readonly rows: readonly SharedRow[];
-}
+import type { Exposure, LineageReport, Report, SubjectReport } from '../evaluate/model/report.ts';
+import type { Group, SharedMember } from '../evaluate/model/subject-group.ts';
+import { withExposures } from '../evaluate/model/subject-group.ts';
 
 /** The people and companies that could have copied a material during the same period. */
 interface PackedExposure extends Omit<Exposure, 'party'> {
@@ -108,10 +103,3 @@ export function unpackReport({ groups: packedGroups, subjects, ...report }: Pack
     }),
   };
 }
-
-/** Adds to each actor's row the periods in which its parties could have copied the material. */
-export const withExposures = (
-  rows: readonly SharedRow[],
-  exposed: readonly Exposure[],
-): readonly RowReport[] =>
-  rows.map((row) => ({ ...row, exposed: exposed.filter(({ party }) => row.actor.parties.includes(party)) }));

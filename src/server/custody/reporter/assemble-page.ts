@@ -16,6 +16,7 @@ import { allPrices, classicCosts } from '../evaluate/model/cost.ts';
 import { type Omitted, REPORT_FORMAT, REPORT_VERSION, type ReportPage } from '../evaluate/model/report.ts';
 import type { ReporterParts } from '../evaluate/parts.ts';
 import { assumptionsOf } from '../evaluate/report/assumptions.ts';
+import { reviewSafeguards } from '../evaluate/report/safeguards.ts';
 import { custodianNotes } from '../present/notes/custodian-notes.ts';
 import { describeLog } from './checkpoint.ts';
 
@@ -43,7 +44,7 @@ export async function assemblePage(
     endpoint: machine.endpoint,
     stopped: parts.isStopped === true,
     warnings: [...warnings, ...log.warnings],
-    custodians: await custodianNotes(collector, parts),
+    custodians: custodianNotes(await reviewSafeguards(collector, parts)),
     subjects,
     backups: backupsOf(backups),
     omitted,

@@ -1,20 +1,13 @@
 /**
- * The custody report's statements about how far the audit log can be trusted. A checkpoint is a signed hash
- * of the log, and a witness is an external server that cosigns checkpoints, so that removed entries are
- * detected.
+ * Reads the audit log's newest checkpoint (a signed hash of the log) for the custody report, and checks that
+ * each witness (an external server) has cosigned it.
  */
+
 import { TlogError } from '../../../base/tlog/error.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
-import { joinWords } from '../../../custody/party-names.ts';
-import { hasCosigned, type LogTree, type WitnessState, witnessName } from '../../platform/audit/log-tree.ts';
-import type { Report, ReportCheckpoint } from '../evaluate/model/report.ts';
-
-export type ReportTree = Pick<LogTree, 'confirmed' | 'sign'>;
-
-interface LogFacts {
-  readonly checkpoint?: ReportCheckpoint;
-  readonly warnings: readonly string[];
-}
+import { hasCosigned, type WitnessState, witnessName } from '../../platform/audit/log-tree.ts';
+import type { ReportTree } from '../evaluate/parts.ts';
+import type { LogFacts } from '../present/report/witnesses.ts';
 
 /**
  * Returns the log's newest checkpoint, with warnings about its witnesses. A failure yields a warning instead
@@ -49,36 +42,3 @@ function warningOf({ key, size, time, disagrees }: WitnessState, newest: number)
     time === 0 ? '' : ` Its last cosignature, of ${toIsoTime(time)}, is ${newest - size} entries behind.`;
   return `The witness ${witnessName(key)} ${problem}.${last}`;
 }
-
-/**
- * Describes how far the checkpoint is behind the report. A tenant's report lacks the log's size, and gets
- * only the time.
- */
-export function checkpointAge({ time, journalEntries, checkpoint }: Report['validAt']): string {
-  if (checkpoint === undefined) return 'of unknown age';
-  const seconds = Math.max(0, Math.ceil((Date.parse(time) - Date.parse(checkpoint.time)) / 1000));
-  const entries = journalEntries - Number(checkpoint.note.split('\n')[1]);
-  return `${seconds} s${entries > 0 ? ` and ${entries} entries` : ''} behind this report`;
-}
-
-/**
- * Describes how the witnesses protect the log. Witnesses never change the report's statement on who would
- * notice an access, because the operator may run them.
- */
-export function witnessSentence(validAt: Report['validAt']): string {
-  const names = validAt.checkpoint?.witnesses ?? [];
-  const protection =
-    names.length === 0
-      ? 'No witness confirms the log, so only a checkpoint that you saved would reveal a removed entry.'
-      : `The log is cosigned by ${joinWords(names)} up to a checkpoint ${checkpointAge(validAt)}. ` +
-        'That would reveal a later removal of the entries that it covers; a witness that the operator runs proves nothing.';
-  return `${protection} An entry that is dropped before the next checkpoint, or never written, goes unnoticed.`;
-}
-
-/** Returns a note on how far the log can be trusted at `now`, if only the log would show an access. */
-export const witnessNotes = (
-  { isOnlyInLog }: { readonly isOnlyInLog?: boolean },
-  log: LogFacts,
-  now: number,
-): readonly string[] =>
-  isOnlyInLog ? [witnessSentence({ ...log, time: toIsoTime(now), journalEntries: 0, logHead: '' })] : [];

@@ -6,10 +6,10 @@
  * These three must agree with each other, so all of them take the same steps:
  *
  * 1. Open a `Collector`, which reads the data that all subjects share.
- * 2. Look up the subject by its name (subjects/).
- * 3. Collect the facts (statements such as "this person is root on that host") about it, including those
- *    about copies of its data (ask/evidence.ts).
- * 4. Evaluate the facts, and give each actor an answer level (rate/level-rater.ts).
+ * 2. Look up the subject by its name, and collect the facts (statements such as "this person is root on that
+ *    host") about it, including those about copies of its data.
+ * 3. Evaluate the facts, and give each actor an answer level (../evaluate/).
+ * 4. Put the reasons, notes and caveats into words (../present/).
  *
  * A server can have thousands of keys, so the full report comes in pages. Within a page, subjects with
  * equivalent facts are evaluated only once. Facts are not cached between calls, with one exception: the next
@@ -17,15 +17,12 @@
  */
 
 import { setImmediate as turn } from 'node:timers/promises';
-import type { Diagram, OptionId, Step, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
-import { FIRST_ACCOUNT } from '../../../base/ids.ts';
+import type { Diagram, OptionId, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import { TooManyWays } from '../../../custody/evaluate/fixpoint.ts';
 import type { Question } from '../../../custody/evaluate-facts.ts';
-import { explain } from '../../../custody/explain.ts';
-import { isSafe, isYes, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
-import type { Reach, RemovedPermits } from '../collect/access.ts';
+import type { Reach } from '../collect/access.ts';
 import { type Permitted, whoCan } from '../collect/access.ts';
-import { type Collected, Collector } from '../collect/index.ts';
+import { Collector } from '../collect/index.ts';
 import {
   countObjects,
   type FoundSubject,
@@ -35,68 +32,42 @@ import {
   transferredKeySubjects,
   UnknownContentError,
 } from '../collect/subjects.ts';
-import { adviseOrAsk } from '../evaluate/advise/open-questions.ts';
-import { findCaller } from '../evaluate/ask/find-caller.ts';
+import {
+  evaluateAnswer,
+  evaluatePaths,
+  evaluateWhatIf,
+  findSubjectOrOption,
+} from '../evaluate/ask/question.ts';
 import { collectEvidence } from '../evaluate/evidence/evidence.ts';
-import type { Omitted, ReportPage, SubjectReport } from '../evaluate/model/report.ts';
+import type { Omitted, Rating, ReportPage, SubjectReport } from '../evaluate/model/report.ts';
+import type { Group } from '../evaluate/model/subject-group.ts';
 import type { ReporterParts } from '../evaluate/parts.ts';
-import { findActors } from '../evaluate/rate/find-actors.ts';
-import { LevelRater } from '../evaluate/rate/level-rater.ts';
-import { rateEverybody, ratingOf } from '../evaluate/rate/rating.ts';
-import { type BuildParts, subjectReport } from '../evaluate/report/build.ts';
-import { audienceOf } from '../evaluate/simulate/encryption-option-text.ts';
-import { optionNamed, optionSubject } from '../evaluate/simulate/encryption-options.ts';
-import { simulatedNotes, simulatedSentences, simulateSubject } from '../evaluate/simulate/what-if.ts';
-import { theftReport, withTheftAdvice } from '../evaluate/theft/report.ts';
-import type { Group } from '../format/packed.ts';
-import { type Answer, inUseNotes } from '../present/answer/answer.ts';
-import { diagramsOf } from '../present/answer/diagram.ts';
-import { caveatsOf, keyHostCaveats, stolenServerCaveats } from '../present/notes/caveats.ts';
-import { custodianNotes } from '../present/notes/custodian-notes.ts';
-import { diskNotes } from '../present/notes/disk-notes.ts';
-import { unsavedSecretsNotes } from '../present/notes/notes.ts';
-import { withQuorumReason } from '../present/notes/quorum-notes.ts';
-import { shortName } from '../present/report/text.ts';
-import { pathSteps } from '../present/words/proof-steps.ts';
+import type { BuildParts } from '../evaluate/report/build.ts';
+import { evaluateSubject } from '../evaluate/report/build.ts';
+import { reviewSafeguards } from '../evaluate/report/safeguards.ts';
+import { theftReport } from '../evaluate/theft/report.ts';
+import type { AnswerText } from '../present/answer/answer.ts';
+import { describeAnswer } from '../present/answer/answer.ts';
+import { diagramOf } from '../present/answer/diagram.ts';
+import type { Explanation } from '../present/answer/explanation.ts';
+import { explanationOf } from '../present/answer/explanation.ts';
+import { subjectNotes } from '../present/notes/notes.ts';
+import { supposedSentences } from '../present/notes/simulation.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { inCallOrder, mapInBatches } from './batches.ts';
-import { describeLog, witnessNotes } from './checkpoint.ts';
+import { describeLog } from './checkpoint.ts';
 
-export interface FullAnswer extends Answer {
+export interface FullAnswer extends Rating, AnswerText {
   readonly subject: string;
   /** The id of the actor that the answer is about. */
   readonly actor: string;
+  /** The answer after the next step. Absent if no step was found that improves the answer. */
+  readonly after?: Rating;
   /** The encryption option that the next step leads to. */
   readonly option: OptionId | undefined;
-  /** The assumption that the answer makes because something is not declared, and how to declare it. */
-  readonly assumed: string | undefined;
   /** Reasons why the answer is less certain than it looks. */
   readonly warnings: readonly string[];
-  /** The caveats that could overturn the level. */
-  readonly caveats: readonly string[];
-  /** Details that belong with the proof. */
-  readonly notes: readonly string[];
-  /** Sentences about the changes that the question simulates. Empty if it is about the real server. */
-  readonly supposed: readonly string[];
   diagrams(): Promise<readonly Diagram[]>;
-}
-
-export interface Explanation {
-  readonly subject: string;
-  readonly actor: string;
-  readonly question: Question;
-  /** The result as it appears in the JSON report. */
-  readonly cell: string;
-  /** The result in plain words. */
-  readonly answer: string;
-  readonly inFull: readonly string[];
-  readonly paths: readonly ExplainedPath[];
-  /** The paths after the next start, if replacing the software would change them. */
-  readonly fromNextStart?: readonly ExplainedPath[];
-}
-export interface ExplainedPath {
-  readonly others: readonly string[];
-  readonly steps: readonly Step[];
 }
 
 /**
@@ -149,35 +120,21 @@ export class Reporter {
    * changes.
    */
   async describe(name: string) {
-    const present = await Collector.open(this.#parts);
-    const parts = { ...this.#buildParts(present), now: this.#parts.now(), objects: undefined };
-    const real = await this.#findSubjectOrOption(name);
+    const collector = await Collector.open(this.#parts);
+    const parts = { ...this.#buildParts(collector), now: this.#parts.now(), objects: undefined };
+    const real = await findSubjectOrOption(this.#parts, name);
     const subject = await subjectReport(real, parts);
-    const found = this.#simulate(real);
-    const collected = await this.#collecting(present)(found);
+    const {
+      found,
+      circumstances,
+      readers = subject.answers,
+    } = await evaluateWhatIf(this.#parts, collector, real);
     return {
-      report: await this.#page(present, [subject], this.#missing(present)),
+      report: await this.#page(collector, [subject], this.#missing(collector)),
       subject,
-      readers: this.#parts.whatIf ? rateEverybody(new LevelRater(collected, found.subject)) : subject.answers,
-      supposed: this.#supposed(found, collected),
+      readers,
+      supposed: supposedSentences(this.#parts, found, circumstances),
     };
-  }
-
-  #simulate(found: FoundSubject): FoundSubject {
-    const { whatIf, now } = this.#parts;
-    return whatIf ? simulateSubject(found, whatIf, now()) : found;
-  }
-
-  #supposed(found: FoundSubject, collected: Collected): readonly string[] {
-    const { whatIf = [], isStopped } = this.#parts;
-    const stopped = 'The server is switched off.';
-    // A question about an encryption option names no account, so the answer states which one was used.
-    const isAccountUnnamed = optionNamed(found.name) !== undefined && this.#parts.viewer === undefined;
-    return [
-      ...(isAccountUnnamed ? [`The key is new, and belongs to account ${found.account}.`] : []),
-      ...simulatedSentences(whatIf, found, collected),
-      ...(isStopped ? [stopped] : []),
-    ];
   }
 
   /** Returns the page of the full report that starts at `cursor`, with about `limit` subjects. */
@@ -205,12 +162,8 @@ export class Reporter {
   }
 
   #buildParts(collector: Collector) {
-    return { ...this.#parts, collect: this.#collecting(collector), groups: new Map<string, Group>() };
-  }
-
-  #collecting(collector: Collector) {
-    return (found: FoundSubject, cuts?: RemovedPermits) =>
-      collectEvidence(this.#parts, collector, found, cuts);
+    const collect = (found: FoundSubject) => collectEvidence(this.#parts, collector, found);
+    return { ...this.#parts, collect, groups: new Map<string, Group>() };
   }
 
   async #find(names: readonly string[]) {
@@ -260,109 +213,29 @@ export class Reporter {
    * Returns the proof of the answer for one actor and one question. Rejects like `about`, and also for an
    * unknown actor or question.
    */
-  async explain(name: string, actorId: string, question?: Question): Promise<Explanation> {
-    const { collector, found, who } = await this.#openQuestion(actorId, name);
-    const collected = await this.#collecting(collector)(found);
-    const { levelRater, actors } = findActors(collected, found.subject, who);
-    const { actor, standing } = levelRater.placeWorst(actors);
-    const own = question === undefined ? standing : levelRater.place(actor, question);
-    const cell = own.cells[own.by];
-    const { answer, how, level } = ratingOf(own);
-    const paths = (from: 'now' | 'nextStart'): readonly ExplainedPath[] =>
-      explain(own.evaluation, own.actor, own.by, from).map(({ others, step }) => ({
-        others,
-        steps: pathSteps(step, collected.paths),
-      }));
-    return {
-      subject: found.name,
-      actor: actorId,
-      question: own.by,
-      cell: cell.text,
-      answer: [
-        `${answer}: ${how}.`,
-        ...keyHostCaveats(own),
-        ...caveatsOf(level, found, collected, collector),
-        ...(isSafe(level) ? unsavedSecretsNotes(collected) : []),
-      ].join(' '),
-      inFull: cell.inFull,
-      paths: paths('now'),
-      ...(cell.fromNextStart && { fromNextStart: paths('nextStart') }),
-    };
+  async explain(subject: string, actor: string, question?: Question): Promise<Explanation> {
+    const collector = await Collector.open(this.#parts);
+    return explanationOf(await evaluatePaths(this.#parts, collector, { actor, subject }, question), actor);
   }
 
-  /** Answers whether `who` can read a subject. Rejects like `about`, and also for an unknown actor. */
-  async ask(actorName: string, name: string): Promise<FullAnswer> {
-    const { collector, found, who } = await this.#openQuestion(actorName, name);
-    const collect = this.#collecting(collector);
-    const collected = await collect(found);
-    const named = findActors(collected, found.subject, who);
-    const { actor, standing } = named.levelRater.placeWorst(named.actors);
-    const pause = () => this.#parts.admit?.(found, collected) ?? turn();
-    const audience = await audienceOf(this.#parts, this.#parts.viewer ?? found.account, collector.machine);
-    const request = {
-      ...named,
-      found,
-      collected,
-      collect,
-      pause,
-      level: standing.level,
-      machine: collector.machine,
-      people: collector.custodianContext.people,
-      credentials: collector.credentialsOf(found.account),
-      audience,
-    };
-    const calls = [...collected.paths, ...(collected.pathsInUse ?? [])];
-    const sources = this.#parts;
-    const { advice, assumed, ...advised } = await adviseOrAsk(
-      { ...request, sources, collector },
-      actor,
-      standing,
-      calls,
-    );
-    const explained = withQuorumReason(advised, collected, standing);
-    const answer = await withTheftAdvice(explained, collector.theft, found, standing);
-    const log = await describeLog(this.#parts.tree);
-    // A simulated answer must stay short, so the caveat about a stolen server moves to its notes.
-    const aboutStolenServer = stolenServerCaveats(answer.level, actor);
-    const isWhatIf = Boolean(this.#parts.whatIf?.length);
+  /** Answers whether an actor can read a subject. Rejects like `about`, and also for an unknown actor. */
+  async ask(actor: string, subject: string): Promise<FullAnswer> {
+    const parts = this.#parts;
+    const collector = await Collector.open(parts);
+    const { answer, findProofs } = await evaluateAnswer(parts, collector, { actor, subject });
+    const { found, outcome, nextStep } = answer;
+    const log = await describeLog(parts.tree);
+    const now = parts.now();
+    const safeguards = answer.custodians && (await reviewSafeguards(collector, parts));
     return {
       subject: found.name,
-      actor: actor.id,
-      ...answer,
-      option: advice?.option,
-      assumed,
-      supposed: this.#supposed(found, collected),
-      async diagrams() {
-        await pause();
-        const changes = (await advice?.changes()) ?? [];
-        return diagramsOf({
-          levelRater: named.levelRater,
-          actor,
-          standing,
-          what: shortName(found),
-          calls,
-          changes,
-        });
-      },
+      actor: answer.actor.id,
+      ...describeAnswer(answer, parts, { now, log, safeguards }),
+      ...outcome.rating,
+      ...(nextStep.kind === 'change' && { after: nextStep.after }),
+      option: answer.option,
       warnings: [...this.#warnings(collector), ...log.warnings],
-      caveats: [
-        ...keyHostCaveats(standing),
-        ...(isWhatIf ? [] : aboutStolenServer),
-        ...caveatsOf(answer.level, found, collected, collector),
-      ],
-      notes: [
-        ...(isWhatIf ? aboutStolenServer : []),
-        ...witnessNotes(answer, log, this.#parts.now()),
-        ...simulatedNotes(this.#parts.whatIf ?? [], found),
-        ...(collected.holdings.length > 0 && isYes(answer.level) ? [WHY_HSMS_DO_NOT_HELP] : []),
-        ...(isSafe(answer.level) ? [] : collected.readNotes),
-        ...collected.proxyNotes,
-        ...diskNotes(found, collected),
-        ...named.notes,
-        ...(collector.custodianContext.custodians ? await custodianNotes(collector, this.#parts) : []),
-        ...(isSafe(answer.level) ? unsavedSecretsNotes(collected) : []),
-        ...inUseNotes(actor, standing, collector.accessPeriods),
-      ],
+      diagrams: async () => (await findProofs()).map((proof) => diagramOf(proof, found)),
     };
   }
 
@@ -371,25 +244,6 @@ export class Reporter {
    */
   whoCan(action: string, name: string): Promise<Permitted> {
     return whoCan(this.#parts, action, name);
-  }
-
-  /**
-   * Looks up a subject. The name of an encryption option yields a simulated new key of the viewer, or of the
-   * first account if the operator asks.
-   */
-  async #findSubjectOrOption(name: string): Promise<FoundSubject> {
-    const { viewer = FIRST_ACCOUNT, now } = this.#parts;
-    const option = optionNamed(name);
-    return option ? optionSubject(option, viewer, now()) : findWithHistory(this.#parts, name);
-  }
-
-  async #openQuestion(actorName: string, name: string) {
-    const collector = await Collector.open(this.#parts);
-    const found = {
-      ...this.#simulate(await this.#findSubjectOrOption(name)),
-      caller: await findCaller(this.#parts, actorName),
-    };
-    return { collector, found, who: collector.callers.askedParty(found) ?? actorName };
   }
 
   #warnings(collector: Collector): readonly string[] {
@@ -403,4 +257,10 @@ export class Reporter {
   #page(collector: Collector, subjects: readonly SubjectReport[], omitted: ReportPage['omitted']) {
     return assemblePage(this.#parts, collector, { subjects, omitted, warnings: this.#warnings(collector) });
   }
+}
+
+/** Evaluates a subject, and adds its notes. */
+async function subjectReport(found: FoundSubject, parts: BuildParts): Promise<SubjectReport> {
+  const { heading, circumstances, results } = await evaluateSubject(found, parts);
+  return { ...heading, ...subjectNotes(found, circumstances), ...results };
 }

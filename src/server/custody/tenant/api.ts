@@ -10,7 +10,7 @@ import { getRules } from '../../platform/service/custodians/rules.ts';
 import type { CustodyApi } from '../../services/lockholm/index.ts';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
 import { listKeyDependents } from '../collect/subjects.ts';
-import { toReader } from '../evaluate/ask/compare.ts';
+import { toReader } from '../evaluate/model/api-ratings.ts';
 import type { SubjectReport } from '../evaluate/model/report.ts';
 import type { ReporterParts } from '../evaluate/parts.ts';
 import { previewRekey, type ShowPolicy } from '../evaluate/rekey/preview.ts';

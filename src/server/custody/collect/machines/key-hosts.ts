@@ -13,7 +13,7 @@
  */
 
 import { assumed, enforced, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
-import { FactIndex } from '../../../../custody/clause.ts';
+import { FactIndex, stillStored } from '../../../../custody/clause.ts';
 import { CLEAR, type Fact, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import {
   BEFORE_KEY_HOST,
@@ -26,7 +26,6 @@ import {
   SEAL,
 } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
-import { stillStored } from '../../../../custody/rules/has.ts';
 import type { Machine } from '../../sources/index.ts';
 import type { AccessPeriod } from '../shared/exposures.ts';
 import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';

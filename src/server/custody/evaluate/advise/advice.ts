@@ -20,10 +20,11 @@ import { isRemoved, type Permit, type RemovedPermits } from '../../collect/acces
 import type { FoundSubject } from '../../collect/subjects.ts';
 import { isPresent } from '../../collect/subjects.ts';
 import type { CollectedEvidence } from '../evidence/evidence.ts';
+import { groupOfActor, isProviderOrGovernment } from '../model/groups.ts';
 import type { Rating } from '../model/report.ts';
 import type { FoundActors } from '../rate/find-actors.ts';
 import { LevelRater, withFacts } from '../rate/level-rater.ts';
-import { groupOfActor, isProviderOrGovernment, sameActorIn } from '../rate/main-parties.ts';
+import { sameActorIn } from '../rate/main-parties.ts';
 import { ratingOf } from '../rate/rating.ts';
 import {
   cutRemediation,

@@ -17,23 +17,19 @@ import { type Actor, jurisdictionOfGovernment } from '../../../../custody/actors
 import { toIsoTime } from '../../../../custody/basis.ts';
 import type { Evaluation } from '../../../../custody/evaluate-facts.ts';
 import { OPERATOR, TENANT } from '../../../../custody/facts.ts';
-import { compareLevels, isSafe } from '../../../../custody/levels.ts';
-import { ANY_ACCOUNT, ANYBODY, accountAliases, deviceName, OWNER, SEAL } from '../../../../custody/names.ts';
+import { compareLevels } from '../../../../custody/levels.ts';
+import { accountAliases, deviceName, OWNER, SEAL } from '../../../../custody/names.ts';
 import { partyText } from '../../../../custody/party-names.ts';
-import { canHaveJurisdiction, undeclaredIssuers } from '../../../../custody/placeholders.ts';
-import { setUpAssumption } from '../../../../custody/set-up-text.ts';
-import type { AccessPath } from '../../collect/access.ts';
+import { canHaveJurisdiction } from '../../../../custody/placeholders.ts';
 import { Collector } from '../../collect/index.ts';
-import { type Answer, answerOf, withoutAdvice } from '../../present/answer/answer.ts';
-import { declareHardware, undeclaredDevices } from '../../present/notes/device-notes.ts';
-import { ASSUMES } from '../../present/report/text.ts';
+import { devicesOf } from '../evidence/devices.ts';
 import { collectEvidence } from '../evidence/evidence.ts';
+import { declareCommand, declareJurisdiction } from '../model/declare-commands.ts';
 import type { ReporterParts } from '../parts.ts';
-import { LevelRater, type Standing, withFacts } from '../rate/level-rater.ts';
-import { isProviderOrGovernment, sameActorIn } from '../rate/main-parties.ts';
-import { declareCommand, declareIssuer, declareJurisdiction } from '../report/assumptions.ts';
+import { LevelRater, withFacts } from '../rate/level-rater.ts';
+import { sameActorIn } from '../rate/main-parties.ts';
 import { optionNamed } from '../simulate/encryption-options.ts';
-import { type Advice, type AdviceRequest, advise } from './advice.ts';
+import type { AdviceRequest } from './advice.ts';
 
 type Item = { readonly fact: string } & Readonly<Record<string, string>>;
 
@@ -49,7 +45,13 @@ interface OpenQuestion {
   readonly isAboutParty?: true;
 }
 
-interface QuestionRequest extends AdviceRequest {
+/** A declaration that could improve an answer. */
+export interface MissingDeclaration extends Pick<OpenQuestion, 'assumption' | 'command'> {
+  /** Whether the reader must ask the operator to make it. */
+  readonly needsOperator: boolean;
+}
+
+export interface QuestionRequest extends AdviceRequest {
   readonly sources: ReporterParts;
   readonly collector: Collector;
 }
@@ -58,57 +60,13 @@ interface QuestionRequest extends AdviceRequest {
 const MAX_TRIALS = 10;
 
 /**
- * Returns the answer with its next step. If a declaration could improve the answer, making that declaration
- * is the next step. If there is other advice, the declaration is mentioned as an assumption instead.
- */
-export async function adviseOrAsk(
-  request: QuestionRequest,
-  actor: Actor,
-  standing: Standing,
-  calls: readonly AccessPath[],
-): Promise<Answer & { readonly advice: Advice | undefined; readonly assumed: string | undefined }> {
-  const { level, levelRater, audience } = request;
-  const aboutIssuer = askAboutIssuer(request);
-  const advice = aboutIssuer ? undefined : await advise(request);
-  const answer = { ...answerOf(standing, calls, advice), ...aboutIssuer };
-  const restsOnSetUp = !isSafe(level) && isProviderOrGovernment(levelRater.evaluation, actor);
-  const assumed = restsOnSetUp ? setUpAssumption(audience.setUp) : undefined;
-  if (aboutIssuer === undefined && advice === undefined && withoutAdvice(standing) === undefined) {
-    const next = (await findOpenQuestion(request, false)) ?? answer.next;
-    return { ...answer, next, advice, assumed };
-  }
-  const hasOtherStep = aboutIssuer === undefined && (advice !== undefined || level === 'not-known');
-  return {
-    ...answer,
-    advice,
-    assumed: assumed ?? (hasOtherStep ? await findOpenQuestion(request, true) : undefined),
-  };
-}
-
-/**
- * Returns the next step for an actor that includes an undeclared OIDC issuer. It comes before all other
- * advice, unless the data is public.
- */
-function askAboutIssuer(request: AdviceRequest): Pick<Answer, 'next' | 'steps'> | undefined {
-  const { level, actors, collected, audience } = request;
-  const parties = actors.flatMap((actor) => actor.parties);
-  const [issuer] = undeclaredIssuers(collected.facts.facts, parties);
-  const isPublic = collected.paths.some(({ origin }) => origin === ANYBODY || origin === ANY_ACCOUNT);
-  if (issuer === undefined || level === 'no' || isPublic) return undefined;
-  const command = declareIssuer(issuer);
-  return audience.needsOperator
-    ? {
-        next: `First have the operator declare who runs that issuer, a company or your account: ${command}`,
-        steps: [`Ask the operator to run: ${command}`],
-      }
-    : { next: `First declare who runs that issuer, a company or "us": ${command}`, steps: [command] };
-}
-
-/**
- * Returns a sentence that names an assumption and its command, if declaring could improve the actor's answer.
+ * Returns the missing declaration that could improve the actor's answer, if there is one.
  * `hasAdvice` is set if the answer has a next step that needs no declaration.
  */
-async function findOpenQuestion(request: QuestionRequest, hasAdvice: boolean) {
+export async function findOpenQuestion(
+  request: QuestionRequest,
+  hasAdvice: boolean,
+): Promise<MissingDeclaration | undefined> {
   const { level, audience, people, found } = request;
   // If no jurisdiction is declared, the answer already says that it assumes the whole deployment.
   const isWorthAsking =
@@ -121,8 +79,9 @@ async function findOpenQuestion(request: QuestionRequest, hasAdvice: boolean) {
   for (let trial = 0; trial < MAX_TRIALS && (await improves(request, needed.slice(1))); trial++)
     needed = needed.slice(1);
   const [first] = needed;
-  const who = audience.needsOperator ? 'have the operator declare' : 'declare';
-  return first && `${ASSUMES} ${first.assumption}. If not, ${who} that: ${first.command}`;
+  return (
+    first && { assumption: first.assumption, command: first.command, needsOperator: audience.needsOperator }
+  );
 }
 
 async function improves(request: QuestionRequest, questions: readonly OpenQuestion[]): Promise<boolean> {
@@ -286,10 +245,14 @@ function aboutSafeguards({
       .each('passphrase')
       .filter(({ secret }) => !strong.includes(secret))
       .map(({ secret }) => ask(`${secret} can be guessed`, ['--strong', secret], { fact: 'strong', secret })),
-    ...undeclaredDevices(collected).map(({ name, host }) => ({
-      assumption: `the device ${name} is software`,
-      command: declareHardware(collected, name, host),
-      favourable: [{ fact: 'hardware', place: deviceName(name), host: host ?? machine.host, party: TENANT }],
-    })),
+    ...devicesOf(collected)
+      .filter(({ isHardware }) => !isHardware)
+      .map(({ name, host, declareHardware }) => ({
+        assumption: `the device ${name} is software`,
+        command: declareHardware,
+        favourable: [
+          { fact: 'hardware', place: deviceName(name), host: host ?? machine.host, party: TENANT },
+        ],
+      })),
   ];
 }

@@ -1,5 +1,5 @@
 /**
- * Explains in a custody answer why a quorum of HSM administrators does not protect the keys yet, and lists
+ * Finds out for a custody answer why a quorum of HSM administrators does not protect the keys yet, and lists
  * the steps after which it does. A "gap" is a way around the quorum, such as an unlock code that one
  * administrator knows. A "family" is an HSM cluster with all clusters restored from its backups.
  * ../collect/hsms/quorum-gaps.ts finds the gaps.
@@ -7,51 +7,34 @@
 
 import { secretsTagCommand, WITH_HOLDER } from '../../../../base/aws/secrets-tag.ts';
 import { REPLACED_DATA } from '../../../../custody/names.ts';
-import { joinWords, namesOf } from '../../../../custody/party-names.ts';
+import { joinWords } from '../../../../custody/party-names.ts';
 import type { Collected } from '../../collect/index.ts';
 import type { EarlierBackup, FamilyQuorum, KnownBackup, QuorumGap } from '../../collect/state.ts';
 import { dayAfter, deletionSteps, ERASE_REPLACED, endOfCopies } from './backup-steps.ts';
 
-interface GapWords {
-  readonly because: string;
-  /** Absent if no step closes the gap. */
-  readonly steps?: readonly string[];
-}
-
-const gapText = ({ kind, cluster, region }: QuorumGap): GapWords =>
+/** Returns the steps that close a gap, or undefined if none can. */
+const closingSteps = ({ kind, cluster, region }: QuorumGap): readonly string[] | undefined =>
   ({
-    automatic: {
-      because: `${cluster} unlocks automatically, so its machines can decrypt its keys`,
-      steps: [`lockholm hsm mode manual --cluster-id ${cluster}`],
-    },
-    'no quorum': {
-      because: `${cluster} has the same keys and no quorum`,
-      steps: [
-        'Make three people administrators with lockholm hsm user create --role admin. Each then changes their own password with lockholm hsm user change-password.',
-        `lockholm hsm quorum 2 --cluster-id ${cluster}`,
-      ],
-    },
-    'given password': {
-      because: `an administrator of ${cluster} has a password that another one chose`,
-      steps: [
-        'Have each administrator whose password another one chose change it with lockholm hsm user change-password.',
-      ],
-    },
-    'unlock code': {
-      because: `an administrator may have the unlock code of ${cluster}, which opens its backups`,
-      steps: [
-        'Choose a holder for the unlock code, who has no password of the HSMs, no access key, and no access to the machines or backups. Only that holder may see the code that the next command makes. Have it approved with lockholm hsm approve, and run it again.',
-        `lockholm hsm unlock-code replace --cluster-id ${cluster}`,
-        'Give the holder the former code too. Take it out of every copy of the key store’s secrets. Keep the other secrets, but erase them from the machines of the server and the HSMs. The next command states that they are gone.',
-        secretsTagCommand(cluster, WITH_HOLDER, region),
-      ],
-    },
-    'declared holder': { because: `the declared holder of the unlock code of ${cluster} has further access` },
-    device: { because: `the PIN of the device of ${cluster} needs no approval` },
-    shared: { because: `another account has had a backup of ${cluster}` },
-    'lost HSM': { because: `${cluster} has lost an earlier HSM that was not erased` },
-    'unknown exports': { because: 'a user may have exported keys that are not on record' },
-    'no HSMs': { because: `${cluster} has no HSMs` },
+    automatic: [`lockholm hsm mode manual --cluster-id ${cluster}`],
+    'no quorum': [
+      'Make three people administrators with lockholm hsm user create --role admin. Each then changes their own password with lockholm hsm user change-password.',
+      `lockholm hsm quorum 2 --cluster-id ${cluster}`,
+    ],
+    'given password': [
+      'Have each administrator whose password another one chose change it with lockholm hsm user change-password.',
+    ],
+    'unlock code': [
+      'Choose a holder for the unlock code, who has no password of the HSMs, no access key, and no access to the machines or backups. Only that holder may see the code that the next command makes. Have it approved with lockholm hsm approve, and run it again.',
+      `lockholm hsm unlock-code replace --cluster-id ${cluster}`,
+      'Give the holder the former code too. Take it out of every copy of the key store’s secrets. Keep the other secrets, but erase them from the machines of the server and the HSMs. The next command states that they are gone.',
+      secretsTagCommand(cluster, WITH_HOLDER, region),
+    ],
+    'declared holder': undefined,
+    device: undefined,
+    shared: undefined,
+    'lost HSM': undefined,
+    'unknown exports': undefined,
+    'no HSMs': undefined,
   })[kind];
 
 /** Returns the quorum of each family that has one of the evaluated keys. */
@@ -91,39 +74,41 @@ const lastDay = (quorum: FamilyQuorum, collected: Collected): string =>
 const hasEarlierBackups = ({ backups, serverBackups }: FamilyQuorum): boolean =>
   backups.length + serverBackups.length > 0;
 
-function describeEarlierBackups(quorum: FamilyQuorum, collected: Collected): readonly string[] {
-  if (!hasEarlierBackups(quorum)) return [];
-  const lasting = [
-    ...quorum.backups.flatMap(({ id, until, isLeftOnMachine }) =>
-      until === undefined || isLeftOnMachine ? id : [],
-    ),
-    ...copiesOf(quorum, collected).flatMap(({ backup, until }) =>
-      until === undefined
-        ? `the server’s backup ${backup.id}${backup.where === 'bucket' ? ' in a bucket' : ''}`
-        : [],
-    ),
-  ];
-  const ifNow = quorum.gaps.length > 0 ? ' if you act now' : '';
-  const end =
-    lasting.length > 0
-      ? `of which ${namesOf(lasting)} will not expire`
-      : `which expire by ${lastDay(quorum, collected)} (UTC)${ifNow}`;
-  return [`one person may be able to open earlier backups, ${end}`];
+/** The backups that one person may be able to open, although there is a quorum. */
+interface BypassingBackups {
+  /** The IDs of the HSM backups that will not expire. */
+  readonly lastingOfHsms: readonly string[];
+  /** The server's backups that will not expire. */
+  readonly lastingOfServer: readonly KnownBackup[];
+  /** The day, as YYYY-MM-DD in UTC, by whose start the others have expired. */
+  readonly expiry: string;
 }
 
-/**
- * Returns a paragraph for each quorum that is configured, but that the report does not count as protection.
- */
-export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
-  quorumsOf(collected).flatMap((quorum) => {
-    const reasons = [
-      ...quorum.gaps.map((gap) => gapText(gap).because),
-      ...describeEarlierBackups(quorum, collected),
-    ];
-    return quorum.size > 1 && reasons.length > 0
-      ? `The quorum of ${quorum.size} administrators does not count, because ${reasons.join('; and ')}.`
-      : [];
-  });
+/** A quorum that is configured, but that the report does not count as protection. */
+export interface UncountedQuorum extends Pick<FamilyQuorum, 'size' | 'gaps'> {
+  readonly backups: BypassingBackups | undefined;
+}
+
+const bypassingBackups = (quorum: FamilyQuorum, collected: Collected): BypassingBackups => ({
+  lastingOfHsms: quorum.backups.flatMap(({ id, until, isLeftOnMachine }) =>
+    until === undefined || isLeftOnMachine ? id : [],
+  ),
+  lastingOfServer: copiesOf(quorum, collected).flatMap(({ backup, until }) =>
+    until === undefined ? backup : [],
+  ),
+  expiry: lastDay(quorum, collected),
+});
+
+const canBeBypassed = (quorum: FamilyQuorum): boolean => quorum.gaps.length > 0 || hasEarlierBackups(quorum);
+
+export const uncountedQuorums = (collected: Collected): readonly UncountedQuorum[] =>
+  quorumsOf(collected)
+    .filter((quorum) => quorum.size > 1 && canBeBypassed(quorum))
+    .map((quorum) => ({
+      size: quorum.size,
+      gaps: quorum.gaps,
+      backups: hasEarlierBackups(quorum) ? bypassingBackups(quorum, collected) : undefined,
+    }));
 
 /**
  * Returns the change after which every quorum counts. Returns undefined if all quorums already count as
@@ -132,19 +117,18 @@ export const uncountedQuorumNotes = (collected: Collected): readonly string[] =>
 export function quorumAdvice(
   collected: Collected,
 ): { readonly what: string; readonly steps: readonly string[] } | undefined {
-  // The quorums that can still be bypassed.
-  const open = quorumsOf(collected).filter((quorum) => quorum.gaps.length > 0 || hasEarlierBackups(quorum));
+  const open = quorumsOf(collected).filter(canBeBypassed);
   const gaps = open.flatMap((quorum) => quorum.gaps);
   const copies = open.flatMap((quorum) => copiesOf(quorum, collected));
   // No date can be promised for a repository whose pruning has fallen behind.
   const isFinal = ({ backup: { where, kind, days }, until }: (typeof copies)[number]) =>
     where === 'bucket' || kind === 'unknown' || (days !== undefined && until === undefined);
-  if (open.length === 0 || gaps.some((gap) => !gapText(gap).steps) || copies.some(isFinal)) return undefined;
+  if (open.length === 0 || gaps.some((gap) => !closingSteps(gap)) || copies.some(isFinal)) return undefined;
   const day = open
     .map((quorum) => lastDay(quorum, collected))
     .toSorted()
     .at(-1);
-  const work = [...gaps.flatMap((gap) => gapText(gap).steps ?? []), ...open.flatMap(removalSteps)];
+  const work = [...gaps.flatMap((gap) => closingSteps(gap) ?? []), ...open.flatMap(removalSteps)];
   const lasting = copies.flatMap(({ backup, until }) => (until === undefined ? backup : []));
   const mustWait = open.some(hasEarlierBackups) || gaps.some(({ kind }) => kind === 'unlock code');
   const wait = `Wait until ${day} (UTC), when the earlier backups have expired${work.length > 0 ? ', if you finish the other steps now' : ''}. Until then, the holder keeps the former unlock code, which opens them.`;

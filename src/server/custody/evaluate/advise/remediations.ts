@@ -32,7 +32,7 @@ import type { Collected } from '../../collect/index.ts';
 import type { Credentials, Machine } from '../../collect/state.ts';
 import { isInHardware, trackedSecrets } from '../../collect/state.ts';
 import type { FoundSubject, KeyHistory } from '../../collect/subjects.ts';
-import { soleHolderAdvice } from '../report/assumptions.ts';
+import { soleHolderAdvice } from '../model/declare-commands.ts';
 import { type Audience, describeOption, hsmPlace } from '../simulate/encryption-option-text.ts';
 import { type Option, optionNamed, options } from '../simulate/encryption-options.ts';
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../simulate/what-if.ts';

@@ -14,7 +14,7 @@ import type { Fact } from '../../../../custody/facts.ts';
 import type { Level } from '../../../../custody/levels.ts';
 import type { AccessPath } from '../../collect/access.ts';
 import type { SubjectKind } from '../../collect/shared/vocabulary.ts';
-import type { Assumption } from '../report/assumptions.ts';
+import type { Assumption } from './assumptions.ts';
 import type { Cost, Figure } from './cost.ts';
 
 export const REPORT_FORMAT = 'lockholm-custody-report';

@@ -32,8 +32,9 @@ import {
 } from '../../../../custody/party-names.ts';
 import { declaredJurisdictions } from '../../../../custody/rules/authority.ts';
 import { SubjectError } from '../../collect/subjects.ts';
+import { jointGroups } from '../model/groups.ts';
 import { type Evidence, LevelRater, withFacts } from './level-rater.ts';
-import { jointActor, jointGroups, mainParties } from './main-parties.ts';
+import { jointActor, mainParties } from './main-parties.ts';
 
 const UNDER_EVERY_JURISDICTION =
   'Anyone with no declared jurisdiction is assumed to be subject to every jurisdiction.';

@@ -23,7 +23,6 @@ import {
   type Evaluation,
   evaluateFacts,
   type Question,
-  questions,
   type Subject,
 } from '../../../../custody/evaluate-facts.ts';
 import { explain, type Path } from '../../../../custody/explain.ts';
@@ -36,6 +35,7 @@ import {
   levelOf,
   levelOfVerdict,
 } from '../../../../custody/levels.ts';
+import { questions } from '../../../../custody/questions.ts';
 import { doubtAbout } from '../../../../custody/rules/unknown.ts';
 import { verdictsOf } from '../../../../custody/table.ts';
 import type { RowReport } from '../model/report.ts';

@@ -6,15 +6,16 @@
 
 import { type Actor, actorsOf } from '../../../../custody/actors.ts';
 import type { Way } from '../../../../custody/answers.ts';
-import { has } from '../../../../custody/clause.ts';
-import { coversAny } from '../../../../custody/evaluate/coalition.ts';
-import { questions } from '../../../../custody/evaluate-facts.ts';
+import { canObtain } from '../../../../custody/evaluate-facts.ts';
 import { compareLevels, levelText } from '../../../../custody/levels.ts';
 import { isApprovable, KEY_HOST_KEY, OBJECT_BUCKET, UNENCRYPTED } from '../../../../custody/names.ts';
 import { capitalize, joinWords, namesOf, partyText } from '../../../../custody/party-names.ts';
+import { questions } from '../../../../custody/questions.ts';
+import { labelOfActor, memberName, roleOfActor } from '../model/actor-names.ts';
+import { groupOfActor } from '../model/groups.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
 import type { LevelRater, Standing } from './level-rater.ts';
-import { groupOfActor, labelOfActor, mainParties, memberName, roleOfActor } from './main-parties.ts';
+import { mainParties } from './main-parties.ts';
 
 export const ratingOf = (standing: Standing): Rating => ({
   level: standing.level,
@@ -67,8 +68,7 @@ function howText(standing: Standing): string {
 
 /** Whether the level is "Yes, until revoked", and the actor has the pre-shared key of a key host. */
 export const isThroughKeyHost = ({ level, evaluation, actor }: Standing): boolean =>
-  level === 'until-revoked' &&
-  coversAny(evaluation.classes.of(actor.parties), evaluation.nextStart.ways.get(has(KEY_HOST_KEY)) ?? []);
+  level === 'until-revoked' && canObtain(evaluation, actor.parties, KEY_HOST_KEY);
 
 /** Whether the actor can get access alone in a way that no log records. */
 export const isUnseen = ({ cells }: Standing): boolean =>

@@ -1,81 +1,21 @@
-/**
- * Lists the worst-case assumptions that a custody report had to make, because the operator has not declared
- * something that the server cannot observe, such as who hosts the machine. Each comes with the
- * `lockholm custody declare` command that would replace it.
- *
- * The input is the report's facts: statements such as "this person is root on that host", each marked as
- * declared, assumed or otherwise established.
- */
-import { quoteForShell } from '../../../../base/text/printable.ts';
 import { OPERATORS_HOST, withDefaults } from '../../../../custody/defaults.ts';
 import type { Fact, Facts } from '../../../../custody/facts.ts';
 import { factsOfKind, isAttacker, partyKinds } from '../../../../custody/facts.ts';
 import { API_PROCESS, credentialName, issuerParty, SLOT_HOLDERS } from '../../../../custody/names.ts';
-import { tenantKinds } from '../../../../custody/party-names.ts';
-import { canHaveJurisdiction, SERVER_ROLES, undeclaredIssuers } from '../../../../custody/placeholders.ts';
-
-export interface Assumption {
-  /** The topic, such as `who is root on the machine`. */
-  readonly about: string;
-  readonly assumed: string;
-  /** The names of the people, companies, machines or secrets concerned. */
-  readonly names: readonly string[];
-  /** The command that declares it for one of the names. Words in capitals are placeholders. */
-  readonly declare: string;
-}
-
-export type DeclareOption = '--jurisdiction COUNTRY' | '--provider NAME' | '--jurisdiction owner=COUNTRY';
+import { canHaveJurisdiction, undeclaredIssuers } from '../../../../custody/placeholders.ts';
+import type { Assumption } from '../model/assumptions.ts';
+import { ABOUT_HOSTING, ABOUT_JURISDICTIONS, mergedAssumptions } from '../model/assumptions.ts';
+import {
+  declareCommand,
+  declareIssuer,
+  declareJurisdiction,
+  soleHolderAdvice,
+} from '../model/declare-commands.ts';
 
 interface Topic extends Omit<Assumption, 'names' | 'declare'> {
   readonly names: (facts: readonly Fact[]) => readonly string[];
   readonly declare: (name: string) => string;
 }
-
-const ABOUT_JURISDICTIONS = 'who is under which jurisdiction';
-const ABOUT_HOSTING = 'who rents the machine out';
-
-const displayedTopics = new Map([
-  [ABOUT_JURISDICTIONS, 'which jurisdictions apply'],
-  [ABOUT_HOSTING, 'who the hosting provider is'],
-  ['who the people are', 'who holds each role'],
-]);
-
-/** Returns the displayed text for an `about`, whose value identifies the topic in saved reports. */
-export const topicText = (about: string): string => displayedTopics.get(about) ?? about;
-
-/** Whether a report had to assume the hosting provider of `host`, because none is declared. */
-export const isHostingAssumed = (all: readonly Assumption[], host: string): boolean =>
-  all.some(({ about, names }) => about === ABOUT_HOSTING && names.includes(host));
-
-/**
- * Returns the options of `lockholm custody declare` that are still needed for the operator, the hosting
- * provider and the data's owner, the most important first.
- */
-export function missingOptions(all: readonly Assumption[]): readonly DeclareOption[] {
-  const withoutJurisdiction = all.find(({ about }) => about === ABOUT_JURISDICTIONS)?.names ?? [];
-  const options = [
-    // Skip `root`. Once administrators are named, the placeholder `root` stands for their predecessors, to
-    // whom a new jurisdiction does not apply.
-    ['--jurisdiction COUNTRY', SERVER_ROLES.filter((role) => role !== 'root')],
-    ['--provider NAME', ['host-provider']],
-    ['--jurisdiction owner=COUNTRY', tenantKinds],
-  ] as const;
-  return options.flatMap(([option, parties]) =>
-    parties.some((party) => withoutJurisdiction.includes(party)) ? option : [],
-  );
-}
-
-/** Returns the command with these options. */
-export const declareCommand = (...options: readonly string[]): string =>
-  ['lockholm custody declare', ...options.map(quoteForShell)].join(' ');
-/** Returns the command that declares a party's jurisdiction. */
-export const declareJurisdiction = (party: string): string =>
-  declareCommand('--jurisdiction', `${party}=COUNTRY`);
-/** Returns the command that declares who runs an OIDC issuer. */
-export const declareIssuer = (issuer: string): string => declareCommand('--issuer', `https://${issuer}=NAME`);
-/** Returns the command that declares the only outside holder of a material. */
-export const soleHolderAdvice = (material: string, party = 'NAME'): string =>
-  declareCommand('--only-copy', `${material}=${party}`);
 
 /**
  * Whether a host is a real machine. Places without a machine, such as buckets, get a default host that cannot
@@ -211,14 +151,3 @@ export const assumptionsOf = (of: readonly Facts[]): readonly Assumption[] =>
       });
     }),
   );
-
-/** Merges the assumptions of several subjects or pages, so that each topic occurs once. */
-export function mergedAssumptions(all: readonly Assumption[]): readonly Assumption[] {
-  const merged = new Map<string, Assumption>();
-  for (const { about, assumed, names, declare } of all) {
-    const known = merged.get(about);
-    const together = [...new Set([...(known?.names ?? []), ...names])];
-    merged.set(about, { about, assumed, names: together, declare: known?.declare ?? declare });
-  }
-  return [...merged.values()];
-}

@@ -1,6 +1,6 @@
 /**
  * Builds the custody report's section about one "subject": a key, bucket, object, volume or HSM cluster. The
- * section has the answers for all parties, the history of the key material, notes and costs. Subjects whose
+ * section has the answers for all parties, the history of the key material, and costs. Subjects whose
  * facts (the input of the custody rules) are equivalent form a group, which is evaluated only once.
  */
 
@@ -17,15 +17,15 @@ import { isToBeDeleted, sameMaterial } from '../../../services/kms/index.ts';
 import type { Collected, HsmFacts } from '../../collect/index.ts';
 import { clusterState, keyStateNow } from '../../collect/state.ts';
 import type { FoundSubject, KeyHistory, MaterialHistory } from '../../collect/subjects.ts';
-import { type Group, withExposures } from '../../format/packed.ts';
-import { notesOf } from '../../present/notes/notes.ts';
-import type { Note } from '../../present/report/text.ts';
 import { type Figure, hsmCosts, hsmMonth, keyCosts, keyMonth } from '../model/cost.ts';
+import { declareJurisdiction } from '../model/declare-commands.ts';
 import { exposuresOf } from '../model/exposure.ts';
 import type { ArrangementName, LineageReport, SubjectReport } from '../model/report.ts';
+import { type Group, withExposures } from '../model/subject-group.ts';
 import { type Evidence, LevelRater } from '../rate/level-rater.ts';
 import { rateEverybody } from '../rate/rating.ts';
-import { declareJurisdiction } from './assumptions.ts';
+import type { Circumstances } from './circumstances.ts';
+import { circumstancesOf } from './circumstances.ts';
 import { diskState } from './disk-state.ts';
 
 export interface BuildParts {
@@ -39,11 +39,20 @@ export interface BuildParts {
   readonly groups: Map<string, Group>;
 }
 
+type HeadingMember = 'kind' | 'name' | 'account' | 'aliases' | 'arrangements' | 'state';
+
+/** A subject's section of the report. Its notes are still to be written, from `circumstances`. */
+interface EvaluatedSubject {
+  readonly heading: Pick<SubjectReport, HeadingMember>;
+  readonly results: Omit<SubjectReport, HeadingMember | 'notes' | 'assumptions'>;
+  readonly circumstances: Circumstances;
+}
+
 /**
- * Builds the report on one subject, reusing the results of an equivalent subject in `parts.groups`. Rejects
+ * Evaluates one subject, reusing the results of an equivalent subject in `parts.groups`. Rejects
  * with TooManyWays if the evaluation is too large.
  */
-export async function subjectReport(found: FoundSubject, parts: BuildParts): Promise<SubjectReport> {
+export async function evaluateSubject(found: FoundSubject, parts: BuildParts): Promise<EvaluatedSubject> {
   const { now } = parts;
   const collected = await parts.collect(found);
   const id = verdictGroupOf(
@@ -54,7 +63,7 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
   parts.groups.set(id, group);
   const exposed = exposuresOf(exposuresOfSubject(collected.facts, found.subject));
   const key = found.kind === 'key' ? found.keys[0] : undefined;
-  return {
+  const heading = {
     kind: found.kind,
     name: found.name,
     account: found.account,
@@ -63,7 +72,8 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
     ...(key && { state: keyStateNow(key, now, collected.holdings) }),
     ...(found.cluster && { state: clusterState(found.cluster, collected.facts) }),
     ...(found.disk && { state: diskState(found.disk, found, collected, now) }),
-    ...reportNotes(notesOf(found, collected)),
+  };
+  const results = {
     group: id,
     ...group,
     rows: withExposures(group.rows, exposed),
@@ -74,6 +84,7 @@ export async function subjectReport(found: FoundSubject, parts: BuildParts): Pro
     cost: found.cluster ? hsmCosts(await parts.hsm.hours(found.cluster)) : await costOf(key, parts),
     monthlyUsd: await monthlyCosts(found, parts),
   };
+  return { heading, results, circumstances: circumstancesOf(found, collected) };
 }
 
 function evaluatedGroup(evidence: Evidence, evaluated: Subject): Group {
@@ -224,8 +235,3 @@ async function monthlyCosts(
   }
   return costs;
 }
-
-const reportNotes = (notes: readonly Note[]): Pick<SubjectReport, 'notes' | 'assumptions'> => ({
-  notes: notes.map((note) => (typeof note === 'string' ? note : note.assumption)),
-  assumptions: notes.flatMap((note) => (typeof note === 'string' ? [] : note.assumption)),
-});

@@ -22,7 +22,7 @@ import {
   PAST_ATTACKER,
 } from '../../../../custody/names.ts';
 import { Parties } from '../../../../custody/parties.ts';
-import { groupOfParty } from '../rate/main-parties.ts';
+import { groupOfParty } from '../model/groups.ts';
 
 const supposed = assumed('the server runs on your own machine');
 

@@ -13,7 +13,7 @@ import { findPendingRenewal } from '../../../platform/database/pending-renewal.t
 import type { TheftParts } from '../../collect/index.ts';
 import { stolenPresharedKeys } from '../../collect/state.ts';
 import type { FoundSubject } from '../../collect/subjects.ts';
-import type { Answer } from '../../present/answer/answer.ts';
+import type { NextStep } from '../advise/next-step.ts';
 import type { TheftReport } from '../model/report.ts';
 import type { Standing } from '../rate/level-rater.ts';
 import { findRemaining } from './remaining.ts';
@@ -90,20 +90,23 @@ async function findOnServer({ rows, machine, stolen }: TheftParts): Promise<read
  * stolen copy.
  */
 export async function withTheftAdvice(
-  answer: Answer,
+  nextStep: NextStep,
   parts: TheftParts | undefined,
   found: FoundSubject,
   { actor, level, evaluation }: Standing,
-): Promise<Answer> {
+): Promise<NextStep> {
   const hasSecret = evaluation.world.each('holder').some(({ party }) => party === PAST_ATTACKER);
   const isReason =
-    actor.id === PAST_ATTACKER || (actor.parties.includes(PAST_ATTACKER) && answer.after === undefined);
-  if (parts === undefined || !isYes(level) || !hasSecret || !isReason) return answer;
-  const { after: _, ...rest } = answer;
-  return { ...rest, ...(await stepsFor(parts, found)) };
+    actor.id === PAST_ATTACKER || (actor.parties.includes(PAST_ATTACKER) && nextStep.kind !== 'change');
+  if (parts === undefined || !isYes(level) || !hasSecret || !isReason) return nextStep;
+  return {
+    kind: 'recover-from-theft',
+    steps: await stepsFor(parts, found),
+    isDisk: found.disk !== undefined,
+  };
 }
 
-async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<Pick<Answer, 'next' | 'steps'>> {
+async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<readonly string[]> {
   const { name, account, keys, bucketKeys = [] } = found;
   const only = [
     name,
@@ -116,9 +119,5 @@ async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<Pick<An
     ...(await findRemaining({ ...parts, account, only })),
   ];
   // Skip suspicious permissions, because securing the account shows them and asks which of them to keep.
-  const steps = [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'permission' ? [] : Steps)))];
-  const now = found.disk ? 'Copy it through a snapshot under a new key' : 'Follow the listed steps';
-  const next =
-    steps.length > 0 ? `${now}, so that the past thief reads nothing new.` : 'Nothing is left to do.';
-  return { next: `${next} What was stolen stays exposed permanently.`, steps };
+  return [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'permission' ? [] : Steps)))];
 }

@@ -1,101 +1,152 @@
 /**
- * Assembles the answer to one custody question, such as "can the provider read this bucket?". The answer has
- * a level ("Yes, permanently" to "No"), how the access works, who would notice it, and one next step. Its
- * input is a `Standing`, the result of the custody rules for the actor, which is the person, company or group
- * that the question is about (../rate/level-rater.ts).
+ * Explains the answer to one custody question, such as "can the provider read this bucket?": how the access
+ * works, who would notice it, one next step, and the caveats. The answer itself ("Yes, permanently" to "No")
+ * is an input, and is not part of the result.
  */
 
 import type { Step } from '../../../../base/aws/shapes/lockholm.ts';
-import { type Actor, governmentUnder, UNDECLARED_JURISDICTION } from '../../../../custody/actors.ts';
 import { toIsoTime } from '../../../../custody/basis.ts';
-import { doubtOf } from '../../../../custody/doubts.ts';
-import { TENANT } from '../../../../custody/facts.ts';
-import { isSafe, isYes } from '../../../../custody/levels.ts';
-import { VOLUME_HOST } from '../../../../custody/names.ts';
+import { ruleNumbers } from '../../../../custody/clause.ts';
+import { isSafe, isYes, WHY_HSMS_DO_NOT_HELP } from '../../../../custody/levels.ts';
+import { API_PROCESS } from '../../../../custody/names.ts';
 import { capitalize } from '../../../../custody/party-names.ts';
-import type { AccessPath } from '../../collect/access.ts';
-import type { AccessPeriod } from '../../collect/state.ts';
-import type { Advice } from '../../evaluate/advise/advice.ts';
-import type { Rating } from '../../evaluate/model/report.ts';
-import { pathOf, type Standing } from '../../evaluate/rate/level-rater.ts';
-import { groupOfActor, nameOfActor } from '../../evaluate/rate/main-parties.ts';
-import { isThroughKeyHost, ratingOf } from '../../evaluate/rate/rating.ts';
+import type { EvaluatedAnswer } from '../../evaluate/ask/question.ts';
+import { nameOfActor } from '../../evaluate/model/actor-names.ts';
+import type { QuestionOptions } from '../../evaluate/parts.ts';
+import type { Outcome } from '../../evaluate/rate/outcome.ts';
+import type { Circumstances } from '../../evaluate/report/circumstances.ts';
+import type { Safeguards } from '../../evaluate/report/safeguards.ts';
+import { caveatsOf, keyHostCaveats, stolenServerCaveats } from '../notes/caveats.ts';
+import { custodianNotes } from '../notes/custodian-notes.ts';
+import { diskNotes } from '../notes/disk-notes.ts';
+import { unsavedSecretsNotes } from '../notes/notes.ts';
+import { simulatedNotes, supposedSentences } from '../notes/simulation.ts';
+import type { LogFacts } from '../report/witnesses.ts';
+import { witnessNotes } from '../report/witnesses.ts';
 import { pathSteps } from '../words/proof-steps.ts';
+import type { NextStepText } from './next-step.ts';
+import { describeAssumed, describeNextStep } from './next-step.ts';
+import { decidingStep } from './path-phrase.ts';
 import { type Notice, noticeOf, pathSentence } from './sentences.ts';
 
-const NO_CHANGE = 'No change would improve this answer while the data is in use.';
-
-export interface Answer extends Rating, Notice {
+interface Reason extends Notice {
   readonly because: string;
-  /**
-   * The next step as a sentence or, if there is no step, the reason for that. Empty for most answers of "No".
-   */
-  readonly next: string;
-  /** The answer after the next step. Absent if no step was found that improves the answer. */
-  readonly after?: Rating;
-  /** The commands and manual actions that make up the next step. */
-  readonly steps: readonly string[];
-  /** The steps by which the actor gains access. Empty for "No" and "Not known". */
-  readonly proof: readonly Step[];
 }
 
-/** Builds the answer. `calls` are the sequences of API calls by which principals can reach the data. */
-export function answerOf(standing: Standing, calls: readonly AccessPath[], advice?: Advice): Answer {
-  const path = ['no', 'not-known'].includes(standing.level) ? undefined : pathOf(standing);
+export interface AnswerText extends Reason, NextStepText {
+  /** The steps by which the actor gains access. Empty for "No" and "Not known". */
+  readonly proof: readonly Step[];
+  /** The assumption that the answer makes because something is not declared, and how to declare it. */
+  readonly assumed: string | undefined;
+  /** Sentences about the changes that the question simulates. Empty if it is about the real server. */
+  readonly supposed: readonly string[];
+  /** The caveats that could overturn the level. */
+  readonly caveats: readonly string[];
+  /** Details that belong with the proof. */
+  readonly notes: readonly string[];
+}
+
+/** The state of the server that the notes of an answer mention. */
+interface ServerState {
+  /** The time, in milliseconds since the epoch. */
+  readonly now: number;
+  readonly log: LogFacts;
+  /** Undefined if the server has no custodians. */
+  readonly safeguards: Safeguards | undefined;
+}
+
+export function describeAnswer(
+  answer: EvaluatedAnswer,
+  options: QuestionOptions,
+  { now, log, safeguards }: ServerState,
+): AnswerText {
+  const { found, circumstances, custodians, actor, outcome, calls } = answer;
+  const { whatIf = [] } = options;
+  const { level, proof } = outcome;
+  const byRules = { because: pathSentence(outcome, calls), ...noticeOf(outcome, calls) };
+  const reason = withQuorumReason(byRules, circumstances, outcome);
+  // A simulated answer must stay short, so the caveat about a stolen server moves to its notes.
+  const aboutStolenServer = stolenServerCaveats(level, actor);
+  const isWhatIf = whatIf.length > 0;
   return {
-    ...ratingOf(standing),
-    because: pathSentence(standing, calls),
-    ...noticeOf(standing, calls),
-    next: advice ? `${capitalize(advice.change)}.` : (withoutAdvice(standing) ?? NO_CHANGE),
-    ...(advice && { after: advice.after }),
-    steps: advice?.steps ?? [],
-    proof: path ? pathSteps(path.step, calls) : [],
+    ...reason,
+    ...describeNextStep(answer.nextStep),
+    proof: proof ? pathSteps(proof, calls) : [],
+    assumed: describeAssumed(answer.assumed),
+    supposed: supposedSentences(options, found, circumstances),
+    caveats: [
+      ...keyHostCaveats(outcome.isThroughKeyHost),
+      ...(isWhatIf ? [] : aboutStolenServer),
+      ...caveatsOf(level, found, circumstances, custodians),
+    ],
+    notes: [
+      ...(isWhatIf ? aboutStolenServer : []),
+      ...witnessNotes(reason, log, now),
+      ...simulatedNotes(whatIf, found),
+      ...accessNotes(answer, safeguards),
+    ],
   };
 }
 
-/**
- * Returns the text that replaces the next step if no advice was found, or undefined if no specific text
- * applies.
- */
-export function withoutAdvice(standing: Standing): string | undefined {
-  const { level, through, evaluation, actor } = standing;
-  if (groupOfActor(evaluation, actor) === 'yours') return 'They act for you, so your own policies decide.';
-  if (level === 'no')
-    return actor.kind === 'authority'
-      ? 'It could still order an undeclared administrator or a client in its jurisdiction, or ask another government to order you.'
-      : '';
-  if (evaluation.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
-    return 'A disclosure cannot be undone.';
-  const isYou = (party: string) => evaluation.parties.kind(party) === TENANT;
-  if (through === 'order' && governmentUnder(evaluation, UNDECLARED_JURISDICTION).parties.some(isYou))
-    return 'Your own jurisdiction is not declared, so every jurisdiction is assumed to apply. Declare it with lockholm custody declare --jurisdiction COUNTRY.';
-  const isServed = evaluation.world.each('mem').some(({ process }) => process === VOLUME_HOST);
-  if (isServed && isYes(level))
-    return 'Only encryption inside the guest operating system would improve this. The report cannot detect such encryption.';
-  if (
-    isThroughKeyHost(standing) &&
-    ['root-attacker', 'stolen-server'].includes(groupOfActor(evaluation, actor))
-  )
-    return 'If that happens, revoke the server’s access on the key host with lockholm machine revoke-access.';
-  const doubt = level === 'not-known' ? doubtOf(evaluation, actor.parties) : undefined;
-  return doubt?.settle;
+/** Returns the notes on the subject, the actor and the custodians. */
+function accessNotes(answer: EvaluatedAnswer, safeguards: Safeguards | undefined): readonly string[] {
+  const { found, circumstances, actorNotes } = answer;
+  const { level } = answer.outcome;
+  const notes = [
+    circumstances.holdings.length > 0 && isYes(level) ? [WHY_HSMS_DO_NOT_HELP] : [],
+    isSafe(level) ? [] : circumstances.readNotes,
+    circumstances.proxyNotes,
+    diskNotes(found, circumstances),
+    actorNotes,
+    safeguards ? custodianNotes(safeguards) : [],
+    isSafe(level) ? unsavedSecretsNotes(circumstances) : [],
+    inUseNotes(answer),
+  ];
+  return notes.flat();
 }
 
 /**
  * Returns a note on when the actor could last read the server's memory, if it ever could and its answer is
  * now "No" or "Only through".
  */
-export function inUseNotes(
-  actor: Actor,
-  { level, evaluation }: Standing,
-  periods: readonly AccessPeriod[],
-): readonly string[] {
-  const last = periods.findLast(({ partiesWithAccess }) =>
-    partiesWithAccess.some((party) => actor.parties.includes(party)),
-  );
-  if (last === undefined || !isSafe(level)) return [];
-  const until = last.to === undefined ? 'now' : toIsoTime(last.to);
+function inUseNotes({
+  actor,
+  outcome: { level, evaluation },
+  lastAccess,
+}: EvaluatedAnswer): readonly string[] {
+  if (lastAccess === undefined || !isSafe(level)) return [];
+  const until = lastAccess.to === undefined ? 'now' : toIsoTime(lastAccess.to);
   return [
     `Until ${until}, ${nameOfActor(evaluation, actor)} could see any data that was in use on the server.`,
   ];
+}
+
+/**
+ * Corrects the explanation of an answer if a quorum is set but can be bypassed. The rules ignore such a
+ * quorum, so their explanation describes an export that the HSMs would in fact refuse. This function keeps
+ * the answer, and explains it by the bypass instead.
+ */
+function withQuorumReason(
+  reason: Reason,
+  { holdings, countedQuorums }: Circumstances,
+  outcome: Outcome,
+): Reason {
+  const proof = isYes(outcome.level) ? outcome.proof : undefined;
+  const step = proof && decidingStep(proof);
+  const isExport =
+    step?.rule === ruleNumbers.wrappingRevealsMaterial &&
+    !step.facts.some((fact) => 'process' in fact && fact.process === API_PROCESS);
+  const gaps = holdings.flatMap(({ cluster }) => cluster.quorum?.gaps ?? []);
+  const isSetButUncounted =
+    countedQuorums.length === 0 &&
+    holdings.every(({ cluster }) => (cluster.quorum?.size ?? 1) > 1) &&
+    !gaps.some(({ kind }) => kind === 'no quorum');
+  if (!isExport || !isSetButUncounted) return reason;
+  const name = capitalize(nameOfActor(outcome.evaluation, outcome.actor));
+  const how = gaps.length > 0 ? ', which still has gaps' : ' through an earlier backup';
+  return {
+    because: `${name} may get around the quorum${how}.`,
+    noticed: reason.noticed && 'You may not notice.',
+    isOnlyInLog: false,
+  };
 }

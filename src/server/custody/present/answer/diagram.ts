@@ -5,53 +5,25 @@
  */
 
 import type { Diagram, DiagramNode, NodeKind } from '../../../../base/aws/shapes/lockholm.ts';
-import type { Actor } from '../../../../custody/actors.ts';
-import { type Atom, member } from '../../../../custody/clause.ts';
-import { withoutOpening } from '../../../../custody/evaluate/verdict.ts';
-import { questions } from '../../../../custody/evaluate-facts.ts';
-import { prove, type Step } from '../../../../custody/explain.ts';
+import { member, withoutOpening } from '../../../../custody/clause.ts';
+import type { Step } from '../../../../custody/explain.ts';
 import { isYes } from '../../../../custody/levels.ts';
 import { ANYBODY, credentialName } from '../../../../custody/names.ts';
 import { capitalize, joinWords, partyText } from '../../../../custody/party-names.ts';
-import { type AccessPath, isRemoved } from '../../collect/access.ts';
-import type { Change } from '../../evaluate/advise/advice.ts';
-import { type LevelRater, pathOf, type Standing } from '../../evaluate/rate/level-rater.ts';
-import { labelOfActor } from '../../evaluate/rate/main-parties.ts';
-import { ratingOf } from '../../evaluate/rate/rating.ts';
+import type { AccessStep } from '../../collect/callers/access-path.ts';
+import type { FoundSubject } from '../../collect/shared/found-subject.ts';
+import type { AnnotatedProof, BlockingChange } from '../../evaluate/ask/proofs.ts';
+import { labelOfActor } from '../../evaluate/model/actor-names.ts';
+import { shortName } from '../report/text.ts';
 import { callStep, gainText, reasonsOf } from '../words/proof-steps.ts';
 
-/** The input of a diagram. */
-export interface Drawing {
-  readonly levelRater: LevelRater;
-  readonly actor: Actor;
-  /** The actor's answer, and the evaluation behind it. */
-  readonly standing: Standing;
-  /** The label of the data. */
-  readonly what: string;
-  /** The sequences of API calls by which principals can reach the data. */
-  readonly calls: readonly AccessPath[];
-  /** The recommended changes. */
-  readonly changes: readonly Change[];
-}
-
-/**
- * Returns the diagram for the question that decides the answer (key material, key use or plaintext), followed
- * by those for the other questions to which the actor can contribute.
- */
-export function diagramsOf(drawing: Drawing): readonly Diagram[] {
-  const { levelRater, standing } = drawing;
-  const actor = levelRater.withoutYours(drawing.actor);
-  const others = questions
-    .filter((question) => question !== standing.by)
-    .map((question) => levelRater.own(actor, question))
-    .filter(({ level }) => level !== 'no' && level !== 'not-known');
-  return [standing, ...others].map((each) => ({
-    Question: each.by,
-    Level: each.level,
-    Answer: ratingOf(each).answer,
-    Nodes: new Graph({ ...drawing, actor, standing: each }).draw(),
-  }));
-}
+/** Returns the diagram of one proof about a subject. */
+export const diagramOf = (annotated: AnnotatedProof, found: FoundSubject): Diagram => ({
+  Question: annotated.question,
+  Level: annotated.rating.level,
+  Answer: annotated.rating.answer,
+  Nodes: new Graph(annotated).draw(shortName(found)),
+});
 
 const ACTOR = 'actor';
 /**
@@ -68,35 +40,29 @@ const kinds: Readonly<Record<string, NodeKind>> = {
   pass: 'use',
 };
 
-const atomOf = ({ conclusion }: Step): Atom => withoutOpening(conclusion);
-
 /** Builds the nodes of one diagram. */
 class Graph {
-  readonly #drawing: Drawing;
-  /** Returns the proof of a conclusion if the actor can reach that conclusion without help. */
-  readonly #alone: (atom: Atom) => Step | undefined;
+  readonly #annotated: AnnotatedProof;
   readonly #nodes = new Map<string, DiagramNode>();
   /** The changes that are not drawn yet. Each is shown at the first step that it removes. */
-  readonly #unplaced: Set<Change>;
+  readonly #unplaced: Set<BlockingChange>;
 
-  constructor(drawing: Drawing) {
-    this.#drawing = drawing;
-    this.#alone = prove(drawing.levelRater.evaluation[drawing.standing.from].clauses, drawing.actor.parties);
-    this.#unplaced = new Set(drawing.changes);
+  constructor(annotated: AnnotatedProof) {
+    this.#annotated = annotated;
+    this.#unplaced = new Set(annotated.changes);
   }
 
-  draw(): readonly DiagramNode[] {
-    const { levelRater, actor, standing, what } = this.#drawing;
+  /** Returns the nodes. `what` is the label of the data. */
+  draw(what: string): readonly DiagramNode[] {
+    const { evaluation, actor, rating, proof } = this.#annotated;
     this.#add({
       Id: ACTOR,
       Kind: 'actor',
-      Label: capitalize(labelOfActor(levelRater.evaluation, actor)),
+      Label: capitalize(labelOfActor(evaluation, actor)),
       IsReached: true,
     });
-    // Draw no path for "Not known", because another party's path would not explain that answer.
-    const path = standing.level === 'not-known' ? undefined : pathOf(standing);
-    const Needs = path ? this.#visit(path.step) : [];
-    const IsReached = isYes(standing.level);
+    const Needs = proof ? this.#visit(proof) : [];
+    const IsReached = isYes(rating.level);
     this.#add({ Id: 'data', Kind: 'data', Label: what, Needs, IsReached });
     return [...this.#nodes.values()];
   }
@@ -109,10 +75,10 @@ class Graph {
 
   /** Adds a step after its premises. Returns the ids of the nodes that stand for it. */
   #visit(step: Step): readonly string[] {
-    const Id = atomOf(step);
+    const Id = withoutOpening(step.conclusion);
     if (this.#nodes.has(Id)) return [Id];
     const accepts = step.facts.find((fact) => fact.fact === 'accepts');
-    const path = this.#drawing.calls.find(({ origin }) => credentialName(origin) === accepts?.credential);
+    const path = this.#annotated.calls.find(({ origin }) => credentialName(origin) === accepts?.credential);
     const premises = step.because.filter((each) => path?.origin !== ANYBODY && !isReach(each));
     const before = [
       ...step.members.map((party) => this.#party(party)),
@@ -120,13 +86,12 @@ class Graph {
     ];
     const Kind = kinds[Id.slice(0, Id.indexOf('('))];
     if (Kind === undefined) return before;
-    const IsReached = this.#alone(Id) !== undefined;
+    const IsReached = this.#annotated.reached.has(step);
     let Needs = before.length > 0 ? before : [ACTOR];
     for (const call of path?.steps ?? []) {
       const { Gain, Because } = callStep(call, step.rule);
       const node = { Id: `call(${call.to})`, Label: capitalize(Gain), Needs, IsReached, Because };
-      const cut = this.#cut(({ cuts }) => call.permits.some((permit) => isRemoved(cuts, permit)));
-      Needs = [this.#add({ ...node, Kind: 'call', ...cut })];
+      Needs = [this.#add({ ...node, Kind: 'call', ...this.#cut(call) })];
     }
     const Label = capitalize(gainText(Id));
     return [
@@ -137,13 +102,13 @@ class Graph {
         Needs,
         IsReached,
         Because: reasonsOf(step.facts),
-        ...this.#cut((change) => this.#removes(change, step)),
+        ...this.#cut(step),
       }),
     ];
   }
 
   #party(party: string): string {
-    const { actor } = this.#drawing;
+    const { actor } = this.#annotated;
     if (actor.kind !== 'authority' && actor.parties.join() === party) return ACTOR;
     const IsReached = actor.parties.includes(party);
     const Label = capitalize(partyText(party));
@@ -151,8 +116,8 @@ class Graph {
   }
 
   /** Labels a node with the recommended changes that would block it, unless they are already drawn. */
-  #cut(isRemovedBy: (change: Change) => boolean): Pick<DiagramNode, 'CutBy'> {
-    const cutting = [...this.#unplaced].filter(isRemovedBy);
+  #cut(step: Step | AccessStep): Pick<DiagramNode, 'CutBy'> {
+    const cutting = [...this.#unplaced].filter(({ blocks }) => blocks.has(step));
     for (const change of cutting) this.#unplaced.delete(change);
     return cutting.length === 0
       ? {}
@@ -164,18 +129,6 @@ class Graph {
             ),
           ),
         };
-  }
-
-  /**
-   * Whether the change removes this step. A change that removes permissions is drawn at the API call instead.
-   */
-  #removes({ cuts, after }: Change, step: Step): boolean {
-    const atom = atomOf(step);
-    const premises = step.because.map(atomOf).join();
-    const remains = after[this.#drawing.standing.from].clauses.some(
-      ({ head, body }) => head === atom && body.join() === premises,
-    );
-    return cuts.length === 0 && !remains;
   }
 }
 

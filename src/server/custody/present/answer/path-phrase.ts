@@ -6,7 +6,7 @@
  */
 
 import { ruleNumbers as rules } from '../../../../custody/clause.ts';
-import type { Evaluation } from '../../../../custody/evaluate-facts.ts';
+import type { EvaluatedFacts } from '../../../../custody/evaluate-facts.ts';
 import type { Step } from '../../../../custody/explain.ts';
 import { type FactName, type FactOf, factsOfKind, TENANT } from '../../../../custody/facts.ts';
 import {
@@ -50,7 +50,7 @@ export function ownCall(step: Step, calls: readonly AccessPath[]): AccessPath | 
 }
 
 /** Returns the party and the hardware HSM, if the proof takes the key from a backup of that HSM. */
-export function deviceBackupIn({ world }: Evaluation, proof: Step) {
+export function deviceBackupIn({ world }: EvaluatedFacts, proof: Step) {
   const holder = factOf(decidingStep(proof), 'holder');
   const device = holder && deviceWith(world.each('stored'), holder.secret);
   return holder && device !== undefined ? { holder: holder.party, device } : undefined;
@@ -61,7 +61,7 @@ export function deviceBackupIn({ world }: Evaluation, proof: Step) {
  * key` after `use`, for a sentence that has already named the key.
  */
 export function pathPhrase(
-  evaluation: Evaluation,
+  evaluation: EvaluatedFacts,
   proof: Step,
   calls: readonly AccessPath[],
   used = 'the key',
@@ -105,7 +105,7 @@ export function pathPhrase(
 }
 
 /** Locates the process through which a step uses a credential. */
-function entryPoint(evaluation: Evaluation, step: Step): Location {
+function entryPoint(evaluation: EvaluatedFacts, step: Step): Location {
   const [{ process = '' } = {}] = step.facts.filter((fact) => 'process' in fact);
   const [credential] = step.because.map(firstSecret);
   const entered = credential && factOf(credential, 'mem');
@@ -117,7 +117,7 @@ function entryPoint(evaluation: Evaluation, step: Step): Location {
  * file.
  */
 export function isUseThroughServer(
-  evaluation: Evaluation,
+  evaluation: EvaluatedFacts,
   proof: Step,
   calls: readonly AccessPath[],
 ): boolean {
@@ -150,7 +150,7 @@ function callPhrase({ steps, isCertain }: AccessPath): string {
 }
 
 /** Whether only the tenant is root on the host or provides it. */
-const isYours = ({ world, parties }: Evaluation, host: string | undefined): boolean =>
+const isYours = ({ world, parties }: EvaluatedFacts, host: string | undefined): boolean =>
   [...world.each('root'), ...world.each('provider')]
     .filter((fact) => fact.host === host && !parties.isSupposed(fact.party))
     .every(({ party }) => parties.owner(party) === TENANT);
@@ -167,7 +167,7 @@ interface Location {
  * Describes where a process runs. If the report cannot confirm that a key host is a separate machine, the
  * facts put the KMS engines on both machines. The machine in the proof is then preferred.
  */
-function locate(evaluation: Evaluation, process: string, step: Step): Location {
+function locate(evaluation: EvaluatedFacts, process: string, step: Step): Location {
   const all = evaluation.world.each('proc');
   const inProof = allSteps(step).flatMap(({ facts }) => factsOfKind(facts, 'proc'));
   const { role, host } = [...inProof, ...all].find((each) => each.process === process) ?? {};
@@ -185,13 +185,13 @@ function locate(evaluation: Evaluation, process: string, step: Step): Location {
   return { words: isHsm ? `the HSMs on ${machine}` : machine, isOnServer, isHsm };
 }
 
-function memoryText(evaluation: Evaluation, process: string, step: Step): string {
+function memoryText(evaluation: EvaluatedFacts, process: string, step: Step): string {
   const { words, isOnServer, isHsm } = locate(evaluation, process, step);
   return isOnServer && !isHsm ? `${words}’s memory` : `the memory of ${words}`;
 }
 
 /** Whether HSMs on your own machine are the only processes that have the key. */
-export function isInYourHsms(evaluation: Evaluation): boolean {
+export function isInYourHsms(evaluation: EvaluatedFacts): boolean {
   const { world, materials } = evaluation;
   const holders = world
     .each('mem')
@@ -226,7 +226,7 @@ const secrets = new Map([
 /**
  * Names the secret that a step yields, and its source. `near` is a place that the phrase has already named.
  */
-function secretText(evaluation: Evaluation, step: Step | undefined, near?: string): string {
+function secretText(evaluation: EvaluatedFacts, step: Step | undefined, near?: string): string {
   const [{ secret = '' } = {}] = step?.facts.filter((fact) => 'secret' in fact) ?? [];
   const name = secrets.get(secret.split(':')[0] ?? '') ?? 'a secret';
   const [stored, mem] = step ? [factOf(step, 'stored'), factOf(step, 'mem')] : [];

@@ -1,14 +1,13 @@
 /**
  * Builds the two sentences that follow the level of a custody answer: how the actor (the person, company or
  * group in question) gets to the data, and whether the owner would notice. The level is the answer itself,
- * from "Yes, permanently" to "No". The input is a `Standing`, which has the actor's level and the evaluation
- * behind it (../rate/level-rater.ts).
+ * from "Yes, permanently" to "No". The input is an `Outcome`, which has the actor's level and the reasons
+ * for it.
  */
 
 import type { Actor } from '../../../../custody/actors.ts';
 import { ruleNumbers as rules } from '../../../../custody/clause.ts';
-import { doubtOf } from '../../../../custody/doubts.ts';
-import type { Evaluation } from '../../../../custody/evaluate-facts.ts';
+import type { EvaluatedFacts } from '../../../../custody/evaluate-facts.ts';
 import type { Step } from '../../../../custody/explain.ts';
 import { OPERATOR } from '../../../../custody/facts.ts';
 import { isYes, levelOf } from '../../../../custody/levels.ts';
@@ -16,9 +15,9 @@ import { ANYBODY, HIDDEN_ACCOUNT } from '../../../../custody/names.ts';
 import { capitalize, namesOf, partyText, UNDECLARED_AUTHORITY } from '../../../../custody/party-names.ts';
 import { canHaveJurisdiction } from '../../../../custody/placeholders.ts';
 import type { AccessPath } from '../../collect/access.ts';
-import { pathOf, type Standing } from '../../evaluate/rate/level-rater.ts';
-import { groupOfActor, groupOfParty, memberName, nameOfActor } from '../../evaluate/rate/main-parties.ts';
-import { hasCiphertext, isThroughKeyHost, isUnseen, whomText } from '../../evaluate/rate/rating.ts';
+import { memberName, nameOfActor } from '../../evaluate/model/actor-names.ts';
+import { groupOfActor, groupOfParty } from '../../evaluate/model/groups.ts';
+import type { Outcome } from '../../evaluate/rate/outcome.ts';
 import {
   allSteps,
   decidingStep,
@@ -38,40 +37,37 @@ const MAX_NAMES = 1;
  * Returns the sentence that gives the reason for an answer. `calls` are the access paths through policies and
  * grants.
  */
-export function pathSentence(standing: Standing, calls: readonly AccessPath[]): string {
-  const { level, through, evaluation, actor, cells } = standing;
+export function pathSentence(outcome: Outcome, calls: readonly AccessPath[]): string {
+  const { level, through, evaluation, actor, cells, proof } = outcome;
   const name = capitalize(nameOfActor(evaluation, actor));
-  if (level === 'no') return reasonForNo(standing, name);
-  if (level === 'not-known') return reasonForDoubt(standing, calls);
+  if (level === 'no') return reasonForNo(outcome, name);
+  if (level === 'not-known') return reasonForDoubt(outcome, calls);
   // `through` is set if access needs the owner: a legal order served on the owner, or the owner's
   // reconnecting or reimporting the key.
   if (through === 'order')
     return `${name} would have to serve an order on you. No one else in its jurisdiction can read the data.`;
-  const path = pathOf(standing);
-  if (path === undefined || (through !== undefined && !isYes(levelOf(cells))))
+  if (proof === undefined || (through !== undefined && !isYes(levelOf(cells))))
     return `${name} cannot read it now, but that may change when you ${through ?? 'reconnect'} the key.`;
-  const agent = agentText(evaluation, actor, path.step);
-  const can = `${agent} ${pathPhrase(evaluation, path.step, calls)}`;
-  const canUseIt = `${agent} ${pathPhrase(evaluation, path.step, calls, 'it')}`;
+  const agent = agentText(evaluation, actor, proof);
+  const can = `${agent} ${pathPhrase(evaluation, proof, calls)}`;
+  const canUseIt = `${agent} ${pathPhrase(evaluation, proof, calls, 'it')}`;
   if (through !== undefined) return `Once you ${through} the key, ${canUseIt}.`;
   if (level === 'only-through') {
-    const place = standing.ways.find(({ brings }) => brings === 'locked copy')?.place;
+    const place = outcome.ways.find(({ brings }) => brings === 'locked copy')?.place;
     return place === undefined
-      ? `${capitalize(can)}, but not without ${whomText(standing)}.`
+      ? `${capitalize(can)}, but not without ${outcome.helpers}.`
       : `${name} can get an encrypted copy of the key from ${placeText(place)}, but cannot decrypt it alone.`;
   }
-  const backup = actor.kind === 'provider' ? deviceBackupIn(evaluation, path.step) : undefined;
+  const backup = actor.kind === 'provider' ? deviceBackupIn(evaluation, proof) : undefined;
   if (backup && evaluation.parties.owner(backup.holder) === OPERATOR)
     return `${capitalize(can)}, and counts as the provider’s staff.`;
-  return level === 'until-revoked' &&
-    isUseThroughServer(evaluation, path.step, calls) &&
-    isInYourHsms(evaluation)
+  return level === 'until-revoked' && isUseThroughServer(evaluation, proof, calls) && isInYourHsms(evaluation)
     ? `The key stays in your HSMs, but ${canUseIt}, until you disconnect them.`
     : `${capitalize(can)}.`;
 }
 
 /** Returns the start of the sentence, such as `the provider can` or `the US government can order Acme to`. */
-function agentText(evaluation: Evaluation, actor: Actor, proof: Step): string {
+function agentText(evaluation: EvaluatedFacts, actor: Actor, proof: Step): string {
   const members = allSteps(proof)
     .flatMap((step) => step.members)
     .filter((party) => actor.parties.includes(party));
@@ -86,7 +82,7 @@ function agentText(evaluation: Evaluation, actor: Actor, proof: Step): string {
  * Returns a remark if the government can order these members only because their jurisdiction is not declared.
  */
 function assumedJurisdictionText(
-  { world }: Evaluation,
+  { world }: EvaluatedFacts,
   government: Actor,
   members: readonly string[],
 ): string {
@@ -97,29 +93,29 @@ function assumedJurisdictionText(
     : ' (jurisdiction not declared)';
 }
 
-const memberText = (evaluation: Evaluation, members: readonly string[]): string =>
+const memberText = (evaluation: EvaluatedFacts, members: readonly string[]): string =>
   namesOf([...new Set(members.map((party) => memberName(evaluation, party)))], MAX_NAMES);
 
-function reasonForNo(standing: Standing, name: string): string {
-  const { evaluation, actor } = standing;
+function reasonForNo(outcome: Outcome, name: string): string {
+  const { evaluation, actor } = outcome;
   const suppliers = actor.parties.filter((party) => groupOfParty(evaluation, party) === 'provider');
   if (actor.kind === 'authority')
-    return hasCiphertext(standing)
+    return outcome.hasCiphertext
       ? `${name} can order ${memberText(evaluation, suppliers)}, but gets only encrypted data.`
       : `${name} can order no one who has the key or can use it.`;
-  if (hasCiphertext(standing)) return `${name} has only encrypted data, and never gets the key.`;
+  if (outcome.hasCiphertext) return `${name} has only encrypted data, and never gets the key.`;
   const needsBackup = actor.kind === 'attacker-with-backup' || actor.kind === 'backup-provider';
   if (needsBackup && !evaluation.world.each('place').some(({ kind }) => kind === 'backup'))
     return 'No backup is on record. Backups that were made by other means are not tracked.';
   return `${name} can neither obtain the key nor use it.`;
 }
 
-function reasonForDoubt({ evaluation, actor }: Standing, calls: readonly AccessPath[]): string {
+function reasonForDoubt({ evaluation, actor, doubt }: Outcome, calls: readonly AccessPath[]): string {
   // A tenant cannot see to which account the users and roles in its policies belong.
   const hidden = calls.find(({ origin }) => origin === HIDDEN_ACCOUNT)?.steps[0]?.from;
   if (hidden !== undefined && actor.kind === 'other-account' && actor.id !== ANYBODY)
     return `Your policies grant access to ${hidden}. Only the operator’s report can say whether that includes ${partyText(actor.id)}.`;
-  const { party = ANYBODY, because = 'may have the key' } = doubtOf(evaluation, actor.parties) ?? {};
+  const { party = ANYBODY, because = 'may have the key' } = doubt ?? {};
   const name = nameOfActor(evaluation, actor);
   if (party === ANYBODY) return `${capitalize(name)} ${because}.`;
   const member = memberText(evaluation, [party]);
@@ -140,16 +136,16 @@ export interface Notice {
  * Returns whether and how the owner would notice. The sentence is empty if the actor cannot read the data
  * without the owner, or is one of the owner's own parties.
  */
-export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Notice {
-  const { level, evaluation, actor, cells, by, from } = standing;
+export function noticeOf(outcome: Outcome, calls: readonly AccessPath[]): Notice {
+  const { level, evaluation, actor, cells, by, from } = outcome;
   if (groupOfActor(evaluation, actor) === 'yours') return { noticed: '' };
   const { seenBy } = (from === 'nextStart' && cells[by].fromNextStart) || cells[by];
   if (level === 'only-through')
     return {
       noticed:
-        seenBy === 'nobody' && whomText(standing) !== 'you' ? 'If they helped, you would not notice.' : '',
+        seenBy === 'nobody' && outcome.helpers !== 'you' ? 'If they helped, you would not notice.' : '',
     };
-  const proof = isYes(level) ? pathOf(standing)?.step : undefined;
+  const proof = isYes(level) ? outcome.proof : undefined;
   if (proof === undefined) return { noticed: '' };
   const step = decidingStep(proof);
   if (step.rule === rules.orderDisclosedContent) return { noticed: 'You have had notice of that order.' };
@@ -159,12 +155,12 @@ export function noticeOf(standing: Standing, calls: readonly AccessPath[]): Noti
       noticed: `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`,
     };
   // Use of a key host counts as unnoticed, because its logs are read only once an intrusion is suspected.
-  if (isThroughKeyHost(standing) && isUnseen(standing)) return { noticed: 'You would not notice.' };
+  if (outcome.isThroughKeyHost && outcome.isUnseen) return { noticed: 'You would not notice.' };
   // A log shows the credential that was used, and not who used it.
   const isBorrowed = step.because[0] && factOf(step.because[0], 'holder') === undefined;
   if (step.rule === rules.credentialAllowsUse && isBorrowed)
     return { noticed: 'You could not distinguish their requests from your own.' };
-  if (isUnseen(standing)) return { noticed: 'You would not notice.' };
+  if (outcome.isUnseen) return { noticed: 'You would not notice.' };
   // HSMs log hourly counts, so only the server's log has each call.
   if (seenBy !== 'the tenant independently')
     return { noticed: 'Only the server’s own audit log would show it.', isOnlyInLog: true };

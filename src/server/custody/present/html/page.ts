@@ -7,8 +7,8 @@ import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../../
 import { parseStep } from '../../../../base/text/next-step.ts';
 import { type Html, html } from '../../../../custody/html.ts';
 import { answerParagraphs } from '../../../../custody/levels.ts';
-import type { Report } from '../../evaluate/model/report.ts';
-import { topicText } from '../../evaluate/report/assumptions.ts';
+import type { Report, SubjectReport } from '../../evaluate/model/report.ts';
+import { topicText } from '../report/assumptions.ts';
 import { crosswalk } from '../report/common-claims.ts';
 import { findingsOf } from '../report/findings.ts';
 import { legend, notices, receivers, validity } from '../report/footer.ts';
@@ -25,6 +25,7 @@ import {
 import { theftSummary } from '../report/theft.ts';
 import { declarationText, nameText } from '../words/declarations.ts';
 import { comparison, overview } from './overview.ts';
+import type { PathsBySubject } from './picture.ts';
 import { pathPictures } from './picture.ts';
 import { style } from './style.ts';
 import { figureList, folded, list, subjectSection } from './subject.ts';
@@ -37,10 +38,23 @@ export interface PageExtras {
   readonly answer?: AskCustodyResponse;
 }
 
+/** Returns the subjects whose access paths `renderPage` needs. */
+export function picturedSubjects({ subjects }: Report): readonly SubjectReport[] {
+  const pictured = new Set([featuredSubject(subjects), ...groupIdentical(subjects).map(([first]) => first)]);
+  return [...pictured].filter((subject) => subject !== undefined);
+}
+
+const featuredSubject = (subjects: readonly SubjectReport[]): SubjectReport | undefined =>
+  subjects.length < 2 ? undefined : (findingsOf(subjects)[0]?.subjects[0] ?? subjects[0]);
+
 /**
  * Renders a self-contained document, without scripts or external fonts and images. It begins with the extras.
  */
-export function reportPage(report: Report, { encryptionOptions, answer }: PageExtras = {}): string {
+export function renderPage(
+  report: Report,
+  paths: PathsBySubject,
+  { encryptionOptions, answer }: PageExtras,
+): string {
   const { subjects, omitted, declared, cost, host, validAt } = report;
   const [only, ...others] = subjects;
   const what = only === undefined || others.length > 0 || encryptionOptions ? 'your data' : shortName(only);
@@ -58,9 +72,9 @@ ${[...report.warnings, ...(report.theft ? [theftSummary(report.theft)] : [])].ma
 ${encryptionOptions ? comparison(encryptionOptions) : ''}
 ${answer ? answerSection(answer) : ''}
 ${overview(subjects, idOf)}
-${easiestPath(report)}
+${easiestPath(report, paths)}
 ${subjects.length > 1 ? html`<h2>In detail</h2>` : ''}
-${sections.map((each, i) => subjectSection(each, { at: validAt.time, id: `subject-${i + 1}`, isOnly: subjects.length === 1, isAnswered: answer !== undefined && i === 0 }))}
+${sections.map((each, i) => subjectSection(each, { paths, id: `subject-${i + 1}`, isOnly: subjects.length === 1, isAnswered: answer !== undefined && i === 0 }))}
 ${list('Custodians', report.custodians)}
 ${list(
   'Not evaluated',
@@ -111,10 +125,10 @@ function answerSection(found: AskCustodyResponse): Html {
  * Renders a diagram of how the data in the first finding can be accessed. It is shown above the subjects'
  * sections, because those sections are collapsed if there are several.
  */
-function easiestPath({ subjects, validAt }: Report): Html {
-  const subject = findingsOf(subjects)[0]?.subjects[0] ?? subjects[0];
-  if (subject === undefined || subjects.length < 2) return html``;
-  const [picture] = pathPictures(subject, validAt.time, shortName(subject));
+function easiestPath({ subjects }: Report, paths: PathsBySubject): Html {
+  const subject = featuredSubject(subjects);
+  if (subject === undefined) return html``;
+  const [picture] = pathPictures(subject, paths, shortName(subject));
   return picture ? html`<h2>One access path to ${shortName(subject)}</h2>${picture}` : html``;
 }
 

@@ -8,30 +8,32 @@ import { type Html, html } from '../../../../custody/html.ts';
 import { compareLevels } from '../../../../custody/levels.ts';
 import { capitalize, joinWords, partyText } from '../../../../custody/party-names.ts';
 import type { SubjectReport } from '../../evaluate/model/report.ts';
-import { LevelRater, pathOf } from '../../evaluate/rate/level-rater.ts';
-import { mainParties, nameOfActor } from '../../evaluate/rate/main-parties.ts';
+import type { MainPath } from '../../evaluate/rate/main-paths.ts';
 import { pathSteps } from '../words/proof-steps.ts';
+
+/** The access paths of the subjects that a page has pictures for. */
+export type PathsBySubject = ReadonlyMap<SubjectReport, readonly MainPath[]>;
 
 /**
  * Returns one picture for each different path of the parties that the report shows by default, the easiest
- * first. `subject` is the report's section about a key or bucket, `at` is the report's time, and `what`
- * labels the data.
+ * first. `subject` is the report's section about a key or bucket, and `what` labels the data.
  */
-export function pathPictures(subject: SubjectReport, at: string, what: string): readonly Html[] {
-  const levelRater = new LevelRater({ facts: { at, facts: subject.facts } }, subject.evaluated);
-  const found = mainParties(levelRater.evaluation).flatMap((actor) => {
-    const standing = levelRater.own(levelRater.withoutYours(actor));
-    const { level } = standing;
-    const path = level === 'no' || level === 'not-known' ? undefined : pathOf(standing);
-    return path ? [{ actor, level, others: path.others, steps: pathSteps(path.step, subject.paths) }] : [];
-  });
+export function pathPictures(
+  subject: SubjectReport,
+  paths: PathsBySubject,
+  whpaths: PathsBySubject,
+): readonly Html[] {
+  const found = (paths.get(subject) ?? []).map((path) => ({
+    ...path,
+    steps: pathSteps(path.step, subject.paths),
+  }));
   // External principals come first, because their access is the least expected.
   const isExpected = ({ actor }: (typeof found)[number]) => Number(actor.kind !== 'external-principals');
   found.sort((a, b) => isExpected(a) - isExpected(b) || compareLevels(a.level, b.level));
   const alike = Map.groupBy(found, ({ others, steps }) => JSON.stringify([others, steps]));
   return [...alike.values()].flatMap((same) =>
     same.slice(0, 1).map(({ level, others, steps }) => {
-      const who = capitalize(joinWords(same.map(({ actor }) => nameOfActor(levelRater.evaluation, actor))));
+      const who = capitalize(joinWords(same.map(({ name }) => name)));
       const help = others.length === 0 ? '' : `, with ${joinWords(others.map(partyText))}`;
       const end = (text: string) => html`<li class="end ${level}"><strong>${text}</strong></li>`;
       return html`<ol class="path">${end(who + help)}${steps.map(box)}${end(what)}</ol>\n`;

@@ -3,10 +3,10 @@
  * can read it, followed by collapsed details.
  */
 
-import { questions } from '../../../../custody/evaluate-facts.ts';
 import { type Html, html } from '../../../../custody/html.ts';
 import { levelOfVerdict } from '../../../../custody/levels.ts';
 import { actorText, capitalize, namesOf, partyText } from '../../../../custody/party-names.ts';
+import { questions } from '../../../../custody/questions.ts';
 import type { Figure } from '../../evaluate/model/cost.ts';
 import type {
   LineageReport,
@@ -19,10 +19,11 @@ import { findingsOf } from '../report/findings.ts';
 import { askHint, COST_TITLE, shownAnswers } from '../report/overview.ts';
 import { aboutText, exposureLines, origins, received, shortName, verdictText } from '../report/text.ts';
 import { thingText } from '../words/proof-steps.ts';
+import type { PathsBySubject } from './picture.ts';
 import { pathPictures } from './picture.ts';
 
 interface SectionOptions {
-  readonly at: string;
+  readonly paths: PathsBySubject;
   readonly id: string;
   readonly isOnly: boolean;
   /** Whether the page already shows the recommended step for these subjects. */
@@ -35,14 +36,14 @@ interface SectionOptions {
  */
 export function subjectSection(
   alike: readonly SubjectReport[],
-  { at, id, isOnly, isAnswered }: SectionOptions,
+  { paths, id, isOnly, isAnswered }: SectionOptions,
 ): Html {
   const [subject] = alike;
   if (subject === undefined) return html``;
   const more = [...(isAnswered ? [] : askHint(subject)), ...subject.notes];
   const about = html`<p class="soft">${aboutText(subject).join(', ')}</p>`;
   const names = namesOf(alike.map(shortName));
-  const [picture = '', ...pictures] = pathPictures(subject, at, names);
+  const [picture = '', ...pictures] = pathPictures(subject, paths, names);
   const tags = new Set([
     ...aboutText(subject),
     ...findingsOf([subject])

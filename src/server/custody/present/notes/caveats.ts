@@ -13,19 +13,13 @@ import { SEAL_SERVICE } from '../../../../custody/names.ts';
 import { joinWords } from '../../../../custody/party-names.ts';
 import type { Rules } from '../../../../verify/approvals/rules.ts';
 import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
-import type { Collected, Collector } from '../../collect/index.ts';
-import { DISK_ATTACKER, HARDWARE_ASSUMPTION, isImportersOnly } from '../../collect/shared/vocabulary.ts';
-import { claimsOf, isInHardware } from '../../collect/state.ts';
+import { DISK_ATTACKER, HARDWARE_ASSUMPTION } from '../../collect/shared/vocabulary.ts';
 import type { FoundSubject, KeyHistory } from '../../collect/subjects.ts';
-import { uncountedQuorumNotes } from '../../evaluate/advise/quorum-advice.ts';
-import type { Standing } from '../../evaluate/rate/level-rater.ts';
-import { isThroughKeyHost } from '../../evaluate/rate/rating.ts';
-import { optionNamed } from '../../evaluate/simulate/encryption-options.ts';
-import { newClusters } from '../../evaluate/simulate/what-if.ts';
+import type { Circumstances } from '../../evaluate/report/circumstances.ts';
 import { ASSUMES } from '../report/text.ts';
 import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host.ts';
 import { holderCaveats, undeclaredDeviceCaveats } from './device-notes.ts';
-import { quorumCaveats, quorumLimits } from './quorum-notes.ts';
+import { quorumCaveats, quorumLimits, uncountedQuorumNotes } from './quorum-notes.ts';
 
 /**
  * "Until revoked" suggests that ending the access ends the harm, which is not true for a signature or a MAC.
@@ -35,9 +29,6 @@ const STAYS_VALID =
 
 const isForSigning = ({ record }: KeyHistory): boolean =>
   record?.usage === 'SIGN_VERIFY' || record?.usage === 'GENERATE_VERIFY_MAC';
-
-const hasHardware = ({ holdings, facts }: Collected): boolean =>
-  holdings.some(({ cluster }) => isInHardware(facts.facts, cluster));
 
 /**
  * Returns the caveats of an answer at this level. A simulated new key has no data yet, so it gets no caveat
@@ -49,19 +40,16 @@ const hasHardware = ({ holdings, facts }: Collected): boolean =>
  */
 export const caveatsOf = (
   level: Level,
-  { name, keys }: FoundSubject,
-  collected: Collected,
-  { custodianContext }: Collector,
+  { keys }: FoundSubject,
+  collected: Circumstances,
+  custodians: RulesRecord | undefined,
 ): readonly string[] => [
   ...(level === 'until-revoked' && keys.some(isForSigning) ? [STAYS_VALID] : []),
   ...(level === 'permanently' ? uncountedQuorumNotes(collected) : quorumCaveats(collected)),
   ...(level === 'until-revoked' ? quorumLimits(collected) : []),
-  ...(level === 'until-revoked' && hasHardware(collected) ? [`${ASSUMES} ${HARDWARE_ASSUMPTION}.`] : []),
+  ...(level === 'until-revoked' && collected.hasHardware ? [`${ASSUMES} ${HARDWARE_ASSUMPTION}.`] : []),
   ...(isSafe(level)
-    ? [
-        ...(optionNamed(name) ? [] : delayedNoticeCaveats(custodianContext.custodians)),
-        ...subjectCaveats(collected),
-      ]
+    ? [...(collected.isNewKey ? [] : delayedNoticeCaveats(custodians)), ...subjectCaveats(collected)]
     : []),
   ...(level === 'permanently' ? undeclaredDeviceCaveats(collected) : holderCaveats(collected)),
 ];
@@ -78,8 +66,8 @@ export const stolenServerCaveats = (level: Level, { kind }: Actor): readonly str
     : [];
 
 /** Returns the caveats of an answer that is "Yes, until revoked" only because of a key host. */
-export const keyHostCaveats = (standing: Standing): readonly string[] =>
-  isThroughKeyHost(standing) ? [KEEPS_WHAT_IT_READ, `${ASSUMES} ${KEY_HOST_IS_SAFE}`] : [];
+export const keyHostCaveats = (isThroughKeyHost: boolean): readonly string[] =>
+  isThroughKeyHost ? [KEEPS_WHAT_IT_READ, `${ASSUMES} ${KEY_HOST_IS_SAFE}`] : [];
 
 /**
  * Returns the maximum number of days by which notice of a legal order can be delayed. This maximum also
@@ -98,29 +86,26 @@ export function delayedNoticeCaveats(custodians: RulesRecord | undefined): reado
 }
 
 /** Returns the caveats that follow from the state of the evaluated key or data. */
-function subjectCaveats(collected: Collected): readonly string[] {
+function subjectCaveats(collected: Circumstances): readonly string[] {
   const { facts, backups, unreachable, readNotes } = collected;
-  const holdings = collected.holdings.filter(({ cluster: { id } }) =>
-    Object.values(newClusters).every((supposed) => supposed !== id),
-  );
-  const clusters = holdings.map(({ cluster }) => cluster);
+  const clusters = collected.realClusters;
   const assumptions = {
-    'only you have the original of the imported key': facts.facts.some(isImportersOnly),
+    'only you have the original of the imported key': collected.isOriginalWithImporter,
     // `hasFirstKey` means that the HSMs still use the cluster key that their host could read before
     // activation. `to` is the time at which a saved copy of the unlock code and password was removed.
     'nobody else has the secrets of the HSMs': clusters.some(
       ({ hasFirstKey, savedSecrets = [] }) => hasFirstKey || savedSecrets.every(({ to }) => to !== undefined),
     ),
-    'the machine of the HSMs is yours': holdings.some(
-      (each) => claimsOf(each).length > 0 || each.cluster.isRemoteAtLocalAddress,
+    'the machine of the HSMs is yours': clusters.some(
+      ({ ownersClaims, isRemoteAtLocalAddress }) => ownersClaims.length > 0 || isRemoteAtLocalAddress,
     ),
     'no key was exported from the HSMs that are now unreachable': clusters.some(
       ({ id, extractable }) => extractable && (unreachable.get(id) ?? []).length > 0,
     ),
     'no key was copied with the device’s own tools': clusters.some(
-      (cluster) => cluster.device !== undefined && !isInHardware(facts.facts, cluster),
+      (cluster) => cluster.device !== undefined && !cluster.isInHardware,
     ),
-    [HARDWARE_ASSUMPTION]: hasHardware(collected),
+    [HARDWARE_ASSUMPTION]: collected.hasHardware,
     'the applications no longer run on AWS': collected.hasLeftAws,
     'the database was not rolled back': backups.some(({ backups: [first] }) => first?.kind === 'database'),
     'the machine that unseals the server refuses a stolen server': facts.facts.some(

@@ -24,22 +24,32 @@ import {
   XKS_PROVIDER,
 } from '../../../../custody/names.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../../services/kms/index.ts';
-import type { Collected } from '../../collect/index.ts';
 import { migrationNotes } from '../../collect/index.ts';
-import { isImportersOnly } from '../../collect/shared/vocabulary.ts';
-import type { HsmSharing } from '../../collect/state.ts';
-import { claimsOf, exportsOfMaterial, type HsmExport, mayHaveUnknownExports } from '../../collect/state.ts';
+import type { HsmExport, HsmSharing } from '../../collect/state.ts';
 import type { FoundSubject, KeyHistory, MaterialHistory } from '../../collect/subjects.ts';
-import { backupsWith } from '../../collect/subjects.ts';
-import { soleHolderAdvice } from '../../evaluate/report/assumptions.ts';
+import { soleHolderAdvice } from '../../evaluate/model/declare-commands.ts';
+import type { SubjectReport } from '../../evaluate/model/report.ts';
+import type { Circumstances } from '../../evaluate/report/circumstances.ts';
 import { ASSUMES, assumption, type Note } from '../report/text.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 import { deviceNotes } from './device-notes.ts';
 import { diskNotes } from './disk-notes.ts';
 import { quorumNotes } from './quorum-notes.ts';
 
+/** Returns the notes of a subject's section in the report, and those among them that are assumptions. */
+export function subjectNotes(
+  found: FoundSubject,
+  circumstances: Circumstances,
+): Pick<SubjectReport, 'notes' | 'assumptions'> {
+  const notes = notesOf(found, circumstances);
+  return {
+    notes: notes.map((note) => (typeof note === 'string' ? note : note.assumption)),
+    assumptions: notes.flatMap((note) => (typeof note === 'string' ? [] : note.assumption)),
+  };
+}
+
 /** Returns the caveats that apply to a subject, as paragraphs for display. */
-export const notesOf = (found: FoundSubject, collected: Collected): readonly Note[] => [
+const notesOf = (found: FoundSubject, collected: Circumstances): readonly Note[] => [
   ...collected.readNotes,
   ...collected.proxyNotes,
   ...(found.kind === 'hsm-cluster'
@@ -58,20 +68,16 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly Not
   ...found.keys.flatMap(({ record }) =>
     record === undefined ? [] : [...relatedNote(record), ...sharedNote(record, collected)],
   ),
-  ...found.keys.flatMap(({ materials }) =>
-    materials.flatMap((material) => [
-      ...(material.wasOutside ? [outsideOriginNote(material)] : []),
-      ...(mayHaveUnknownExports(collected.holdings, material)
-        ? [
-            `An HSM that had it was removed before it reported which keys had left it, or that record is incomplete after a restore or at a storage or time limit: somebody unknown may have it. ${soleHolderHint(material)}`,
-          ]
-        : []),
-      ...exportsOfMaterial(collected.hsmExports, material)
-        .filter(({ arrivedIn }) => arrivedIn.length === 0)
-        .map((untracedExport) => untracedExportNote(untracedExport, material)),
-    ]),
-  ),
-  ...(collected.facts.facts.some(isImportersOnly)
+  ...collected.materials.flatMap(({ material, mayHaveUnknownExports, untracedExports }) => [
+    ...(material.wasOutside ? [outsideOriginNote(material)] : []),
+    ...(mayHaveUnknownExports
+      ? [
+          `An HSM that had it was removed before it reported which keys had left it, or that record is incomplete after a restore or at a storage or time limit: somebody unknown may have it. ${soleHolderHint(material)}`,
+        ]
+      : []),
+    ...untracedExports.map((untracedExport) => untracedExportNote(untracedExport, material)),
+  ]),
+  ...(collected.isOriginalWithImporter
     ? [
         assumption(
           `${ASSUMES} you imported the key, that nobody else has its original, and that it was imported nowhere else. The server cannot check that.`,
@@ -85,7 +91,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly Not
   ...keyHostNotes(collected),
   ...found.keys.flatMap(externalStoreNotes),
   ...diskNotes(found, collected),
-  ...earlierKeyNotes(found, collected),
+  ...earlierKeyNotes(collected),
   ...backupNotes(found, collected),
   ...(found.kind === 'hsm-cluster' ? quorumNotes(found.name, collected) : []),
   ...deviceNotes(collected),
@@ -99,8 +105,8 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly Not
   ...unsavedSecretsNotes(collected).map(assumption),
   ...[
     ...new Set(
-      collected.holdings
-        .flatMap(claimsOf)
+      collected.realClusters
+        .flatMap(({ ownersClaims }) => ownersClaims)
         .map(
           ({ host, by, time }) =>
             `${ASSUMES} the HSM machine ${host} is the tenant’s, because ${by} added it at ${new Date(time).toISOString()}. Anyone with a credential of that caller could have added their own, and the operator has seen each one that it issued unencrypted, as in a plain join file. Unless you activated or approved the HSMs on that machine yourself, treat their keys as stolen: lockholm machine list`,
@@ -133,7 +139,7 @@ export const notesOf = (found: FoundSubject, collected: Collected): readonly Not
   ),
 ];
 
-function keyHostNotes({ facts: { facts } }: Collected): readonly Note[] {
+function keyHostNotes({ facts: { facts } }: Circumstances): readonly Note[] {
   const stored = factsOfKind(facts, 'stored');
   if (!stored.some(({ secret }) => secret === KEY_HOST_KEY)) return [];
   return [
@@ -158,7 +164,7 @@ function externalStoreNotes({ externalStore: store, record, isSupposed }: KeyHis
   ];
 }
 
-const sharingNotes = ({ holdings }: Collected): readonly string[] => [
+const sharingNotes = ({ holdings }: Circumstances): readonly string[] => [
   ...new Set(holdings.flatMap(({ cluster }) => cluster.sharing ?? []).map(sharingNote)),
 ];
 
@@ -176,7 +182,7 @@ function sharingNote({ account, backupId, role }: HsmSharing): string {
  * Returns the assumption that the HSMs' unlock code and passwords are not saved on a machine. The server
  * cannot see where a user saved them, so the answers rely on its records.
  */
-export function unsavedSecretsNotes({ holdings }: Collected): readonly string[] {
+export function unsavedSecretsNotes({ holdings }: Circumstances): readonly string[] {
   const ids = holdings.flatMap(({ cluster: { id, savedSecrets = [] } }) =>
     savedSecrets.some(({ to }) => to === undefined) ? [] : id,
   );
@@ -194,7 +200,7 @@ function relatedNote(key: KeyRecord): readonly string[] {
   ];
 }
 
-function sharedNote(key: KeyRecord, { facts: { facts } }: Collected): readonly string[] {
+function sharedNote(key: KeyRecord, { facts: { facts } }: Circumstances): readonly string[] {
   const arn = arnOf(key);
   const noOthers = [key.account, XKS_PROVIDER].map(credentialName);
   const isOthers = ({ credential }: { readonly credential: string }): boolean =>
@@ -214,7 +220,7 @@ const readingActions: Readonly<Record<KeyRecord['usage'], string>> = {
 };
 
 /** Whether an HSM is locked or stopped on a machine where a party other than the tenant is root. */
-function isLockedHere({ facts: { facts } }: Collected): boolean {
+function isLockedHere({ facts: { facts } }: Circumstances): boolean {
   const others = new Set(
     factsOfKind(facts, 'party').flatMap(({ party, kind, owner }) =>
       owner === TENANT || isAttacker(kind) ? [] : [party],
@@ -260,7 +266,7 @@ const TRUSTED_WRAP =
 const AS_ITS_BLOB =
   'It is as safe as the wrapped copy and the unwrapping key: unless that key never leaves and has an unwrap template that forbids it, a user of that key can unwrap the copy as a readable key of any type, and the receipts of this key do not show that.';
 
-const unreachableClusters = ({ holdings, unreachable }: Collected): readonly string[] =>
+const unreachableClusters = ({ holdings, unreachable }: Circumstances): readonly string[] =>
   holdings.flatMap(({ cluster }) => (cluster.extractable ? (unreachable.get(cluster.id) ?? []) : []));
 
 const VERSIONS_KEPT =
@@ -271,7 +277,7 @@ const VERSIONS_UNKNOWN =
 /** Returns notes on the deleted data that backups and the database still have, and on rollbacks. */
 function backupNotes(
   { kind: subject, keys }: FoundSubject,
-  { backups: groups, facts }: Collected,
+  { backups: groups, facts }: Circumstances,
 ): readonly Note[] {
   return groups
     .flatMap(({ backups }) => backups)
@@ -341,20 +347,11 @@ function databaseNotes(keys: FoundSubject['keys'], since: number, days: number |
 }
 
 /** Names the earlier keys of a bucket or object that still count, and where the copies under them are. */
-function earlierKeyNotes(
-  { earlier = [], materials = [] }: FoundSubject,
-  collected: Collected,
-): readonly string[] {
-  const backups = collected.backups.flatMap((group) => group.backups);
-  return earlier.flatMap((each) => {
-    const places = [
-      ...(each.lastStored === undefined ? ['the data folder'] : []),
-      ...backupsWith(each, backups).map(({ id, kind }) =>
-        kind === 'database' ? 'the database’s history' : `backup ${id}`,
-      ),
-    ];
-    if (places.length === 0 || materials.includes(each.under?.material ?? '')) return [];
-    const key = each.under?.key.nameInFacts ?? 'a key that is not on record';
-    return [`It also counts as being under ${key}, because an earlier copy may be in ${places.join(', ')}.`];
+const earlierKeyNotes = ({ earlierCopies }: Circumstances): readonly string[] =>
+  earlierCopies.map(({ key = 'a key that is not on record', isInDataFolder, backups }) => {
+    const inBackups = backups.map(({ id, kind }) =>
+      kind === 'database' ? 'the database’s history' : `backup ${id}`,
+    );
+    const places = isInDataFolder ? ['the data folder', ...inBackups] : inBackups;
+    return `It also counts as being under ${key}, because an earlier copy may be in ${places.join(', ')}.`;
   });
-}

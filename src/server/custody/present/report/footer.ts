@@ -1,8 +1,8 @@
 /** The legend and closing notices of the custody report, shared by its HTML and terminal forms. */
 import { assumptions, levelStyles, levels, levelText, terms } from '../../../../custody/levels.ts';
 import type { Report } from '../../evaluate/model/report.ts';
-import { witnessSentence } from '../../reporter/checkpoint.ts';
 import { received } from './text.ts';
+import { witnessSentence } from './witnesses.ts';
 
 export const legend = [
   ...levels.map((level) => [levelText(level), levelStyles[level].meaning] as const),

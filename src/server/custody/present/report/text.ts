@@ -15,7 +15,7 @@ import type {
   RowReport,
   SubjectReport,
 } from '../../evaluate/model/report.ts';
-import { type DeclareOption, missingOptions, topicText } from '../../evaluate/report/assumptions.ts';
+import { type DeclareOption, missingOptions, topicText } from './assumptions.ts';
 
 /**
  * Returns, in words, whether an actor can obtain the key material (M), use the key (U) or see plaintext (P).

@@ -5,7 +5,7 @@
  */
 import { printable } from '../../../../base/text/printable.ts';
 import { textTable, wrapText } from '../../../../base/text/text-layout.ts';
-import { questions } from '../../../../custody/evaluate-facts.ts';
+import { questions } from '../../../../custody/questions.ts';
 import type { LineageReport, SubjectReport } from '../../evaluate/model/report.ts';
 import { exposureLines, origins, verdictText } from '../report/text.ts';
 import { answersText } from './subject.ts';

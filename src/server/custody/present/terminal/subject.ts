@@ -5,10 +5,10 @@
 import { parseInstruction } from '../../../../base/text/next-step.ts';
 import { printable } from '../../../../base/text/printable.ts';
 import { paragraph, textTable, wrapText } from '../../../../base/text/text-layout.ts';
-import { type Target, withTarget } from '../../../../cli/client/command-line.ts';
 import type { RatedParty, SubjectReport } from '../../evaluate/model/report.ts';
 import { askHint, shownAnswers } from '../report/overview.ts';
 import { aboutText, shortName } from '../report/text.ts';
+import type { Client } from './client.ts';
 
 export const answersText = (answers: readonly RatedParty[], width: number): readonly string[] =>
   textTable(
@@ -22,7 +22,7 @@ export const answersText = (answers: readonly RatedParty[], width: number): read
 export const subjectText = (
   subject: SubjectReport,
   width: number,
-  target: Target,
+  client: Client,
   names = shortName(subject),
 ): readonly string[] => [
   ...wrapText(`${printable(names)}: ${aboutText(subject).join(', ')}`, width),
@@ -30,7 +30,7 @@ export const subjectText = (
   '',
   ...answersText(shownAnswers(subject), width),
   '',
-  ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, target)),
+  ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, client)),
   '',
 ];
 
@@ -38,10 +38,10 @@ export const subjectText = (
  * Formats a note. If the note ends with a command, that command is not wrapped like prose. A line break
  * inside a quoted name could make the rest run as code when it is pasted.
  */
-function noteText(note: string, width: number, target: Target): readonly string[] {
+function noteText(note: string, width: number, client: Client): readonly string[] {
   const step = parseInstruction(note);
   if (step.command === '') return paragraph(note, width, '  ');
-  const command = `    ${printable(withTarget(step.command, target))}`;
+  const command = `    ${printable(client.completeCommand(step.command))}`;
   const last = command.lastIndexOf(' ');
   const isSplit = command.length > width && !command.includes("'");
   return [

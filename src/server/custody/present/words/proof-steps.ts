@@ -5,7 +5,7 @@
  */
 
 import type { Step as PathStep } from '../../../../base/aws/shapes/lockholm.ts';
-import { withoutOpening } from '../../../../custody/evaluate/verdict.ts';
+import { withoutOpening } from '../../../../custody/clause.ts';
 import type { Step } from '../../../../custody/explain.ts';
 import { basisText, CLEAR, type Fact, factText } from '../../../../custody/facts.ts';
 import {

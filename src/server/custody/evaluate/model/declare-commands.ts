@@ -1,0 +1,21 @@
+/**
+ * Builds the `lockholm custody declare` commands that advice and notes suggest. Words in capitals are
+ * placeholders.
+ */
+
+import { quoteForShell } from '../../../../base/text/printable.ts';
+
+/** Returns the command with these options. */
+export const declareCommand = (...options: readonly string[]): string =>
+  ['lockholm custody declare', ...options.map(quoteForShell)].join(' ');
+
+/** Returns the command that declares a party's jurisdiction. */
+export const declareJurisdiction = (party: string): string =>
+  declareCommand('--jurisdiction', `${party}=COUNTRY`);
+
+/** Returns the command that declares who runs an OIDC issuer. */
+export const declareIssuer = (issuer: string): string => declareCommand('--issuer', `https://${issuer}=NAME`);
+
+/** Returns the command that declares the only outside holder of a material. */
+export const soleHolderAdvice = (material: string, party = 'NAME'): string =>
+  declareCommand('--only-copy', `${material}=${party}`);

@@ -1,0 +1,115 @@
+/**
+ * Derives the circumstances of a subject (a key, bucket, object, volume or HSM cluster) that its notes and
+ * caveats mention. They are derived from the collected data, and are no input of any answer.
+ */
+
+import type { Collected } from '../../collect/collector.ts';
+import { isInHardware } from '../../collect/hsms/device.ts';
+import { countedQuorum } from '../../collect/hsms/hsm-quorum.ts';
+import type { HsmExport } from '../../collect/shared/copies.ts';
+import { exportsOfMaterial } from '../../collect/shared/copies.ts';
+import { backupsWith } from '../../collect/shared/earlier-keys.ts';
+import type { FoundSubject } from '../../collect/shared/found-subject.ts';
+import { claimsOf, mayHaveUnknownExports } from '../../collect/shared/holdings.ts';
+import type { MaterialHistory } from '../../collect/shared/key-history.ts';
+import { isImportersOnly } from '../../collect/shared/vocabulary.ts';
+import type { HsmCluster } from '../../sources/hsms/hsm-facts.ts';
+import type { KnownBackup } from '../../sources/sources.ts';
+import type { UncountedQuorum } from '../advise/quorum-advice.ts';
+import { quorumAdvice, uncountedQuorums } from '../advise/quorum-advice.ts';
+import type { Device } from '../evidence/devices.ts';
+import { devicesOf } from '../evidence/devices.ts';
+import { optionNamed } from '../simulate/encryption-options.ts';
+import { newClusters } from '../simulate/what-if.ts';
+
+/** What was collected about a subject, and what follows from it for the notes. */
+export interface Circumstances extends Omit<Collected, 'checkSoleHolders'> {
+  /** Whether the subject is the simulated new key of an encryption option. */
+  readonly isNewKey: boolean;
+  readonly materials: readonly MaterialExports[];
+  /** Whether the importer of a key is assumed to have its only original. */
+  readonly isOriginalWithImporter: boolean;
+  readonly earlierCopies: readonly EarlierCopy[];
+  /** The HSM clusters that have held the key material, except for simulated ones. */
+  readonly realClusters: readonly RealCluster[];
+  readonly devices: readonly Device[];
+  /** Whether a key is in a device that is declared to be hardware. */
+  readonly hasHardware: boolean;
+  /** The distinct sizes of the quorums of HSM administrators that count as protection. */
+  readonly countedQuorums: readonly number[];
+  readonly uncountedQuorums: readonly UncountedQuorum[];
+  /** Whether the subject is a cluster, and some steps would make a quorum protect it. */
+  readonly isQuorumAdvised: boolean;
+}
+
+/** A key material, and the ways in which it may have left its HSMs for an unknown place. */
+interface MaterialExports {
+  readonly material: MaterialHistory;
+  readonly mayHaveUnknownExports: boolean;
+  /** The exports that were not imported into this server. */
+  readonly untracedExports: readonly HsmExport[];
+}
+
+/** Copies of the subject's objects under a key material that no longer protects them. */
+interface EarlierCopy {
+  /** The name of the key, if it is on record. */
+  readonly key: string | undefined;
+  readonly isInDataFolder: boolean;
+  readonly backups: readonly KnownBackup[];
+}
+
+interface RealCluster extends HsmCluster {
+  /** The machines that the key's owner has added as its own. */
+  readonly ownersClaims: ReturnType<typeof claimsOf>;
+  readonly isInHardware: boolean;
+}
+
+export function circumstancesOf(found: FoundSubject, collected: Collected): Circumstances {
+  const {
+    holdings,
+    facts: { facts },
+  } = collected;
+  return {
+    ...collected,
+    isNewKey: optionNamed(found.name) !== undefined,
+    materials: found.keys.flatMap(({ materials }) => materials).map((each) => exportsOf(each, collected)),
+    isOriginalWithImporter: facts.some(isImportersOnly),
+    earlierCopies: earlierCopiesOf(found, collected),
+    realClusters: realClustersOf(collected),
+    devices: devicesOf(collected),
+    hasHardware: holdings.some(({ cluster }) => isInHardware(facts, cluster)),
+    countedQuorums: [...new Set(holdings.flatMap(({ cluster }) => countedQuorum(cluster) ?? []))],
+    uncountedQuorums: uncountedQuorums(collected),
+    isQuorumAdvised: found.kind === 'hsm-cluster' && quorumAdvice(collected) !== undefined,
+  };
+}
+
+const exportsOf = (material: MaterialHistory, { holdings, hsmExports }: Collected): MaterialExports => ({
+  material,
+  mayHaveUnknownExports: mayHaveUnknownExports(holdings, material),
+  untracedExports: exportsOfMaterial(hsmExports, material).filter(({ arrivedIn }) => arrivedIn.length === 0),
+});
+
+function earlierCopiesOf(
+  { earlier = [], materials = [] }: FoundSubject,
+  collected: Collected,
+): readonly EarlierCopy[] {
+  const allBackups = collected.backups.flatMap((group) => group.backups);
+  return earlier
+    .filter(({ under }) => !materials.includes(under?.material ?? ''))
+    .map((each) => ({
+      key: each.under?.key.nameInFacts,
+      isInDataFolder: each.lastStored === undefined,
+      backups: backupsWith(each, allBackups),
+    }))
+    .filter(({ isInDataFolder, backups }) => isInDataFolder || backups.length > 0);
+}
+
+const realClustersOf = ({ holdings, facts }: Collected): readonly RealCluster[] =>
+  holdings
+    .filter(({ cluster }) => Object.values(newClusters).every((simulated) => simulated !== cluster.id))
+    .map((holding) => ({
+      ...holding.cluster,
+      ownersClaims: claimsOf(holding),
+      isInHardware: isInHardware(facts.facts, holding.cluster),
+    }));

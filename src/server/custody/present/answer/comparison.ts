@@ -1,0 +1,65 @@
+/** Builds the table that compares the encryption options, with its conclusion and assumptions. */
+
+import type { CompareEncryptionResponse } from '../../../../base/aws/shapes/lockholm/custody.ts';
+import { optionIdValues } from '../../../../base/aws/shapes/lockholm/custody.ts';
+import { prices } from '../../../../custody/prices.ts';
+import { isUndeclared } from '../../../../custody/set-up-text.ts';
+import { HARDWARE_ASSUMPTION } from '../../collect/shared/vocabulary.ts';
+import type { Comparison } from '../../evaluate/ask/compare.ts';
+import { toApiRating } from '../../evaluate/model/api-ratings.ts';
+import { EXPORT_HOURS } from '../../evaluate/model/cost.ts';
+import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
+
+const SIMULATED = [
+  'The comparison assumes that each key is new, and that only your own account may use it. It assumes that you have the only other copy of an imported key.',
+  'It assumes that HSMs are unlocked, and that their secrets were never saved on the machine of the server or of the HSMs.',
+  'Anyone with no declared jurisdiction is subject to every jurisdiction.',
+  `Lockholm charges nothing. The prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests, storage and your own hardware. An export also costs $${(EXPORT_HOURS * prices.hsm.usd).toFixed(2)} once.`,
+];
+
+const WITH_KEY_HOST = [`The answers assume that ${KEY_HOST_IS_SAFE}`, PROTECTS_ONLY_KEYS];
+
+const WITH_HARDWARE = `The answers about the hardware HSM assume that ${HARDWARE_ASSUMPTION}.`;
+
+export function comparisonTable(comparison: Comparison): Omit<CompareEncryptionResponse, 'Warnings'> {
+  const { audience, parties, rows } = comparison;
+  return {
+    Account: audience.account,
+    SetUp: audience.setUp,
+    Parties: parties.map(({ actor, name, role }) => ({ Actor: actor, Name: name, Role: role })),
+    Options: rows.map(({ id, subject, name, about, steps, usd, ratings }) => ({
+      Id: id,
+      Subject: subject,
+      Name: name,
+      About: about,
+      Steps: steps,
+      MonthlyCents: Math.round(usd * 100),
+      Ratings: ratings.map(toApiRating),
+    })),
+    Conclusion: conclusionOf(comparison),
+    Supposed: [
+      ...SIMULATED,
+      ...(audience.hasKeyHost ? WITH_KEY_HOST : []),
+      ...(audience.hardware === undefined ? [] : [WITH_HARDWARE]),
+    ],
+  };
+}
+
+/**
+ * Returns the conclusion, which names the easiest option that keeps out the provider and all governments
+ * while the data is in use.
+ */
+function conclusionOf({ audience, safe, keepsKey }: Comparison): string {
+  if (isUndeclared(audience.setUp))
+    return 'You have not yet declared who runs this server, so the answers assume the worst case: a provider runs it, and every government can order that provider.';
+  if (safe === undefined)
+    return 'In this deployment, no encryption option is known to prevent access by the provider and governments.';
+  if (safe.id === optionIdValues[0])
+    return 'No provider or government can read new data without your cooperation, even with default encryption. The remaining risks are an attacker with root and a stolen server. For existing data, see the answer for each key and bucket.';
+  const guard = safe.id === 'own-server' ? ', and secure that machine' : '';
+  const partly =
+    keepsKey && keepsKey !== safe
+      ? ` A smaller step, “${keepsKey.name}”, stops them from obtaining the key, but not from reading the data.`
+      : '';
+  return `To prevent the provider and governments from reading your data without your cooperation, choose “${safe.name}”${guard}.${partly}`;
+}

@@ -1,0 +1,54 @@
+/** Puts all access paths of one custody answer into words. */
+
+import type { Step } from '../../../../base/aws/shapes/lockholm.ts';
+import type { Path } from '../../../../custody/explain.ts';
+import { isSafe } from '../../../../custody/levels.ts';
+import type { Question } from '../../../../custody/questions.ts';
+import type { EvaluatedPaths } from '../../evaluate/ask/question.ts';
+import { caveatsOf, keyHostCaveats } from '../notes/caveats.ts';
+import { unsavedSecretsNotes } from '../notes/notes.ts';
+import { pathSteps } from '../words/proof-steps.ts';
+
+export interface Explanation {
+  readonly subject: string;
+  readonly actor: string;
+  readonly question: Question;
+  /** The result as it appears in the JSON report. */
+  readonly cell: string;
+  /** The result in plain words. */
+  readonly answer: string;
+  readonly inFull: readonly string[];
+  readonly paths: readonly ExplainedPath[];
+  /** The paths after the next start, if replacing the software would change them. */
+  readonly fromNextStart?: readonly ExplainedPath[];
+}
+
+export interface ExplainedPath {
+  readonly others: readonly string[];
+  readonly steps: readonly Step[];
+}
+
+/** Describes the paths. `actor` is the name that the question used. */
+export function explanationOf(evaluated: EvaluatedPaths, actor: string): Explanation {
+  const { found, circumstances, custodians, cell, fromNextStart } = evaluated;
+  const { answer, how, level } = evaluated.rating;
+  const describePath = ({ others, step }: Path): ExplainedPath => ({
+    others,
+    steps: pathSteps(step, circumstances.paths),
+  });
+  return {
+    subject: found.name,
+    actor,
+    question: evaluated.question,
+    cell: cell.text,
+    answer: [
+      `${answer}: ${how}.`,
+      ...keyHostCaveats(evaluated.isThroughKeyHost),
+      ...caveatsOf(level, found, circumstances, custodians),
+      ...(isSafe(level) ? unsavedSecretsNotes(circumstances) : []),
+    ].join(' '),
+    inFull: cell.inFull,
+    paths: evaluated.paths.map(describePath),
+    ...(fromNextStart && { fromNextStart: fromNextStart.map(describePath) }),
+  };
+}

@@ -1,0 +1,70 @@
+/** Puts the next step of a custody answer into words. */
+
+import { capitalize } from '../../../../custody/party-names.ts';
+import { setUpAssumption } from '../../../../custody/set-up-text.ts';
+import type { Assumed, NextStep, NoAdviceReason } from '../../evaluate/advise/next-step.ts';
+import type { MissingDeclaration } from '../../evaluate/advise/open-questions.ts';
+import { ASSUMES } from '../report/text.ts';
+
+export interface NextStepText {
+  /** The next step as a sentence, or the reason why there is none. Empty for most answers of "No". */
+  readonly next: string;
+  /** The commands and manual actions that make up the next step. */
+  readonly steps: readonly string[];
+}
+
+const noAdviceTexts: Readonly<Record<NoAdviceReason, string>> = {
+  'no-access': '',
+  'acts-for-you': 'They act for you, so your own policies decide.',
+  'government-without-access':
+    'It could still order an undeclared administrator or a client in its jurisdiction, or ask another government to order you.',
+  disclosed: 'A disclosure cannot be undone.',
+  'own-jurisdiction-undeclared':
+    'Your own jurisdiction is not declared, so every jurisdiction is assumed to apply. Declare it with lockholm custody declare --jurisdiction COUNTRY.',
+  'attached-volume':
+    'Only encryption inside the guest operating system would improve this. The report cannot detect such encryption.',
+  'key-host-access':
+    'If that happens, revoke the server’s access on the key host with lockholm machine revoke-access.',
+  'no-change-helps': 'No change would improve this answer while the data is in use.',
+};
+
+export function describeNextStep(step: NextStep): NextStepText {
+  switch (step.kind) {
+    case 'change':
+      return { next: `${capitalize(step.change)}.`, steps: step.steps };
+    case 'declare':
+      return { next: describeMissing(step.missing), steps: [] };
+    case 'declare-issuer':
+      return describeIssuerStep(step.command, step.needsOperator);
+    case 'recover-from-theft':
+      return describeTheftSteps(step.steps, step.isDisk);
+    case 'settle-doubt':
+      return { next: step.instruction, steps: [] };
+    case 'no-advice':
+      return { next: noAdviceTexts[step.reason], steps: [] };
+  }
+}
+
+/** Returns the assumption that an answer makes because something is not declared, and how to declare it. */
+export const describeAssumed = ({ setUp, missing }: Assumed): string | undefined =>
+  setUp ? setUpAssumption(setUp) : missing && describeMissing(missing);
+
+function describeMissing({ assumption, command, needsOperator }: MissingDeclaration): string {
+  const who = needsOperator ? 'have the operator declare' : 'declare';
+  return `${ASSUMES} ${assumption}. If not, ${who} that: ${command}`;
+}
+
+const describeIssuerStep = (command: string, needsOperator: boolean): NextStepText =>
+  needsOperator
+    ? {
+        next: `First have the operator declare who runs that issuer, a company or your account: ${command}`,
+        steps: [`Ask the operator to run: ${command}`],
+      }
+    : { next: `First declare who runs that issuer, a company or "us": ${command}`, steps: [command] };
+
+function describeTheftSteps(steps: readonly string[], isDisk: boolean): NextStepText {
+  const action = isDisk ? 'Copy it through a snapshot under a new key' : 'Follow the listed steps';
+  const next =
+    steps.length > 0 ? `${action}, so that the past thief reads nothing new.` : 'Nothing is left to do.';
+  return { next: `${next} What was stolen stays exposed permanently.`, steps };
+}
