@@ -27,9 +27,7 @@ import {
   wrapsFor,
 } from './bootstrap.ts';
 import { keyFingerprint, newKey } from './certificates.ts';
-import type { HostReply, HostRequest } from './client/host-link.ts';
 import { AuditLog } from './files/audit-log.ts';
-import { isKeyOf, openStore, openWithHostSecret, stateAfterOpening } from './files/open-store.ts';
 import { HsmStore, type StoreFiles } from './files/store.ts';
 import { isAuthentic, type Superblock } from './files/superblock.ts';
 import { tamperAnswerFor } from './files/tamper-watch.ts';
@@ -42,11 +40,13 @@ import { closeHsm } from './open-hsm.ts';
 import { type Hsm, valueAt } from './operations/operation.ts';
 import { DISK_FULL, HsmError, isFull } from './protocol/errors.ts';
 import { FormatVersionError } from './protocol/format-version.ts';
+import type { HostReply, HostRequest } from './protocol/host-messages.ts';
 import { bootstraps } from './protocol/host-messages.ts';
 import { tamperPhrases } from './protocol/tampering.ts';
 import { type HsmState, modes } from './protocol/values.ts';
 import { describe } from './status.ts';
 import { type TlsIdentity, tlsIdentity } from './tls-identity.ts';
+import { isKeyOf, openStore, openWithHostSecret, stateAfterOpening } from './unlock/open-store.ts';
 import type { HsmIds, UnlockedHsm } from './unlocked-hsm.ts';
 import type { Sessions } from './users/sessions.ts';
 import { checkCredentials } from './users/users.ts';
@@ -248,7 +248,7 @@ export class HsmStateMachine {
     const { store, audit } = this.#lifecycle.requireParts();
     audit.note('ZEROIZE', { details: { why } });
     if (this.state === 'active' && this.#lifecycle.open !== undefined)
-      this.exports.keep(this.#lifecycle.open);
+      this.exports.keep(this.#lifecycle.open.keys);
     this.#lifecycle.forgetKeys();
     store.zeroize(isTampered);
     this.#lifecycle.close('zeroized', `erased ${why}`);
