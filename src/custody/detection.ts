@@ -6,9 +6,10 @@
 import type { NoticedBy } from './answers.ts';
 import { type Clause, ruleNumbers } from './clause.ts';
 import { type Coalition, coversAny } from './evaluate/coalition.ts';
-import { type Evaluation, goal, type Question, type Solution } from './evaluate-facts.ts';
+import { type Evaluation, goal, type Solution } from './evaluate-facts.ts';
 import { TENANT } from './facts.ts';
 import { KEY_HOST_KEY } from './names.ts';
+import type { Question } from './questions.ts';
 
 /**
  * The rules whose actions are logged: export, use with a credential, and disclosure under a legal order.

@@ -6,8 +6,9 @@ import type { Actor } from './actors.ts';
 import { type Atom, type Clause, member, opening } from './clause.ts';
 import type { Coalition } from './evaluate/coalition.ts';
 import type { NeededParties } from './evaluate/verdict.ts';
-import { type Evaluation, goal, type Question } from './evaluate-facts.ts';
+import { type Evaluation, goal } from './evaluate-facts.ts';
 import type { Fact } from './facts.ts';
+import type { Question } from './questions.ts';
 import { partiesNeededBy } from './table.ts';
 
 /** A node of a proof tree: a conclusion and its premises. */

@@ -8,9 +8,10 @@
 import type { Actor } from './actors.ts';
 import { has, reach } from './clause.ts';
 import { coversAny } from './evaluate/coalition.ts';
-import { type Evaluation, goal, type Question } from './evaluate-facts.ts';
+import { type Evaluation, goal } from './evaluate-facts.ts';
 import type { FactOf } from './facts.ts';
 import { encryptedCopyName, LOCKED_COPY, OBJECT_KEY, SEAL, VOLUME_KEY } from './names.ts';
+import type { Question } from './questions.ts';
 
 /** Returns the `ever` facts of these parties: the periods in which they could have copied a secret. */
 export const exposuresTo = ({ world }: Evaluation, parties: readonly string[]): readonly FactOf<'ever'>[] =>

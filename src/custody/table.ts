@@ -12,16 +12,10 @@ import { createDetection, type DetectionOf } from './detection.ts';
 import type { Coalition } from './evaluate/coalition.ts';
 import type { Ways } from './evaluate/fixpoint.ts';
 import { findNeededParties, type NeededParties } from './evaluate/verdict.ts';
-import {
-  type Evaluation,
-  goal,
-  materialsOf,
-  type Question,
-  type Solution,
-  type Subject,
-} from './evaluate-facts.ts';
+import { type Evaluation, goal, materialsOf, type Solution, type Subject } from './evaluate-facts.ts';
 import type { FactOf, Facts } from './facts.ts';
 import { createKeptSecretsCheck } from './kept-secrets.ts';
+import type { Question } from './questions.ts';
 import { exposuresOfMaterials } from './rules/exposed.ts';
 import { doubtAbout, isDestroyedEverywhere } from './rules/unknown.ts';
 

@@ -1,8 +1,9 @@
 /** A custody table as text, to compare whole tables. */
 import { actorsOf } from '../../src/custody/actors.ts';
 import { cellText } from '../../src/custody/answers.ts';
-import { evaluateFacts, type Question, type Subject } from '../../src/custody/evaluate-facts.ts';
+import { evaluateFacts, type Subject } from '../../src/custody/evaluate-facts.ts';
 import type { Facts } from '../../src/custody/facts.ts';
+import type { Question } from '../../src/custody/questions.ts';
 import { verdictsOf } from '../../src/custody/table.ts';
 import { KEY } from './arrangement.ts';
 

@@ -7,7 +7,7 @@
 import type { Path } from '../../base/aws/shapes/lockholm.ts';
 import { randomUUID } from '../../base/crypto/random.ts';
 import { ServiceError, validationError } from '../../base/errors.ts';
-import { TooManyWays } from '../../custody/evaluate/fixpoint.ts';
+import { TooManyWays } from '../../custody/evaluate-facts.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
 import { EmptyBucketError, SubjectError } from './collect/subjects.ts';
 import { toApiRating } from './evaluate/model/api-ratings.ts';

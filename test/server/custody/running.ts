@@ -7,7 +7,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { KMSClient } from '@aws-sdk/client-kms';
 import { registerCustody } from '../../../src/cli/commands/custody/index.ts';
-import type { Question } from '../../../src/custody/evaluate-facts.ts';
+import type { Question } from '../../../src/custody/questions.ts';
 import type { Report, SubjectReport } from '../../../src/server/custody/evaluate/model/report.ts';
 import { unpackReport } from '../../../src/server/custody/format/packed.ts';
 import type { Access } from '../../custody/verdicts.ts';

@@ -18,8 +18,8 @@
 
 import { setImmediate as turn } from 'node:timers/promises';
 import type { Diagram, OptionId, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
-import { TooManyWays } from '../../../custody/evaluate/fixpoint.ts';
-import type { Question } from '../../../custody/evaluate-facts.ts';
+import { TooManyWays } from '../../../custody/evaluate-facts.ts';
+import type { Question } from '../../../custody/questions.ts';
 import type { Reach } from '../collect/access.ts';
 import { type Permitted, whoCan } from '../collect/access.ts';
 import { Collector } from '../collect/index.ts';

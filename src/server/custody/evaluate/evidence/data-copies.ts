@@ -9,11 +9,16 @@
 import { actorsOf } from '../../../../custody/actors.ts';
 import { recorded, withBasis } from '../../../../custody/basis.ts';
 import { FactIndex } from '../../../../custody/clause.ts';
-import { ASK_OPERATOR, type Doubt, NEW_DATA } from '../../../../custody/doubts.ts';
+import {
+  ASK_OPERATOR,
+  type Doubt,
+  doubtAbout,
+  hasUnknownOrigin,
+  NEW_DATA,
+} from '../../../../custody/doubts.ts';
 import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
 import { isSafe } from '../../../../custody/levels.ts';
 import { ANYBODY, bucketName } from '../../../../custody/names.ts';
-import { doubtAbout, hasUnknownOrigin } from '../../../../custody/rules/unknown.ts';
 import { copiesTopic, IN_PLACE, poolTopic } from '../../../platform/audit/views/deliveries.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
 import type { Collected, Collector, FactsOfCopies, Sources } from '../../collect/index.ts';

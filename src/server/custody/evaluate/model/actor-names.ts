@@ -4,6 +4,7 @@
  */
 
 import type { Actor } from '../../../../custody/actors.ts';
+import { declaredJurisdictions } from '../../../../custody/actors.ts';
 import type { EvaluatedFacts } from '../../../../custody/evaluate-facts.ts';
 import {
   FORMER_AWS,
@@ -13,7 +14,6 @@ import {
   XKS_PROVIDER,
 } from '../../../../custody/names.ts';
 import { actorText, partyText, UNDECLARED_AUTHORITY } from '../../../../custody/party-names.ts';
-import { declaredJurisdictions } from '../../../../custody/rules/authority.ts';
 import type { JointGroup } from './groups.ts';
 import { groupOfParty } from './groups.ts';
 

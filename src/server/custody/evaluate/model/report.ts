@@ -9,9 +9,10 @@
 
 import type { PartyGroup, TheftItemKind } from '../../../../base/aws/shapes/lockholm.ts';
 import type { CellReport } from '../../../../custody/cell.ts';
-import type { Question, Subject } from '../../../../custody/evaluate-facts.ts';
+import type { Subject } from '../../../../custody/evaluate-facts.ts';
 import type { Fact } from '../../../../custody/facts.ts';
 import type { Level } from '../../../../custody/levels.ts';
+import type { Question } from '../../../../custody/questions.ts';
 import type { AccessPath } from '../../collect/access.ts';
 import type { SubjectKind } from '../../collect/shared/vocabulary.ts';
 import type { Assumption } from './assumptions.ts';

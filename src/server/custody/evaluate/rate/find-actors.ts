@@ -9,6 +9,7 @@ import { nearest } from '../../../../base/text/did-you-mean.ts';
 import {
   type Actor,
   actorsOf,
+  declaredJurisdictions,
   governmentUnder,
   UNDECLARED_JURISDICTION,
 } from '../../../../custody/actors.ts';
@@ -30,7 +31,6 @@ import {
   partyNames,
   partyText,
 } from '../../../../custody/party-names.ts';
-import { declaredJurisdictions } from '../../../../custody/rules/authority.ts';
 import { SubjectError } from '../../collect/subjects.ts';
 import { jointGroups } from '../model/groups.ts';
 import { type Evidence, LevelRater, withFacts } from './level-rater.ts';

@@ -19,12 +19,8 @@ import type { Actor } from '../../../../custody/actors.ts';
 import type { Way } from '../../../../custody/answers.ts';
 import { cell } from '../../../../custody/cell.ts';
 import { UNKNOWN_ROLE } from '../../../../custody/defaults.ts';
-import {
-  type Evaluation,
-  evaluateFacts,
-  type Question,
-  type Subject,
-} from '../../../../custody/evaluate-facts.ts';
+import { doubtAbout } from '../../../../custody/doubts.ts';
+import { type Evaluation, evaluateFacts, type Subject } from '../../../../custody/evaluate-facts.ts';
 import { explain, type Path } from '../../../../custody/explain.ts';
 import { type Fact, type Facts, TENANT } from '../../../../custody/facts.ts';
 import {
@@ -35,8 +31,8 @@ import {
   levelOf,
   levelOfVerdict,
 } from '../../../../custody/levels.ts';
+import type { Question } from '../../../../custody/questions.ts';
 import { questions } from '../../../../custody/questions.ts';
-import { doubtAbout } from '../../../../custody/rules/unknown.ts';
 import { verdictsOf } from '../../../../custody/table.ts';
 import type { RowReport } from '../model/report.ts';
 import { sameActorIn } from './main-parties.ts';

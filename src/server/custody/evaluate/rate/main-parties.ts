@@ -9,15 +9,15 @@
 import {
   type Actor,
   actorsOf,
+  declaredJurisdictions,
   governmentUnder,
   jurisdictionOfGovernment,
   UNDECLARED_JURISDICTION,
+  UNKNOWN_PARTY,
 } from '../../../../custody/actors.ts';
 import type { Evaluation } from '../../../../custody/evaluate-facts.ts';
 import { TENANT } from '../../../../custody/facts.ts';
 import { ANYBODY, PAST_ATTACKER, XKS_PROVIDER } from '../../../../custody/names.ts';
-import { declaredJurisdictions } from '../../../../custody/rules/authority.ts';
-import { UNKNOWN_PARTY } from '../../../../custody/rules/unknown.ts';
 import type { JointGroup } from '../model/groups.ts';
 import { groupOfParty, jointGroups } from '../model/groups.ts';
 

@@ -13,7 +13,7 @@ import {
   parseKeyId,
   rootArn,
 } from '../../../../base/ids.ts';
-import { TooManyWays } from '../../../../custody/evaluate/fixpoint.ts';
+import { TooManyWays } from '../../../../custody/evaluate-facts.ts';
 import { ANYBODY, customerKeysName } from '../../../../custody/names.ts';
 import {
   accountCallers,

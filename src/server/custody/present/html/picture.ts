@@ -18,11 +18,7 @@ export type PathsBySubject = ReadonlyMap<SubjectReport, readonly MainPath[]>;
  * Returns one picture for each different path of the parties that the report shows by default, the easiest
  * first. `subject` is the report's section about a key or bucket, and `what` labels the data.
  */
-export function pathPictures(
-  subject: SubjectReport,
-  paths: PathsBySubject,
-  whpaths: PathsBySubject,
-): readonly Html[] {
+export function pathPictures(subject: SubjectReport, paths: PathsBySubject, what: string): readonly Html[] {
   const found = (paths.get(subject) ?? []).map((path) => ({
     ...path,
     steps: pathSteps(path.step, subject.paths),

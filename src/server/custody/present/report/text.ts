@@ -3,9 +3,9 @@
  * or cluster in the report, and its "arrangement" is its encryption option.
  */
 
-import type { Question } from '../../../../custody/evaluate-facts.ts';
 import { levelOfVerdict, levelText } from '../../../../custody/levels.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
+import type { Question } from '../../../../custody/questions.ts';
 import type { SubjectKind } from '../../collect/shared/vocabulary.ts';
 import { exposedText } from '../../evaluate/model/exposure.ts';
 import type {
