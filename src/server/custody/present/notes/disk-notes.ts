@@ -2,8 +2,8 @@ import { factsOfKind } from '../../../../custody/facts.ts';
 import { UNENCRYPTED } from '../../../../custody/names.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
 import { type Disk, holdersOf } from '../../../services/ec2/index.ts';
-import type { Collected } from '../../collect/index.ts';
 import type { FoundSubject } from '../../collect/subjects.ts';
+import type { Circumstances } from '../../evaluate/report/circumstances.ts';
 
 /**
  * Returns paragraphs about the attached volumes of a key, or about a disk and the other disks that share its
@@ -11,7 +11,7 @@ import type { FoundSubject } from '../../collect/subjects.ts';
  */
 export function diskNotes(
   { disk, materials = [] }: FoundSubject,
-  { relatives, facts }: Collected,
+  { relatives, facts }: Circumstances,
 ): readonly string[] {
   const about = (is: (each: Disk) => unknown, text: (names: string) => string) => {
     const ids = relatives.filter(is).map(({ id }) => id);
