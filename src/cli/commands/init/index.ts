@@ -29,7 +29,8 @@ import { parsePath } from '../../terminal/path-argument.ts';
 import { refusal } from '../../terminal/refusal.ts';
 import { addShareOption, givenShares } from '../backup/bucket.ts';
 import { parseInstant } from '../backup/restore.ts';
-import { addMachineOptions, lifeCycles, type MachineOptions } from './host-kinds.ts';
+import { lifeCycles } from './host-kinds.ts';
+import { addMachineOptions, type MachineOptions } from './host-options.ts';
 
 /**
  * Registers `lockholm init`: docs/deployment/production-setup.md, and

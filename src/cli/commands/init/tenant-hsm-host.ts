@@ -35,7 +35,7 @@ import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';
 import { backupTargetText, chooseBackupTarget } from '../machine/tenant/backup-target.ts';
 import { planMachineRestore } from '../machine/tenant/restore.ts';
-import type { MachineOptions } from './host-kinds.ts';
+import type { MachineOptions } from './host-options.ts';
 
 /**
  * Returns the setup of a tenant's HSM host. It loads the tenant's AWS profile and, for a restore, checks the
