@@ -28,7 +28,11 @@ export const functions = {
   ...cryptographyFunctions,
 };
 
+type NamedFunction = Pkcs11Function & { readonly name: string };
+
 const byId = new Map(Object.entries(functions).map(([name, each]) => [each.id, { name, ...each }]));
+/** The size in bytes of the function number, with which each request begins. */
+const ID_SIZE = 4;
 /** The function number of an error reply in p11-kit's protocol. */
 const ERROR_ID = 0;
 const LOGIN_QUEUE = 'login';
@@ -44,24 +48,43 @@ export async function serveApplication(
   const application = new Application(cluster);
   const queues = new TaskQueue();
   await serveStream(input, output, (version) => async (body, isTooLarge) => {
-    const called = body.length < 4 ? undefined : byId.get(body.readUInt32BE());
+    const called = findFunction(body);
     if (called === undefined) return encodeFailure('CKR_FUNCTION_NOT_SUPPORTED');
     try {
       if (isTooLarge) await refuseTooLarge(application, queues, called.name, body);
-      const values = decodeArguments(called, new Reader(body, 4), version);
-      const run = () => called.run(application, ...values);
-      const queue = called.queue === 'login' ? LOGIN_QUEUE : String(values[0]);
-      const returned = await (called.queue === 'none' ? run() : queues.run(run, queue));
+      const values = decodeArguments(called, new Reader(body, ID_SIZE), version);
+      const returned = await runInQueue(application, queues, called, values);
       return encodeReply(called.id, called.returns, returned as readonly unknown[]);
     } catch (error) {
-      const result = resultOf(error, called);
-      const why = messageOf(error);
-      if (why !== '') cluster.report(`${called.name} returned ${result}: ${why}`);
-      return encodeFailure(result);
+      return encodeFailure(reportFailure(cluster, called, error));
     }
   });
   // Queue the logout behind any login in progress, which would otherwise stay open.
   await queues.run(() => application.closeAllSessions(), LOGIN_QUEUE);
+}
+
+/** Returns the function that a request calls, or undefined if the bridge does not support it. */
+const findFunction = (body: Buffer): NamedFunction | undefined =>
+  body.length < ID_SIZE ? undefined : byId.get(body.readUInt32BE());
+
+/** Runs a function after the earlier calls in its queue. A session's queue is named by the first argument. */
+function runInQueue(
+  application: Application,
+  queues: TaskQueue,
+  called: Pkcs11Function,
+  values: readonly unknown[],
+) {
+  const run = () => called.run(application, ...values);
+  if (called.queue === 'none') return run();
+  return queues.run(run, called.queue === 'login' ? LOGIN_QUEUE : String(values[0]));
+}
+
+/** Reports the reason of a failed call, if the error has one. Returns the result for the application. */
+function reportFailure(cluster: BridgedCluster, called: NamedFunction, error: unknown): ResultName {
+  const result = resultOf(error, called);
+  const reason = messageOf(error);
+  if (reason !== '') cluster.report(`${called.name} returned ${result}: ${reason}`);
+  return result;
 }
 
 const operationsByFunction = new Map<string, OperationKind>(
@@ -82,7 +105,7 @@ async function refuseTooLarge(
 ): Promise<never> {
   const kind = operationsByFunction.get(name);
   if (kind !== undefined) {
-    const reader = new Reader(start, 4);
+    const reader = new Reader(start, ID_SIZE);
     reader.text();
     const session = reader.u64();
     await queues.run(() => application.session(session).operations.delete(kind), String(session));

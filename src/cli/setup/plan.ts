@@ -51,53 +51,21 @@ export interface Plan extends MachinePlan {
   readonly signIn: SignInPlan | undefined;
 }
 
+/** The default of `admin-listen`, which serves metrics and health checks to this machine only. */
+const ADMIN_LISTEN = '127.0.0.1:9466';
+const HTTPS_PORT = 443;
+
 /** Returns the plan for a new server. Throws Failure if the answers contradict each other. */
 export function planServer(answers: Answers): Plan {
   const layout = layoutFor(answers.folder);
   const url = new URL(assertDefined(answers['public-url'], 'address'));
-  if (answers.tls === 'off' && !('tls-cert' in answers))
-    throw new Failure(
-      'A server for real data needs TLS: leave out --tls off, or give --tls-cert.',
-      EXIT_USAGE,
-    );
-  const ofMachine = machineQuestions.find(({ key }) => key in answers);
-  if (ofMachine !== undefined)
-    throw new Failure(`--${ofMachine.key} is not for a server: add --as.`, EXIT_USAGE);
-  const [domain] = hostNameOf(url.origin);
-  const { listen = listenFor(url), account = answers['sign-in-account'] } = answers;
-  if (account !== (answers['sign-in-account'] ?? account))
-    throw new Failure('Give --account or --sign-in-account, but not both.', EXIT_USAGE);
-  const company = account === FIRST_ACCOUNT ? undefined : account;
-  const opensConsole = 'sign-in' in answers && !('console-listen' in answers);
-  // Choose no folder for on-demand backups if there are custodians. Such a backup needs no approval, and
-  // keeps deleted keys for longer than custodians may have agreed.
-  const snapshots =
-    'custodians' in answers || 'store' in answers
-      ? undefined
-      : answers.backup && chooseOnDemandBackupFolder(answers.backup);
-  const values: Answers = {
-    listen,
-    ...(company !== undefined && { 'sign-in-account': company }),
-    ...(opensConsole && consoleSettings(url, listen, 'trusted-proxies' in answers)),
-    'admin-listen': '127.0.0.1:9466',
-    'anonymous-requests': '0',
-    ...(domain !== undefined && { 's3-domain': domain }),
-    ...(snapshots && { 'on-demand-backups': snapshots }),
-    ...(!('tls-cert' in answers) && { tls: 'auto' }),
-    ...answers,
-  };
-  const rows = passedSettings.filter(({ key }) => key in values);
-  const document = new Document(Object.fromEntries(rows.map(({ key }) => [key, values[key]])));
-  document.commentBefore =
-    ' See docs/deployment/configuration.md, "Settings". After a change: lockholm serve --check';
-  const file = new DeclarationsFile(layout.settings, document.toString({ lineWidth: 0 }));
+  requireServerAnswers(answers);
+  const company = findCompanyAccount(answers);
+  const values = { ...defaultSettings(answers, url, company), ...answers };
+  const file = draftSettingsFile(layout, values);
   declareSetUp(file, answers, company);
   declareIssuer(file, answers);
-  const flags = {
-    ...Object.fromEntries(rows.map(({ name, key }) => [name, values[key]])),
-    facts: JSON.stringify(file.facts),
-  };
-  const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: layout.folder }));
+  const settings = parseSettings(layout, values, file);
   setMachines(file, settings);
   return {
     layout,
@@ -113,17 +81,88 @@ export function planServer(answers: Answers): Plan {
   };
 }
 
+/** Throws Failure if the answers turn TLS off, or if one of them is only for a host. */
+function requireServerAnswers(answers: Answers): void {
+  if (answers.tls === 'off' && !('tls-cert' in answers))
+    throw new Failure(
+      'A server for real data needs TLS: leave out --tls off, or give --tls-cert.',
+      EXIT_USAGE,
+    );
+  const hostQuestion = machineQuestions.find(({ key }) => key in answers);
+  if (hostQuestion !== undefined)
+    throw new Failure(`--${hostQuestion.key} is not for a server: add --as.`, EXIT_USAGE);
+}
+
+/**
+ * Returns the ID of the company's own account, or undefined if the company uses the first account. Throws
+ * Failure if the answers name two different accounts.
+ */
+function findCompanyAccount({ account, 'sign-in-account': signInAccount }: Answers): string | undefined {
+  if (account !== undefined && signInAccount !== undefined && account !== signInAccount)
+    throw new Failure('Give --account or --sign-in-account, but not both.', EXIT_USAGE);
+  const id = account ?? signInAccount;
+  return id === FIRST_ACCOUNT ? undefined : id;
+}
+
+/** Returns the settings that `init` chooses for a production server. The answers override them. */
+function defaultSettings(answers: Answers, url: URL, company: string | undefined): Answers {
+  const listen = answers.listen ?? listenFor(url);
+  const defaults: Record<string, string> = {
+    listen,
+    'admin-listen': ADMIN_LISTEN,
+    'anonymous-requests': '0',
+  };
+  if (!('tls-cert' in answers)) defaults.tls = 'auto';
+  if (company !== undefined) defaults['sign-in-account'] = company;
+  const [domain] = hostNameOf(url.origin);
+  if (domain !== undefined) defaults['s3-domain'] = domain;
+  const onDemandBackups = defaultOnDemandBackups(answers);
+  if (onDemandBackups !== undefined) defaults['on-demand-backups'] = onDemandBackups;
+  const opensConsole = 'sign-in' in answers && !('console-listen' in answers);
+  if (!opensConsole) return defaults;
+  return { ...defaults, ...consoleSettings(url, listen, 'trusted-proxies' in answers) };
+}
+
+/** Returns the default folder for on-demand backups, or undefined if the server gets none. */
+function defaultOnDemandBackups(answers: Answers): string | undefined {
+  // Choose no folder for on-demand backups if there are custodians. Such a backup needs no approval, and
+  // keeps deleted keys for longer than custodians may have agreed.
+  if ('custodians' in answers || 'store' in answers || !answers.backup) return undefined;
+  return chooseOnDemandBackupFolder(answers.backup);
+}
+
+/** Returns the definitions of the settings that have a value, in the order of the configuration file. */
+const settingsIn = (values: Answers) => passedSettings.filter(({ key }) => key in values);
+
+/** Returns a configuration file with the settings among `values`. The file is not written yet. */
+function draftSettingsFile(layout: Layout, values: Answers): DeclarationsFile {
+  const document = new Document(Object.fromEntries(settingsIn(values).map(({ key }) => [key, values[key]])));
+  document.commentBefore =
+    ' See docs/deployment/configuration.md, "Settings". After a change: lockholm serve --check';
+  return new DeclarationsFile(layout.settings, document.toString({ lineWidth: 0 }));
+}
+
+/** Parses the settings among `values`, with the file's declarations. Throws Failure if they are invalid. */
+function parseSettings(layout: Layout, values: Answers, file: DeclarationsFile): Settings {
+  const flags = {
+    ...Object.fromEntries(settingsIn(values).map(({ name, key }) => [name, values[key]])),
+    facts: JSON.stringify(file.facts),
+  };
+  return asUsageError(() => loadSettings({ flags, env: {}, cwd: layout.folder }));
+}
+
 /**
  * Returns the default of `listen`, which is all IPv4 and IPv6 addresses unless the URL is a loopback address.
  */
 function listenFor({ hostname: host, port }: URL): string {
-  return `${isLoopback(host.replace(/^\[|\]$/g, '')) ? host : '[::]'}:${port || 443}`;
+  return `${isLoopback(host.replace(/^\[|\]$/g, '')) ? host : '[::]'}:${port || HTTPS_PORT}`;
 }
 
 /** Adds the declarations that `lockholm custody declare` would add with the same options. */
 function declareSetUp(file: DeclarationsFile, answers: Answers, company: string | undefined): void {
   const { root, jurisdiction, provider, 'provider-jurisdiction': providerJurisdiction } = answers;
-  const selfHosted = answers['self-hosted'] === 'yes' ? [FIRST_ACCOUNT, company ?? []].flat().join() : 'no';
+  const ownAccounts = company === undefined ? [FIRST_ACCOUNT] : [FIRST_ACCOUNT, company];
+  const selfHosted = answers['self-hosted'] === 'yes' ? ownAccounts.join() : 'no';
   const sealService = answers['seal-needs'] === 'machine' ? 'yes' : undefined;
   declareAnswers(
     file,
@@ -162,7 +201,7 @@ function rulesOf(answers: Answers): Rules {
   const withRoles = (list: string | undefined, ...roles: readonly string[]) =>
     peopleIn(list).map(({ name, sshKey }) => ({ name, roles, sshKey }));
   const quorum = { custodian: Number(answers.approvals) };
-  const strictest = { ...quorum, ...(answers.counsel !== undefined && { counsel: 1 }) };
+  const strictest = answers.counsel === undefined ? quorum : { ...quorum, counsel: 1 };
   const rules = {
     people: [
       ...withRoles(answers.custodians, 'custodian', 'reviewer'),

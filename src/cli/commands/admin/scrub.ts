@@ -40,20 +40,36 @@ type Damage = ScrubDescription['Damage'][number];
 export function registerScrub(admin: Command): void {
   defineCommand(admin).action(async (options) => {
     if (options.acknowledge) return acknowledge(options);
-    const { data, json, report = false, background = false, readAll = false } = options;
-    if (!report) {
-      const input = { InBackground: background, IgnoreBudget: readAll };
-      const { WasRunning } = await callOperator(data, 'StartScrub', input);
-      if (WasRunning) printNotice('A scrub is already running.');
-    }
-    const found = await (report || background ? callOperator(data, 'DescribeScrub', {}) : waitForScrub(data));
-    if (json) printJson(found);
-    else if (background) print(`For the results: ${commandLine({ data }, 'admin', 'scrub', '--report')}`);
-    else show(found, report);
-    const problems = background ? [] : await findProblems(found, options);
-    if (problems.length > 0) throw new Failure(problems.join('\n'));
-    if (!json && !background) print(found.IsRunning ? 'No damage remains so far.' : 'No damage remains.');
+    if (!options.report) await startScrub(options);
+    await (options.background ? showBackgroundScrub(options) : showResults(options));
   });
+}
+
+async function startScrub({ data, background = false, readAll = false }: Options): Promise<void> {
+  const input = { InBackground: background, IgnoreBudget: readAll };
+  const { WasRunning } = await callOperator(data, 'StartScrub', input);
+  if (WasRunning) printNotice('A scrub is already running.');
+}
+
+/** Prints how to get the results later, or the scrub's current state with `--json`. */
+async function showBackgroundScrub({ data, json }: Options): Promise<void> {
+  const scrub = await callOperator(data, 'DescribeScrub', {});
+  if (json) printJson(scrub);
+  else print(`For the results: ${commandLine({ data }, 'admin', 'scrub', '--report')}`);
+}
+
+/**
+ * Prints the results when the scrub has ended, or at once with `--report`. Rejects with Failure if a problem
+ * needs the operator's attention.
+ */
+async function showResults(options: Options): Promise<void> {
+  const { data, json, report = false } = options;
+  const scrub = await (report ? callOperator(data, 'DescribeScrub', {}) : waitForScrub(data));
+  if (json) printJson(scrub);
+  else show(scrub, report);
+  const problems = await findProblems(scrub, options);
+  if (problems.length > 0) throw new Failure(problems.join('\n'));
+  if (!json) print(scrub.IsRunning ? 'No damage remains so far.' : 'No damage remains.');
 }
 
 async function acknowledge({ data, json }: Options): Promise<void> {

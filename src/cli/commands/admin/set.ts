@@ -3,7 +3,7 @@
 import { dirname, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { didYouMean } from '../../../base/text/did-you-mean.ts';
-import { loadSettings } from '../../../server/settings/settings.ts';
+import { loadSettings, type Settings } from '../../../server/settings/settings.ts';
 import { writtenRows } from '../../../server/settings/table.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { filesBeside } from '../../installation/layout.ts';
@@ -32,33 +32,57 @@ export function registerSet(admin: Command): void {
       const path = resolve(findSettingsFile(config) ?? DEFAULT_FILE);
       const file = await DeclarationsFile.open(path);
       const changes = pairs.map(parseChange);
-      const flags = Object.fromEntries(changes.map(({ name, value }) => [name, value]));
-      if (!file.isNew) flags.config = path;
-      const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(path) }));
-      const proxies = changes.filter(({ name }) => name === 'httpsProxy' || name === 'httpProxy');
-      if (!file.isNew)
-        requirePrivateFile(
-          path,
-          proxies.map(({ value }) => value),
-        );
+      const settings = validateChanges(path, file.isNew, changes);
       const before = file.isNew ? undefined : readAsRestored(path, path);
-      for (const { key, value } of changes) file.set(key, value);
-      if (changes.some(({ key }) => key === 'machines')) setMachines(file, settings);
-      await file.write();
-      const isMove = changes.some(({ paths }) => paths.isWritten);
-      const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
-      // systemd sets up its sandbox when the service starts, so a reload cannot grant access to a new folder.
-      const canReload = commands.length === 0 && changes.every(({ reloads }) => reloads);
-      print(
-        `Changed ${path}. To apply it, ${canReload ? 'run lockholm admin reload' : 'restart the server'}.`,
-      );
-      if (commands.length > 0) print(`Before that, let the service write there:\n  ${commands.join('\n  ')}`);
-      // The recovery folder holds what a restore needs besides the backup. Warn if the change makes it
-      // outdated.
-      const harm = before?.recoveryFolder ? findHarm(before, settings) : undefined;
-      if (harm !== undefined)
-        printNotice(`Connect the recovery folder and run lockholm doctor, because ${harm.text}.`);
+      await writeChanges(file, changes, settings);
+      showHowToApply(path, changes, settings);
+      if (before?.recoveryFolder) warnIfRecoveryFolderOutdated(before, settings);
     });
+}
+
+/** The definition of a setting, with its new value. */
+type Change = ReturnType<typeof parseChange>;
+
+/**
+ * Returns the settings that the changed file would have. Throws Failure if they are invalid, or if other
+ * users could read a proxy's password in the file.
+ */
+function validateChanges(path: string, isNewFile: boolean, changes: readonly Change[]): Settings {
+  const flags = Object.fromEntries(changes.map(({ name, value }) => [name, value]));
+  if (!isNewFile) flags.config = path;
+  const settings = asUsageError(() => loadSettings({ flags, env: {}, cwd: dirname(path) }));
+  const proxyUrls = changes
+    .filter(({ name }) => name === 'httpsProxy' || name === 'httpProxy')
+    .map(({ value }) => value);
+  if (!isNewFile) requirePrivateFile(path, proxyUrls);
+  return settings;
+}
+
+async function writeChanges(
+  file: DeclarationsFile,
+  changes: readonly Change[],
+  settings: Settings,
+): Promise<void> {
+  for (const { key, value } of changes) file.set(key, value);
+  if (changes.some(({ key }) => key === 'machines')) setMachines(file, settings);
+  await file.write();
+}
+
+/** Prints whether the changes need a reload or a restart, and the commands that prepare new folders. */
+function showHowToApply(path: string, changes: readonly Change[], settings: Settings): void {
+  const isMove = changes.some(({ paths }) => paths.isWritten);
+  const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
+  // systemd sets up its sandbox when the service starts, so a reload cannot grant access to a new folder.
+  const canReload = commands.length === 0 && changes.every(({ reloads }) => reloads);
+  print(`Changed ${path}. To apply it, ${canReload ? 'run lockholm admin reload' : 'restart the server'}.`);
+  if (commands.length > 0) print(`Before that, let the service write there:\n  ${commands.join('\n  ')}`);
+}
+
+/** Warns if the change outdates the recovery folder, which holds what a restore needs besides the backup. */
+function warnIfRecoveryFolderOutdated(before: Settings, after: Settings): void {
+  const harm = findHarm(before, after);
+  if (harm !== undefined)
+    printNotice(`Connect the recovery folder and run lockholm doctor, because ${harm.text}.`);
 }
 
 function parseChange(pair: string) {

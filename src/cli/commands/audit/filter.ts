@@ -45,8 +45,8 @@ const AGO = /^([0-9]{1,9})([smhd])$/;
 
 /** Builds a filter from the options. Rejects with a Failure for an invalid option or an unknown alias. */
 export async function makeFilter(data: string, options: FilterOptions, now: number): Promise<Filter> {
-  const { account, key, event, operatorCredential, who } = options;
-  const { since, until } = timesOf(options, now);
+  const { account, key, operatorCredential, who } = options;
+  const period = timesOf(options, now);
   const keys = key === undefined ? undefined : await createResourceMatcher(data, key);
   const isOfCaller = who === undefined ? undefined : await callerMatcher(data, who);
   const matches = (entry: JournalEntry): boolean => {
@@ -56,21 +56,32 @@ export async function makeFilter(data: string, options: FilterOptions, now: numb
     if (account === undefined && isOwnerCopy(envelope)) return false;
     // Check the key first, because the matcher tracks alias changes, even in entries that are not shown.
     if (keys !== undefined && !keys.matches(entry, arnsOf(envelope, bodyOf(envelope, entry)))) return false;
-    const time = Date.parse(envelope.time);
-    if (since !== undefined && time < since) return false;
-    if (until !== undefined && time > until) return false;
-    if (
-      operatorCredential !== undefined &&
-      parseBody(entry)?.userIdentity.operatorCredential !== operatorCredential
-    )
-      return false;
-    if (isOfCaller !== undefined && !isOfCaller(parseEvent(entry))) return false;
-    if (account === undefined && event === undefined) return true;
-    const body = bodyOf(envelope, entry);
-    if (event !== undefined && (body?.eventName ?? envelope.name) !== event) return false;
-    return account === undefined || accountsOf(envelope, body).includes(account);
+    return (
+      !isOutsidePeriod(Date.parse(envelope.time), period) &&
+      matchesOperatorCredential(entry, operatorCredential) &&
+      (isOfCaller === undefined || isOfCaller(parseEvent(entry))) &&
+      matchesEventAndAccount(envelope, entry, options)
+    );
   };
-  return { since, matches, requireKnown: () => requireKnown(data, options, keys) };
+  return { since: period.since, matches, requireKnown: () => requireKnown(data, options, keys) };
+}
+
+const isOutsidePeriod = (time: number, { since, until }: Times): boolean =>
+  (since !== undefined && time < since) || (until !== undefined && time > until);
+
+const matchesOperatorCredential = (entry: JournalEntry, id: string | undefined): boolean =>
+  id === undefined || parseBody(entry)?.userIdentity.operatorCredential === id;
+
+/** Applies `--event` and `--account`. They are tested together because both may need the parsed body. */
+function matchesEventAndAccount(
+  envelope: Envelope,
+  entry: JournalEntry,
+  { account, event }: FilterOptions,
+): boolean {
+  if (account === undefined && event === undefined) return true;
+  const body = bodyOf(envelope, entry);
+  if (event !== undefined && (body?.eventName ?? envelope.name) !== event) return false;
+  return account === undefined || accountsOf(envelope, body).includes(account);
 }
 
 /** Parses the body only if it has fields that did not fit in the envelope. */

@@ -20,7 +20,7 @@ import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { warnIfSeveralPeople } from './callers.ts';
 import { readFromCursor } from './cursor.ts';
-import { type FilterOptions, makeFilter } from './filter.ts';
+import { type Filter, type FilterOptions, makeFilter } from './filter.ts';
 import { lastEntries, readJournal } from './journal.ts';
 import { eventLine } from './line.ts';
 import { TenantLog } from './tenant-log.ts';
@@ -83,7 +83,16 @@ export function registerTail(audit: Command): void {
 export async function auditTail(options: TailOptions, out: Output, interrupt: AbortSignal): Promise<void> {
   const limit = parseLimit(options);
   if (await actsAsTenant(options)) return tailAsTenant(options, limit, out, interrupt);
-  const { data } = options;
+  await addJournalAdvice(() => tailAsOperator(options, limit, out, interrupt));
+}
+
+async function tailAsOperator(
+  options: TailOptions,
+  limit: number | undefined,
+  out: Output,
+  interrupt: AbortSignal,
+): Promise<void> {
+  const { data, cursor, follow = false } = options;
   const show = (entry: JournalEntry) =>
     options.json ? printableJson(toCloudTrail(entry)) : eventLine(summarize(parseEvent(entry)));
   const watch = warnIfSeveralPeople(options.who);
@@ -93,33 +102,37 @@ export async function auditTail(options: TailOptions, out: Output, interrupt: Ab
     if (options.who !== undefined) watch(summarize(parseEvent(entry)));
     await writeLine(out, show(entry));
   };
-  await addJournalAdvice(async () => {
-    const filter = await makeFilter(options.data, options, Date.now());
-    if (options.cursor !== undefined) {
-      const { cursor: path, follow = false } = options;
-      const handle = async (entry: JournalEntry) => (filter.matches(entry) ? print(entry) : undefined);
-      return readFromCursor({ data, path, follow, interrupt, handle, flush: () => flush(out) });
-    }
-    // Each database change logs an extra entry that lists the changed rows. Hide those entries unless
-    // `--event` is given.
-    const isShown = (entry: JournalEntry) =>
-      filter.matches(entry) && (options.event !== undefined || !isRowsChanged(entry));
-    let from = 0;
-    if (limit !== undefined) {
-      const { entries, next } = await lastEntries(data, isShown, limit);
-      // With `--follow`, skip the newest events that have no index yet, because the loop below prints them.
-      for (const entry of entries) if (!options.follow || entry.index < next) await print(entry);
-      from = next;
-    }
-    if (limit === undefined || options.follow) {
-      const follow = options.follow ? { follow: interrupt } : {};
-      const since = filter.since === undefined ? {} : { since: filter.since };
-      for await (const entry of readJournal(data, { from, ...since, ...follow })) {
-        if (isShown(entry)) await print(entry);
-      }
-    }
-    if (printed === 0 && !options.follow) await filter.requireKnown();
-  });
+  const filter = await makeFilter(data, options, Date.now());
+  if (cursor !== undefined) {
+    const handle = async (entry: JournalEntry) => (filter.matches(entry) ? print(entry) : undefined);
+    return readFromCursor({ data, path: cursor, follow, interrupt, handle, flush: () => flush(out) });
+  }
+  for await (const entry of selectEntries(options, filter, limit, interrupt)) await print(entry);
+  if (printed === 0 && !follow) await filter.requireKnown();
+}
+
+/** Yields the last `limit` matching entries, or all of them. With `--follow`, it then yields new entries. */
+async function* selectEntries(
+  { data, event, follow }: TailOptions,
+  filter: Filter,
+  limit: number | undefined,
+  interrupt: AbortSignal,
+): AsyncGenerator<JournalEntry> {
+  // Each database change logs an extra entry that lists the changed rows. Hide those entries unless
+  // `--event` is given.
+  const isShown = (entry: JournalEntry) =>
+    filter.matches(entry) && (event !== undefined || !isRowsChanged(entry));
+  let from = 0;
+  if (limit !== undefined) {
+    const { entries, next } = await lastEntries(data, isShown, limit);
+    if (!follow) return yield* entries;
+    // Skip the newest events that have no index yet, because the loop below yields them.
+    yield* entries.filter(({ index }) => index < next);
+    from = next;
+  }
+  const start = filter.since === undefined ? { from } : { from, since: filter.since };
+  for await (const entry of readJournal(data, follow ? { ...start, follow: interrupt } : start))
+    if (isShown(entry)) yield entry;
 }
 
 async function tailAsTenant(

@@ -4,8 +4,7 @@
  */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import type { DoctorParts } from '../../doctor/diagnose.ts';
-import { checkNames, diagnose } from '../../doctor/diagnose.ts';
+import { checkNames, type DoctorParts, diagnose } from '../../doctor/diagnose.ts';
 import { addServerOptions, givenFlags } from '../../program/program.ts';
 import { EXIT_FAILURE } from '../../terminal/failure.ts';
 import { printJson } from '../../terminal/output.ts';

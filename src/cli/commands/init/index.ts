@@ -8,8 +8,10 @@
  */
 
 import { join, resolve } from 'node:path';
+import type { CommandUnknownOpts } from 'commander';
 import { type Command, Option } from 'commander';
 import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';
+import type { FindShares } from '../../client/seal-shares.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
 import { OFF_SITE_BACKUP } from '../../off-site-backup/code.ts';
 import { givenFlags } from '../../program/program.ts';
@@ -18,13 +20,14 @@ import { readAnswers } from '../../setup/answers.ts';
 import { refuseDevelopmentRecoveryFolder } from '../../setup/development-data.ts';
 import { givenCodes } from '../../setup/enrollments.ts';
 import { setUpMachine } from '../../setup/host/set-up.ts';
-import { questions, unaskedSettings } from '../../setup/questions.ts';
+import { type Answers, questions, unaskedSettings } from '../../setup/questions.ts';
 import { findSettingsCopy } from '../../setup/recovery-folder.ts';
 import { addNode } from '../../setup/server/add-node.ts';
 import { createServer } from '../../setup/server/create.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { FOR_PROVIDERS } from '../../terminal/help-layout.ts';
 import { groupOptions } from '../../terminal/init-help-groups.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { refusal } from '../../terminal/refusal.ts';
 import { addShareOption, givenShares } from '../backup/bucket.ts';
@@ -32,11 +35,7 @@ import { parseInstant } from '../backup/restore.ts';
 import { lifeCycles } from './host-kinds.ts';
 import { addMachineOptions, type MachineOptions } from './host-options.ts';
 
-/**
- * Registers `lockholm init`: docs/deployment/production-setup.md, and
- * docs/internals/decisions/task-commands.md#setting-up-a-server.
- */
-export function registerInit(program: Command): void {
+function defineCommand(program: Command) {
   const withOwn = program
     .command('init')
     .summary('Set up or restore a production server or host')
@@ -81,48 +80,80 @@ export function registerInit(program: Command): void {
   for (const { key, takes } of unaskedSettings) command.addOption(new Option(`--${key} ${takes}`).hideHelp());
   groupOptions(command.options);
   suggestHiddenOptions(command);
-  command.action(async (options) => {
-    const { dryRun = false, anotherNode, restore, at, share, machine, keyFile } = options;
-    refuseArguments(command.args);
-    if (restore !== undefined) refuseDevelopmentRecoveryFolder(restore);
-    const flags = givenFlags(command);
-    if (options.as === OFF_SITE_BACKUP)
-      return (await import('../../off-site-backup/init.ts')).initBackupMachine(flags);
-    const given = readAnswers(
-      Object.fromEntries(command.options.map((each) => [each.name(), flags[each.attributeName()]])),
+  return command;
+}
+
+type Options = OptionsOf<typeof defineCommand>;
+
+/**
+ * Registers `lockholm init`: docs/deployment/production-setup.md, and
+ * docs/internals/decisions/task-commands.md#setting-up-a-server.
+ */
+export function registerInit(program: Command): void {
+  defineCommand(program).action(runMode);
+}
+
+/** Runs the mode of `init` that the options select. */
+async function runMode(options: Options, command: CommandUnknownOpts): Promise<void> {
+  const { restore } = options;
+  refuseArguments(command.args);
+  if (restore !== undefined) refuseDevelopmentRecoveryFolder(restore);
+  const flags = givenFlags(command);
+  if (options.as === OFF_SITE_BACKUP)
+    return (await import('../../off-site-backup/init.ts')).initBackupMachine(flags);
+  const answers = readAnswers(
+    Object.fromEntries(command.options.map((each) => [each.name(), flags[each.attributeName()]])),
+  );
+  const hostKind = options.as ?? (restore ? kindOfRecoveryFolder(restore) : undefined);
+  if (options.stolen && (hostKind !== undefined || restore === undefined || options.from === undefined))
+    throw refusal(
+      '--stolen needs --restore with a server’s recovery folder, and --from with the backup to restore.',
     );
-    const kind = options.as ?? (restore && kindOfRecoveryFolder(restore));
-    if (options.stolen && (kind || restore === undefined || options.from === undefined))
-      throw refusal(
-        '--stolen needs --restore with a server’s recovery folder, and --from with the backup to restore.',
-      );
-    refuseOtherOptions(options, kind || undefined);
-    if (kind) {
-      if ([anotherNode, at, share, machine, keyFile].some((value) => value !== undefined))
-        throw refusal('--another-node, --at, --share, --machine and --key-file are only for a server.');
-      return setUpMachine(kind, given, {
-        restore,
-        isDryRun: dryRun,
-        prepare: (plan, isSetUp) => lifeCycles[kind].prepare(plan, options, isSetUp),
-      });
-    }
-    const codes = await givenCodes(machine, keyFile);
-    if (restore !== undefined) {
-      const shares = { findShares: givenShares(command), shareFiles: share ?? [] };
-      const common = { isDryRun: dryRun, at, codes, ...shares };
-      const copy = options.from && resolve(options.from);
-      // These imports are lazy because they load all services, which the other modes do not need.
-      if (options.stolen && copy) {
-        const { restoreStolenServer } = await import('../../restore/stolen/restore.ts');
-        return restoreStolenServer(restore, given, { ...common, copy, isConfirmed: options.yes === true });
-      }
-      const { restoreServer } = await import('../../restore/lost-server.ts');
-      return restoreServer(restore, given, { ...common, copy });
-    }
-    if (at !== undefined || share !== undefined)
-      throw new Failure('--at and --share need --restore.', EXIT_USAGE);
-    await (anotherNode ? addNode : createServer)(given, codes, dryRun);
+  refuseOtherOptions(options, hostKind);
+  if (hostKind !== undefined) return initHost(hostKind, answers, options);
+  if (restore !== undefined) return replaceServer(restore, answers, options, givenShares(command));
+  return initServer(answers, options);
+}
+
+/** Sets up a key, HSM or volume host, or replaces a lost one. */
+async function initHost(kind: KindName, answers: Answers, options: Options): Promise<void> {
+  const { dryRun = false, anotherNode, restore, at, share, machine, keyFile } = options;
+  if ([anotherNode, at, share, machine, keyFile].some((value) => value !== undefined))
+    throw refusal('--another-node, --at, --share, --machine and --key-file are only for a server.');
+  return setUpMachine(kind, answers, {
+    restore,
+    isDryRun: dryRun,
+    prepare: (plan, isSetUp) => lifeCycles[kind].prepare(plan, options, isSetUp),
   });
+}
+
+/** Replaces a lost or compromised server from its recovery folder. */
+async function replaceServer(
+  recovery: string,
+  answers: Answers,
+  options: Options,
+  findShares: FindShares,
+): Promise<void> {
+  const { dryRun = false, at, share = [], machine, keyFile } = options;
+  const codes = await givenCodes(machine, keyFile);
+  const common = { isDryRun: dryRun, at, codes, findShares, shareFiles: share };
+  const copy = options.from && resolve(options.from);
+  // These imports are lazy because they load all services, which the other modes do not need.
+  if (options.stolen && copy) {
+    const { restoreStolenServer } = await import('../../restore/stolen/restore.ts');
+    return restoreStolenServer(recovery, answers, { ...common, copy, isConfirmed: options.yes === true });
+  }
+  const { restoreServer } = await import('../../restore/lost-server.ts');
+  return restoreServer(recovery, answers, { ...common, copy });
+}
+
+/** Sets up a new server, or another node of a high-availability cluster. */
+async function initServer(answers: Answers, options: Options): Promise<void> {
+  const { dryRun = false, anotherNode, at, share, machine, keyFile } = options;
+  const codes = await givenCodes(machine, keyFile);
+  if (at !== undefined || share !== undefined)
+    throw new Failure('--at and --share need --restore.', EXIT_USAGE);
+  await (anotherNode ? addNode : createServer)(answers, codes, dryRun);
 }
 
 /** Returns the kind of host that a recovery folder belongs to, or undefined if it belongs to a server. */

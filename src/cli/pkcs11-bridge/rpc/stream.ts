@@ -14,6 +14,8 @@ import type { Readable, Writable } from 'node:stream';
  */
 const MAX_VERSION = 1;
 const HEADER_SIZE = 12;
+/** The offsets of the header's fields, each of which is a 32-bit big-endian integer. */
+const OFFSETS = { callNumber: 0, optionsSize: 4, bodySize: 8 } as const;
 /**
  * The maximum size of the options and body of a request, in bytes: 16 MiB of data, and the other arguments.
  */
@@ -69,9 +71,9 @@ export function serveStream(
     bytes += body.length;
     const reply = await run(body, isTooLarge);
     const frame = Buffer.allocUnsafe(HEADER_SIZE + reply.length);
-    frame.writeUInt32BE(number, 0);
-    frame.writeUInt32BE(0, 4);
-    frame.writeUInt32BE(reply.length, 8);
+    frame.writeUInt32BE(number, OFFSETS.callNumber);
+    frame.writeUInt32BE(0, OFFSETS.optionsSize);
+    frame.writeUInt32BE(reply.length, OFFSETS.bodySize);
     reply.copy(frame, HEADER_SIZE);
     if (output.writable) output.write(frame);
     calls -= 1;
@@ -86,30 +88,49 @@ export function serveStream(
     return found?.length === size ? found : null;
   };
 
-  const readFrames = (): void => {
-    if (answer === undefined) {
-      const version = read(1)?.readUInt8();
-      if (version === undefined) return;
-      answer = open(version);
-      output.write(Buffer.of(Math.min(version, MAX_VERSION)));
+  /** Reads the client's version if it has arrived, sets `answer`, and replies with the version to use. */
+  const negotiateVersion = (): void => {
+    const version = read(1)?.readUInt8();
+    if (version === undefined) return;
+    answer = open(version);
+    output.write(Buffer.of(Math.min(version, MAX_VERSION)));
+  };
+
+  const canStartCall = (): boolean =>
+    calls < MAX_CALLS && bytes < MAX_PENDING && !output.writableNeedDrain && !input.destroyed;
+
+  /** Discards the rest of an oversized request. Returns false if some of it has yet to arrive. */
+  const discardUnwanted = (): boolean => {
+    while (unwanted > 0) {
+      const discarded = read(Math.min(unwanted, Math.max(1, input.readableLength)));
+      if (discarded === null) return false;
+      unwanted -= discarded.length;
     }
-    while (calls < MAX_CALLS && bytes < MAX_PENDING && !output.writableNeedDrain && !input.destroyed) {
-      while (unwanted > 0) {
-        const discarded = read(Math.min(unwanted, Math.max(1, input.readableLength)));
-        if (discarded === null) return;
-        unwanted -= discarded.length;
-      }
-      header ??= read(HEADER_SIZE);
-      if (header === null) return;
-      const options = header.readUInt32BE(4);
-      const size = options + header.readUInt32BE(8);
-      isAdmitted ??= admit(size);
-      const frame = read(isAdmitted ? size : KEPT_SIZE);
-      if (frame === null) return;
-      unwanted = size - frame.length;
-      void start(answer, header.readUInt32BE(0), frame.subarray(options), unwanted > 0);
-      header = null;
-      isAdmitted = undefined;
+    return true;
+  };
+
+  /** Reads the next request, and starts its call. Returns false if some of the request has yet to arrive. */
+  const startNextCall = (run: Answer): boolean => {
+    header ??= read(HEADER_SIZE);
+    if (header === null) return false;
+    const optionsSize = header.readUInt32BE(OFFSETS.optionsSize);
+    const size = optionsSize + header.readUInt32BE(OFFSETS.bodySize);
+    isAdmitted ??= admit(size);
+    const frame = read(isAdmitted ? size : KEPT_SIZE);
+    if (frame === null) return false;
+    unwanted = size - frame.length;
+    void start(run, header.readUInt32BE(OFFSETS.callNumber), frame.subarray(optionsSize), unwanted > 0);
+    header = null;
+    isAdmitted = undefined;
+    return true;
+  };
+
+  /** Starts a call for each request that has arrived, until a limit is reached. */
+  const readFrames = (): void => {
+    if (answer === undefined) negotiateVersion();
+    if (answer === undefined) return;
+    while (canStartCall()) {
+      if (!discardUnwanted() || !startNextCall(answer)) return;
     }
   };
 

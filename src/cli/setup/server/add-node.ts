@@ -14,6 +14,10 @@ import { sealOrKey } from '../service.ts';
 import { nodeSteps, runSteps } from '../steps.ts';
 import { startCommand } from '../summary.ts';
 
+/**
+ * Sets up another node of a high-availability cluster. This machine must already have a copy of the first
+ * node's configuration file, and of its seal unless that is on a key host. Rejects with Failure.
+ */
 export async function addNode(
   { folder, ...others }: Answers,
   codes: Codes,

@@ -22,24 +22,38 @@ export function registerLimit(storage: Command): void {
     .option('--hsms <count>', 'the maximum number of HSMs, across all Regions', parseCount);
   addServerOptions(command).action(async (AccountId, size, { data, json, hsms }) => {
     if (size === undefined && hsms === undefined) command.error('error: give a size, --hsms, or both');
-    const Limit = typeof size === 'number' ? size : undefined;
-    const input = {
-      AccountId,
-      Limit,
-      Unlimited: size === 'none' || undefined,
-      KeepLimit: size === undefined || undefined,
-      Hsms: hsms,
-    };
+    const input = limitInput(AccountId, size, hsms);
     await callOperator(data, 'SetStorageLimit', input);
     if (json) return printJson(input);
-    if (Limit !== undefined) print(`Account ${AccountId} may store ${readableSize(Limit)}.`);
-    else if (size !== undefined)
-      print(`Account ${AccountId} has ${size === 'none' ? 'no' : 'the default'} storage limit.`);
+    if (size !== undefined) print(describeLimit(AccountId, size));
     if (hsms !== undefined) print(`The limit on the HSMs of account ${AccountId} is ${hsms}.`);
-    const held = (await callOperator(data, 'GetStorageUsage', { AccountId })).Accounts[0]?.Bytes ?? 0;
-    if (Limit !== undefined && held >= Limit)
-      print(`It already holds ${readableSize(held)}, so it can add nothing until it deletes some of that.`);
+    await warnIfFull(data, AccountId, input.Limit);
   });
+}
+
+/** Returns the input of `SetStorageLimit`. The size `default` sets none of the three fields for storage. */
+const limitInput = (AccountId: string, size: Size | undefined, hsms: number | undefined) => ({
+  AccountId,
+  Limit: typeof size === 'number' ? size : undefined,
+  Unlimited: size === 'none' || undefined,
+  KeepLimit: size === undefined || undefined,
+  Hsms: hsms,
+});
+
+function describeLimit(account: string, size: Size): string {
+  if (size === 'none') return `Account ${account} has no storage limit.`;
+  if (size === 'default') return `Account ${account} has the default storage limit.`;
+  return `Account ${account} may store ${readableSize(size)}.`;
+}
+
+/** Warns if the account already stores `limit` bytes or more. */
+async function warnIfFull(data: string, AccountId: string, limit: number | undefined): Promise<void> {
+  const { Accounts } = await callOperator(data, 'GetStorageUsage', { AccountId });
+  const usedBytes = Accounts[0]?.Bytes ?? 0;
+  if (limit !== undefined && usedBytes >= limit)
+    print(
+      `It already holds ${readableSize(usedBytes)}, so it can add nothing until it deletes some of that.`,
+    );
 }
 
 const UNITS = ['', 'KiB', 'MiB', 'GiB', 'TiB'];
