@@ -36,9 +36,9 @@ import type {
   Replacement,
 } from '../installation/declarations-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { companyBehind } from './hosted-identity-providers.ts';
 import { type DeclaredNames, issuerNamed, OURSELVES } from './names.ts';
 import { offSiteBackup, offSiteSince } from './off-site-backup.ts';
-import { companyBehind } from './hosted-identity-providers.ts';
 
 /** The answer to `--seal` which means that the seal file stays in the server's machine. */
 export const IN_MACHINE = 'here';

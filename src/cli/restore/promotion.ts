@@ -2,7 +2,7 @@
 
 import { printable } from '../../base/text/printable.ts';
 import { restoreCommand } from '../../keys/hsm/client/address.ts';
-import type { PendingRestore } from '../../server/durability/backup/restore/pending-restore.ts';
+import type { PendingRestore } from '../../server/durability/backup/restore/index.ts';
 import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
 import { quoteForShell } from '../terminal/output.ts';
 
