@@ -2,7 +2,81 @@
  * Restores a backup into a new data folder or an empty PostgreSQL database, without setting up the machine.
  */
 
+import { dirname, resolve } from 'node:path';
+import type { SealedRecoveryPoint } from '../../keys/seal/state.ts';
+import {
+  bucketRepository,
+  isOffSiteRun,
+  type ObjectStore,
+  type RepositoryCipher,
+} from '../../server/durability/backup/repositories.ts';
+import type { RestoreOptions, RestoreResult } from '../../server/durability/backup/restore/index.ts';
+import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
+import type { Settings } from '../../server/settings/settings.ts';
+import { findKnownTheft } from '../setup/recovery-folder.ts';
+
+/** A backup, with access to the seal that decrypts it. */
+export interface RestoreSource {
+  /** The path of a folder, or s3://BUCKET/PREFIX. */
+  readonly location: string;
+  /** Opens a bucket, or a copy of a bucket. Returns undefined for an ordinary repository in a folder. */
+  openEncrypted(): Promise<ObjectStore | undefined>;
+  /** Returns the cipher of an encrypted repository. */
+  openCipher(): Promise<RepositoryCipher>;
+  /** Returns the path of the seal, or undefined if the seal is on a key host. */
+  findSeal(): string | undefined;
+  /** Rejects if the seal cannot decrypt the recovery point. */
+  readonly checkSeal: (point: SealedRecoveryPoint) => Promise<void>;
+}
+
+/** The time to restore to, and the folders, database and bucket that receive the data. */
+type RestoreTarget = Pick<RestoreOptions, 'at' | 'data' | 'objectBucket' | 'volumeData'> &
+  Pick<Settings, 'store' | 'storePasswordFile'>;
+
+/** Receives the progress and the result of a restore. */
+export interface RestoreListener extends Required<Pick<RestoreOptions, 'chosen' | 'progress'>> {
+  /** Called when reading has ended, even if it has failed. */
+  readonly readingEnded: () => void;
+  /** Called when the data is restored, before the database is closed. `seal` is the path of the seal. */
+  readonly restored: (result: RestoreResult, seal: string | undefined) => void;
+}
+
+/** Restores a backup, and reports to `listener`. `restoreBackup` describes what a failure leaves behind. */
+export async function restoreDataFolder(
+  source: RestoreSource,
+  { store, storePasswordFile, ...target }: RestoreTarget,
+  listener: RestoreListener,
+): Promise<void> {
+  const { location } = source;
+  // The backup is opened first, because connecting creates the tables of a new database.
+  const encrypted = await source.openEncrypted();
+  await using closing = new AsyncDisposableStack();
+  const postgres =
+    store === null
+      ? undefined
+      : closing.adopt(await connectToRestore(store, storePasswordFile), (open) => open.close());
+  const seal = source.findSeal();
+  const repository = encrypted && bucketRepository(encrypted, await source.openCipher());
+  // These modules are imported late because they load the services, which other commands do not need.
+  const { restoreBackup } = await import('../../server/durability/backup/restore/index.ts');
+  const { allTables } = await import('../../server/operator/subsystems.ts');
+  const result = await restoreBackup({
+    ...target,
+    backup: encrypted?.url ?? resolve(location),
+    repository,
+    isCopy: !isBucketUrl(location) && (encrypted !== undefined || isOffSiteRun(location)),
+    knownTheft: seal === undefined ? undefined : findKnownTheft(dirname(seal)),
+    tables: allTables,
+    database: postgres?.database,
+    // Check the seal only for a repository in a folder. An encrypted repository opens only with the right
+    // seal.
+    ...(encrypted === undefined && { checkSeal: source.checkSeal }),
+    progress: listener.progress,
+    chosen: listener.chosen,
+  }).finally(listener.readingEnded);
+  listener.restored(result, seal);
+}
 
 /** Opens the database that a restore fills, and creates its schema. */
 export const connectToRestore = (url: string, passwordFile: string | null) =>

@@ -45,7 +45,8 @@ export function registerScrub(admin: Command): void {
   });
 }
 
-async function startScrub({ data, background = false, readAll = false }: Options): Promise<void> {
+async function startScrub(options: Options): Promise<void> {
+  const { data, background = false, readAll = false } = options;
   const input = { InBackground: background, IgnoreBudget: readAll };
   const { WasRunning } = await callOperator(data, 'StartScrub', input);
   if (WasRunning) printNotice('A scrub is already running.');

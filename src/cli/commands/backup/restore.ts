@@ -1,25 +1,21 @@
 /**
  * `lockholm backup restore`: restores a backup into a new data folder or an empty PostgreSQL database, and
  * prints the commands that start and promote the restored server. The restore itself is in
- * server/durability/backup/restore/.
+ * cli/restore/data-folder.ts.
  */
 import { existsSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
-import type { SealedRecoveryPoint } from '../../../keys/seal/state.ts';
-import { bucketRepository, isOffSiteRun } from '../../../server/durability/backup/repositories.ts';
-import type { PendingRestore } from '../../../server/durability/backup/restore/index.ts';
-import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
+import type { PendingRestore, RestoreResult } from '../../../server/durability/backup/restore/index.ts';
 import { addStoreOptions } from '../../client/database.ts';
 import { filesBeside, findInstalledFile } from '../../installation/layout.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import { findSettingsFile, SYSTEM_FILE } from '../../installation/settings-file.ts';
-import { connectToRestore } from '../../restore/data-folder.ts';
+import { type RestoreListener, type RestoreSource, restoreDataFolder } from '../../restore/data-folder.ts';
 import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from '../../restore/promotion.ts';
-import { findKnownTheft } from '../../setup/recovery-folder.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
@@ -74,87 +70,85 @@ type Options = OptionsOf<typeof defineCommand>;
 
 export function registerRestore(backup: Command, settings: BackupSettings): void {
   defineCommand(backup, settings).action(async (folder, options, self) => {
-    const { data, at, volumeData, json } = options;
+    const { data, at, volumeData } = options;
     const objectBucket = objectBucketOf(options, settings.proxies(settingFlags(self)));
     const { store, storePasswordFile } = settings.store(settingFlags(self));
     if (volumeData !== undefined && store === null)
       throw new Failure('Give --volume-data only with --store.', EXIT_USAGE);
-    // The backup is opened first, because connecting creates the tables of a new database.
-    const client = await openEncrypted(folder, self, settings);
-    await using closing = new AsyncDisposableStack();
-    const postgres =
-      store === null
-        ? undefined
-        : closing.adopt(await connectToRestore(store, storePasswordFile), (open) => open.close());
-    const seal = settings.hasKeyHost(settingFlags(self)) ? undefined : settings.seal(settingFlags(self));
-    const repository = client && bucketRepository(client, await openCipher(self, settings));
-    // These modules are imported late because they load the services, which other commands do not need.
-    const { restoreBackup } = await import('../../../server/durability/backup/restore/index.ts');
-    const { allTables: tables } = await import('../../../server/operator/subsystems.ts');
-    const line = progressLine();
-    let shown = 0;
-    const showLosses = (losses: readonly string[]): void => {
-      for (const loss of losses.slice(shown)) printNotice(`LOST: ${printable(loss)}`);
-      shown = losses.length;
+    const source: RestoreSource = {
+      location: folder,
+      openEncrypted: () => openEncrypted(folder, self, settings),
+      openCipher: () => openCipher(self, settings),
+      findSeal: () =>
+        settings.hasKeyHost(settingFlags(self)) ? undefined : settings.seal(settingFlags(self)),
+      checkSeal: (point) => checkSeal(self, settings, point),
     };
-    const {
-      pendingRestore,
-      losses,
-      lastComplete,
-      isFinal = false,
-      volumeTimes = {},
-      keepsVolumeHost,
-    } = await restoreBackup({
-      backup: client?.url ?? resolve(folder),
-      repository,
-      isCopy: !isBucketUrl(folder) && (client !== undefined || isOffSiteRun(folder)),
-      knownTheft: seal === undefined ? undefined : findKnownTheft(dirname(seal)),
-      data,
-      tables,
-      at,
-      objectBucket,
-      database: postgres?.database,
-      volumeData,
-      // Check the seal only for a repository in a folder. An encrypted repository opens only with the right
-      // seal.
-      ...(client === undefined && {
-        checkSeal: (point: SealedRecoveryPoint) => checkSeal(self, settings, point),
-      }),
-      progress: (bytes) => line.show(`${readableSize(bytes)} read`),
-      chosen(time, known) {
-        line.end();
-        if (!json) print(`Restoring the state of ${isoTime(time)}. Anything later is not in it.`);
-        showLosses(known);
-      },
-    }).finally(() => line.end());
-    showLosses(losses);
-    if (lastComplete !== undefined)
-      printNotice(`The last recovery point with all its content: --at ${isoTime(lastComplete)}`);
-    const Volumes = Object.entries(volumeTimes).map(([VolumeId, time]) => ({
-      VolumeId,
-      RestoredTo: isoTime(time),
-    }));
-    for (const { VolumeId, RestoredTo } of json ? [] : Volumes)
-      print(`${printable(VolumeId)} is detached, and has its content of ${RestoredTo}.`);
-    if (isFinal && !json)
-      print('The old server was handed over at this recovery point, so no changes were lost.');
-    if (keepsVolumeHost)
-      printNotice(
-        'Volumes and snapshots stay on their host. If that is lost, restore again with --volume-data, into another database.',
-      );
-    if (json)
-      printJson({
-        BackupId: pendingRestore.backup,
-        Data: data,
-        RestoredTo: isoTime(pendingRestore.time),
-        Rollback: pendingRestore.newestPoint === null,
-        Final: isFinal,
-        Losses: losses,
-        Volumes,
-      });
-    else print(nextSteps({ ...pendingRestore, isFinal }, seal, options, repeatedFlags(self)).join('\n'));
-    if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+    const target = { at, data, store, storePasswordFile, objectBucket, volumeData };
+    await restoreDataFolder(source, target, printingListener(options, repeatedFlags(self)));
   });
+}
+
+/**
+ * Returns a listener that prints the progress and the result of a restore, and each loss once. It sets the
+ * exit code 3 if there are losses. `serveFlags` are the given flags that `lockholm serve` needs too.
+ */
+function printingListener(options: Options, serveFlags: string): RestoreListener {
+  const { data, json = false } = options;
+  const line = progressLine();
+  let shownLosses = 0;
+  const showNewLosses = (losses: readonly string[]): void => {
+    for (const loss of losses.slice(shownLosses)) printNotice(`LOST: ${printable(loss)}`);
+    shownLosses = losses.length;
+  };
+  return {
+    progress: (bytes) => line.show(`${readableSize(bytes)} read`),
+    chosen(time, losses) {
+      line.end();
+      if (!json) print(`Restoring the state of ${isoTime(time)}. Anything later is not in it.`);
+      showNewLosses(losses);
+    },
+    readingEnded: () => line.end(),
+    restored(result, seal) {
+      const { pendingRestore, losses, isFinal = false } = result;
+      showNewLosses(losses);
+      showCompleteness(result, json);
+      if (json) printJson(toJson(result, data));
+      else print(nextSteps({ ...pendingRestore, isFinal }, seal, options, serveFlags).join('\n'));
+      if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+    },
+  };
+}
+
+/** Prints how complete and how recent the restored content is. With `json`, it prints only notices. */
+function showCompleteness(result: RestoreResult, json: boolean): void {
+  const { lastComplete, isFinal, keepsVolumeHost } = result;
+  if (lastComplete !== undefined)
+    printNotice(`The last recovery point with all its content: --at ${isoTime(lastComplete)}`);
+  if (!json) {
+    for (const { VolumeId, RestoredTo } of restoredVolumes(result))
+      print(`${printable(VolumeId)} is detached, and has its content of ${RestoredTo}.`);
+    if (isFinal) print('The old server was handed over at this recovery point, so no changes were lost.');
+  }
+  if (keepsVolumeHost)
+    printNotice(
+      'Volumes and snapshots stay on their host. If that is lost, restore again with --volume-data, into another database.',
+    );
+}
+
+const restoredVolumes = ({ volumeTimes = {} }: RestoreResult) =>
+  Object.entries(volumeTimes).map(([VolumeId, time]) => ({ VolumeId, RestoredTo: isoTime(time) }));
+
+function toJson(result: RestoreResult, data: string) {
+  const { pendingRestore, losses, isFinal = false } = result;
+  return {
+    BackupId: pendingRestore.backup,
+    Data: data,
+    RestoredTo: isoTime(pendingRestore.time),
+    Rollback: pendingRestore.newestPoint === null,
+    Final: isFinal,
+    Losses: losses,
+    Volumes: restoredVolumes(result),
+  };
 }
 
 /** Parses the value of `--at` into milliseconds since the epoch. Throws InvalidArgumentError. */

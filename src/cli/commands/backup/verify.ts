@@ -5,12 +5,14 @@
 import type { Command } from 'commander';
 import { isoTime } from '../../../base/aws/operator-shapes.ts';
 import { printable } from '../../../base/text/printable.ts';
-import type { VerifyResult } from '../../../server/durability/backup/repositories.ts';
 import {
   bucketRepository,
   folderRepository,
   isOffSiteRun,
+  type ObjectStore,
   oldestTimeIn,
+  type RepositoryCipher,
+  type VerifyResult,
   verifyBackup,
   verifyWithoutSeal,
 } from '../../../server/durability/backup/repositories.ts';
@@ -52,39 +54,57 @@ export function registerVerify(backup: Command, settings: BackupSettings): void 
           json,
         );
       const bucket = client && { client, cipher: await openCipher(self, settings) };
-      const checking = verifyBackup(bucket ?? folder, progress);
-      const { points, from, to, damage, losses, notices } = await checking.finally(() => line.end());
-      const oldest = isOffSiteRun(folder)
-        ? await oldestTimeIn(
-            bucket ? bucketRepository(bucket.client, bucket.cipher) : folderRepository(folder),
-          )
-        : undefined;
-      if (json)
-        printJson({
-          Points: points,
-          From: isoTime(from),
-          To: isoTime(to),
-          ...(oldest !== undefined && { OldestData: isoTime(oldest) }),
-          Damage: damage,
-          Losses: losses,
-          Notices: notices,
-        });
-      for (const notice of [...losses, ...notices]) printNotice(printable(notice));
-      refuseDamage(folder, damage);
-      if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
-      if (!json)
-        printFacts([
-          ['points', `${points}, from ${isoTime(from)} to ${isoTime(to)}`],
-          ...(oldest === undefined ? [] : [['oldest data', isoTime(oldest)] as const]),
-          [
-            'undamaged',
-            'yes: every file matches its hash',
-            client
-              ? 'Every file was decrypted and is authentic.'
-              : 'In a folder, this command cannot detect forged files, even with a seal. The server checks for them at its first start after a restore.',
-          ],
-        ]);
+      const result = await verifyBackup(bucket ?? folder, progress).finally(() => line.end());
+      const oldest = await findOldestData(folder, bucket);
+      showVerified(folder, { ...result, oldest, isAuthenticated: bucket !== undefined }, json);
     });
+}
+
+interface Verified extends VerifyResult {
+  /** The time of the oldest data in a run of an off-site backup, in milliseconds since the epoch. */
+  readonly oldest: number | undefined;
+  /** Whether every file was decrypted, which also detects forged files. */
+  readonly isAuthenticated: boolean;
+}
+
+/** Returns the time of the oldest data in a run of an off-site backup, or undefined for any other backup. */
+async function findOldestData(
+  folder: string,
+  bucket: { readonly client: ObjectStore; readonly cipher: RepositoryCipher } | undefined,
+): Promise<number | undefined> {
+  if (!isOffSiteRun(folder)) return undefined;
+  return oldestTimeIn(bucket ? bucketRepository(bucket.client, bucket.cipher) : folderRepository(folder));
+}
+
+/** Prints the result. Throws Failure if a file is damaged, and sets the exit code 3 if there are losses. */
+function showVerified(backup: string, verified: Verified, json = false): void {
+  const { damage, losses, notices } = verified;
+  if (json) printJson(toJson(verified));
+  for (const notice of [...losses, ...notices]) printNotice(printable(notice));
+  refuseDamage(backup, damage);
+  if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+  if (!json) showUndamaged(verified);
+}
+
+const toJson = ({ points, from, to, oldest, damage, losses, notices }: Verified) => ({
+  Points: points,
+  From: isoTime(from),
+  To: isoTime(to),
+  ...(oldest !== undefined && { OldestData: isoTime(oldest) }),
+  Damage: damage,
+  Losses: losses,
+  Notices: notices,
+});
+
+function showUndamaged({ points, from, to, oldest, isAuthenticated }: Verified): void {
+  const authenticity = isAuthenticated
+    ? 'Every file was decrypted and is authentic.'
+    : 'In a folder, this command cannot detect forged files, even with a seal. The server checks for them at its first start after a restore.';
+  printFacts([
+    ['points', `${points}, from ${isoTime(from)} to ${isoTime(to)}`],
+    ...(oldest === undefined ? [] : [['oldest data', isoTime(oldest)] as const]),
+    ['undamaged', 'yes: every file matches its hash', authenticity],
+  ]);
 }
 
 function refuseDamage(backup: string, damage: readonly string[]): void {

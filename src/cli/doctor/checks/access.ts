@@ -2,7 +2,7 @@
  * The checks of `lockholm doctor` for access control: credentials, TLS, SSO, proxies, the sandbox, the
  * declarations for the custody report (`facts`), and multi-party approval (`custodians`).
  *
- * The operator can suppress a `problem` with `--accept`, but cannot suppress a `fault` (check.ts).
+ * The operator can suppress a `problem` with `--accept`, but cannot suppress a `fault` (../check.ts).
  */
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
