@@ -63,7 +63,7 @@ export async function findContext(
   const { question, keys, ownKeys } = related;
   const now = sources.now();
   const owners = [...new Set(keys.map(({ account }) => account))].map((id) => ownAccount(common, id));
-  const { holdings, formerHoldings, known, hsmExports } = await findHoldings(sources, common, keys);
+  const { holdings, formerHoldings, ownLineages, hsmExports } = await findHoldings(sources, common, keys);
   const present = new Set(keys.flatMap(({ materials }) => materials.filter(isPresent).map(({ id }) => id)));
   const keyOutputs = await keyOutputsOf(sources, ownKeys);
   const access = new Map(
@@ -97,7 +97,7 @@ export async function findContext(
     accessTo: (key) => access.get(key.record ?? key),
     tenantOf: (id) => ownAccount(common, id).tenant,
     isHeld: (id) => present.has(id),
-    knowsHsm: (lineage) => known.has(lineage),
+    knowsHsm: (lineage) => ownLineages.has(lineage),
     mayHaveUnknownExports: (material) => mayHaveUnknownExports(holdings, material),
     findUntracedExport: (material) =>
       exportsOfMaterial(hsmExports, material).find(({ arrivedIn }) => arrivedIn.length === 0),
@@ -137,26 +137,40 @@ function otherAccount({ callers, credentials, proxies }: Common, id: string): Ac
   };
 }
 
-/**
- * Finds the clusters that hold each material, and the material's exports. `known` has the lineage IDs
- * (identifiers that all copies in HSMs share) of the materials that come from this server's clusters.
- */
-async function findHoldings({ hsm, rows }: Sources, { people }: Common, keys: readonly KeyHistory[]) {
-  const holdings: ClusterWithMaterial[] = [];
-  const formerHoldings: ClusterWithMaterial[] = [];
-  const known = new Set<string>();
-  const hsmExports = new Map<string, readonly HsmExport[]>();
-  for (const key of keys)
-    for (const material of key.materials)
-      for (const name of namesInHsms(material)) {
-        const clusters = await hsm.clustersWithMaterial(name);
-        if (name.lineage !== undefined) {
-          const owner = (await hsm.ownerOf(name.clusterId)) ?? key.account;
-          hsmExports.set(name.lineage, arrivedIn(keys, await hsmExportsOf(rows, owner, name.lineage)));
-          if (clusters !== undefined) known.add(name.lineage);
-        }
-        for (const cluster of withDeclaredHolders(clusters ?? [], people))
-          (cluster.hasNoCopy ? formerHoldings : holdings).push({ key, material, cluster });
-      }
-  return { holdings, formerHoldings, known, hsmExports };
+/** What the HSMs have, or have had, of the subject's materials. */
+interface Holdings extends Pick<SubjectContext, 'holdings' | 'formerHoldings' | 'hsmExports'> {
+  /**
+   * The lineage IDs (identifiers that all copies in HSMs share) of the materials that come from this server's
+   * clusters.
+   */
+  readonly ownLineages: ReadonlySet<string>;
 }
+
+/** Finds the clusters that hold each material, and the material's exports. */
+async function findHoldings(
+  { hsm, rows }: Sources,
+  { people }: Common,
+  keys: readonly KeyHistory[],
+): Promise<Holdings> {
+  const found: ClusterWithMaterial[] = [];
+  const ownLineages = new Set<string>();
+  const hsmExports = new Map<string, readonly HsmExport[]>();
+  for (const { key, material, name } of keys.flatMap(materialsInHsms)) {
+    const clusters = await hsm.clustersWithMaterial(name);
+    for (const cluster of withDeclaredHolders(clusters ?? [], people)) found.push({ key, material, cluster });
+    if (name.lineage === undefined) continue;
+    const owner = (await hsm.ownerOf(name.clusterId)) ?? key.account;
+    hsmExports.set(name.lineage, arrivedIn(keys, await hsmExportsOf(rows, owner, name.lineage)));
+    if (clusters !== undefined) ownLineages.add(name.lineage);
+  }
+  return {
+    holdings: found.filter(({ cluster }) => !cluster.hasNoCopy),
+    formerHoldings: found.filter(({ cluster }) => cluster.hasNoCopy),
+    ownLineages,
+    hsmExports,
+  };
+}
+
+/** Lists a key's materials once for each name that they have in HSMs. */
+const materialsInHsms = (key: KeyHistory) =>
+  key.materials.flatMap((material) => namesInHsms(material).map((name) => ({ key, material, name })));

@@ -8,7 +8,7 @@ import { LruCache, MIB } from '../../../base/lru-cache.ts';
 import type { ScanOptions } from '../../platform/database/contract.ts';
 import type { DamagedRow } from '../../platform/database/damage.ts';
 import type { ReadTable, Rows, Stored } from '../../platform/database/rows-contract.ts';
-import { Clusters } from '../sources/hsms/clusters.ts';
+import { Clusters } from '../sources/thread.ts';
 import type { ApiProcessSources, Calls, Readings, ThreadOptions } from './messages.ts';
 import type { ServerSources } from './tenant-sources.ts';
 

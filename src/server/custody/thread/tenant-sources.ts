@@ -5,8 +5,8 @@ import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import type { Collected } from '../collect/index.ts';
 import { type FoundSubject, SubjectError } from '../collect/subjects.ts';
 import type { ReporterParts } from '../evaluate/parts.ts';
-import type { ClusterParts } from '../sources/hsms/clusters.ts';
-import { restrictSources } from '../sources/tenant/sources.ts';
+import type { ClusterParts } from '../sources/thread.ts';
+import { restrictSources } from '../sources/thread.ts';
 
 export interface ServerSources {
   readonly all: ReporterParts;

@@ -21,21 +21,34 @@ import { declaredFacts, originOf } from '../../sources/index.ts';
 
 export type IssuerSources = Pick<Sources, 'suppliedIssuers' | 'declared' | 'declarations'>;
 
-/** A period in which a party had supplied an account's file. Times are milliseconds since the epoch. */
-interface Supply {
+/** A span of time, in milliseconds since the epoch. `until` is infinite while it lasts. */
+interface Period {
+  readonly from: number;
+  readonly until: number;
+}
+
+/** A period in which the operator's declarations (statements about people and machines) did not change. */
+interface DeclaredPeriod extends Period {
+  readonly people: People;
+  readonly files: readonly SuppliedIssuer[];
+}
+
+/** A period in which a party had supplied an account's file. */
+interface Supply extends Period {
+  /** The issuer's URL without its scheme. */
   readonly name: string;
   readonly account: string;
   readonly party: string;
-  readonly from: number;
-  readonly until: number;
   /** Whether other files had the same issuer. */
   readonly isShared: boolean;
 }
 
 /** A period in which a party could sign the tokens of an issuer, but no longer can. */
-interface FormerSigner extends Pick<Supply, 'party' | 'from' | 'until'> {
-  /** `issuer` is the issuer's own origin, and `origin` is the origin that holds the party's sessions. */
+interface FormerSigner extends Period {
+  readonly party: string;
+  /** The issuer's own origin. */
   readonly issuer: string;
+  /** The origin that holds the party's sessions. */
   readonly origin: string;
   /** Set if the party could sign only for this account. */
   readonly account?: string;
@@ -44,31 +57,27 @@ interface FormerSigner extends Pick<Supply, 'party' | 'from' | 'until'> {
 /** Maps token issuers to origins, and to the parties that supplied their keys now or in the past. */
 export class Issuers {
   readonly #files: readonly SuppliedIssuer[];
-  readonly #ended: readonly Supply[];
-  readonly #former: readonly FormerSigner[];
+  readonly #endedSupplies: readonly Supply[];
+  readonly #formerSigners: readonly FormerSigner[];
 
-  private constructor(
-    files: readonly SuppliedIssuer[],
-    ended: readonly Supply[],
-    runners: readonly FormerSigner[],
-  ) {
+  private constructor(files: readonly SuppliedIssuer[], present: People, history: readonly DeclaredPeriod[]) {
     this.#files = files;
-    this.#ended = ended;
-    const suppliers = ended.map((each) => ({
-      ...each,
-      issuer: this.originIn(each.name, each.account),
-      origin: `issuer ${each.name} for ${each.account} as supplied by ${each.party}`,
-    }));
-    this.#former = [...suppliers, ...runners];
+    this.#endedSupplies = history.flatMap(suppliesIn).filter((supply) => !isCurrent(supply, files, present));
+    this.#formerSigners = [
+      ...this.#endedSupplies.map((supply) => this.#formerSupplier(supply)),
+      ...history.flatMap((period) => formerRunners(period, present)),
+    ];
   }
 
   static async open(sources: IssuerSources): Promise<Issuers> {
     const files = await sources.suppliedIssuers();
     const people = new People(declaredFacts(sources.declared));
-    const hasEnded = ({ name, account, party }: Supply) =>
-      !files.some((file) => isFor(file, name, account) && suppliersOfFile(file, people).includes(party));
-    const history = await sources.declarations();
-    return new Issuers(files, suppliesIn(history).filter(hasEnded), formerRunners(history, people));
+    return new Issuers(files, people, periodsOf(await sources.declarations()));
+  }
+
+  #formerSupplier({ name, account, party, from, until }: Supply): FormerSigner {
+    const origin = `issuer ${name} for ${account} as supplied by ${party}`;
+    return { party, from, until, account, issuer: this.originIn(name, account), origin };
   }
 
   /**
@@ -78,17 +87,21 @@ export class Issuers {
    * separate even after its file is removed.
    */
   originIn(name: string, account: string): string {
-    const files = this.#files.filter((file) => file.name === name);
-    const isUnique =
-      files.length === 0
-        ? !this.#ended.some((each) => each.name === name && each.account === account && each.isShared)
-        : files.length === 1 && files.every(({ accounts }) => accounts.includes(account));
-    return isUnique ? `issuer ${name}` : `issuer ${name} for ${account}`;
+    return this.#isAmbiguous(name, account) ? `issuer ${name} for ${account}` : `issuer ${name}`;
+  }
+
+  /** Whether an issuer's name means, or has meant, other keys in another account. */
+  #isAmbiguous(name: string, account: string): boolean {
+    const [file, ...others] = this.#files.filter((each) => each.name === name);
+    if (file !== undefined) return others.length > 0 || !file.accounts.includes(account);
+    return this.#endedSupplies.some(
+      (supply) => supply.name === name && supply.account === account && supply.isShared,
+    );
   }
 
   /** Maps a former supplier's origin to the issuer's own origin. Returns any other origin unchanged. */
   issuerOf(origin: string): string {
-    return this.#former.find((each) => each.origin === origin)?.issuer ?? origin;
+    return this.#formerSigners.find((each) => each.origin === origin)?.issuer ?? origin;
   }
 
   /**
@@ -100,37 +113,31 @@ export class Issuers {
     const name = /^issuer (.+)$/.exec(delivery.holder)?.[1];
     if (name === undefined) return [delivery];
     const account = originOf(delivery.of);
-    const { first, last, sessionKeyCreated = Infinity } = delivery;
-    const ofFormer = this.#former
-      .filter((each) => each.issuer === this.originIn(name, account) && (each.account ?? account) === account)
-      .filter(({ from, until }) => first <= until && last >= from)
-      .map(({ origin, from, until }) => ({
-        ...delivery,
-        holder: origin,
-        first: Math.max(first, from),
-        last: Math.min(last, until + MAX_SESSION_MS),
-        // A session key that was created after the period cannot have signed any of these sessions.
-        sessionKeyCreated: Math.min(sessionKeyCreated, until),
-      }));
-    return [{ ...delivery, holder: this.originIn(name, account) }, ...ofFormer];
+    const issuer = this.originIn(name, account);
+    const ofFormerSigners = this.#formerSigners
+      .filter((signer) => signer.issuer === issuer && couldSign(signer, account, delivery))
+      .map((signer) => sessionsOf(signer, delivery));
+    return [{ ...delivery, holder: issuer }, ...ofFormerSigners];
   }
 
   /** Returns who has supplied the keys of an origin. */
   suppliersOf(origin: string, people: People): readonly string[] {
-    const supply = this.#former.find((each) => each.origin === origin);
-    if (supply !== undefined) return [supply.party];
+    const signer = this.#formerSigners.find((each) => each.origin === origin);
+    if (signer !== undefined) return [signer.party];
     const file = this.#files.find(({ name, accounts }) =>
       accounts.some((account) => this.originIn(name, account) === origin),
     );
     return file === undefined ? [] : suppliersOfFile(file, people);
   }
 
+  /** The origins that hold the sessions of former signers. */
   get formerOrigins(): readonly string[] {
-    return [...new Set(this.#former.map(({ origin }) => origin))];
+    return [...new Set(this.#formerSigners.map(({ origin }) => origin))];
   }
 
+  /** The parties that once supplied an issuer's keys, or ran an issuer. */
   get formerSuppliers(): readonly string[] {
-    return [...new Set(this.#former.map(({ party }) => party))];
+    return [...new Set(this.#formerSigners.map(({ party }) => party))];
   }
 
   /** The parties that present or former files are said to come from. */
@@ -139,8 +146,42 @@ export class Issuers {
   }
 }
 
-const isFor = (file: SuppliedIssuer, name: string, account: string): boolean =>
-  file.name === name && file.accounts.includes(account);
+/** Whether a former signer could sign tokens for the account while these sessions were issued. */
+function couldSign(signer: FormerSigner, account: string, { first, last }: Delivery): boolean {
+  const isForAccount = signer.account === undefined || signer.account === account;
+  return isForAccount && first <= signer.until && last >= signer.from;
+}
+
+/** Returns the part of a record of sessions that a former signer may hold. */
+function sessionsOf({ origin, from, until }: FormerSigner, delivery: Delivery): Delivery {
+  const { first, last, sessionKeyCreated = Infinity } = delivery;
+  return {
+    ...delivery,
+    holder: origin,
+    first: Math.max(first, from),
+    last: Math.min(last, until + MAX_SESSION_MS),
+    // A session key that was created after the period cannot have signed any of these sessions.
+    sessionKeyCreated: Math.min(sessionKeyCreated, until),
+  };
+}
+
+const periodsOf = (history: readonly DeclaredSince[]): readonly DeclaredPeriod[] =>
+  history.map(({ from, facts, issuers = [] }, index) => ({
+    from,
+    until: history[index + 1]?.from ?? Infinity,
+    people: new People(declaredFacts(facts)),
+    files: issuers,
+  }));
+
+/** Whether the party still supplies the account's file for that issuer. */
+const isCurrent = (
+  { name, account, party }: Supply,
+  files: readonly SuppliedIssuer[],
+  people: People,
+): boolean =>
+  files
+    .filter((file) => file.name === name && file.accounts.includes(account))
+    .some((file) => suppliersOfFile(file, people).includes(party));
 
 /** Returns who supplied a file: the declared party that the file names, or else all staff. */
 function suppliersOfFile({ suppliedBy }: SuppliedIssuer, people: People): readonly string[] {
@@ -148,37 +189,26 @@ function suppliersOfFile({ suppliedBy }: SuppliedIssuer, people: People): readon
   return named.length > 0 ? named : people.of('staff');
 }
 
-/** Returns the companies that were declared to run an issuer, and no longer are. */
-const formerRunners = (history: readonly DeclaredSince[], present: People): readonly FormerSigner[] =>
-  history.flatMap(({ from, facts }, index) =>
-    new People(declaredFacts(facts))
+/** Returns the companies that were declared to run an issuer in a period, and no longer are. */
+function formerRunners({ from, until, people }: DeclaredPeriod, present: People): readonly FormerSigner[] {
+  return people.each('issuer').flatMap(({ party, issuer: name }) => {
+    const issuer = issuerParty(name);
+    const isPlaceholder = party === issuer;
+    const isStillDeclared = present
       .each('issuer')
-      .filter(({ party, issuer }) => party !== issuerParty(issuer))
-      .filter(
-        ({ party, issuer }) =>
-          !present.each('issuer').some((now) => now.party === party && now.issuer === issuer),
-      )
-      .map(({ party, issuer }) => ({
-        party,
-        from,
-        until: history[index + 1]?.from ?? Infinity,
-        issuer: issuerParty(issuer),
-        origin: `${issuerParty(issuer)} as run by ${party}`,
-      })),
-  );
-
-/**
- * Returns the periods in which each party supplied a file, according to the operator's declarations
- * (statements about people and machines) of that time.
- */
-const suppliesIn = (history: readonly DeclaredSince[]): readonly Supply[] =>
-  history.flatMap(({ from, facts, issuers = [] }, index) => {
-    const until = history[index + 1]?.from ?? Infinity;
-    return issuers.flatMap((file) => {
-      const { name, accounts } = file;
-      const isShared = issuers.some((other) => other !== file && other.name === name);
-      return suppliersOfFile(file, new People(declaredFacts(facts))).flatMap((party) =>
-        accounts.map((account) => ({ name, account, party, from, until, isShared })),
-      );
-    });
+      .some((fact) => fact.party === party && fact.issuer === name);
+    if (isPlaceholder || isStillDeclared) return [];
+    return { party, from, until, issuer, origin: `${issuer} as run by ${party}` };
   });
+}
+
+/** Returns one supply for each file of a period, each of its suppliers, and each of its accounts. */
+function suppliesIn({ from, until, people, files }: DeclaredPeriod): readonly Supply[] {
+  return files.flatMap((file) => {
+    const { name, accounts } = file;
+    const isShared = files.some((other) => other !== file && other.name === name);
+    return suppliersOfFile(file, people).flatMap((party) =>
+      accounts.map((account) => ({ name, account, party, from, until, isShared })),
+    );
+  });
+}

@@ -9,6 +9,7 @@ import { literalBeginning } from '../../../../policy/bounds.ts';
 import type { CompiledPolicy } from '../../../../policy/compile.ts';
 import { lowerCase } from '../../../../policy/pattern.ts';
 import { isFederatedName } from '../../../platform/auth/caller-sets.ts';
+import type { Attempt } from './access-path.ts';
 import type { Gate } from './gates.ts';
 import type { GatePolicy, PrincipalNode } from './steps.ts';
 
@@ -56,12 +57,10 @@ export class NodeIndex {
     if (gate.holders?.length) add(this.#entities.filter(({ name }) => gate.holders?.includes(name)));
     for (const name of policy.names) add(this.#byName.get(withoutSession(name)));
     for (const id of [...(gate.grants?.keys() ?? []), ...also]) add(this.#byName.get(`AWS:${id}`));
-    for (const { action, resource, isPrefix } of gate.attempts) {
-      const { nodes, lengths } = await this.#byAction.getOrInsertComputed(action, () =>
-        this.#index(lowerCase(action)),
-      );
-      for (const length of lengths) if (length <= resource.length) add(nodes.get(resource.slice(0, length)));
-      if (isPrefix) for (const [literal, each] of nodes) if (literal.startsWith(resource)) add(each);
+    for (const attempt of gate.attempts) {
+      const { action } = attempt;
+      const prefixes = await this.#byAction.getOrInsertComputed(action, () => this.#index(lowerCase(action)));
+      visitMatches(prefixes, attempt, add);
     }
     return found;
   }
@@ -75,6 +74,17 @@ export class NodeIndex {
     }
     return { nodes, lengths: [...new Set(nodes.keys().map(({ length }) => length))] };
   }
+}
+
+/** Calls `visit` with each group of nodes whose own policies could cover the attempt's resource. */
+function visitMatches(
+  { nodes, lengths }: ResourcePrefixes,
+  { resource, isPrefix }: Attempt,
+  visit: (group: readonly PrincipalNode[] | undefined) => void,
+): void {
+  for (const length of lengths) if (length <= resource.length) visit(nodes.get(resource.slice(0, length)));
+  if (!isPrefix) return;
+  for (const [literal, group] of nodes) if (literal.startsWith(resource)) visit(group);
 }
 
 const federatedGates = new WeakMap<Gate, boolean>();

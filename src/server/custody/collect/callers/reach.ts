@@ -71,6 +71,14 @@ interface Closure {
   readonly index: NodeIndex;
 }
 
+/** The state of a search from one origin. */
+interface ForwardSearch {
+  /** The best path so far to each node that has been reached. */
+  readonly paths: Map<PrincipalNode, Path>;
+  /** The nodes whose path is new or better, from which the next round continues. */
+  readonly frontier: Set<PrincipalNode>;
+}
+
 /** The graph of principals at one point in time, and the searches over it. */
 export class Reach {
   readonly #snapshot: Snapshot;
@@ -228,37 +236,51 @@ export class Reach {
   async #closure(origin: PrincipalNode): Promise<Closure> {
     const paths = new Map<PrincipalNode, Path>([[origin, []]]);
     const frontier = new Set([origin]);
-    // Once an account's budget is spent, reaching one of its roles counts as reaching the whole account.
-    const widenIfSpent = (node: PrincipalNode): boolean => {
-      const account = this.#budget.isSpent(node) && this.#accounts.get(node.account);
-      if (!account) return false;
-      const before = paths.get(node);
-      if (before && !paths.has(account)) {
-        paths.set(account, [...before, unexaminedStep(node, account)]);
-        frontier.add(account);
-      }
-      return paths.has(account);
-    };
+    const search: ForwardSearch = { paths, frontier };
     while (frontier.size > 0) {
       const index = await this.#indexOf(frontier);
       frontier.clear();
       for (const [to, gate] of this.#gates) {
-        if (to.account === origin.id || widenIfSpent(to) || !mayImprove([], paths.get(to))) continue;
-        for (const from of await this.#candidates(index, gate, to)) {
-          const [before = [], known] = [paths.get(from), paths.get(to)];
-          if (widenIfSpent(from) || !mayImprove(before, known)) continue;
-          this.#budget.spend(from, 1);
-          const step = await this.#step(from, gate, to);
-          if (!step || !mayImprove([...before, step], known)) continue;
-          this.#reserve(before.length + 1);
-          paths.set(to, [...before, step]);
-          frontier.add(to);
-          this.#budget.spend(from.kind === 'entity' ? from : to, before.length + 1);
-          widenIfSpent(to);
-        }
+        const isCovered = to.account === origin.id || this.#widenIfSpent(search, to);
+        if (!isCovered && mayImprove([], paths.get(to))) await this.#extendTo(search, index, gate, to);
       }
     }
     return { paths, index: await this.#indexOf(paths.keys()) };
+  }
+
+  /** Tries to reach `to` through its gate from each node in `index`, and records any better path. */
+  async #extendTo(search: ForwardSearch, index: NodeIndex, gate: Gate, to: PrincipalNode): Promise<void> {
+    const { paths, frontier } = search;
+    for (const from of await this.#candidates(index, gate, to)) {
+      const before = paths.get(from) ?? [];
+      const known = paths.get(to);
+      if (this.#widenIfSpent(search, from) || !mayImprove(before, known)) continue;
+      this.#budget.spend(from, 1);
+      const step = await this.#step(from, gate, to);
+      if (step === undefined) continue;
+      const path = [...before, step];
+      if (!mayImprove(path, known)) continue;
+      this.#reserve(path.length);
+      paths.set(to, path);
+      frontier.add(to);
+      this.#budget.spend(from.kind === 'entity' ? from : to, path.length);
+      this.#widenIfSpent(search, to);
+    }
+  }
+
+  /**
+   * Once an account's budget is spent, reaching one of its roles counts as reaching the whole account.
+   * Returns true if the node needs no further search for that reason.
+   */
+  #widenIfSpent({ paths, frontier }: ForwardSearch, node: PrincipalNode): boolean {
+    const account = this.#budget.isSpent(node) && this.#accounts.get(node.account);
+    if (!account) return false;
+    const before = paths.get(node);
+    if (before && !paths.has(account)) {
+      paths.set(account, [...before, unexaminedStep(node, account)]);
+      frontier.add(account);
+    }
+    return paths.has(account);
   }
 
   async #candidates(index: NodeIndex, gate: Gate, to?: PrincipalNode): Promise<Iterable<PrincipalNode>> {

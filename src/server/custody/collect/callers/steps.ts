@@ -133,30 +133,25 @@ export class Steps {
 
   #findAs(node: PrincipalNode, gate: Gate): AccessStep | undefined {
     if (!this.#mayPass(node, gate)) return undefined;
-    if (gate.admitsOwner && node.kind === 'account' && node.account === gate.account) {
-      const effect = gate.attempts[0]?.effect ?? 'reads';
-      return {
-        from: node.name,
-        to: gate.arn,
-        action: '',
-        effect,
-        permits: [],
-        conditions: gate.conditions ?? [],
-        isCertain: gate.conditions === undefined,
-      };
-    }
-    let possible: AccessStep | undefined;
+    if (gate.admitsOwner && node.kind === 'account' && node.account === gate.account)
+      return ownerStep(node, gate);
+    return this.#bestAttempt(node, gate) ?? holderStep(node, gate);
+  }
+
+  /** Tries the gate's attempts in order, each without a grant and then with the grants that match. */
+  #bestAttempt(node: PrincipalNode, gate: Gate): AccessStep | undefined {
+    let best: AccessStep | undefined;
     for (const attempt of gate.attempts) {
       if (hasToken(node) !== (attempt.action === ASSUME_WITH_TOKEN)) continue;
-      if (possible && !isDirect(attempt) && (possible.conditions.length === 0 || attempt.condition)) break;
+      // The attempts are sorted, so no later one could improve on the step either.
+      if (!mayImproveOn(best, attempt)) break;
       for (const grant of [undefined, ...this.#grantsFor(node, gate, attempt)]) {
         const step = this.#evaluate(node, gate, attempt, grant);
         if (step?.isCertain) return step;
-        if (possible === undefined || (possible.conditions.length > 0 && step?.conditions.length === 0))
-          possible = step;
+        best = preferUnconditional(best, step);
       }
     }
-    return possible ?? holderStep(node, gate);
+    return best;
   }
 
   #evaluate(node: PrincipalNode, gate: Gate, attempt: Attempt, grant?: GrantRecord): AccessStep | undefined {
@@ -242,6 +237,30 @@ function compileGatePolicy({ kind, policy }: Gate): GatePolicy {
     namesAll: names.includes('AWS:*') || principals.some((each) => each?.not !== false),
   };
 }
+
+/** Whether an attempt could yield a better step than `best`, which is not certain. */
+const mayImproveOn = (best: AccessStep | undefined, attempt: Attempt): boolean =>
+  best === undefined || isDirect(attempt) || (best.conditions.length > 0 && !attempt.condition);
+
+/** Returns the earlier step, unless it is missing or only the later one has no conditions. */
+function preferUnconditional(
+  earlier: AccessStep | undefined,
+  later: AccessStep | undefined,
+): AccessStep | undefined {
+  if (earlier === undefined) return later;
+  return earlier.conditions.length > 0 && later?.conditions.length === 0 ? later : earlier;
+}
+
+/** Returns the step of an account to its own resource, which needs no permission. */
+const ownerStep = ({ name }: PrincipalNode, { arn, attempts, conditions }: Gate): AccessStep => ({
+  from: name,
+  to: arn,
+  action: '',
+  effect: attempts[0]?.effect ?? 'reads',
+  permits: [],
+  conditions: conditions ?? [],
+  isCertain: conditions === undefined,
+});
 
 function holderStep({ name }: PrincipalNode, { arn, holders }: Gate): AccessStep | undefined {
   if (!holders?.includes(name)) return undefined;
