@@ -2,8 +2,8 @@
 
 import { hostname } from 'node:os';
 import { actAsOwner } from '../../base/files/folder-owner.ts';
+import { addressText } from '../../base/net/address.ts';
 import { createCode } from '../../keys/hosts/enrollment.ts';
-import { addressText } from '../../keys/hsm/client/address.ts';
 import type { KindName } from '../../server/platform/machines/names.ts';
 import { listenAddress } from '../../server/settings/parsers.ts';
 import type { ListenAddress, Settings } from '../../server/settings/settings.ts';

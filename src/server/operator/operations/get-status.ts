@@ -15,13 +15,12 @@ import {
 import { type Engine, EngineError } from '../../../keys/engine/protocol/messages.ts';
 import { hasPlaintextKeyIn, sealShape } from '../../../keys/seal/state.ts';
 import type { Declared } from '../../custody/sources/server.ts';
-import { backupStatusShape } from '../../durability/backup/status.ts';
+import { backupStatusShape } from '../../durability/backup/index.ts';
 import { checkpointShape, describeCheckpoint } from '../../log-tree/operations/tree.ts';
 import { type Account, accountTable } from '../../platform/auth/accounts.ts';
 import { accessEnded, getTheft, type Theft } from '../../platform/auth/theft.ts';
 import { StoreError } from '../../platform/database/contract.ts';
-import type { JobStatus } from '../../platform/database/nodes.ts';
-import { isAlive } from '../../platform/database/nodes.ts';
+import { isAlive, type JobStatus } from '../../platform/database/nodes.ts';
 import { scanAllPastDamage } from '../../platform/database/scan-all.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { describeProgress, progressMembers } from '../../rotation/operations/describe-domain.ts';

@@ -7,12 +7,8 @@
 import { readFile } from 'node:fs/promises';
 import type { Log } from '../../../base/log.ts';
 import { declarationTable } from '../../custody/sources/server.ts';
-import { backupTable } from '../../durability/backup/record.ts';
-import {
-  isInPlace,
-  readPendingRestore,
-  verifyRestored,
-} from '../../durability/backup/restore/pending-restore.ts';
+import { isInPlace, readPendingRestore, verifyRestored } from '../../durability/backup/api-process.ts';
+import { backupTable } from '../../durability/backup/state.ts';
 import { checkRowsAtStart } from '../../log-tree/check-rows.ts';
 import { findDecision } from '../../log-tree/history/history.ts';
 import { openCustodians } from '../../operator/custodians/start.ts';
@@ -24,8 +20,7 @@ import { reloadingEngine } from '../../rotation/domain-keys/reloading-engine.ts'
 import { domainRow } from '../../rotation/domain-keys/state-row.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import type { OpenDatabase } from './deployment.ts';
-import type { EnginePairs } from './engines.ts';
-import { connectEngines } from './engines.ts';
+import { connectEngines, type EnginePairs } from './engines.ts';
 import type { Engines, StoreAndJournal, Unsealed } from './stages.ts';
 
 /**
