@@ -9,6 +9,7 @@ import { nearest } from '../../../../base/text/did-you-mean.ts';
 import {
   type Actor,
   actorsOf,
+  declaredJurisdictions,
   governmentUnder,
   UNDECLARED_JURISDICTION,
 } from '../../../../custody/actors.ts';
@@ -30,10 +31,10 @@ import {
   partyNames,
   partyText,
 } from '../../../../custody/party-names.ts';
-import { declaredJurisdictions } from '../../../../custody/rules/authority.ts';
 import { SubjectError } from '../../collect/subjects.ts';
+import { jointGroups } from '../model/groups.ts';
 import { type Evidence, LevelRater, withFacts } from './level-rater.ts';
-import { jointActor, jointGroups, mainParties } from './main-parties.ts';
+import { jointActor, mainParties } from './main-parties.ts';
 
 const UNDER_EVERY_JURISDICTION =
   'Anyone with no declared jurisdiction is assumed to be subject to every jurisdiction.';
