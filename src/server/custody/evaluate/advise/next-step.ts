@@ -16,10 +16,11 @@ import { declareIssuer } from '../model/declare-commands.ts';
 import { groupOfActor, isProviderOrGovernment } from '../model/groups.ts';
 import type { Standing } from '../rate/level-rater.ts';
 import { isThroughKeyHost } from '../rate/rating.ts';
-import type { Advice, AdviceRequest } from './advice.ts';
+import type { Advice } from './advice.ts';
 import { advise } from './advice.ts';
 import type { MissingDeclaration, QuestionRequest } from './open-questions.ts';
 import { findOpenQuestion } from './open-questions.ts';
+import type { AdviceRequest } from './simulator.ts';
 
 /** What the owner of the data can do about an answer. */
 export type NextStep =

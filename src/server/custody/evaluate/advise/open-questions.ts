@@ -29,7 +29,7 @@ import type { ReporterParts } from '../parts.ts';
 import { LevelRater, withFacts } from '../rate/level-rater.ts';
 import { sameActorIn } from '../rate/main-parties.ts';
 import { optionNamed } from '../simulate/encryption-options.ts';
-import type { AdviceRequest } from './advice.ts';
+import type { AdviceRequest } from './simulator.ts';
 
 type Item = { readonly fact: string } & Readonly<Record<string, string>>;
 

@@ -384,8 +384,11 @@ const movesFor = (audience: Audience) => ({
 
 const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
 
+/** The encryption options to which advice can move the data. */
+export type MoveOption = keyof ReturnType<typeof movesFor>;
+
 /** Returns the remediation that re-encrypts the data with another encryption option. */
-export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situation): Remediation {
+export function moveTo(id: MoveOption, situation: Situation): Remediation {
   const isNew = optionNamed(situation.found.name) !== undefined;
   const copying = id === 'own-server' ? moveToOwnServer(situation) : moveData(situation);
   const what = movesFor(situation.audience)[id][isNew ? 1 : 0];
