@@ -7,8 +7,10 @@ import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { exitWithParent } from '../../src/base/wire/parent.ts';
 import { EngineClient } from '../../src/keys/engine/protocol/client.ts';
-import { exitWithParent, FATAL_EXIT, listenToSupervisor } from '../../src/server/processes/startup/ipc.ts';
+import { FATAL_EXIT } from '../../src/keys/engine/protocol/ipc.ts';
+import { listenToSupervisor } from '../../src/server/processes/api-process/supervisor-channel.ts';
 
 const [, , folder = '', mode] = process.argv;
 exitWithParent();

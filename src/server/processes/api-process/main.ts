@@ -10,6 +10,8 @@ import { diskFull, releaseStartReserve } from '../../../base/files/disk-space.ts
 import { TlsError } from '../../../base/files/trust/material.ts';
 import { JsonLog } from '../../../base/log.ts';
 import { isDiskFull } from '../../../base/outage.ts';
+import { exitWithParent } from '../../../base/wire/parent.ts';
+import { FATAL_EXIT } from '../../../keys/engine/protocol/ipc.ts';
 import { EngineError } from '../../../keys/engine/protocol/messages.ts';
 import { VolumeClient } from '../../../keys/volume-host/client.ts';
 import { BackupError, RolledBackError } from '../../durability/backup/errors.ts';
@@ -23,13 +25,7 @@ import { DomainError } from '../../rotation/domain-keys/errors.ts';
 import { LiveSettings } from '../../settings/live.ts';
 import { freezeSettings, type Settings } from '../../settings/settings.ts';
 import { ListenError } from '../startup/endpoint.ts';
-import {
-  DRILL_ARGUMENT,
-  exitWithParent,
-  FATAL_EXIT,
-  listenToSupervisor,
-  RETRIEVAL_ARGUMENT,
-} from '../startup/ipc.ts';
+import { DRILL_ARGUMENT, RETRIEVAL_ARGUMENT } from '../startup/ipc.ts';
 import { ApiProcess } from './api-process.ts';
 import type { Deployment } from './deployment.ts';
 import { EnginePairs } from './engines.ts';
@@ -39,6 +35,7 @@ import { RepairedError } from './repair-at-start.ts';
 import { watchSandbox } from './sandbox-watch.ts';
 import { singleServer } from './single-server.ts';
 import type { ServingApiProcess } from './stages.ts';
+import { listenToSupervisor } from './supervisor-channel.ts';
 
 /** Errors that a restart does not solve, because the operator must act first. */
 const REFUSALS = [

@@ -7,10 +7,11 @@ import { createIdentity, recipientOf } from '../../../../../src/base/crypto/age.
 import { messageOf } from '../../../../../src/base/errors.ts';
 import { loadFfi } from '../../../../../src/base/ffi.ts';
 import { retry } from '../../../../../src/base/scheduling/retry.ts';
+import { exitWithParent } from '../../../../../src/base/wire/parent.ts';
 import { HsmConnection } from '../../../../../src/keys/hsm/client/connection.ts';
 import { HostClient } from '../../../../../src/keys/hsm-host/client.ts';
 import type { SealChange, SealRequest } from '../../../../../src/keys/seal/state.ts';
-import { exitWithParent, listenToSupervisor } from '../../../../../src/server/processes/startup/ipc.ts';
+import { listenToSupervisor } from '../../../../../src/server/processes/api-process/supervisor-channel.ts';
 import { makeCustomerCa } from '../../../../support/customer-ca.ts';
 import { copyKeys, createTenantsCluster, TENANTS_HSM } from './hsm-keys.ts';
 
