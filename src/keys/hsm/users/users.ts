@@ -9,9 +9,14 @@ import { LoginLimit } from './login-limit.ts';
 import { isPassword, isRandomPassword, newVerifier, noPassword } from './passwords.ts';
 import { WrongCredentials } from './wrong-credentials.ts';
 
+/** A user's stored record: the role, the password hash, and the version of the password. */
 export type User = ValueOf<'user'>;
 
-const newVersion = (): string => randomBytes(8).toString('hex');
+const PASSWORD_VERSION_SIZE = 8;
+const WRONG_LOGIN = 'user name or password is wrong';
+
+/** Returns a random version. Each password gets a new one, so comparing versions detects a change. */
+const newPasswordVersion = (): string => randomBytes(PASSWORD_VERSION_SIZE).toString('hex');
 
 /** Whether this is the user's present password. Rejects with `busy`. */
 export const isPasswordOf = async (user: User, password: string): Promise<boolean> =>
@@ -27,11 +32,15 @@ export function checkCredentials(user: string, password: string): void {
 
 /** Builds a user object with a new password version, without storing it. Rejects with `busy`. */
 export async function newUser(role: UserRole, password: string): Promise<User> {
-  return { role: userRoles.indexOf(role), version: newVersion(), ...(await newVerifier(password)) };
+  return { role: userRoles.indexOf(role), version: newPasswordVersion(), ...(await newVerifier(password)) };
 }
 
 /** Returns the user with a password hash that no password matches. */
-export const withoutPassword = ({ role }: User): User => ({ role, version: newVersion(), ...noPassword() });
+export const withoutPassword = ({ role }: User): User => ({
+  role,
+  version: newPasswordVersion(),
+  ...noPassword(),
+});
 
 /** The client that logs in. */
 export interface HsmCaller {
@@ -46,16 +55,16 @@ export interface HsmCaller {
 /** Looks up and authenticates users. Failed logins are rate limited and audited. */
 export class Users {
   readonly #hsm: UnlockedHsm;
-  readonly #limit = new LoginLimit();
-  readonly #wrong: WrongCredentials;
+  readonly #loginLimit = new LoginLimit();
+  readonly #wrongCredentials: WrongCredentials;
   /** Consecutive failed logins by user, counted on this HSM since it was unlocked. */
   readonly #failures = new Map<string, number>();
   /** Passwords of unknown users are checked against this password hash, so that they take the same time. */
-  readonly #noUser = noPassword();
+  readonly #dummyHash = noPassword();
 
   constructor(hsm: UnlockedHsm) {
     this.#hsm = hsm;
-    this.#wrong = new WrongCredentials('LOGIN', () => hsm.audit);
+    this.#wrongCredentials = new WrongCredentials('LOGIN', () => hsm.audit);
   }
 
   /** Returns the user with this name. Throws `user-not-found` if there is none. */
@@ -65,6 +74,7 @@ export class Users {
     return user;
   }
 
+  /** Returns the number of the user's consecutive failed logins on this HSM. */
   failures(name: string): number {
     return this.#failures.get(name) ?? 0;
   }
@@ -78,27 +88,42 @@ export class Users {
    * Checks a login, and returns the user. An unknown user causes the same error, after the same work, as a
    * wrong password. Rejects with `wrong-credential`, `too-many-tries`, `busy`.
    */
-  async authenticate(name: string, password: string, { source, hasUnlockCode }: HsmCaller): Promise<User> {
-    let user = this.#find(name);
-    const check = (): Promise<boolean> => {
-      user = this.#find(name);
-      return isPassword(password, user ?? this.#noUser);
+  async authenticate(name: string, password: string, caller: HsmCaller): Promise<User> {
+    const user = this.#find(name);
+    // A long random password is cheap to check and cannot be guessed, so it bypasses the rate limit.
+    if (isRandomPassword(password, user ?? this.#dummyHash)) return this.#concludeLogin(name, user, true);
+
+    // A login may wait for the rate limit, so the user is looked up again when the check begins.
+    let checkedUser = user;
+    const checkPassword = (): Promise<boolean> => {
+      checkedUser = this.#find(name);
+      return isPassword(password, checkedUser ?? this.#dummyHash);
     };
-    const isCorrect =
-      isRandomPassword(password, user ?? this.#noUser) ||
-      (hasUnlockCode ? await check() : await this.#limit.run(source, check));
+    const isCorrect = caller.hasUnlockCode
+      ? await checkPassword()
+      : await this.#loginLimit.run(caller.source, checkPassword);
+    return this.#concludeLogin(name, checkedUser, isCorrect);
+  }
+
+  /**
+   * Returns the user if the password was correct and is still current. Otherwise counts the failure, and
+   * throws `wrong-credential`. `checkedUser` is the record against which the password was checked.
+   */
+  #concludeLogin(name: string, checkedUser: User | undefined, isCorrect: boolean): User {
+    // Only the names of existing users are written to the audit log.
+    if (checkedUser === undefined) throw this.#wrongCredentials.count(WRONG_LOGIN);
     // The password may have been changed while it was checked.
-    if (isCorrect && user !== undefined && this.#find(name)?.version === user.version) {
+    if (isCorrect && this.#find(name)?.version === checkedUser.version) {
       this.#failures.delete(name);
-      return user;
+      return checkedUser;
     }
-    if (user !== undefined) this.#failures.set(name, this.failures(name) + 1);
-    throw this.#wrong.count('user name or password is wrong', user && name);
+    this.#failures.set(name, this.failures(name) + 1);
+    throw this.#wrongCredentials.count(WRONG_LOGIN, name);
   }
 
   /** Writes the pending count of failed logins to the audit log. */
   close(): void {
-    this.#wrong.report();
+    this.#wrongCredentials.report();
   }
 
   #find(name: string): User | undefined {

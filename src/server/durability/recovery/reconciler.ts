@@ -74,6 +74,29 @@ export type Outcome =
   | { readonly is: 'waiting' }
   | { readonly is: 'recovery-mode'; readonly recoveryMode: RecoveryMode };
 
+/** Why a node must stay in recovery mode. */
+type RecoveryCause = Omit<RecoveryMode, 'isNode'>;
+
+/** How the database has caught up with a repository that was ahead of it. */
+interface CaughtUp {
+  readonly roll: RollParts;
+  /** Whether the missing recovery points were applied. Otherwise they were skipped. */
+  readonly isRolledForward: boolean;
+  /** The time after which events may be lost, in milliseconds since 1970. */
+  readonly end: number;
+}
+
+/** What the comparison with the repository and with the nodes' reports has found. */
+interface Comparison {
+  /** Undefined if the repository was not ahead, or could not be read. */
+  readonly caughtUp: CaughtUp | undefined;
+  /** What the database still lacks, according to the reports. */
+  readonly losses: readonly Loss[];
+  readonly haveAllReported: boolean;
+  /** The time after which events may be lost, in milliseconds since 1970. */
+  readonly end: number;
+}
+
 /**
  * How long to wait for the reports of other nodes. A running node reaches the gate within a second, and one
  * that arrives later can still close the gate again.
@@ -183,7 +206,7 @@ export class Reconciler {
     await writeReport(inside, { node, history, isConfirming, wasServing, point: null });
     const { reports, isComplete } = await this.#readReports(inside);
     if (isComplete && reports.every((each) => each.isConfirming)) return this.#open(inside, null, true);
-    this.#hasLost = (await reportedLosses(state)).some((each) => each !== 'nothing');
+    this.#hasLost = hasAnyLoss(await reportedLosses(state));
     await closeGate(inside);
     this.#arrived ??= performance.now();
     return isComplete || performance.now() - this.#arrived >= REPORTS_MS ? undefined : { is: 'waiting' };
@@ -223,75 +246,66 @@ export class Reconciler {
     if (found === undefined) return closeGate(inside).then(() => ({ is: 'waiting' }));
     const { reports, isComplete } = await this.#readReports(inside);
     await inside.query('SAVEPOINT compared');
-    const recoveryMode = async (
-      cause: Omit<RecoveryMode, 'isNode'>,
-      lacked?: Archive<RecoveryPoint>,
-    ): Promise<Outcome> => {
-      await inside.query('ROLLBACK TO compared');
-      await (lacked ? recoveryModeForRepository(inside, lacked.summary.number) : closeGate(inside));
-      return { is: 'recovery-mode', recoveryMode: { ...cause, isNode: true } };
-    };
-    const roll = await rollPartsFor(this.#parts, found, newest);
-    const ahead = roll && (await this.#catchUp(roll));
-    if (ahead !== undefined && 'reason' in ahead) return recoveryMode(ahead, newest);
-    if (reports.some(({ point }) => point !== null && point >= FOREIGN_POINT))
-      return recoveryMode({
-        reason:
-          'A node has found a recovery point of another server in its backup repository. If that server has replaced these nodes, stop them.',
-      });
-    // An older copy of the repository must not end recovery mode.
-    if (reports.some(({ point }) => point !== null && point > (roll?.newest.summary.number ?? 0)))
-      return recoveryMode({
-        reason:
-          'A node has found this database behind a recovery point of its backup repository that this node cannot read.',
-      });
 
-    const state = (ahead && (await this.#read(inside))) || found;
+    const roll = await rollPartsFor(this.#parts, found, newest);
+    const caughtUp = roll && (await this.#catchUp(roll));
+    if (caughtUp !== undefined && 'reason' in caughtUp) return enterRecoveryMode(inside, caughtUp, newest);
+    const unknownPoint = checkReportedPoints(reports, roll?.newest);
+    if (unknownPoint !== undefined) return enterRecoveryMode(inside, unknownPoint);
+
+    const state = (caughtUp && (await this.#read(inside))) ?? found;
     const losses = await reportedLosses(state);
-    const end = ahead?.end ?? state.journal.lastTime;
-    const forward = roll && ahead && { repository: roll.path, point: roll.newest.hash };
-    const isUnasked = this.#parts.repository !== undefined && roll === undefined;
-    if (losses.includes('decisions')) return recoveryMode({ reason: lostDecisions(end, isUnasked), forward });
-    const hasLost = ahead !== undefined || losses.some((loss) => loss !== 'nothing');
-    // A node that has not reported may have answered calls in the lost time.
-    const isGap = ahead !== undefined || losses.includes('events') || (hasLost && !isComplete);
-    // `leaves` is the hash of the newest recovery point if the missing points were skipped instead of
-    // applied.
-    if (roll && ahead?.leaves) {
-      // Move the database's position past the newest recovery point, so that the next point includes all
-      // rows.
-      const position = [inside.head, roll.newest.summary]
-        .map((each) => BigInt(each.position))
-        .reduce((a, b) => (a > b ? a : b));
-      await resetChangeFeed(inside, [nodeTable.name], String(position + POSITION_LEAP));
-    } else if (roll && ahead) {
+    const end = caughtUp?.end ?? state.journal.lastTime;
+    if (losses.includes('decisions')) {
+      const isRepositoryUnreadable = this.#parts.repository !== undefined && roll === undefined;
+      const forward = caughtUp && { repository: caughtUp.roll.path, point: caughtUp.roll.newest.hash };
+      return enterRecoveryMode(inside, { reason: lostDecisions(end, isRepositoryUnreadable), forward });
+    }
+
+    const failedClaim = caughtUp && (await this.#movePastRepository(inside, caughtUp));
+    if (failedClaim !== undefined) return enterRecoveryMode(inside, failedClaim, newest);
+    return this.#acceptAndOpen(state, { caughtUp, losses, haveAllReported: isComplete, end });
+  }
+
+  /**
+   * Moves the database's position past the newest recovery point, so that the backup can continue. After a
+   * roll forward, it first claims the repository, and returns the cause for recovery mode if that fails.
+   */
+  async #movePastRepository(
+    inside: InsideGate,
+    { roll, isRolledForward }: CaughtUp,
+  ): Promise<RecoveryCause | undefined> {
+    if (isRolledForward) {
       const claimed = await claimRepository(roll).catch(repositoryProblem);
       if (typeof claimed !== 'string')
-        return recoveryMode({ reason: `The repository cannot be claimed: ${claimed.problem}.` }, newest);
+        return { reason: `The repository cannot be claimed: ${claimed.problem}.` };
       await resetChangeFeed(inside, emptiedTables(this.#parts.tables), claimed);
+    } else {
+      // The leap makes the next recovery point include all rows.
+      const inDatabase = BigInt(inside.head.position);
+      const inRepository = BigInt(roll.newest.summary.position);
+      const latest = inDatabase > inRepository ? inDatabase : inRepository;
+      await resetChangeFeed(inside, [nodeTable.name], String(latest + POSITION_LEAP));
     }
-    const isRolledForward = ahead !== undefined && ahead.leaves === undefined;
-    const facts = {
-      isRolledForward,
-      from: end,
-      to: this.#parts.clock.now(),
-      ...(ahead?.leaves && { leaves: ahead.leaves }),
-    };
-    const gap = isGap ? await noteGap(state, facts) : state.pendingGap;
+    return undefined;
+  }
+
+  /** Records any lost events as a gap, accepts the lost commits, and opens the gate. */
+  async #acceptAndOpen(state: StoredState, comparison: Comparison): Promise<Outcome> {
+    const newGap = findGap(comparison, this.#parts.clock.now());
+    const gap = newGap === undefined ? state.pendingGap : await noteGap(state, newGap);
     // Accept the loss only if it is reported by nodes that were serving. A copy that was started with a
     // node's folder also lacks commits, and must not take over the original's hosts.
-    if (ahead !== undefined || (await reportedLosses(state, true)).some((loss) => loss !== 'nothing'))
-      await acceptLostCommits(inside);
-    return this.#open(inside, gap, gap === null && (await this.#isIntact(state)));
+    if (comparison.caughtUp !== undefined || hasAnyLoss(await reportedLosses(state, true)))
+      await acceptLostCommits(state.inside);
+    return this.#open(state.inside, gap, gap === null && (await this.#isIntact(state)));
   }
 
   /**
    * Applies the recovery points that the database lacks. Returns undefined if there are none, or the reason
    * for recovery mode if they must not be applied.
    */
-  async #catchUp(
-    parts: RollParts,
-  ): Promise<{ end: number; leaves?: string } | Omit<RecoveryMode, 'isNode'> | undefined> {
+  async #catchUp(parts: RollParts): Promise<CaughtUp | RecoveryCause | undefined> {
     const { newest, path } = parts;
     const behind = behindText(path, newest.summary);
     try {
@@ -302,13 +316,13 @@ export class Reconciler {
       const { wasServing, nodes } = this.#own;
       if (wasServing && missed.points.every(({ summary }) => nodes.includes(summary.writer)))
         return await applyPoints(parts, missed).then(
-          (end) => ({ end }),
+          (end) => ({ roll: parts, isRolledForward: true, end }),
           async (error: unknown) => {
             // The database and the repository have diverged, because the gate opened while the repository was
             // unavailable. If the database lacks only events, keep it as it is.
             if (!(error instanceof DivergedError && (await canSkipPoints(parts, missed)))) throw error;
             await parts.inside.query('ROLLBACK TO compared');
-            return { end: missed.base.time, leaves: newest.hash };
+            return { roll: parts, isRolledForward: false, end: missed.base.time };
           },
         );
       const reason = `${behind} Its database ends at ${isoTime(parts.journal.lastTime)}. No running node can tell whether that was put back, or is a copy.`;
@@ -324,6 +338,59 @@ export class Reconciler {
   async #open(inside: InsideGate, gap: Gap | null, isIntact: boolean): Promise<Outcome> {
     return { is: 'open', head: await openGateAndClearReports(inside), gap, isIntact };
   }
+}
+
+const hasAnyLoss = (losses: readonly Loss[]): boolean => losses.some((loss) => loss !== 'nothing');
+
+/** Returns the gap to record in the audit log, or undefined if no event can have been lost. */
+function findGap(
+  { caughtUp, losses, haveAllReported, end }: Comparison,
+  now: number,
+): Omit<Gap, 'number'> | undefined {
+  const gap = { isRolledForward: caughtUp?.isRolledForward ?? false, from: end, to: now };
+  // `leaves` is the hash of the newest recovery point if the missing points were skipped instead of applied.
+  if (caughtUp !== undefined)
+    return caughtUp.isRolledForward ? gap : { ...gap, leaves: caughtUp.roll.newest.hash };
+  // A node that has not reported may have answered calls in the lost time.
+  return losses.includes('events') || (hasAnyLoss(losses) && !haveAllReported) ? gap : undefined;
+}
+
+/**
+ * Returns the cause for recovery mode if a node has reported another server's recovery point, or one that is
+ * later than `newest`, the last that this node can read.
+ */
+function checkReportedPoints(
+  reports: readonly { readonly point: number | null }[],
+  newest: Archive<RecoveryPoint> | undefined,
+): RecoveryCause | undefined {
+  const points = reports.map(({ point }) => point).filter((point) => point !== null);
+  if (points.some((point) => point >= FOREIGN_POINT))
+    return {
+      reason:
+        'A node has found a recovery point of another server in its backup repository. If that server has replaced these nodes, stop them.',
+    };
+  // An older copy of the repository must not end recovery mode.
+  if (points.some((point) => point > (newest?.summary.number ?? 0)))
+    return {
+      reason:
+        'A node has found this database behind a recovery point of its backup repository that this node cannot read.',
+    };
+  return undefined;
+}
+
+/**
+ * Undoes all changes since the savepoint `compared`, and keeps the gate closed. If the cause is a recovery
+ * point that the database lacks, `missingPoint` is reported to the other nodes.
+ */
+async function enterRecoveryMode(
+  inside: InsideGate,
+  cause: RecoveryCause,
+  missingPoint?: Archive<RecoveryPoint>,
+): Promise<Outcome> {
+  await inside.query('ROLLBACK TO compared');
+  if (missingPoint === undefined) await closeGate(inside);
+  else await recoveryModeForRepository(inside, missingPoint.summary.number);
+  return { is: 'recovery-mode', recoveryMode: { ...cause, isNode: true } };
 }
 
 /** Closes the gate of a database that lacks the recovery point with this number. */
@@ -352,9 +419,9 @@ export async function openGateAndClearReports(inside: InsideGate): Promise<GateH
 export const acceptLostCommits = (inside: InsideGate) =>
   inside.query('UPDATE lockholm.head SET accepted = accepted + 1');
 
-const lostDecisions = (from: number, isUnasked: boolean): string =>
+const lostDecisions = (from: number, isRepositoryUnreadable: boolean): string =>
   `The database has lost changes to keys or permissions that were made after ${isoTime(from)}, as in a failover to an ` +
   'asynchronous standby. Revoked permissions and disabled keys would work again. ' +
-  (isUnasked
+  (isRepositoryUnreadable
     ? 'The backup repository may have them, but cannot be read: repair that, and the server continues.'
     : 'No backup repository has them. If the former primary still does, go back to it.');

@@ -98,31 +98,46 @@ export async function findMissed(parts: RollParts): Promise<MissedRecoveryPoints
  * caller MUST NOT commit.
  */
 export async function applyPoints(parts: RollParts, { base, points }: MissedRecoveryPoints): Promise<number> {
-  const { inside, repository } = parts;
   // The rows that the database has changed since `base`. If the recovery points lack any of them, the two
   // have diverged.
   const unexplained = await changedSince(parts, base);
   const journal = new JournalTail(parts, base.journal.size);
-  let unnumbered: EncodedEvent[] = [];
-  for (const point of points) {
-    const rows: Row[] = [];
-    unnumbered = [];
-    for await (const [head, body] of readRecords(repository, point)) {
-      if (head[0] === 'row') {
-        unexplained.delete(`${head[1]} ${head[2]}`);
-        if (rows.push(rowOfRecord(head, body)) === PAGE_ROWS) await putRows(parts, rows.splice(0));
-      }
-      unnumbered.push(...unnumberedIn(head, body));
-      for await (const { beginsSegment, events } of entriesOfRecord(head, body)) {
-        if (beginsSegment) journal.beginSegment();
-        await journal.add(events);
-      }
-    }
-    await putRows(parts, rows);
-    if (journal.size !== point.summary.journal.size) throw cannot(`${point.name} lacks entries`);
-  }
-  if (unexplained.size > 0 || BigInt(base.position) < BigInt(inside.head.pruned)) throw new DivergedError();
+  // Each recovery point has all events that had no index at its time, so only those of the last one count.
+  let unnumbered: readonly EncodedEvent[] = [];
+  for (const point of points) unnumbered = await applyPoint(parts, point, journal, unexplained);
+  const areChangesPruned = BigInt(base.position) < BigInt(parts.inside.head.pruned);
+  if (unexplained.size > 0 || areChangesPruned) throw new DivergedError();
   return journal.finish(unnumbered);
+}
+
+/**
+ * Stores the rows and audit log entries of one recovery point, and removes those rows from `unexplained`.
+ * Returns the recovery point's events that have no index yet.
+ */
+async function applyPoint(
+  parts: RollParts,
+  point: Archive<RecoveryPoint>,
+  journal: JournalTail,
+  unexplained: Set<string>,
+): Promise<readonly EncodedEvent[]> {
+  const page: Row[] = [];
+  const unnumbered: EncodedEvent[] = [];
+  for await (const [head, body] of readRecords(parts.repository, point)) {
+    if (head[0] === 'row') {
+      const [, table, id] = head;
+      unexplained.delete(`${table} ${id}`);
+      page.push(rowOfRecord(head, body));
+      if (page.length === PAGE_ROWS) await putRows(parts, page.splice(0));
+    }
+    unnumbered.push(...unnumberedIn(head, body));
+    for await (const { beginsSegment, events } of entriesOfRecord(head, body)) {
+      if (beginsSegment) journal.beginSegment();
+      await journal.add(events);
+    }
+  }
+  await putRows(parts, page);
+  if (journal.size !== point.summary.journal.size) throw cannot(`${point.name} lacks entries`);
+  return unnumbered;
 }
 
 /**

@@ -74,6 +74,11 @@ interface OwnedFile {
   readonly position: Position;
 }
 
+type ListContent = NonNullable<ContentStore['list']>;
+
+/** A file that the bucket's listing must have: the suspect to report otherwise, and its size in bytes. */
+type ExpectedFile = readonly [suspect: ContentSuspect, sizes: { readonly min: number; readonly max: number }];
+
 const nameOf = (ref: FileRef) => ({
   generation: assertDefined(generationOf(ref), 'generation'),
   place: ref.range === 'whole' ? undefined : { ...ref.range, pack: basename(ref.path) },
@@ -119,37 +124,63 @@ async function* readFiles(parts: ContentParts, start: Position | undefined): Asy
  * by the first two digits of their generations. After a restart, the check reads all rows again, but lists
  * only the remaining partitions.
  */
-export const listingCheck = (parts: ContentParts, list: NonNullable<ContentStore['list']>): Check => ({
+export const listingCheck = (parts: ContentParts, list: ListContent): Check => ({
   name: 'listing of objects',
   everyMs: parts.everyMs,
   async *walk(cursor = '0'): AsyncGenerator<Step> {
-    type Line = readonly [suspect: ContentSuspect, sizes: ReturnType<typeof sizesOf>];
+    const firstPartition = Number(cursor);
     await using expected = new SpillFile(parts.scratch);
-    for await (const { suspect, ref } of filesAfter(parts, undefined)) {
-      const shard = Number.parseInt(suspect.generation.slice(0, 2), 16);
-      if (ref && shard >= Number(cursor)) expected.add(JSON.stringify([suspect, sizesOf(ref)]), shard);
-      await expected.flushIfFull();
-      yield { suspects: ref ? [] : [suspect] };
-    }
-    for (let shard = Number(cursor); shard < PARTITIONS; shard++) {
-      const lines = await expected.read(shard);
-      if (lines.size === 0) continue;
-      const found = new Map<string, number>();
-      for await (const { generation, size } of list(shard.toString(16).padStart(2, '0'))) {
-        found.set(generation, size);
-        yield {};
-      }
-      const suspects: Suspect[] = [];
-      for (const line of lines) {
-        const [suspect, { min, max }]: Line = JSON.parse(line);
-        const size = found.get(suspect.generation) ?? -1;
-        if (size < min || size > max) suspects.push(suspect);
-        yield { suspects: suspects.length < BATCH ? [] : suspects.splice(0) };
-      }
-      yield { cursor: String(shard + 1), items: lines.size, suspects };
+    yield* partitionFiles(parts, expected, firstPartition);
+    for (let partition = firstPartition; partition < PARTITIONS; partition++) {
+      const lines = await expected.read(partition);
+      if (lines.size > 0) yield* comparePartition(list, partition, lines);
     }
   },
 });
+
+/**
+ * Writes the files of all rows to `expected`, except those before `firstPartition`. A multipart object whose
+ * list of parts cannot be read becomes a suspect at once.
+ */
+async function* partitionFiles(
+  parts: ContentParts,
+  expected: SpillFile,
+  firstPartition: number,
+): AsyncGenerator<Step> {
+  for await (const { suspect, ref } of filesAfter(parts, undefined)) {
+    const partition = Number.parseInt(suspect.generation.slice(0, 2), 16);
+    if (ref && partition >= firstPartition) {
+      const file: ExpectedFile = [suspect, sizesOf(ref)];
+      expected.add(JSON.stringify(file), partition);
+    }
+    await expected.flushIfFull();
+    yield { suspects: ref ? [] : [suspect] };
+  }
+}
+
+/**
+ * Lists one partition of the bucket, and reports the files that are missing or have a wrong size. Each of
+ * `lines` is an `ExpectedFile` in JSON.
+ */
+async function* comparePartition(
+  list: ListContent,
+  partition: number,
+  lines: ReadonlySet<string>,
+): AsyncGenerator<Step> {
+  const listedSizes = new Map<string, number>();
+  for await (const { generation, size } of list(partition.toString(16).padStart(2, '0'))) {
+    listedSizes.set(generation, size);
+    yield {};
+  }
+  const suspects: Suspect[] = [];
+  for (const line of lines) {
+    const [suspect, { min, max }]: ExpectedFile = JSON.parse(line);
+    const size = listedSizes.get(suspect.generation);
+    if (size === undefined || size < min || size > max) suspects.push(suspect);
+    yield { suspects: suspects.length < BATCH ? [] : suspects.splice(0) };
+  }
+  yield { cursor: String(partition + 1), items: lines.size, suspects };
+}
 
 /** Confirms that an object's content is damaged, and rewrites it from the backup. */
 export class ContentRepairs {

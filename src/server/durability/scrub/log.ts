@@ -101,50 +101,97 @@ async function* readDamaged(parts: LogParts, head: Head, segment: number): Async
 
 /** Yields spans that cover all entries from `from` up to the head. The first span may begin earlier. */
 async function* readSpans(parts: LogParts, head: Head, from: number): AsyncGenerator<Span> {
-  const { store, authenticator } = parts;
-  const segments = [...new Set([head.first, ...(await store.segments()), head.segment])]
+  const segments = [...new Set([head.first, ...(await parts.store.segments()), head.segment])]
     .filter((first) => head.first <= first && first <= head.segment)
     .sort((a, b) => a - b);
-  let next = Math.max(from, head.first);
-  let previous: string | undefined;
-  let remains: InspectedBlock | undefined;
-  function* gapUpTo(end: number, successor: Span['successor']): Generator<Span> {
-    const starts = [next, ...segments.filter((first) => next < first && first < end)];
+  const spans = new SpanBuilder(segments, Math.max(from, head.first));
+  for (const [i, segment] of segments.entries()) {
+    const limit = segments[i + 1] ?? head.size;
+    for (let at = Math.max(spans.next, segment); at < limit; ) {
+      const page = await readPage(parts, head, { segment, at, limit });
+      const nextPageAt = yield* spans.addPage(segment, at, page);
+      if (nextPageAt === at) break;
+      at = nextPageAt;
+    }
+  }
+  yield* spans.gapUpTo(head.size, { link: head.last, time: head.lastTime });
+}
+
+/** A stored block, and whether its header has a valid MAC. */
+interface CheckedBlock {
+  readonly block: InspectedBlock;
+  readonly isAuthentic: boolean;
+}
+
+/** Reads a page of a segment's blocks from the entry `at`, without those that begin at `limit` or later. */
+async function readPage(
+  { store, authenticator }: LogParts,
+  head: Head,
+  { segment, at, limit }: { readonly segment: number; readonly at: number; readonly limit: number },
+): Promise<readonly CheckedBlock[]> {
+  const blocks = (await store.inspectBlocks(segment, at)).filter(({ first }) => first < limit);
+  const facts = blocks.map(({ first, header, mac }) => ({ ...blockFacts(head.id, first, header), mac }));
+  const valid = await authenticator.verify(facts);
+  return blocks.map((block, i) => ({ block, isAuthentic: Boolean(valid[i]) }));
+}
+
+/**
+ * Converts stored blocks into consecutive spans. A block is *accepted*, and becomes a span, if its header is
+ * authentic or it is a placeholder. The entries between two accepted blocks become damaged spans.
+ */
+class SpanBuilder {
+  /** The index of the first entry that no accepted block has covered or passed. */
+  next: number;
+  /** The first index of each segment, in ascending order. */
+  readonly #segments: readonly number[];
+  /** The hash of the last accepted block's header. */
+  #previous: string | undefined;
+  /** The first block that was rejected since the last accepted one. */
+  #remains: InspectedBlock | undefined;
+
+  constructor(segments: readonly number[], from: number) {
+    this.#segments = segments;
+    this.next = from;
+  }
+
+  /** Yields the spans of a page that was read from the entry `at`. Returns where the next page begins. */
+  *addPage(segment: number, at: number, page: readonly CheckedBlock[]): Generator<Span, number> {
+    let nextPageAt = at;
+    for (const { block, isAuthentic } of page) {
+      const { first } = block;
+      nextPageAt = Math.max(nextPageAt, first + 1);
+      if (!isAuthentic && !isPlaceholder(block)) {
+        this.#remains ??= block;
+        continue;
+      }
+      const header = headerOf(block);
+      const end = first + header.count;
+      if (end <= this.next) continue;
+      yield* this.gapUpTo(first, isAuthentic ? { link: header.previous, time: header.time } : undefined);
+      const isIntact = !block.isFrameDamaged && hash('sha256', block.data) === header.digest;
+      yield { segment, first, end, isIntact, header: block.header, remains: block };
+      this.next = end;
+      this.#previous = hash('sha256', block.header);
+      this.#remains = undefined;
+      nextPageAt = end;
+    }
+    return nextPageAt;
+  }
+
+  /** Yields the entries from `next` up to `end`, if there are any, as one damaged span for each segment. */
+  *gapUpTo(end: number, successor: Span['successor']): Generator<Span> {
+    const hasGap = this.next < end;
+    if (!hasGap) return;
+    const starts = [this.next, ...this.#segments.filter((first) => this.next < first && first < end)];
+    const evidence = { previous: this.#previous, remains: this.#remains };
     for (const [i, first] of starts.entries()) {
-      const segment = segments.findLast((each) => each <= first) ?? first;
-      const span = { segment, first, end: starts[i + 1] ?? end, isIntact: false, previous, remains };
+      const segment = this.#segments.findLast((each) => each <= first) ?? first;
+      const span = { segment, first, end: starts[i + 1] ?? end, isIntact: false, ...evidence };
       // A header does not contain its own index, so the successor is evidence only for the span directly
       // before it.
       yield span.end === end ? { ...span, successor } : span;
     }
   }
-  for (const [i, segment] of segments.entries()) {
-    const limit = segments[i + 1] ?? head.size;
-    for (let at = Math.max(next, segment); at < limit; ) {
-      const rows = (await store.inspectBlocks(segment, at)).filter(({ first }) => first < limit);
-      const facts = rows.map(({ first, header, mac }) => ({ ...blockFacts(head.id, first, header), mac }));
-      const valid = await authenticator.verify(facts);
-      const before = at;
-      for (const [n, row] of rows.entries()) {
-        const { first } = row;
-        at = Math.max(at, first + 1);
-        if (!valid[n] && !isPlaceholder(row)) {
-          remains ??= row;
-          continue;
-        }
-        const header = headerOf(row);
-        const end = first + header.count;
-        if (end <= next) continue;
-        if (first > next)
-          yield* gapUpTo(first, valid[n] ? { link: header.previous, time: header.time } : undefined);
-        const isIntact = !row.isFrameDamaged && hash('sha256', row.data) === header.digest;
-        yield { segment, first, end, isIntact, header: row.header, remains: row };
-        [at, next, previous, remains] = [end, end, hash('sha256', row.header), undefined];
-      }
-      if (at === before) break;
-    }
-  }
-  if (next < head.size) yield* gapUpTo(head.size, { link: head.last, time: head.lastTime });
 }
 
 /** Returns whether the block is an intact placeholder that `lockholm audit repair` wrote for lost entries. */

@@ -48,19 +48,25 @@ export function listenToSupervisor(channel: ApiProcessChannel): SupervisorChanne
   const settings = Promise.withResolvers<JsonObject>();
   let wasReady = false;
   process.on('message', (message: ToApiProcess, socket: unknown) => {
-    if (message.type === 'settings') {
-      wasReady = message.wasReady;
-      settings.resolve(message.settings);
-    } else if (message.type === 'ping') send({ type: 'pong' });
-    else if (message.type === 'drain') channel.drain(message.isStop);
-    else if (message.type === 'reloaded') channel.reloaded(message.reloaded);
-    else if (message.type === 'seal') channel.seal(message.id, message.answer);
-    else if (message.type === 'silent') channel.silent(message.lane, message.silent);
-    else if (message.type === 'obstacle') channel.obstacle(message.summary);
-    else if (socket === undefined) return;
-    else if (message.type === 'hsm-host') channel.hsmHost(socket as Socket);
-    else if (message.type === 'volume-host') channel.volumeHost(socket as Socket);
-    else channel.engine(message.lane, socket as Socket, message.restarts);
+    switch (message.type) {
+      case 'settings':
+        wasReady = message.wasReady;
+        return settings.resolve(message.settings);
+      case 'ping':
+        return send({ type: 'pong' });
+      case 'drain':
+        return channel.drain(message.isStop);
+      case 'reloaded':
+        return channel.reloaded(message.reloaded);
+      case 'seal':
+        return channel.seal(message.id, message.answer);
+      case 'silent':
+        return channel.silent(message.lane, message.silent);
+      case 'obstacle':
+        return channel.obstacle(message.summary);
+      default:
+        if (socket !== undefined) deliverSocket(channel, message, socket as Socket);
+    }
   });
   const send = (message: FromApiProcess, done: () => void = () => undefined): void => {
     // Sending fails if the supervisor has ended; this process then ends too (exitWithParent).
@@ -79,4 +85,13 @@ export function listenToSupervisor(channel: ApiProcessChannel): SupervisorChanne
     refused: (message) => new Promise((resolve) => send({ type: 'refused', message }, resolve)),
     stopped: (problem = '') => new Promise((resolve) => send({ type: 'stopped', problem }, resolve)),
   };
+}
+
+/** A message that carries a socket to another process. */
+type SocketMessage = Extract<ToApiProcess, { readonly type: 'engine' | 'hsm-host' | 'volume-host' }>;
+
+function deliverSocket(channel: ApiProcessChannel, message: SocketMessage, socket: Socket): void {
+  if (message.type === 'hsm-host') channel.hsmHost(socket);
+  else if (message.type === 'volume-host') channel.volumeHost(socket);
+  else channel.engine(message.lane, socket, message.restarts);
 }

@@ -22,7 +22,7 @@ import { FATAL_EXIT, type Lane, lanes } from '../../../keys/engine/protocol/ipc.
 import { HostProcess } from '../../../keys/hsm-host/host-process.ts';
 import type { SealRequest } from '../../../keys/seal/state.ts';
 import { VolumeProcess } from '../../../keys/volume-host/host-process.ts';
-import { type Addresses, isFromApiProcess, type ToApiProcess } from '../startup/ipc.ts';
+import { type Addresses, type FromApiProcess, isFromApiProcess, type ToApiProcess } from '../startup/ipc.ts';
 import { volumeHostPlan } from './api-process-sandbox.ts';
 import type { RunningEngines } from './key-backend.ts';
 import type { Supervisor, SupervisorOptions } from './supervisor-options.ts';
@@ -131,17 +131,7 @@ class RunningSupervisor implements Supervisor {
       spawn: () => this.#spawnApiProcess(),
       failed: (error: Error) => this.#fail(error.message),
       message: (message: unknown) => {
-        if (!isFromApiProcess(message)) return;
-        if (message.type === 'pong') this.#liveness.answered();
-        else if (message.type === 'ready') this.#apiProcessReady(message);
-        else if (message.type === 'drill') options.onDrill?.(message.counts, message.isComplete);
-        else if (message.type === 'refused') this.#apiProcessRefused(message.message);
-        else if (message.type === 'stopped') this.#backupProblem = message.problem;
-        else if (message.type === 'hsm-host-requested') this.#hsms.requestPair();
-        else if (message.type === 'volume-host-requested') this.#volumes.requestPair();
-        else if (message.type === 'reload') (options.onReloadRequested ?? (() => this.reload()))();
-        else if (message.type === 'seal') void this.#callSeal(message.id, message.request);
-        else this.#engines.requestPair(message.lane);
+        if (isFromApiProcess(message)) this.#handleMessage(message);
       },
       ended: (code: number | null) => this.#apiProcessEnded(code),
       wasReady: () => this.#wasReady,
@@ -190,6 +180,45 @@ class RunningSupervisor implements Supervisor {
       backoff,
       ...(liveness !== undefined && { liveness }),
     });
+  }
+
+  /** Handles a message from the API process. */
+  #handleMessage(message: FromApiProcess): void {
+    switch (message.type) {
+      case 'pong':
+        this.#liveness.answered();
+        break;
+      case 'ready':
+        this.#apiProcessReady(message);
+        break;
+      case 'drill':
+        this.#options.onDrill?.(message.counts, message.isComplete);
+        break;
+      case 'refused':
+        this.#apiProcessRefused(message.message);
+        break;
+      case 'stopped':
+        this.#backupProblem = message.problem;
+        break;
+      case 'hsm-host-requested':
+        this.#hsms.requestPair();
+        break;
+      case 'volume-host-requested':
+        this.#volumes.requestPair();
+        break;
+      case 'pair-lost':
+        this.#engines.requestPair(message.lane);
+        break;
+      case 'reload':
+        if (this.#options.onReloadRequested) this.#options.onReloadRequested();
+        else this.reload();
+        break;
+      case 'seal':
+        void this.#callSeal(message.id, message.request);
+        break;
+      default:
+        message satisfies never;
+    }
   }
 
   async #callSeal(id: number, request: SealRequest): Promise<void> {
