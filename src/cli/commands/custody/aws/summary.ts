@@ -1,7 +1,7 @@
 /** Lays out the summary of the report on AWS accounts for the terminal. */
+import { paragraph, wrapText } from '../../../../base/text/text-layout.ts';
 import type { AwsReport } from '../../../../client-tools/aws-report/examine.ts';
 import { type SummarySection, summarySections } from '../../../../client-tools/aws-report/formats.ts';
-import { paragraph, wrapText } from '../../../terminal/text-layout.ts';
 
 const NARROWEST = 80;
 const WIDEST = 120;

@@ -2,13 +2,13 @@
  * Formats the custody report for one subject, such as a key or bucket: whether the hosting provider,
  * governments and the other main parties can read it.
  */
-import { parseInstruction } from '../../../base/text/next-step.ts';
-import { printable } from '../../../base/text/printable.ts';
-import type { RatedParty, SubjectReport } from '../../../server/custody/evaluate/model/report.ts';
-import { askHint, shownAnswers } from '../../../server/custody/present/report/overview.ts';
-import { aboutText, shortName } from '../../../server/custody/present/report/text.ts';
-import { type Target, withTarget } from '../../client/command-line.ts';
-import { paragraph, textTable, wrapText } from '../../terminal/text-layout.ts';
+import { parseInstruction } from '../../../../base/text/next-step.ts';
+import { printable } from '../../../../base/text/printable.ts';
+import { paragraph, textTable, wrapText } from '../../../../base/text/text-layout.ts';
+import type { RatedParty, SubjectReport } from '../../evaluate/model/report.ts';
+import { askHint, shownAnswers } from '../report/overview.ts';
+import { aboutText, shortName } from '../report/text.ts';
+import type { Client } from './client.ts';
 
 export const answersText = (answers: readonly RatedParty[], width: number): readonly string[] =>
   textTable(
@@ -22,7 +22,7 @@ export const answersText = (answers: readonly RatedParty[], width: number): read
 export const subjectText = (
   subject: SubjectReport,
   width: number,
-  target: Target,
+  client: Client,
   names = shortName(subject),
 ): readonly string[] => [
   ...wrapText(`${printable(names)}: ${aboutText(subject).join(', ')}`, width),
@@ -30,7 +30,7 @@ export const subjectText = (
   '',
   ...answersText(shownAnswers(subject), width),
   '',
-  ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, target)),
+  ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, client)),
   '',
 ];
 
@@ -38,10 +38,10 @@ export const subjectText = (
  * Formats a note. If the note ends with a command, that command is not wrapped like prose. A line break
  * inside a quoted name could make the rest run as code when it is pasted.
  */
-function noteText(note: string, width: number, target: Target): readonly string[] {
+function noteText(note: string, width: number, client: Client): readonly string[] {
   const step = parseInstruction(note);
   if (step.command === '') return paragraph(note, width, '  ');
-  const command = `    ${printable(withTarget(step.command, target))}`;
+  const command = `    ${printable(client.completeCommand(step.command))}`;
   const last = command.lastIndexOf(' ');
   const isSplit = command.length > width && !command.includes("'");
   return [
