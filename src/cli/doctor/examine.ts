@@ -143,7 +143,7 @@ async function askDependencies(
   const { testDependencies } = await import('../../server/operator/dependencies.ts');
   const testDatabase = (url: string) =>
     connectToStore(url, storePasswordFile, async (address) =>
-      (await import('../../server/platform/database/postgres/migrate.ts')).isNewDatabase(address),
+      (await import('../../server/platform/database/postgres/index.ts')).isNewDatabase(address),
     );
   return testDependencies(
     settings,

@@ -81,5 +81,5 @@ export async function restoreDataFolder(
 /** Opens the database that a restore fills, and creates its schema. */
 export const connectToRestore = (url: string, passwordFile: string | null) =>
   connectToStore(url, passwordFile, async (address) =>
-    (await import('../../server/platform/database/postgres/store.ts')).openPostgresStore(address),
+    (await import('../../server/platform/database/postgres/index.ts')).openPostgresStore(address),
   );

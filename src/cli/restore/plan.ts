@@ -236,9 +236,8 @@ async function findSource(settings: Settings): Promise<RestorePlan['source']> {
  */
 const isInUse = (url: string, passwordFile: string | null, data: string): Promise<boolean> =>
   connectToStore(url, passwordFile, async (address) => {
-    const { isNewDatabase } = await import('../../server/platform/database/postgres/migrate.ts');
-    const { Database } = await import('../../server/platform/database/postgres/database.ts');
-    const { hasData } = await import('../../server/platform/database/postgres/loader.ts');
+    const { Database, isNewDatabase } = await import('../../server/platform/database/postgres/index.ts');
+    const { hasData } = await import('../../server/platform/database/restore.ts');
     if (existsSync(partialFolder(data)) || (await isNewDatabase(address))) return false;
     const database = new Database(address);
     return hasData(database).finally(() => database.close());

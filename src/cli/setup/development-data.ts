@@ -27,7 +27,7 @@ export async function refuseDevelopmentData(settings: Settings): Promise<void> {
 }
 
 async function refuseDevelopmentDatabase(url: string, { storePasswordFile }: Settings): Promise<void> {
-  const { isNewDatabase } = await import('../../server/platform/database/postgres/migrate.ts');
+  const { isNewDatabase } = await import('../../server/platform/database/postgres/index.ts');
   await connectToStore(url, storePasswordFile, isNewDatabase).catch((error: unknown) => {
     if (error instanceof StoreError && error.code === 'development') throw error;
   });

@@ -265,7 +265,7 @@ function checkCertificate({ settings, url }: Plan): void {
 
 const requireNewDatabase = (url: string, { storePasswordFile }: Settings): Promise<void> =>
   connectToStore(url, storePasswordFile, async (address) => {
-    const { isNewDatabase } = await import('../../server/platform/database/postgres/migrate.ts');
+    const { isNewDatabase } = await import('../../server/platform/database/postgres/index.ts');
     if (!(await isNewDatabase(address)))
       throw refusal(`${url} already belongs to a server. To add a node to it, use --another-node.`);
   });

@@ -5,7 +5,7 @@
  */
 import { type Commits, hostAheadRow } from '../../keys/hosts/last-commit.ts';
 import { outsideTerm } from '../platform/database/leader.ts';
-import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { PostgresStore } from '../platform/database/postgres/index.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import { settingTable } from '../platform/database/table.ts';
 

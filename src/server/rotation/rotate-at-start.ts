@@ -12,7 +12,7 @@ import type { FreshRows } from '../platform/audit/fresh-rows/fresh-rows.ts';
 import type { Audit } from '../platform/audit/open-audit.ts';
 import { StoreError } from '../platform/database/contract.ts';
 import { isAlive, listNodes } from '../platform/database/nodes.ts';
-import type { PostgresStore } from '../platform/database/postgres/store.ts';
+import type { PostgresStore } from '../platform/database/postgres/index.ts';
 import { openRows } from '../platform/database/rows.ts';
 import type { Rows } from '../platform/database/rows-contract.ts';
 import type { EventParts } from '../platform/service/server-event.ts';

@@ -22,7 +22,7 @@ export function registerUpgrade(program: Command, settings: StoreSettings): void
           'Name the database with --store. A single server upgrades its data when it starts.',
         );
       const { from, to } = await connectToStore(store, storePasswordFile, async (address) =>
-        (await import('../../../server/platform/database/postgres/migrate.ts')).upgrade(address),
+        (await import('../../../server/platform/database/postgres/index.ts')).upgrade(address),
       );
       print(
         from === to

@@ -7,40 +7,25 @@
  */
 
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, readFile } from 'node:fs/promises';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import type { Command } from 'commander';
 import { journalPath } from '../../../base/files/data-files.ts';
 import { lockDataFolder } from '../../../base/files/data-lock.ts';
-import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
 import { actAsOwner } from '../../../base/files/folder-owner.ts';
-import { ignoreMissing } from '../../../base/files/missing-files.ts';
-import { HOME_REGION, OPERATOR_ACCOUNT } from '../../../base/ids.ts';
-import { createEncoder } from '../../../server/platform/audit/event.ts';
 import type { Head } from '../../../server/platform/audit/journal/format.ts';
-import { isIntact, repairSegment } from '../../../server/platform/audit/journal/local/repair.ts';
-import {
-  blocksPath,
-  readIndex,
-  replaceSegment,
-  segmentsIn,
-} from '../../../server/platform/audit/journal/local/segments.ts';
 import { JournalFiles } from '../../../server/platform/audit/journal/read-files.ts';
-import { lockholmEvent } from '../../../server/platform/audit/lockholm-event.ts';
+import {
+  findDamagedSegments,
+  prepareRepair,
+  type Span,
+} from '../../../server/platform/audit/journal/repair-files.ts';
 import { refuseDevelopmentServer } from '../../../server/platform/database/development-folder.ts';
-import { ENTRY_LOST } from '../../../verify/log/entry.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { progressLine } from '../../terminal/progress.ts';
 import { openStoredLog } from './stored-log.ts';
-
-/** The range of entries in a segment. `end` is the index of the first entry of the next segment. */
-interface Span {
-  readonly first: number;
-  readonly end: number;
-}
 
 const defineCommand = (audit: Command) =>
   addServerOptions(
@@ -76,28 +61,12 @@ export function registerRepair(audit: Command): void {
   });
 }
 
-const readSegment = async (folder: string, first: number): Promise<Buffer> =>
-  (await readFile(blocksPath(folder, first)).catch(ignoreMissing)) ?? Buffer.alloc(0);
-
-/**
- * Returns the damaged segments, or rejects with Failure if there are none. If all files of a segment are
- * missing, its entries are treated as part of the previous segment.
- */
+/** Returns the damaged segments, or rejects with Failure if there are none. */
 async function findDamaged(folder: string, head: Head, files: readonly string[]): Promise<readonly Span[]> {
-  // A segment's index file may still exist although its blocks file is missing.
-  const names = (await readdir(folder)).map((name) => name.replace(/\.index$/, '.blocks'));
-  const firsts = [...new Set([head.first, ...segmentsIn(names), head.segment])].filter(
-    (first) => first >= head.first && first <= head.segment,
-  );
-  const named = segmentsIn(files.map((path) => basename(path)));
-  const damaged: Span[] = [];
   const progress = progressLine();
-  for (const [i, first] of firsts.entries()) {
-    if (files.length > 0 && !named.includes(first)) continue;
-    progress.show(`reading segment ${i + 1} of ${firsts.length}`);
-    const span = { first, end: firsts[i + 1] ?? head.size };
-    if (!isIntact({ ...span, bytes: await readSegment(folder, first) })) damaged.push(span);
-  }
+  const damaged = await findDamagedSegments(folder, head, files, (number, total) =>
+    progress.show(`reading segment ${number} of ${total}`),
+  );
   progress.end();
   if (damaged.length > 0) return damaged;
   throw new Failure('No damage was found in a segment.');
@@ -105,22 +74,10 @@ async function findDamaged(folder: string, head: Head, files: readonly string[])
 
 /** Repairs one segment. The original is saved in the folder `originals`, and then replaced atomically. */
 async function repair(span: Span, head: Head, originals: string, options: Options) {
-  const { data } = options;
-  const folder = journalPath(data);
-  const { first } = span;
-  const original = await readSegment(folder, first);
-  const encode = createEncoder(head.name);
-  const home = { account: OPERATOR_ACCOUNT, region: HOME_REGION };
-  const { bytes, lost } = repairSegment(
-    { ...span, bytes: original, index: (await readIndex(folder, first)) ?? [] },
-    (time = Date.now()) => encode(lockholmEvent(ENTRY_LOST, home, time, {})),
-  );
+  const { lost, apply } = await prepareRepair(journalPath(options.data), head, span);
   if (lost > 0) await requireLossAllowed(span, lost, head, options);
-  await mkdir(originals, { mode: 0o700, recursive: true });
-  await syncFolder(data);
-  await replaceFileDurably(blocksPath(originals, first), original, 0o600);
-  await replaceSegment(folder, first, bytes);
-  return { First: first, LostEntries: lost };
+  await apply(originals);
+  return { First: span.first, LostEntries: lost };
 }
 
 /** Rejects unless the lost entries can be replaced with placeholders, and the user has confirmed it. */

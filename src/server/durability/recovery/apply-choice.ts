@@ -11,8 +11,13 @@ import { pendingRestorePath, recoveryChoicePath } from '../../../base/files/data
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { canonicalJson } from '../../../base/text/canonical-json.ts';
 import type { Theft } from '../../platform/auth/theft.ts';
-import { closeGate, enterGate, type InsideGate } from '../../platform/database/postgres/gate.ts';
-import { recordRestore, resetChangeFeed } from '../../platform/database/postgres/loader.ts';
+import {
+  closeGate,
+  enterGate,
+  type InsideGate,
+  recordRestore,
+  resetChangeFeed,
+} from '../../platform/database/postgres/failover.ts';
 import { sharedSettingsTable } from '../../settings/shared-row.ts';
 import { BackupError } from '../backup/errors.ts';
 import type { Archive, RecoveryPoint } from '../backup/readers.ts';

@@ -9,8 +9,7 @@ import { CodedError, messageOf } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
 import { retry } from '../../../base/scheduling/retry.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
-import type { Database } from '../../platform/database/postgres/database.ts';
-import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import type { Database, PostgresStore } from '../../platform/database/postgres/index.ts';
 import type { Tables } from '../../platform/database/table.ts';
 import type { Archive, RecoveryPoint } from '../backup/readers.ts';
 import {

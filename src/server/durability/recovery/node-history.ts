@@ -17,7 +17,7 @@ import type { HistoryFile } from '../../log-tree/history/history-file.ts';
 import { ensureIdentity, getIdentity, KEPT_LOGS } from '../../log-tree/identity.ts';
 import type { Decision, RowLog } from '../../platform/audit/fresh-rows/row-log.ts';
 import type { BlockJournal } from '../../platform/audit/journal/journal.ts';
-import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import type { PostgresStore } from '../../platform/database/postgres/index.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 
 export interface NodeHistoryParts {

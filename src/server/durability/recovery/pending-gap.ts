@@ -10,7 +10,7 @@ import type { StoredHistory } from '../../log-tree/history/history.ts';
 import { macFacts, macOf } from '../../platform/audit/journal/format.ts';
 import type { LogParts } from '../../platform/audit/journal/head.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
-import type { InsideGate } from '../../platform/database/postgres/gate.ts';
+import type { InsideGate } from '../../platform/database/postgres/failover.ts';
 import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';
 
 const MAC_MAX = 64;

@@ -20,7 +20,6 @@ import type { Gap } from '../../log-tree/history/gaps.ts';
 import { findLoss, type History, type Loss } from '../../log-tree/history/history.ts';
 import type { JournalStore } from '../../platform/audit/journal/store.ts';
 import { nodeTable } from '../../platform/database/nodes.ts';
-import type { Queryable } from '../../platform/database/postgres/database.ts';
 import {
   closeGate,
   enterGate,
@@ -28,9 +27,11 @@ import {
   type InsideGate,
   inspectIfOpen,
   lacksCommit,
+  lastRestore,
   readGateHead,
-} from '../../platform/database/postgres/gate.ts';
-import { lastRestore, resetChangeFeed } from '../../platform/database/postgres/loader.ts';
+  resetChangeFeed,
+} from '../../platform/database/postgres/failover.ts';
+import type { Queryable } from '../../platform/database/postgres/index.ts';
 import type { Archive, RecoveryPoint } from '../backup/readers.ts';
 import { behindText, claimRepository, POSITION_LEAP } from '../backup/readers.ts';
 import { emptiedTables } from './emptied-tables.ts';

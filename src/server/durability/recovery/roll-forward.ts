@@ -24,8 +24,8 @@ import {
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
 import { type Bundle, bundleTable } from '../../platform/audit/tree-rows.ts';
 import { type Row, StoreError } from '../../platform/database/contract.ts';
-import type { InsideGate } from '../../platform/database/postgres/gate.ts';
-import { replaceRows } from '../../platform/database/postgres/loader.ts';
+import type { InsideGate } from '../../platform/database/postgres/failover.ts';
+import { replaceRows } from '../../platform/database/postgres/failover.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
 import type { Tables } from '../../platform/database/table.ts';
 import { BackupError, ignoreDamage } from '../backup/errors.ts';

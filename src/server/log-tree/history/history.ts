@@ -14,7 +14,7 @@ import { DAY_MS } from '../../../base/clock.ts';
 import type { ServerJournal } from '../../platform/audit/contract.ts';
 import type { Decision } from '../../platform/audit/fresh-rows/row-log.ts';
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
-import type { SeenCommit } from '../../platform/database/postgres/gate.ts';
+import type { SeenCommit } from '../../platform/database/postgres/failover.ts';
 import type { Gap } from './gaps.ts';
 
 export interface History {

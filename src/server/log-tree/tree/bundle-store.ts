@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { TILES_FOLDER } from '../../../base/files/data-files.ts';
 import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
 import { listIfExists } from '../../../base/files/missing-files.ts';
-import type { Queryable } from '../../platform/database/postgres/database.ts';
+import type { Queryable } from '../../platform/database/postgres/index.ts';
 
 /**
  * Stores bundles by name. A bundle's name is the SHA-256 of its bytes in hexadecimal, which implementations

@@ -11,7 +11,7 @@ import { type FreeSpace, freeSpace } from '../../../base/files/disk-space.ts';
 import { syncFolder } from '../../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../../base/files/missing-files.ts';
 import { MIB } from '../../../base/lru-cache.ts';
-import type { Queryable } from '../../platform/database/postgres/database.ts';
+import type { Queryable } from '../../platform/database/postgres/index.ts';
 
 /**
  * Identifies one attempt to produce an order's archive. Attempts are kept apart because a former leader may

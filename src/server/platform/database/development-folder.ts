@@ -2,8 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { databasePath } from '../../../base/files/data-files.ts';
 import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
-import { openReadOnly } from './sqlite/inspect.ts';
-import { developmentSchemaError, isDevelopmentSchema, schemaOf } from './sqlite/migrate.ts';
+import { developmentSchemaError, isDevelopmentSchema } from './schema-version.ts';
+import { schemaOf } from './sqlite/migrate.ts';
+import { openReadOnly } from './sqlite/read-only.ts';
 
 const WAL_HEADER_SIZE = 32;
 const PAGE_SIZE_AT = 8;

@@ -24,7 +24,7 @@ import { readChoice } from '../../durability/recovery/recovery-mode.ts';
 import { releaseLease } from '../../durability/recovery/stored-state.ts';
 import { type Gap, recordGap } from '../../log-tree/history/gaps.ts';
 import { isAlive } from '../../platform/database/nodes.ts';
-import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import type { PostgresStore } from '../../platform/database/postgres/index.ts';
 import type { Election } from '../../platform/jobs/election.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { waitForRestore } from './postgres.ts';

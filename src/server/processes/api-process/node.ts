@@ -12,7 +12,7 @@ import { followJournal } from '../../log-tree/check-rows.ts';
 import type { Gap } from '../../log-tree/history/gaps.ts';
 import { serveAuditLogReads } from '../../log-tree/journal-token.ts';
 import { bundlesInDatabase } from '../../log-tree/tree/bundle-store.ts';
-import { PostgresJournalStore } from '../../platform/audit/journal/postgres-store.ts';
+import { PostgresJournalStore } from '../../platform/audit/journal/stores.ts';
 import { fenceCommits, Leadership } from '../../platform/database/leader.ts';
 import { endedSeal, fenceSeal } from '../../rotation/fence.ts';
 import type { RotatingNode } from '../../rotation/rotate-at-start.ts';

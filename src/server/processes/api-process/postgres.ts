@@ -9,7 +9,7 @@ import { isOutage } from '../../../base/outage.ts';
 import { awaitsRestore } from '../../durability/backup/api-process.ts';
 import { isDatabaseDown } from '../../platform/database/contract.ts';
 import { connectToStore } from '../../platform/database/postgres/connect.ts';
-import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import type { PostgresStore } from '../../platform/database/postgres/index.ts';
 import type { Settings } from '../../settings/settings.ts';
 import { answerProbes } from '../startup/probes.ts';
 
@@ -40,7 +40,7 @@ export function waitingFor(reason: string, { adminListen }: Settings, log: Log) 
 
 /** Opens the PostgreSQL store. Waits while the database has an older schema. Rejects with StoreError. */
 export async function connectToPostgres(url: string, settings: Settings, log: Log): Promise<PostgresStore> {
-  const { openPostgresStore } = await import('../../platform/database/postgres/store.ts');
+  const { openPostgresStore } = await import('../../platform/database/postgres/index.ts');
   using waiting = waitingFor(AWAITS_UPGRADE, settings, log);
   return await connectToStore(url, settings.storePasswordFile, (address) =>
     openPostgresStore(address, { whileOlder: waiting.pause }),
@@ -63,7 +63,7 @@ export async function waitForDatabase(
   wasReady: boolean,
   log: Log,
 ): Promise<void> {
-  const { Database } = await import('../../platform/database/postgres/database.ts');
+  const { Database } = await import('../../platform/database/postgres/index.ts');
   using waiting = waitingFor(AWAITS_DATABASE, settings, log);
   // The query raises an error if the database is a standby.
   const ask = () =>

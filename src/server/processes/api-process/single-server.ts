@@ -24,7 +24,7 @@ import { bundlesInFolder } from '../../log-tree/tree/bundle-store.ts';
 import { prepareClients } from '../../operator/accounts/first-account.ts';
 import { archivesInFolder } from '../../operator/orders/archive-store.ts';
 import { restoreAuthority } from '../../operator/tls/stored-authority.ts';
-import { openLocalStore } from '../../platform/audit/journal/local/store.ts';
+import { openLocalStore } from '../../platform/audit/journal/stores.ts';
 import { isCorruption, StoreError } from '../../platform/database/contract.ts';
 import { Leadership } from '../../platform/database/leader.ts';
 import { openSqliteStore, type SqliteStore } from '../../platform/database/sqlite/store.ts';

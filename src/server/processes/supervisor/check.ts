@@ -10,9 +10,7 @@ import { databasePath } from '../../../base/files/data-files.ts';
 import { hardened } from '../../../base/processes/hardening.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { checkServerFiles } from '../../operator/tls/tls.ts';
-import { StoreError } from '../../platform/database/contract.ts';
-import { openReadOnly } from '../../platform/database/sqlite/inspect.ts';
-import { needsRebuild, requireSpaceForRebuild } from '../../platform/database/sqlite/rebuild.ts';
+import { requireSpaceForCopy } from '../../platform/database/rebuild-space.ts';
 import { remoteHsmHosts } from '../../settings/hsm-hosts.ts';
 import { withIssuerKeys } from '../../settings/issuer-files.ts';
 import { namedFiles, type Settings } from '../../settings/settings.ts';
@@ -39,19 +37,6 @@ export async function findStartProblems(settings: Settings): Promise<readonly st
   ];
   const results = await Promise.allSettled(checks.map(async (check) => check()));
   return results.flatMap((result) => (result.status === 'rejected' ? messageOf(result.reason) : []));
-}
-
-/**
- * Throws StoreError `full` if the next start must copy the database, and lacks the space. A database that is
- * missing or unreadable passes, because the server reports that when it starts.
- */
-function requireSpaceForCopy(path: string): void {
-  try {
-    using db = openReadOnly(path, true);
-    if (needsRebuild(db)) requireSpaceForRebuild(db, path);
-  } catch (error) {
-    if (error instanceof StoreError) throw error;
-  }
 }
 
 /**

@@ -25,7 +25,7 @@ import type { Store } from '../../platform/database/contract.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
 import type { ApiProcessRows, Rows } from '../../platform/database/rows-contract.ts';
 import { hasRows } from '../../platform/database/scan-all.ts';
-import { developmentSchemaError } from '../../platform/database/sqlite/migrate.ts';
+import { developmentSchemaError } from '../../platform/database/schema-version.ts';
 import type { Tables } from '../../platform/database/table.ts';
 import { settingTable } from '../../platform/database/table.ts';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '../../platform/service/server-event.ts';

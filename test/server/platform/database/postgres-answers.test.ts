@@ -17,7 +17,8 @@ import {
 } from '../../../../src/server/platform/database/postgres/migrate.ts';
 import { DatabaseSpace } from '../../../../src/server/platform/database/postgres/space.ts';
 import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';
-import { newestSchema, OLDEST_SCHEMA } from '../../../../src/server/platform/database/sqlite/migrate.ts';
+import { OLDEST_SCHEMA } from '../../../../src/server/platform/database/schema-version.ts';
+import { newestSchema } from '../../../../src/server/platform/database/sqlite/migrate.ts';
 import { assertRefusesMalformedCalls } from './malformed-calls.ts';
 
 const address = parsePostgresUrl('postgres://user@localhost/keys');

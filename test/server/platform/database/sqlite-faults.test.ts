@@ -9,6 +9,7 @@ import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import threads, { type WorkerOptions } from 'node:worker_threads';
 import { lockDataFolder } from '../../../../src/base/files/data-lock.ts';
+import { OLDEST_SCHEMA } from '../../../../src/server/platform/database/schema-version.ts';
 import {
   connect,
   openDatabase,
@@ -22,12 +23,7 @@ import type {
   Reply,
   Request,
 } from '../../../../src/server/platform/database/sqlite/messages.ts';
-import {
-  migrate,
-  newestSchema,
-  OLDEST_SCHEMA,
-  schemaOf,
-} from '../../../../src/server/platform/database/sqlite/migrate.ts';
+import { migrate, newestSchema, schemaOf } from '../../../../src/server/platform/database/sqlite/migrate.ts';
 import { Service } from '../../../../src/server/platform/database/sqlite/service.ts';
 import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
 import { createVolatileFolder } from '../../../support/power-cut.ts';

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { chmodSync, copyFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import { newestSchema, OLDEST_SCHEMA } from '../../../../src/server/platform/database/sqlite/migrate.ts';
+import { OLDEST_SCHEMA } from '../../../../src/server/platform/database/schema-version.ts';
+import { newestSchema } from '../../../../src/server/platform/database/sqlite/migrate.ts';
 import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
 import { temporaryFolder } from './temporary.ts';
 

@@ -10,7 +10,7 @@ import { assertDefined } from '../../../../base/ids.ts';
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 import type { Row } from '../../../platform/database/contract.ts';
 import type { RowAuthenticator } from '../../../platform/database/rows-contract.ts';
-import { isDevelopmentSchema } from '../../../platform/database/sqlite/migrate.ts';
+import { isDevelopmentSchema } from '../../../platform/database/schema-version.ts';
 import { BackupError, damagedFile, developmentBackup, ignoreDamage, missingFile } from '../errors.ts';
 import { COPY_CHUNK } from './copies.ts';
 import type { Outline, RecordHeader, RecoveryPoint } from './recovery-point.ts';

@@ -5,9 +5,9 @@
  */
 
 import { databasePath } from '../../../../base/files/data-files.ts';
+import type { openDiskMap } from '../../../platform/database/restore.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { openUnverifiedRows } from '../../../platform/database/sqlite/inspect.ts';
-import type { openDiskMap } from '../../../platform/database/sqlite/loader.ts';
 import type { FileRef, Table } from '../../../platform/database/table.ts';
 import { generationOf } from '../../../services/s3/index.ts';
 import { matchesGmac } from '../copies/content.ts';

@@ -16,8 +16,8 @@ import { AUTHORITY_ROW, authorityTable } from '../../../platform/auth/stored-aut
 import { reportTheft } from '../../../platform/auth/theft.ts';
 import { isBucketUrl } from '../../../platform/bucket/settings.ts';
 import { isDamaged } from '../../../platform/database/damage.ts';
-import type { Queryable } from '../../../platform/database/postgres/database.ts';
-import { completeRestore } from '../../../platform/database/postgres/loader.ts';
+import type { Queryable } from '../../../platform/database/postgres/index.ts';
+import { completeRestore } from '../../../platform/database/restore.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
 import { scanAll, scanAllPastDamage } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';

@@ -31,11 +31,9 @@ import { HSM_BACKUPS_FOLDER } from '../../../../keys/hsm-host/files.ts';
 import type { SealedRecoveryPoint } from '../../../../keys/seal/state.ts';
 import type { BucketSettings } from '../../../platform/bucket/settings.ts';
 import type { Row } from '../../../platform/database/contract.ts';
-import type { Database } from '../../../platform/database/postgres/database.ts';
-import { requireEmpty } from '../../../platform/database/postgres/loader.ts';
-import { openReadOnly, openUnverifiedRows } from '../../../platform/database/sqlite/inspect.ts';
-import { openDiskMap, openStoreLoader } from '../../../platform/database/sqlite/loader.ts';
-import { Reads } from '../../../platform/database/sqlite/reads.ts';
+import type { Database } from '../../../platform/database/postgres/index.ts';
+import { openDiskMap, openStoreLoader, requireEmpty } from '../../../platform/database/restore.ts';
+import { openUnverifiedRows, readUnverifiedRow } from '../../../platform/database/sqlite/inspect.ts';
 import type { Table } from '../../../platform/database/table.ts';
 import { RULES_ROW, rulesTable } from '../../../platform/service/custodians/rules.ts';
 import { decodeState, domainRow } from '../../../rotation/domain-keys/state-row.ts';
@@ -387,7 +385,6 @@ async function findCustodians(folder: string): Promise<Pick<PendingRestore, 'cus
 }
 
 function readSealedPoint(folder: string, { seal: generation = 1, time }: RecoveryPoint): SealedRecoveryPoint {
-  using db = openReadOnly(databasePath(folder), false);
-  const row = new Reads(db).get(domainRow.table, domainRow.id);
+  const row = readUnverifiedRow(databasePath(folder), domainRow.table, domainRow.id);
   return { generation, time, domainState: row === undefined ? new Uint8Array() : decodeState(row).blob };
 }

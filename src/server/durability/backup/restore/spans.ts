@@ -7,7 +7,7 @@
  * Ranges that are not found here stay in `wanted`, for the full search.
  */
 
-import type { openDiskMap } from '../../../platform/database/sqlite/loader.ts';
+import type { openDiskMap } from '../../../platform/database/restore.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
 import { matchesGmac } from '../copies/content.ts';
 import { ignoreDamage } from '../errors.ts';

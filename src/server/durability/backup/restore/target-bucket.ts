@@ -9,7 +9,7 @@ import { databasePath } from '../../../../base/files/data-files.ts';
 import { ignoreMissing } from '../../../../base/files/missing-files.ts';
 import type { BucketSettings } from '../../../platform/bucket/settings.ts';
 import type { Row } from '../../../platform/database/contract.ts';
-import { openReadOnly } from '../../../platform/database/sqlite/inspect.ts';
+import { readUnverifiedTable } from '../../../platform/database/sqlite/inspect.ts';
 import {
   ContentBucket,
   checkUnused,
@@ -125,7 +125,5 @@ export class TargetBucket implements Disposable {
  * no backup. The server verifies their MACs later.
  */
 export function readClaim(data: string): readonly Row[] {
-  using database = openReadOnly(databasePath(data), true);
-  const select = database.prepare('SELECT tbl AS "table", id, version, content, mac FROM row WHERE tbl = ?');
-  return select.all(claimTable.name) as unknown as readonly Row[];
+  return readUnverifiedTable(databasePath(data), claimTable.name);
 }

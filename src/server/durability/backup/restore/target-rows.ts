@@ -7,8 +7,8 @@
  */
 
 import type { Row } from '../../../platform/database/contract.ts';
+import type { StoreLoader } from '../../../platform/database/restore.ts';
 import { decodeRow } from '../../../platform/database/row-content.ts';
-import type { StoreLoader } from '../../../platform/database/sqlite/loader.ts';
 import type { Table } from '../../../platform/database/table.ts';
 import { findRows, type RowRecord, rowKey } from '../copies/rows.ts';
 import { ignoreDamage } from '../errors.ts';

@@ -8,8 +8,8 @@
 import { rm } from 'node:fs/promises';
 import { databasePath, TILES_FOLDER } from '../../../../base/files/data-files.ts';
 import { moveBundles } from '../../../log-tree/tree/bundle-store.ts';
-import type { Database } from '../../../platform/database/postgres/database.ts';
-import { lastRestore, loadRows } from '../../../platform/database/postgres/loader.ts';
+import type { Database } from '../../../platform/database/postgres/index.ts';
+import { lastRestore, loadRows } from '../../../platform/database/restore.ts';
 import { openUnverifiedRows } from '../../../platform/database/sqlite/inspect.ts';
 import { openSqliteStore } from '../../../platform/database/sqlite/store.ts';
 import { hasVolumeHost, listDisks } from '../../../services/ec2/index.ts';

@@ -10,9 +10,8 @@
 import { randomBelow } from '../../../../base/crypto/random.ts';
 import { MIB } from '../../../../base/lru-cache.ts';
 import type { LogBatch, RowRef } from '../../database/contract.ts';
-import { prepare, type Queryable } from '../../database/postgres/database.ts';
-import { MissingTableError } from '../../database/postgres/failures.ts';
-import type { PostgresStore } from '../../database/postgres/store.ts';
+import type { PostgresStore } from '../../database/postgres/index.ts';
+import { MissingTableError, prepare, type Queryable } from '../../database/postgres/index.ts';
 import { type AccountRange, JournalError, type ReadFilter } from '../contract.ts';
 import { BATCH_MAX, BLOCK_MAX } from './format.ts';
 import { SentBatches } from './sent-batches.ts';

@@ -6,7 +6,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { programFolder } from '../../../../base/program-file.ts';
 import { StoreError } from '../contract.ts';
-import { developmentSchemaError, isDevelopmentSchema, newestSchema } from '../sqlite/migrate.ts';
+import { developmentSchemaError, isDevelopmentSchema } from '../schema-version.ts';
+import { newestSchema } from '../sqlite/migrate.ts';
 import type { PostgresAddress } from './address.ts';
 import { Database, type Queryable } from './database.ts';
 

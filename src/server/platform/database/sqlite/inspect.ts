@@ -1,11 +1,9 @@
 /** Reads the SQLite database from outside its server, as CLI commands do, without writing any file. */
 
-import { existsSync } from 'node:fs';
-import { DatabaseSync } from 'node:sqlite';
-import { pathToFileURL } from 'node:url';
+import type { Row, TableName } from '../contract.ts';
 import { decodeRow } from '../row-content.ts';
 import type { Rows } from '../rows-contract.ts';
-import { DATABASE_WAIT_MS } from '../store-errors.ts';
+import { openReadOnly } from './read-only.ts';
 import { Reads } from './reads.ts';
 
 /** Reads rows without checking their MACs, so they may be used for advice only. */
@@ -38,14 +36,15 @@ export function readUnverifiedBatches(path: string) {
   return reads.batches(reads.batchIds()).batches;
 }
 
-/**
- * Opens the database without creating or changing any file. If there is no write-ahead log (WAL), it opens
- * the file as `immutable`, because SQLite would otherwise create a WAL (sqlite.org/uri.html). If there is a
- * WAL, `readonly_shm` keeps SQLite from rebuilding the WAL's index on the disk.
- */
-export function openReadOnly(path: string, isLive: boolean): DatabaseSync {
-  const location = pathToFileURL(path);
-  if (!isLive || !existsSync(`${path}-wal`)) location.searchParams.set('immutable', '1');
-  else if (existsSync(`${path}-shm`)) location.searchParams.set('readonly_shm', '1');
-  return new DatabaseSync(location, { readOnly: true, timeout: DATABASE_WAIT_MS });
+/** Returns one row as it is stored, without checking its MAC. No server may be using the database. */
+export function readUnverifiedRow(path: string, table: TableName, id: string): Row | undefined {
+  using db = openReadOnly(path, false);
+  return new Reads(db).get(table, id);
+}
+
+/** Returns a table's rows as they are stored, without checking their MACs. A server may be using them. */
+export function readUnverifiedTable(path: string, table: TableName): readonly Row[] {
+  using db = openReadOnly(path, true);
+  const select = db.prepare('SELECT tbl AS "table", id, version, content, mac FROM row WHERE tbl = ?');
+  return select.all(table) as unknown as readonly Row[];
 }

@@ -6,8 +6,8 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DatabaseSync } from 'node:sqlite';
-import { developmentDataMessage } from '../../../../base/development-data.ts';
 import { programFolder } from '../../../../base/program-file.ts';
+import { developmentSchemaError, isDevelopmentSchema, OLDEST_SCHEMA } from '../schema-version.ts';
 import { StoreError } from '../store-errors.ts';
 
 const folder = join(programFolder, 'server/platform/database/sqlite/migrations');
@@ -16,15 +16,6 @@ const folder = join(programFolder, 'server/platform/database/sqlite/migrations')
  * 1.2.17.
  */
 const APPLICATION_ID = 0x4c6b486d;
-/** The schema of the first release, which the first migration file creates. */
-export const OLDEST_SCHEMA = 16;
-
-/** Whether a development version wrote this schema. The number 0 means a new database. */
-export const isDevelopmentSchema = (schema: number): boolean => schema > 0 && schema < OLDEST_SCHEMA;
-
-/** Returns StoreError `development`. `what` names the data, such as "the data folder /srv/lockholm". */
-export const developmentSchemaError = (what: string): StoreError =>
-  new StoreError('development', developmentDataMessage(what));
 
 interface Migration {
   readonly version: number;
