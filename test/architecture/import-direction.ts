@@ -133,6 +133,18 @@ function breachOfService(from: string, to: string): string | undefined {
   return 'a service is imported only through its index.ts';
 }
 
+/**
+ * The topics of the custody report's collector import `shared/`, but neither each other nor the files above
+ * them, which compose them.
+ */
+function breachOfTopics(from: string, to: string): string | undefined {
+  const collector = 'server/custody/collect/';
+  if (!from.startsWith(collector) || !to.startsWith(collector)) return undefined;
+  const [topic, file] = from.slice(collector.length).split('/');
+  if (file === undefined || isInAny(to, [`${collector}${topic}/`, `${collector}shared/`])) return undefined;
+  return `within the collector, ${topic}/ may import only itself and shared/`;
+}
+
 /** Returns why the file may not import the specifier, or undefined if it may. */
 export function forbiddenImport(from: string, specifier: string): string | undefined {
   if (!specifier.startsWith('.')) return undefined;
@@ -143,6 +155,7 @@ export function forbiddenImport(from: string, specifier: string): string | undef
   const breach =
     breachOfFolders(from, to) ??
     breachOfLayers(from, to) ??
+    breachOfTopics(from, to) ??
     breachOfClosedCode(from, to) ??
     breachOfService(from, to);
   return breach && `${from} imports ${to}: ${breach}`;

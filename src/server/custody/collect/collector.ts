@@ -40,6 +40,7 @@ import type { HsmExports } from './shared/copies.ts';
 import type { Disks } from './shared/disks.ts';
 import type { AccessPeriod } from './shared/exposures.ts';
 import type { ClusterWithMaterial } from './shared/holdings.ts';
+import type { Note, Warning } from './shared/notes.ts';
 import type { Question } from './shared/question.ts';
 import type { Related } from './shared/related.ts';
 import type { BackupGroup } from './shared/stored-secrets.ts';
@@ -51,17 +52,17 @@ export interface Collected {
   readonly relatives: readonly Disk[];
   /** When each source disk that now exists only in backups was last backed up: `Question.deletedSources`. */
   readonly deletedSources: readonly (number | undefined)[];
-  /** Paragraphs about reads through presigned URLs, and about recorded reads that `paths` cannot explain. */
-  readonly readNotes: readonly string[];
-  /** Paragraphs about the XKS proxies that expose the key. */
-  readonly proxyNotes: readonly string[];
+  /** Notes about reads through presigned URLs, and about recorded reads that `paths` cannot explain. */
+  readonly readNotes: readonly Note[];
+  /** Notes about the XKS proxies that expose the key. */
+  readonly proxyNotes: readonly Note[];
   /** The path of each party that can read the subject through the API. */
   readonly paths: readonly AccessPath[];
   /** The HSM clusters that have held the subject's key material. */
   readonly holdings: readonly ClusterWithMaterial[];
   readonly backups: readonly BackupGroup[];
   /** Notes on what the providers of external object storage learn about objects. */
-  readonly contentNotes: readonly string[];
+  readonly contentNotes: readonly Note[];
   readonly keyOutputs: ReadonlyMap<string, KeyOutputs>;
   readonly hsmExports: HsmExports;
   /** Clusters whose HSMs could not be asked for their exports. */
@@ -69,9 +70,9 @@ export interface Collected {
   /** Whether an account of the subject has migrated from AWS. */
   readonly hasLeftAws?: boolean;
   /**
-   * Applies `withUntracedImports` (copies/copies.ts) to a list of simulated facts. A `sole` fact states that
-   * one party has the only external copy of some key material. It is kept only if that party cannot have
-   * imported the copy into another account.
+   * Applies `withUntracedImports` (copies/material-copies.ts) to a list of simulated facts. A `sole` fact
+   * states that one party has the only external copy of some key material. It is kept only if that party
+   * cannot have imported the copy into another account.
    */
   checkSoleHolders(facts: readonly Fact[]): Promise<readonly Fact[]>;
 }
@@ -142,7 +143,7 @@ export class Collector {
     return this.#common.accessPeriods;
   }
   /** Warnings about `--dev`, and about declarations that were corrected or ignored. */
-  get warnings(): readonly string[] {
+  get warnings(): readonly Warning[] {
     return this.#common.warnings;
   }
 

@@ -4,7 +4,6 @@
  * read once for each page of the report.
  */
 
-import { DEV_FOLDER } from '../../../custody/doubts.ts';
 import type { Fact } from '../../../custody/facts.ts';
 import { People } from '../../../custody/people.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
@@ -35,6 +34,7 @@ import { checkDeclarations } from './shared/declared.ts';
 import { Disks } from './shared/disks.ts';
 import { type AccessPeriod, accessPeriodsOf } from './shared/exposures.ts';
 import { databaseHistory, withDistinctNodes } from './shared/nodes.ts';
+import type { Warning } from './shared/notes.ts';
 
 export interface Common {
   /** Describes who has access through the API. */
@@ -47,7 +47,7 @@ export interface Common {
   readonly people: People;
   /** The declarations in effect, after `checkDeclarations` has corrected or dropped invalid ones. */
   readonly declared: readonly Fact[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Warning[];
   readonly machine: Machine;
   /** The IDs of the domain keys, under which the server encrypts stored key material. */
   readonly domainKeys: readonly number[];
@@ -123,8 +123,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     declared: [...declared, ...atWorst],
     warnings: [
       ...theftWarnings(stolen),
-      ...(sources.isDevFolder() ? [DEV_FOLDER] : []),
-      ...(await sources.warnings()),
+      ...(await serverWarnings(sources)),
       ...(await countWarnings(sources)),
       ...keyHostWarnings(machine, people),
       ...warnings,
@@ -154,4 +153,10 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     }),
   };
   return { ...common, accounts: new Map(accounts.map((each) => [each.id, each])) };
+}
+
+async function serverWarnings(sources: Sources): Promise<readonly Warning[]> {
+  const warnings: Warning[] = sources.isDevFolder() ? [{ kind: 'dev-folder' }] : [];
+  for (const message of await sources.warnings()) warnings.push({ kind: 'server', message });
+  return warnings;
 }

@@ -4,6 +4,7 @@
 
 export { type Collected, Collector, type FactsOfCopies } from './collector.ts';
 export { Stolen, type TheftParts } from './secrets/stolen.ts';
+export type { Note, Warning } from './shared/notes.ts';
 
 // The collector's input, which a simulation may replace.
 

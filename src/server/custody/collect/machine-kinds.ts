@@ -5,8 +5,8 @@
  *
  * An entry produces facts (the input of the report's rules) only about the machine's processes, storage
  * places and secrets. Other code adds the people and companies that have access to every host in those facts:
- * an assumed root user (custody/defaults.ts), a hosting company (../parties/ownership.ts) and an attacker who
- * steals the machine (stolen-machine.ts).
+ * an assumed root user (custody/defaults.ts), a hosting company (parties/ownership.ts) and an attacker who
+ * steals the machine (machines/stolen-machine.ts).
  */
 
 import type { Fact } from '../../../custody/facts.ts';
@@ -39,7 +39,7 @@ export interface MachineContext extends MaterialContext {
  * A pre-shared key that gives access to keys or data. An attacker who stole a copy of the server has it too.
  */
 interface PresharedKey {
-  /** The secret in the server's file, which ../secrets/setting-files.ts describes. */
+  /** The secret in the server's file, which secrets/setting-files.ts describes. */
   readonly secret: FileSecret;
   /**
    * Returns the hosts in use whose key may be in a copy of the server that was taken before the time

@@ -51,6 +51,7 @@ import { describeAnswer } from '../present/answer/answer.ts';
 import { diagramOf } from '../present/answer/diagram.ts';
 import type { Explanation } from '../present/answer/explanation.ts';
 import { explanationOf } from '../present/answer/explanation.ts';
+import { warningText } from '../present/notes/collector-notes.ts';
 import { subjectNotes } from '../present/notes/notes.ts';
 import { supposedSentences } from '../present/notes/simulation.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
@@ -247,7 +248,7 @@ export class Reporter {
   }
 
   #warnings(collector: Collector): readonly string[] {
-    return [...this.#missing(collector).map(({ reason }) => reason), ...collector.warnings];
+    return [...this.#missing(collector).map(({ reason }) => reason), ...collector.warnings.map(warningText)];
   }
 
   #missing({ lostDeclarations }: Collector): readonly Omitted[] {

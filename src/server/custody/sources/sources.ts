@@ -1,6 +1,6 @@
 /**
  * The interface through which the custody report reads the running server: its machine, seal, backups, audit
- * log and HSMs. `server/operator/custody/` implements it, and ../tenant/ restricts it to one account. Nothing
+ * log and HSMs. `server/operator/custody/` implements it, and tenant/ restricts it to one account. Nothing
  * here changes a key.
  *
  * A declaration is a statement by the operator about something that the server cannot observe, such as who is

@@ -32,6 +32,7 @@ import {
 import { bucketArn } from '../../../services/s3/index.ts';
 import { disksUnder } from '../shared/disks.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
+import type { Note } from '../shared/notes.ts';
 import type { Question } from '../shared/question.ts';
 import type { RelatedPlaces } from '../shared/related.ts';
 import type { RemovedPermits } from './access-path.ts';
@@ -226,7 +227,7 @@ export class Callers {
   async readNotes({
     question: { bucketKeys = [], earlier = [] },
     keys,
-  }: RelatedPlaces): Promise<readonly string[]> {
+  }: RelatedPlaces): Promise<readonly Note[]> {
     const { sources, reach } = this.#parts;
     const resources = new Map<string, Omit<ReadResource, 'arn'>>();
     for (const { nameInFacts, record } of keys)

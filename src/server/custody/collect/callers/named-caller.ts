@@ -22,8 +22,8 @@ export async function findNamedCaller(sources: Sources, who: string): Promise<Na
   const { rows, viewer, declared } = sources;
   const person = parsePerson(who);
   // If the operator has declared this user or role as a party of the report, leave the name to
-  // find-actors.ts. Accounts are always resolved here, because an account's ID and name must give the same
-  // answer.
+  // evaluate/rate/find-actors.ts. Accounts are always resolved here, because an account's ID and name must
+  // give the same answer.
   if (person?.principal && declared.some(({ about }) => about.party === who)) return undefined;
   if (person === undefined) return findByName(sources, who);
   const { account, principal } = person;

@@ -4,10 +4,10 @@
  * permission. Such a read would reveal a bug in that analysis.
  */
 
-import { toIsoTime } from '../../../../custody/basis.ts';
 import { type Delivery, UNKNOWN_HOLDER } from '../../../platform/audit/views/deliveries.ts';
 import type { Sources } from '../../sources/index.ts';
 import { originOf } from '../../sources/index.ts';
+import type { Note } from '../shared/notes.ts';
 import type { Gate } from './gates.ts';
 import type { Reach } from './reach.ts';
 
@@ -22,26 +22,22 @@ export interface ReadResource {
 }
 
 /**
- * Returns paragraphs for display. `reach` is the graph of IAM principals, and MUST have been loaded before
+ * Returns the notes on a resource. `reach` is the graph of IAM principals, and MUST have been loaded before
  * the resource's database row was read.
  */
 export async function pastReadNotes(
   sources: Sources,
   reach: Reach,
   resource: ReadResource,
-): Promise<readonly string[]> {
+): Promise<readonly Note[]> {
   const { arn, created } = resource;
   // The audit log's summary of reads, by caller.
   const deliveries = await sources.deliveries(arn);
   const presigned = deliveries.reduce((last, { lastPresigned = 0 }) => Math.max(last, lastPresigned), 0);
   const notes = (await findDeniedReaders(sources, reach, resource, deliveries)).map(
-    (origin) =>
-      `This is a defect in Lockholm: ${origin} has read ${arn} under the present permissions, but the report finds no way for it to do so. Do not rely on a "No" about it, and please report this as SECURITY.md describes.`,
+    (origin): Note => ({ kind: 'unexplained-read', arn, origin }),
   );
-  if (presigned > 0 && presigned >= created)
-    notes.push(
-      `${arn} was read through a presigned URL, last at ${toIsoTime(presigned)}. That counts as a read by the signer; who used the URL is not known.`,
-    );
+  if (presigned > 0 && presigned >= created) notes.push({ kind: 'presigned-read', arn, last: presigned });
   return notes;
 }
 

@@ -5,13 +5,13 @@
  */
 
 import { keyArn } from '../../../../base/ids.ts';
-import { toIsoTime } from '../../../../custody/basis.ts';
 import { type Delivery, UNKNOWN_HOLDER, xksTopic } from '../../../platform/audit/views/deliveries.ts';
 import { proxyCallers } from '../../../platform/auth/caller-sets.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { arnOf, fixedKeyValues, type KeyRecord } from '../../../services/kms/index.ts';
 import { listProxies, type ProxyRecord, proxyArn } from '../../../services/xks/index.ts';
 import type { Credentials, Sources } from '../../sources/index.ts';
+import type { Note } from '../shared/notes.ts';
 import type { Question } from '../shared/question.ts';
 import type { AccessStep, RemovedPermits } from './access-path.ts';
 import type { Gate } from './gates.ts';
@@ -94,22 +94,17 @@ export class XksProxies {
     return { uses, creators: (await Array.fromAsync(proxies, creatorsOf)).flat() };
   }
 
-  /** Returns paragraphs on what the provider has and can do. */
-  async notes({ deliveries }: Sources, { subject }: Question): Promise<readonly string[]> {
+  /** Returns notes on what the provider has and can do. */
+  async notes({ deliveries }: Sources, { subject }: Question): Promise<readonly Note[]> {
     if (!('key' in subject)) return [];
     const arn = subject.key;
     const present = Array.from(this.#byKey.get(arn) ?? [], proxyArn);
     const uses = (await deliveries(xksTopic(arn))).filter(({ last }) => Number.isFinite(last));
     const first = uses.reduce((time, use) => Math.min(time, use.first), Infinity);
     const last = uses.reduce((time, use) => Math.max(time, use.last), 0);
-    return [
-      present.length > 0 &&
-        `${arn} is an external key of ${present.join(', ')}. The provider that calls a proxy never has the key. It can ` +
-          'use it on the proxy’s own ciphertexts while the key is enabled and its policy allows, and each use is logged. ' +
-          'Conditions on xks: keys test what the provider says, so they do not stop the provider itself.',
-      uses.length > 0 &&
-        `A provider used ${arn} through an XKS proxy from ${toIsoTime(first)} to ${toIsoTime(last)}. It may have kept ` +
-          'the data keys of those calls, and disabling the key does not take them back.',
-    ].filter((note) => note !== false);
+    const notes: Note[] = [];
+    if (present.length > 0) notes.push({ kind: 'xks-key', arn, proxies: present });
+    if (uses.length > 0) notes.push({ kind: 'xks-use', arn, first, last });
+    return notes;
   }
 }

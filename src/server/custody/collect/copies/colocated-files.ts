@@ -1,7 +1,7 @@
 /**
  * Adds facts (inputs of the custody report's rules) for files that are stored together. A person or company
  * that can read a backup's disk, the data folder or a bucket also gets everything else that is there, such as
- * a copy of the seal. server/custody/sources/machines/colocated-files.ts detects what each such place contains.
+ * a copy of the seal. ../../sources/machines/colocated-files.ts detects what each such place contains.
  */
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';

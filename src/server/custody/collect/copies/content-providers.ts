@@ -3,13 +3,14 @@
  * (inputs) for the custody report's rules. The content is encrypted, and no key is stored with it.
  */
 
-import { assumed, recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
+import { assumed, recorded, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, FactWithoutBasis } from '../../../../custody/facts.ts';
 import { OBJECT_BUCKET } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { contentProviderTable } from '../../../services/s3/index.ts';
+import type { Note } from '../shared/notes.ts';
 import type { BackupGroup } from '../shared/stored-secrets.ts';
 
 export interface ContentProvider {
@@ -77,10 +78,9 @@ function sharedProviderFacts(people: People, backups: readonly BackupGroup[]): r
 export const contentProviderNotes = (
   providers: readonly ContentProvider[],
   isTenant: boolean,
-): readonly string[] =>
-  providers.map(
-    ({ endpoint, since }) =>
-      `The storage provider${isTenant ? '' : ` at ${endpoint}`} has had encrypted content since ${toIsoTime(since)}. ` +
-      'It gets no names, metadata or keys, but learns sizes, and the times of writes, reads and deletions. ' +
-      'It may keep whatever it ever saw: deleted content is unreadable only once all copies of its keys are gone.',
-  );
+): readonly Note[] =>
+  providers.map(({ endpoint, since }) => ({
+    kind: 'content-provider',
+    endpoint: isTenant ? undefined : endpoint,
+    since,
+  }));

@@ -14,6 +14,7 @@ import { FORMER_AWS, FORMER_PROVIDER, MIGRATION_CAUSE } from '../../../../custod
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { hasRows } from '../../../platform/database/scan-all.ts';
 import { migrationRecordTable } from '../../../services/s3/index.ts';
+import type { Note } from '../shared/notes.ts';
 import type { Question, SubjectExposure } from '../shared/question.ts';
 
 const NEW_DATA_KEYS =
@@ -79,11 +80,12 @@ export function withMigrationSources(facts: readonly Fact[], question: Question)
  * Returns a note for each source. The note keeps the migration visible even if the answer is already worse
  * for another reason.
  */
-export const migrationNotes = (question: Question): readonly string[] =>
-  sourcesOf(question).map(
-    ({ source, because }) =>
-      `${source === AWS_SOURCE ? 'AWS' : source} ${because}. Rotating or changing the KMS key does not undo that.`,
-  );
+export const migrationNotes = (question: Question): readonly Note[] =>
+  sourcesOf(question).map(({ source, because }) => ({
+    kind: 'migration',
+    source: source === AWS_SOURCE ? 'AWS' : source,
+    because,
+  }));
 
 /** Whether any of the accounts has migrated from AWS, where its applications may still be running. */
 export async function hasMigratedFromAws(rows: Rows, accounts: readonly string[]): Promise<boolean> {

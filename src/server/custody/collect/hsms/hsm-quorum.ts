@@ -1,7 +1,7 @@
 /**
  * Produces the facts (inputs of the custody report's rules) about an HSM cluster whose quorum of
- * administrators cannot be bypassed (see quorum-gaps.ts). Such HSMs export a key only with enough approvals.
- * The approvals are modelled as a secret, of which each administrator has one share.
+ * administrators cannot be bypassed (see ../../sources/hsms/quorum-gaps.ts). Such HSMs export a key only with
+ * enough approvals. The approvals are modelled as a secret, of which each administrator has one share.
  */
 
 import { assumed, enforced, withBasis } from '../../../../custody/basis.ts';

@@ -1,6 +1,6 @@
 /**
  * Produces the custody facts about one key material in one HSM cluster, such as "this file stores the
- * material under that key". clusters.ts reads the cluster's state, and this file translates it for the
+ * material under that key". `Sources.hsm` reads the cluster's state, and this file translates it for the
  * custody rules.
  *
  * "The key is in an HSM" does not mean that it is safe. Lockholm's HSMs are software, so root on their

@@ -40,8 +40,9 @@ import {
   wasOnServer,
 } from '../shared/key-hosts.ts';
 import { machinesOf } from '../shared/nodes.ts';
+import type { Warning } from '../shared/notes.ts';
 import { buildFacts, rootFacts } from '../shared/party-facts.ts';
-import { declareKeyHost, KEPT_COPY, REMOTE_SERVICE } from '../shared/vocabulary.ts';
+import { KEPT_COPY, REMOTE_SERVICE } from '../shared/vocabulary.ts';
 
 /** Returns the facts about the machines that have the present root key. */
 export const keyHostMachineFacts = (people: People, machine: Machine): readonly Fact[] =>
@@ -201,23 +202,16 @@ function formerAdministratorFacts({ machine, accessPeriods }: Context): readonly
 }
 
 /** Returns a warning for each reason why the report does not count a key host as protection. */
-export function keyHostWarnings(machine: Machine, people: People): readonly string[] {
+export function keyHostWarnings(machine: Machine, people: People): readonly Warning[] {
   if (!machine.seal.isOnKeyHost) return [];
   const hosts = presentKeyHosts(machine);
   const local = hosts.find((each) => isOnServer(each, machine));
-  if (local !== undefined)
-    return [`The key host ${local.host} is on the server’s own machine, so it protects nothing.`];
-  const warnings = hosts
+  if (local !== undefined) return [{ kind: 'local-key-host', host: local.host }];
+  const warnings: Warning[] = hosts
     .filter((each) => !isDeclared(each, people))
-    .map(
-      ({ host }) =>
-        `The key host ${host} is not declared, so it counts as the server’s machine, and as subject to every jurisdiction. The operator must declare its hosting provider, or "nobody": ${declareKeyHost(host, 'NAME')}`,
-    );
+    .map(({ host }) => ({ kind: 'undeclared-key-host', host }));
   if (machinesOf(machine).some(({ seal }) => seal.earlierSealSteps !== undefined))
-    warnings.push('A copy of a seal may be on the server’s machine, so the key host protects nothing yet.');
-  if (machine.keyHosts?.since === undefined)
-    warnings.push(
-      'The present root key has been on the server’s machine, so the key host protects only material that is created after the next rotation of the seal.',
-    );
+    warnings.push({ kind: 'seal-on-server' });
+  if (machine.keyHosts?.since === undefined) warnings.push({ kind: 'root-key-was-on-server' });
   return warnings;
 }

@@ -9,6 +9,7 @@ import type { KeyOutputs } from '../../../platform/audit/views/key-outputs.ts';
 import { ignoreDamage } from '../../../platform/database/damage.ts';
 import type { Sources } from '../../sources/index.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
+import type { Warning } from '../shared/notes.ts';
 
 /**
  * Counts the ciphertexts, data keys and plaintexts that each KMS key has returned, from the audit log. SSE-S3
@@ -28,13 +29,13 @@ export async function keyOutputsOf(
  * Returns a warning if part of the audit log is unreadable. That affects all keys, so the warning names no
  * key.
  */
-export async function countWarnings({ keyOutputs }: Pick<Sources, 'keyOutputs'>): Promise<readonly string[]> {
+export async function countWarnings({
+  keyOutputs,
+}: Pick<Sources, 'keyOutputs'>): Promise<readonly Warning[]> {
   // The empty ARN matches no key, and only tests the audit log. Ignore damage, because answers that need no
   // counts must not fail.
   const outputs = await keyOutputs('').catch(ignoreDamage);
-  return outputs?.isIncomplete
-    ? ['Part of the audit log could not be read, so keys may have handed out more than is counted here.']
-    : [];
+  return outputs?.isIncomplete ? [{ kind: 'unreadable-audit-log' }] : [];
 }
 
 /**

@@ -41,7 +41,7 @@ const locationFacts: Readonly<Record<MaterialHistory['backend'], typeof engineFa
   engine: engineFacts,
   // ../hsms/hsm.ts produces these facts.
   hsm: () => [],
-  // ../copies/disks.ts produces these facts.
+  // ../copies/disk-facts.ts produces these facts.
   volume: () => [],
   client: ({ machine, accessPeriods }, key, { id }) => [
     ...inRequests(machine, key, id),
@@ -96,7 +96,7 @@ const IMPORTER_ONLY = 'only whoever imported the key has its original';
 /**
  * Assumes that only the importer has the original of an imported key, unless a holder is declared. No record
  * can prove that. But without the assumption, every answer about the key would be "Not known", which would
- * hide all other differences. report/caveats.ts states the assumption in the answers.
+ * hide all other differences. present/notes/caveats.ts states the assumption in the answers.
  */
 const importerFacts = (
   { people, tenantOf }: MaterialContext,

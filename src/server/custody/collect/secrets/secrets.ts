@@ -1,8 +1,8 @@
 /**
  * Generates the custody report's facts (the input of its rules) for the server's own secrets, such as domain
  * keys (which encrypt stored key material), session keys and access keys: where each is stored, which process
- * has it in memory, and who could once have copied it. ../../records/inventory.ts lists the kinds of secret
- * that are tracked.
+ * has it in memory, and who could once have copied it. ../../sources/records/inventory.ts lists the kinds of
+ * secret that are tracked.
  */
 
 import { enforced, recorded, withBasis } from '../../../../custody/basis.ts';

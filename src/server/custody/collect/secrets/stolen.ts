@@ -1,11 +1,10 @@
 /**
  * Determines what an attacker has after the operator has reported the theft of the server's seal and data:
  * which key materials, access keys, volumes, snapshots and HSM clusters. The custody answers (theft.ts) and
- * the list of remaining recovery steps (../../theft/remaining.ts) both use this class, so that they cannot
- * disagree.
+ * the list of remaining recovery steps (../../evaluate/theft/remaining.ts) both use this class, so that they
+ * cannot disagree.
  */
 
-import { toIsoTime } from '../../../../custody/basis.ts';
 import type { AccessKey } from '../../../platform/auth/access-keys.ts';
 import type { Account } from '../../../platform/auth/accounts.ts';
 import {
@@ -24,7 +23,7 @@ import type { Machine, Sources } from '../../sources/index.ts';
 import { type Copy, copiesOf } from '../shared/copies.ts';
 import { type Disks, protectionOf } from '../shared/disks.ts';
 import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
-import { SECURE_ACCOUNT } from '../shared/vocabulary.ts';
+import type { Warning } from '../shared/notes.ts';
 
 export interface TheftParts {
   readonly rows: Rows;
@@ -115,7 +114,7 @@ export class Stolen {
 
   /**
    * Whether the thief has a material, from this key or from any copy that the custody answers count
-   * (../copies/related.ts). Returns false for a key that the viewer cannot see. The report for that key's
+   * (../shared/related.ts). Returns false for a key that the viewer cannot see. The report for that key's
    * owner covers it.
    */
   async hasMaterialOf(key: KeyHistory | undefined, id: string): Promise<boolean> {
@@ -145,11 +144,9 @@ export class Stolen {
 }
 
 /** Returns a warning for every answer, for as long as the thief can call the APIs. */
-export function theftWarnings(stolen: Stolen | undefined): readonly string[] {
+export function theftWarnings(stolen: Stolen | undefined): readonly Warning[] {
   if (stolen === undefined || stolen.accounts.every(({ id }) => stolen.isSecured(id))) return [];
-  return [
-    `The operator reported on ${toIsoTime(stolen.theft.reported)} that the seal and the data were stolen. The thief can act in an account until its owner runs: ${SECURE_ACCOUNT}`,
-  ];
+  return [{ kind: 'theft', reported: stolen.theft.reported }];
 }
 
 /**

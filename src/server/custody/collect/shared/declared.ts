@@ -6,7 +6,7 @@
 
 import { didYouMean } from '../../../../base/text/did-you-mean.ts';
 import { partiesIn } from '../../../../custody/defaults.ts';
-import { type Fact, type FactName, factText, OPERATOR, TENANT } from '../../../../custody/facts.ts';
+import { type Fact, type FactName, OPERATOR, TENANT } from '../../../../custody/facts.ts';
 import { parseJurisdiction, unknownJurisdiction } from '../../../../custody/jurisdictions.ts';
 import {
   API_PROCESS,
@@ -22,6 +22,7 @@ import {
 } from '../../../../custody/names.ts';
 import { isPlaceholder } from '../../../../custody/placeholders.ts';
 import type { Machine } from '../../sources/index.ts';
+import type { InvalidDeclaration } from './notes.ts';
 
 /** The names that exist on the server, against which declarations are checked. */
 export interface KnownNames extends Names {
@@ -45,8 +46,8 @@ export interface CheckedDeclarations {
   readonly facts: readonly Fact[];
   /** Worst-case readings of invalid declarations. They do not replace any default assumption. */
   readonly atWorst: readonly Fact[];
-  /** One message for each invalid declaration, with the reason. */
-  readonly warnings: readonly string[];
+  /** One warning for each invalid declaration, with the reason. */
+  readonly warnings: readonly InvalidDeclaration[];
 }
 
 /**
@@ -100,11 +101,7 @@ export function checkDeclarations(given: readonly Fact[], known: KnownNames): Ch
     warnings: checked.flatMap(({ effectiveFact, because }, index) => {
       const written = given[index];
       if (because === undefined || written === undefined) return [];
-      const worst =
-        effectiveFact &&
-        (effectiveFact.fact === 'jurisdiction' ? 'every jurisdiction' : factText(effectiveFact));
-      const instead = worst === undefined ? 'It does not count' : `It counts as ${worst}`;
-      return [`The declaration ${factText(written)} is not accepted as written: ${because}. ${instead}.`];
+      return { kind: 'invalid-declaration', written, because, effectiveFact } as const;
     }),
   };
 }

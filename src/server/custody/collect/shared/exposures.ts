@@ -187,7 +187,7 @@ export function accessPeriodsOf(
 /**
  * Returns the companies that count as the provider of a machine whose provider is still not declared. The
  * list is empty while neither a jurisdiction nor self-hosting is declared, because an assumed company would
- * then change no answer. `hostingFacts` in ownership.ts assumes the same companies.
+ * then change no answer. `hostingFacts` in ../parties/ownership.ts assumes the same companies.
  */
 function assumedProviders(present: People): readonly string[] {
   if (present.each('jurisdiction').length === 0 && present.each('selfhosted').length === 0) return [];

@@ -25,7 +25,7 @@ import { tallyBucket } from '../shared/tallied-rows.ts';
 const MAX_DEPENDENTS = 1000;
 
 /**
- * Returns the dependents of the key `arn`. `sources` MUST be restricted to `account` (../tenant/sources.ts).
+ * Returns the dependents of the key `arn`. `sources` MUST be restricted to `account` (`restrictSources`).
  *
  * @throws SubjectError if `arn` is not a key of that account, or if the keys of one of its buckets are not
  *   known.

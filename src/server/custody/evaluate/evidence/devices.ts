@@ -2,8 +2,8 @@
 
 import { factsOfKind } from '../../../../custody/facts.ts';
 import { API_PROCESS } from '../../../../custody/names.ts';
-import type { Collected } from '../../collect/collector.ts';
-import { isInHardware } from '../../collect/hsms/device.ts';
+import type { Collected } from '../../collect/index.ts';
+import { isInHardware } from '../../collect/state.ts';
 import { declareCommand } from '../model/declare-commands.ts';
 
 export interface Device {

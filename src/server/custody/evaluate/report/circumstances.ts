@@ -3,18 +3,18 @@
  * caveats mention. They are derived from the collected data, and are no input of any answer.
  */
 
-import type { Collected } from '../../collect/collector.ts';
-import { isInHardware } from '../../collect/hsms/device.ts';
-import { countedQuorum } from '../../collect/hsms/hsm-quorum.ts';
-import type { HsmExport } from '../../collect/shared/copies.ts';
-import { exportsOfMaterial } from '../../collect/shared/copies.ts';
-import { backupsWith } from '../../collect/shared/earlier-keys.ts';
-import type { FoundSubject } from '../../collect/shared/found-subject.ts';
-import { claimsOf, mayHaveUnknownExports } from '../../collect/shared/holdings.ts';
-import type { MaterialHistory } from '../../collect/shared/key-history.ts';
+import type { Collected } from '../../collect/index.ts';
 import { isImportersOnly } from '../../collect/shared/vocabulary.ts';
-import type { HsmCluster } from '../../sources/hsms/hsm-facts.ts';
-import type { KnownBackup } from '../../sources/sources.ts';
+import type { HsmCluster, HsmExport, KnownBackup } from '../../collect/state.ts';
+import {
+  claimsOf,
+  countedQuorum,
+  exportsOfMaterial,
+  isInHardware,
+  mayHaveUnknownExports,
+} from '../../collect/state.ts';
+import type { FoundSubject, MaterialHistory } from '../../collect/subjects.ts';
+import { backupsWith } from '../../collect/subjects.ts';
 import type { UncountedQuorum } from '../advise/quorum-advice.ts';
 import { quorumAdvice, uncountedQuorums } from '../advise/quorum-advice.ts';
 import type { Device } from '../evidence/devices.ts';

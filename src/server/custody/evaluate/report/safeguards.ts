@@ -7,11 +7,8 @@ import type { Rules } from '../../../../verify/approvals/rules.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { isReviewOverdue, listActions } from '../../../platform/service/custodians/actions.ts';
 import { noticeTable } from '../../../platform/service/custodians/notices.ts';
-import type { Collector } from '../../collect/collector.ts';
-import { weakestQuorum } from '../../collect/parties/custodians.ts';
-import { machinesOf } from '../../collect/shared/nodes.ts';
-import type { Sources } from '../../sources/sources.ts';
-import { backupExists } from '../../sources/sources.ts';
+import type { Collector, Sources } from '../../collect/index.ts';
+import { backupExists, machinesOf, weakestQuorum } from '../../collect/state.ts';
 
 export interface Safeguards {
   /** When the seal was last rotated, in milliseconds since the epoch. */

@@ -17,6 +17,7 @@ import type { Outcome } from '../../evaluate/rate/outcome.ts';
 import type { Circumstances } from '../../evaluate/report/circumstances.ts';
 import type { Safeguards } from '../../evaluate/report/safeguards.ts';
 import { caveatsOf, keyHostCaveats, stolenServerCaveats } from '../notes/caveats.ts';
+import { noteText } from '../notes/collector-notes.ts';
 import { custodianNotes } from '../notes/custodian-notes.ts';
 import { diskNotes } from '../notes/disk-notes.ts';
 import { unsavedSecretsNotes } from '../notes/notes.ts';
@@ -94,8 +95,8 @@ function accessNotes(answer: EvaluatedAnswer, safeguards: Safeguards | undefined
   const { level } = answer.outcome;
   const notes = [
     circumstances.holdings.length > 0 && isYes(level) ? [WHY_HSMS_DO_NOT_HELP] : [],
-    isSafe(level) ? [] : circumstances.readNotes,
-    circumstances.proxyNotes,
+    isSafe(level) ? [] : circumstances.readNotes.map(noteText),
+    circumstances.proxyNotes.map(noteText),
     diskNotes(found, circumstances),
     actorNotes,
     safeguards ? custodianNotes(safeguards) : [],

@@ -18,6 +18,7 @@ import type { FoundSubject, KeyHistory } from '../../collect/subjects.ts';
 import type { Circumstances } from '../../evaluate/report/circumstances.ts';
 import { ASSUMES } from '../report/text.ts';
 import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host.ts';
+import { noteText } from './collector-notes.ts';
 import { holderCaveats, undeclaredDeviceCaveats } from './device-notes.ts';
 import { quorumCaveats, quorumLimits, uncountedQuorumNotes } from './quorum-notes.ts';
 
@@ -115,6 +116,6 @@ function subjectCaveats(collected: Circumstances): readonly string[] {
   const activeAssumptions = Object.entries(assumptions).flatMap(([words, isMade]) => (isMade ? words : []));
   return [
     ...(activeAssumptions.length === 0 ? [] : [`${ASSUMES} ${joinWords(activeAssumptions, 'and that')}.`]),
-    ...readNotes,
+    ...readNotes.map(noteText),
   ];
 }

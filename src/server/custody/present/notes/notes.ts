@@ -32,6 +32,7 @@ import type { SubjectReport } from '../../evaluate/model/report.ts';
 import type { Circumstances } from '../../evaluate/report/circumstances.ts';
 import { ASSUMES, assumption, type Note } from '../report/text.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
+import { noteText } from './collector-notes.ts';
 import { deviceNotes } from './device-notes.ts';
 import { diskNotes } from './disk-notes.ts';
 import { quorumNotes } from './quorum-notes.ts';
@@ -50,8 +51,8 @@ export function subjectNotes(
 
 /** Returns the caveats that apply to a subject, as paragraphs for display. */
 const notesOf = (found: FoundSubject, collected: Circumstances): readonly Note[] => [
-  ...collected.readNotes,
-  ...collected.proxyNotes,
+  ...collected.readNotes.map(noteText),
+  ...collected.proxyNotes.map(noteText),
   ...(found.kind === 'hsm-cluster'
     ? [
         'These answers cover all keys in the cluster that are not on record as having left its HSMs. Each key that was exported or imported is evaluated separately, together with its copies. What a key has signed stays valid after the access ends.',
@@ -62,7 +63,7 @@ const notesOf = (found: FoundSubject, collected: Circumstances): readonly Note[]
   ...(found.kind === 'bucket' || found.kind === 'object'
     ? [
         `Object names, sizes and times are not encrypted. Headers and metadata are encrypted under ${sseS3Name(found.account)}, whichever key encrypts the content.`,
-        ...collected.contentNotes,
+        ...collected.contentNotes.map(noteText),
       ]
     : []),
   ...found.keys.flatMap(({ record }) =>
@@ -84,7 +85,7 @@ const notesOf = (found: FoundSubject, collected: Circumstances): readonly Note[]
         ),
       ]
     : []),
-  ...migrationNotes(found),
+  ...migrationNotes(found).map(noteText),
   ...(collected.hasLeftAws
     ? [assumption(`${ASSUMES} the applications no longer run on AWS, which could read what they read.`)]
     : []),

@@ -1,7 +1,7 @@
 /** Describes the changes that a what-if custody question simulates. */
 
 import type { WhatIf } from '../../../../base/aws/shapes/lockholm/custody.ts';
-import type { FoundSubject } from '../../collect/shared/found-subject.ts';
+import type { FoundSubject } from '../../collect/subjects.ts';
 import type { QuestionOptions } from '../../evaluate/parts.ts';
 import type { Circumstances } from '../../evaluate/report/circumstances.ts';
 

@@ -23,7 +23,7 @@ interface Tracked {
   readonly endedBy: string;
 }
 
-/** The secrets in the database and its backups. ../collect/secrets/secrets.ts generates their facts. */
+/** The secrets in the database and its backups. collect/secrets/secrets.ts generates their facts. */
 export const trackedSecrets = {
   'domain-key': {
     openedBy: 'seal',
@@ -97,7 +97,7 @@ export const rowSecrets: Readonly<Record<RowSecret, Entry>> = {
   'domain-state': 'seal',
   'bucket-key': noContent,
   'tls-authority': tlsAuthority,
-  // collect/copies/earlier-keys.ts covers the materials that a data key was wrapped under before.
+  // collect/shared/earlier-keys.ts covers the materials that a data key was wrapped under before.
   'data-key': 'key-material',
 };
 

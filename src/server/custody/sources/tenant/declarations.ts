@@ -34,7 +34,7 @@ const thingsIn = ({ about }: Declared): readonly string[] => THINGS.flatMap((fie
 
 /**
  * Returns the names of the viewer's issuers. If several accounts share an issuer's name, it is qualified by
- * the account: see ../collect/callers/issuers.ts.
+ * the account: see ../../collect/callers/issuers.ts.
  */
 const issuersOf = ({ id, issuers = [] }: Viewer): readonly string[] =>
   issuers.flatMap((name) => [name, `${name} for ${id}`]);
