@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { Level, OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
-import { HARDWARE_ASSUMPTION } from '../../../src/server/custody/collect/shared/vocabulary.ts';
+import { HARDWARE_ASSUMPTION } from '../../../src/custody/server-vocabulary.ts';
 import { compareEncryption } from '../../../src/server/custody/reporter/compare.ts';
 import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
 import { Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';

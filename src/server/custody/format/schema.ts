@@ -7,7 +7,7 @@ import Type from 'typebox';
 import { partyGroupValues, theftItemKindValues } from '../../../base/aws/shapes/lockholm.ts';
 import { factDefinitions, strictObject as object } from '../../../custody/facts-file.ts';
 import { levels } from '../../../custody/levels.ts';
-import { subjectKinds } from '../collect/shared/vocabulary.ts';
+import { subjectKinds } from '../../../custody/server-vocabulary.ts';
 import { arrangements, REPORT_FORMAT, REPORT_VERSION } from '../evaluate/model/report.ts';
 
 const text = Type.String();

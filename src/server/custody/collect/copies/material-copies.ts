@@ -8,11 +8,11 @@ import { ASK_OPERATOR } from '../../../../custody/doubts.ts';
 import type { Subject } from '../../../../custody/evaluate-facts.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { ANYBODY } from '../../../../custody/names.ts';
+import { isImportersOnly } from '../../../../custody/server-vocabulary.ts';
 import { allImports } from '../../../services/kms/index.ts';
 import type { Sources } from '../../sources/index.ts';
 import type { Copy } from '../shared/copies.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
-import { isImportersOnly } from '../shared/vocabulary.ts';
 
 /**
  * Returns facts that count each copy as a material of the evaluated key or object, because a copy decrypts

@@ -16,10 +16,10 @@ import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, type FactOf, type FactWithoutBasis, factsOfKind } from '../../../../custody/facts.ts';
 import { DEVICE_ROLE, deviceName, devicePinName, THIS } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
+import { DISK_ATTACKER } from '../../../../custody/server-vocabulary.ts';
 import type { HsmCluster, Machine, Sources } from '../../sources/index.ts';
 import { declaredFacts } from '../../sources/index.ts';
 import { type AccessPeriod, accessToHsmHost } from '../shared/exposures.ts';
-import { DISK_ATTACKER } from '../shared/vocabulary.ts';
 
 type ClusterDevice = NonNullable<HsmCluster['device']>;
 

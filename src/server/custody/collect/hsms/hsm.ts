@@ -33,12 +33,12 @@ import {
   storageKeyName,
   unlockName,
 } from '../../../../custody/names.ts';
+import { KEPT_COPY } from '../../../../custody/server-vocabulary.ts';
 import type { HsmBackup, HsmCluster, HsmMember, SavedSecrets } from '../../sources/index.ts';
 import type { ClusterWithMaterial } from '../shared/holdings.ts';
 import { claimsOf, kmsUser } from '../shared/holdings.ts';
 import type { ExposureContext } from '../shared/material-exposures.ts';
 import { buildFacts } from '../shared/party-facts.ts';
-import { KEPT_COPY } from '../shared/vocabulary.ts';
 import { deviceFacts, isInHardware } from './device.ts';
 import { hsmExposures, savedSecretsExposures } from './hsm-exposures.ts';
 import { approvalFacts, exportFacts } from './hsm-quorum.ts';

@@ -26,6 +26,7 @@ import {
   SEAL,
 } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
+import { KEPT_COPY, REMOTE_SERVICE } from '../../../../custody/server-vocabulary.ts';
 import type { Machine } from '../../sources/index.ts';
 import type { AccessPeriod } from '../shared/exposures.ts';
 import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
@@ -42,7 +43,6 @@ import {
 import { machinesOf } from '../shared/nodes.ts';
 import type { Warning } from '../shared/notes.ts';
 import { buildFacts, rootFacts } from '../shared/party-facts.ts';
-import { KEPT_COPY, REMOTE_SERVICE } from '../shared/vocabulary.ts';
 
 /** Returns the facts about the machines that have the present root key. */
 export const keyHostMachineFacts = (people: People, machine: Machine): readonly Fact[] =>

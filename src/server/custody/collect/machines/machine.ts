@@ -16,10 +16,10 @@ import {
   SLOT_HOLDERS,
 } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
+import { isQuorum, REMOTE_SERVICE } from '../../../../custody/server-vocabulary.ts';
 import type { Machine } from '../../sources/index.ts';
 import { hasEnginesElsewhere } from '../shared/key-hosts.ts';
 import { buildFacts } from '../shared/party-facts.ts';
-import { isQuorum, REMOTE_SERVICE } from '../shared/vocabulary.ts';
 
 /** Returns the facts about the server itself, which are the same for every key and bucket. */
 export function machineFacts(people: People, machine: Machine): readonly Fact[] {

@@ -10,7 +10,7 @@
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
-import { DISK_ATTACKER, KEPT_COPY, REMOTE_SERVICE } from '../shared/vocabulary.ts';
+import { DISK_ATTACKER, KEPT_COPY, REMOTE_SERVICE } from '../../../../custody/server-vocabulary.ts';
 
 /**
  * Returns facts (inputs of the custody rules) that let the attacker read each place that `facts` put on a

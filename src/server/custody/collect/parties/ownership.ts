@@ -23,11 +23,11 @@ import {
 } from '../../../../custody/facts.ts';
 import { accountAliases, externalParty, OWNER, SLOT_HOLDERS } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
+import { deviceWith, isQuorum } from '../../../../custody/server-vocabulary.ts';
 import type { Account } from '../../../platform/auth/accounts.ts';
 import type { Machine } from '../../sources/index.ts';
 import type { AccessPeriod } from '../shared/exposures.ts';
 import { machinesOf } from '../shared/nodes.ts';
-import { deviceWith, isQuorum } from '../shared/vocabulary.ts';
 import { earlierJurisdictionFacts, earlierOperatorFacts } from './former-parties.ts';
 
 export interface Owners {

@@ -4,10 +4,10 @@
  */
 
 import type { AccountId } from '../../../../base/ids.ts';
+import type { SubjectKind } from '../../../../custody/server-vocabulary.ts';
 import type { ClusterRecord } from '../../../services/cloudhsm/index.ts';
 import type { KeyName } from './key-history.ts';
 import type { Question } from './question.ts';
-import type { SubjectKind } from './vocabulary.ts';
 
 /** The number of objects that are encrypted under one key material. */
 export interface ObjectsUnder {

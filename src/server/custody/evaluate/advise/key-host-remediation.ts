@@ -6,7 +6,7 @@
 import { OWN_HARDWARE } from '../../../../custody/jurisdictions.ts';
 import type { People } from '../../../../custody/people.ts';
 import { ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '../../../../custody/seal-steps.ts';
-import { declareKeyHost } from '../../collect/shared/vocabulary.ts';
+import { declareKeyHost } from '../../../../custody/server-vocabulary.ts';
 import type { Machine } from '../../collect/state.ts';
 import { isDeclared, isOnServer, machinesOf, presentKeyHosts } from '../../collect/state.ts';
 

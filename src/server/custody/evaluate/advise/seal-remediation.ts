@@ -11,8 +11,8 @@ import { CLEAR, type Fact, factsOfKind, OPERATOR } from '../../../../custody/fac
 import { DATA_FOLDER, SEAL, SLOT_HOLDERS } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../../../../custody/seal-steps.ts';
+import { isFromColocatedFiles, isQuorum } from '../../../../custody/server-vocabulary.ts';
 import { slotHolderFacts } from '../../collect/index.ts';
-import { isFromColocatedFiles, isQuorum } from '../../collect/shared/vocabulary.ts';
 import type { Machine } from '../../collect/state.ts';
 import { machinesOf } from '../../collect/state.ts';
 

@@ -13,8 +13,8 @@ import type { Subject } from '../../../../custody/evaluate-facts.ts';
 import type { Fact } from '../../../../custody/facts.ts';
 import type { Level } from '../../../../custody/levels.ts';
 import type { Question } from '../../../../custody/questions.ts';
+import type { SubjectKind } from '../../../../custody/server-vocabulary.ts';
 import type { AccessPath } from '../../collect/access.ts';
-import type { SubjectKind } from '../../collect/shared/vocabulary.ts';
 import type { Assumption } from './assumptions.ts';
 import type { Cost, Figure } from './cost.ts';
 

@@ -3,8 +3,8 @@
  * caveats mention. They are derived from the collected data, and are no input of any answer.
  */
 
+import { isImportersOnly } from '../../../../custody/server-vocabulary.ts';
 import type { Collected } from '../../collect/index.ts';
-import { isImportersOnly } from '../../collect/shared/vocabulary.ts';
 import type { HsmCluster, HsmExport, KnownBackup } from '../../collect/state.ts';
 import {
   claimsOf,

@@ -5,6 +5,7 @@
 
 import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
+import { SECURE_ACCOUNT } from '../../../../custody/server-vocabulary.ts';
 import { getLastRestore, suspendingRestore } from '../../../durability/backup/state.ts';
 import {
   issueRootKeyCommand,
@@ -13,7 +14,6 @@ import {
 } from '../../../platform/auth/root-key-steps.ts';
 import { getRules } from '../../../platform/service/custodians/rules.ts';
 import type { TheftParts } from '../../collect/index.ts';
-import { SECURE_ACCOUNT } from '../../collect/shared/vocabulary.ts';
 
 type Parts = Pick<TheftParts, 'rows' | 'stolen'>;
 

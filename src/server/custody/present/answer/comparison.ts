@@ -3,8 +3,8 @@
 import type { CompareEncryptionResponse } from '../../../../base/aws/shapes/lockholm/custody.ts';
 import { optionIdValues } from '../../../../base/aws/shapes/lockholm/custody.ts';
 import { prices } from '../../../../custody/prices.ts';
+import { HARDWARE_ASSUMPTION } from '../../../../custody/server-vocabulary.ts';
 import { isUndeclared } from '../../../../custody/set-up-text.ts';
-import { HARDWARE_ASSUMPTION } from '../../collect/shared/vocabulary.ts';
 import type { Comparison } from '../../evaluate/ask/compare.ts';
 import { toApiRating } from '../../evaluate/model/api-ratings.ts';
 import { EXPORT_HOURS } from '../../evaluate/model/cost.ts';

@@ -17,8 +17,8 @@ import {
   unlockName,
 } from '../../../../custody/names.ts';
 import { joinWords, namesOf, partyText } from '../../../../custody/party-names.ts';
+import { DISK_ATTACKER, isFromColocatedFiles } from '../../../../custody/server-vocabulary.ts';
 import type { AccessPath } from '../../collect/access.ts';
-import { DISK_ATTACKER, isFromColocatedFiles } from '../../collect/shared/vocabulary.ts';
 import { diskStates, type SubjectReport } from '../../evaluate/model/report.ts';
 import { shortName } from './text.ts';
 

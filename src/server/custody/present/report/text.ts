@@ -6,7 +6,7 @@
 import { levelOfVerdict, levelText } from '../../../../custody/levels.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
 import type { Question } from '../../../../custody/questions.ts';
-import type { SubjectKind } from '../../collect/shared/vocabulary.ts';
+import type { SubjectKind } from '../../../../custody/server-vocabulary.ts';
 import { exposedText } from '../../evaluate/model/exposure.ts';
 import type {
   ArrangementName,

@@ -3,10 +3,10 @@
  * Commands load this file to print a report, so it imports nothing of the server.
  */
 
-import { quoteForShell } from '../../../../base/text/printable.ts';
-import { isAssumed } from '../../../../custody/basis.ts';
-import type { Fact, FactOf } from '../../../../custody/facts.ts';
-import { deviceName } from '../../../../custody/names.ts';
+import { quoteForShell } from '../base/text/printable.ts';
+import { isAssumed } from './basis.ts';
+import type { Fact, FactOf } from './facts.ts';
+import { deviceName } from './names.ts';
 
 /** The kinds of thing that a custody question can be about. */
 export const subjectKinds = [
