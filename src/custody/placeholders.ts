@@ -5,8 +5,7 @@
 
 import { parseAccountId } from '../base/ids.ts';
 import { NETWORK, OPERATORS_ROOT } from './defaults.ts';
-import type { PartyKind } from './facts.ts';
-import { type Fact, factsOfKind } from './facts.ts';
+import { type Fact, factsOfKind, type PartyKind } from './facts.ts';
 import { ANYBODY, HIDDEN_ACCOUNT, issuerOfParty } from './names.ts';
 
 /**

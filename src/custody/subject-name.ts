@@ -18,3 +18,8 @@ export const abbreviatedKeyId = (name: string): string | undefined =>
 /** Whether an ARN is that of the object `BUCKET/KEY`, or of the bucket `BUCKET` or one of its objects. */
 export const isStoredAt = (arn: string, path: string): boolean =>
   arn === S3_ARN + path || (!path.includes('/') && arn.startsWith(`${S3_ARN}${path}/`));
+
+/** A requested subject, actor or question is unknown or ambiguous. The message is meant for the user. */
+export class SubjectError extends Error {
+  override readonly name = 'SubjectError';
+}

@@ -57,23 +57,33 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   'server/durability/': ['backup/', 'recovery/', 'scrub/'],
   'server/processes/': ['startup/', 'api-process/', 'supervisor/', 'key-host/', 'drill/'],
+  // In the next three, the last layer is the entry files.
   'server/custody/': [
-    'records/',
+    'sources/',
     'collect/',
-    'text/',
-    'model/',
-    'subjects/',
-    'rate/',
-    'simulate/',
-    'ask/',
-    'rekey/',
-    'theft/',
-    'report/',
-    'html/',
+    'evaluate/',
+    'present/',
+    'format/',
+    'reporter/',
     'api.ts',
     'tenant/',
     'thread/',
+    '',
   ],
+  'server/custody/evaluate/': [
+    'parts.ts',
+    'model/',
+    'rate/',
+    'simulate/',
+    'evidence/',
+    'advise/',
+    'theft/',
+    'rekey/',
+    'report/',
+    'ask/',
+    '',
+  ],
+  'server/custody/present/': ['words/', 'report/', 'notes/', 'answer/', 'terminal/', 'html/', ''],
   // The last layer is the rest: requests/, and the files that assemble the service.
   'server/services/s3/': ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''],
 };
@@ -145,6 +155,35 @@ function breachOfTopics(from: string, to: string): string | undefined {
   return `within the collector, ${topic}/ may import only itself and shared/`;
 }
 
+/**
+ * The stages of the custody report, each with the only other part of server/custody/ that it may import. The
+ * entry files in each stage's README narrow that further.
+ */
+const custodyStages: Readonly<Record<string, string>> = {
+  'server/custody/collect/': 'server/custody/sources/',
+  'server/custody/evaluate/': 'server/custody/collect/',
+  'server/custody/present/': 'server/custody/evaluate/results.ts',
+};
+
+function breachOfStages(from: string, to: string): string | undefined {
+  if (!to.startsWith('server/custody/')) return undefined;
+  for (const [stage, input] of Object.entries(custodyStages))
+    if (from.startsWith(stage) && !isInAny(to, [stage, input]))
+      return `of the other stages, ${stage} may import only ${input}`;
+  return undefined;
+}
+
+/** Whether the file collects or evaluates custody facts. The stage `present/` must not load such a file. */
+export const computesCustodyAnswers = (path: string): boolean =>
+  isInAny(path, [
+    'custody/evaluate/',
+    'custody/evaluate-facts.ts',
+    'custody/rules/rules.ts',
+    'server/custody/sources/',
+    'server/custody/collect/',
+    'server/custody/evaluate/',
+  ]) && !isInAny(path, ['server/custody/evaluate/results.ts', 'server/custody/evaluate/model/']);
+
 /** Returns why the file may not import the specifier, or undefined if it may. */
 export function forbiddenImport(from: string, specifier: string): string | undefined {
   if (!specifier.startsWith('.')) return undefined;
@@ -156,6 +195,7 @@ export function forbiddenImport(from: string, specifier: string): string | undef
     breachOfFolders(from, to) ??
     breachOfLayers(from, to) ??
     breachOfTopics(from, to) ??
+    breachOfStages(from, to) ??
     breachOfClosedCode(from, to) ??
     breachOfService(from, to);
   return breach && `${from} imports ${to}: ${breach}`;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { isBuiltin } from 'node:module';
 import { dirname, join, relative } from 'node:path/posix';
 import { test } from 'node:test';
-import { folders, forbiddenImport } from './import-direction.ts';
+import { computesCustodyAnswers, folders, forbiddenImport } from './import-direction.ts';
 import { codeOnly, importsOf, projectFiles, read, sourceFiles } from './source.ts';
 
 const manifest: { dependencies: object; optionalDependencies?: object } = JSON.parse(read('package.json'));
@@ -36,7 +36,7 @@ test('run-time code imports Node and shipped dependencies only, types too', () =
 const loadedBy = (path: string): string[] =>
   importsOf(
     read(path)
-      .replace(/^import type [^;]*;/gm, '')
+      .replace(/^(?:import type |export type \{)[^;]*;/gm, '')
       .replace(/\bimport\(/g, 'later('),
   )
     .filter((to) => to.startsWith('.'))
@@ -115,6 +115,16 @@ test('commands start without loading a service', () => {
     }
 });
 
+test('the code that presents custody answers loads nothing that computes them', () => {
+  const loaded = new Set(codeBelow(/^src\/server\/custody\/present\//));
+  assert.ok(loaded.size > 0);
+  for (const path of loaded)
+    for (const next of loadedBy(path)) {
+      assert.ok(!computesCustodyAnswers(relative('src', next)), `${path} loads ${next}`);
+      loaded.add(next);
+    }
+});
+
 test('commands make unchecked calls only to draft a request, to run one, and to a key host', () => {
   assert.deepEqual(
     sourceFiles().filter((path) => /\bcallUnchecked\b/.test(codeOnly(read(path)))),
@@ -160,7 +170,10 @@ test('an import against the layout is refused', () => {
     ['server/services/s3/model/x.ts', 'server/services/s3/operation.ts'],
     ['server/services/s3/operations/x.ts', 'server/services/s3/requests/x.ts'],
     ['server/custody/collect/x.ts', 'server/services/kms/keys.ts'],
-    ['server/custody/ask/x.ts', 'server/custody/report/x.ts'],
+    ['server/custody/evaluate/x.ts', 'server/custody/present/index.ts'],
+    ['server/custody/evaluate/x.ts', 'server/custody/sources/index.ts'],
+    ['server/custody/present/x.ts', 'server/custody/collect/index.ts'],
+    ['server/custody/present/x.ts', 'server/custody/evaluate/index.ts'],
     ['cli/client/x.ts', 'cli/commands/serve.ts'],
     ['cli/terminal/x.ts', 'cli/client/api-client.ts'],
     ['server/operator/x.ts', 'client-tools/copier/contract.ts'],

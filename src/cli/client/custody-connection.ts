@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import * as model from '../../base/aws/shapes/lockholm.ts';
-import type { SharedApi } from '../../server/custody/api.ts';
+import type { SharedApi } from '../../server/custody/index.ts';
 import type { ExactInput } from '../../server/platform/service/operator/api.ts';
 import type { CustodyInput, CustodyOutput } from '../../server/services/lockholm/index.ts';
 import { addServerOptions } from '../program/program.ts';

@@ -2,9 +2,13 @@
 import { resolve } from 'node:path';
 import type { ReportCustodyResponse } from '../../base/aws/shapes/lockholm.ts';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
-import type { Report } from '../../server/custody/evaluate/model/report.ts';
-import { type PackedReport, unpackReport } from '../../server/custody/format/packed.ts';
-import { mergePages, signedReportFile } from '../../server/custody/format/signed.ts';
+import {
+  mergePages,
+  type PackedReport,
+  type Report,
+  signedReportFile,
+  unpackReport,
+} from '../../server/custody/report-format.ts';
 import { Failure } from '../terminal/failure.ts';
 import { printNotice } from '../terminal/output.ts';
 import { progressLine } from '../terminal/progress.ts';

@@ -3,10 +3,12 @@
  * the conditions of `--fail-if`, and the HTML page with its access paths.
  */
 
-import type { Report } from './evaluate/model/report.ts';
-import { findMainPaths } from './evaluate/rate/main-paths.ts';
-import type { PageExtras } from './present/html/page.ts';
-import { picturedSubjects, renderPage } from './present/html/page.ts';
+import type { Report } from './evaluate/results.ts';
+import { findMainPaths } from './evaluate/saved-report.ts';
+import { type PageExtras, picturedSubjects, renderPage } from './present/html/page.ts';
+
+export { breachesOf, type Condition, ConditionError, parseCondition } from './evaluate/saved-report.ts';
+export type { PageExtras } from './present/html/page.ts';
 
 /** Renders the report as a self-contained HTML document, which begins with the extras. */
 export function reportPage(report: Report, extras: PageExtras = {}): string {

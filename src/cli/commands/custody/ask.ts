@@ -12,8 +12,7 @@ import {
 import { printable } from '../../../base/text/printable.ts';
 import { paragraph } from '../../../base/text/text-layout.ts';
 import { answerParagraphs, assumptions, levelStyles } from '../../../custody/levels.ts';
-import { pathBlocks, questionLine } from '../../../server/custody/present/terminal/paths.ts';
-import { stepLines } from '../../../server/custody/present/words/proof-steps.ts';
+import { pathBlocks, questionLine, stepLines } from '../../../server/custody/present/terminal.ts';
 import { withTarget } from '../../client/command-line.ts';
 import { addCustodyOptions, callCustody } from '../../client/custody-connection.ts';
 import { namesOf, type OptionsOf } from '../../terminal/options.ts';

@@ -7,23 +7,21 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { printable } from '../../../base/text/printable.ts';
-import { isHostingAssumed } from '../../../server/custody/evaluate/model/assumptions.ts';
-import type { Report } from '../../../server/custody/evaluate/model/report.ts';
-import {
-  breachesOf,
-  type Condition,
-  ConditionError,
-  parseCondition,
-} from '../../../server/custody/evaluate/rate/fail-if.ts';
-import { packReport } from '../../../server/custody/format/packed.ts';
-import type { PageExtras } from '../../../server/custody/present/html/page.ts';
 import {
   assumptionNotes,
   summaryText,
   withDistinctAliases,
   worstParty,
-} from '../../../server/custody/present/report/overview.ts';
-import { reportPage } from '../../../server/custody/report-analysis.ts';
+} from '../../../server/custody/present/terminal.ts';
+import {
+  breachesOf,
+  type Condition,
+  ConditionError,
+  type PageExtras,
+  parseCondition,
+  reportPage,
+} from '../../../server/custody/report-analysis.ts';
+import { isHostingAssumed, packReport, type Report } from '../../../server/custody/report-format.ts';
 import { commandLine, type Target } from '../../client/command-line.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from '../../client/custody-connection.ts';
 import { fetchReport } from '../../client/custody-report.ts';

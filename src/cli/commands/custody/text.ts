@@ -1,9 +1,8 @@
 /** Formats the custody report for a terminal. */
 
-import type { Report } from '../../../server/custody/evaluate/model/report.ts';
-import { formatReport } from '../../../server/custody/present/terminal/report.ts';
-import type { Target } from '../../client/command-line.ts';
-import { withTarget } from '../../client/command-line.ts';
+import { formatReport } from '../../../server/custody/present/terminal.ts';
+import type { Report } from '../../../server/custody/report-format.ts';
+import { type Target, withTarget } from '../../client/command-line.ts';
 import { theftText } from './theft-text.ts';
 
 /** Returns the report's text. The commands that it suggests connect to `target`. */

@@ -7,10 +7,13 @@ import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { countedEntries } from '../../../base/text/counted.ts';
 import { parseVerifierKey } from '../../../base/tlog/note.ts';
-import { packReport } from '../../../server/custody/format/packed.ts';
-import { mergePages, parseSignedReport, verifySignedReport } from '../../../server/custody/format/signed.ts';
-import { withDistinctAliases } from '../../../server/custody/present/report/overview.ts';
-import { checkpointAge } from '../../../server/custody/present/report/witnesses.ts';
+import { checkpointAge, withDistinctAliases } from '../../../server/custody/present/terminal.ts';
+import {
+  mergePages,
+  packReport,
+  parseSignedReport,
+  verifySignedReport,
+} from '../../../server/custody/report-format.ts';
 import { requireCosignatures } from '../../../verify/log/witnesses.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printFacts, printJson } from '../../terminal/output.ts';

@@ -5,7 +5,7 @@
 
 // Finding and listing subjects. A name that is unknown or ambiguous causes a `SubjectError`.
 
-export { EmptyBucketError, type FoundSubject, SubjectError } from './shared/found-subject.ts';
+export { EmptyBucketError, type FoundSubject } from './shared/found-subject.ts';
 export { transferredKeySubjects, transferredKeys } from './subjects/hsm-subjects.ts';
 export { listKeyDependents } from './subjects/key-dependents.ts';
 export { pageOfSubjects } from './subjects/pages.ts';

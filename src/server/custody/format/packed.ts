@@ -5,9 +5,15 @@
  * small.
  */
 
-import type { Exposure, LineageReport, Report, SubjectReport } from '../evaluate/model/report.ts';
-import type { Group, SharedMember } from '../evaluate/model/subject-group.ts';
-import { withExposures } from '../evaluate/model/subject-group.ts';
+import {
+  type Exposure,
+  type Group,
+  type LineageReport,
+  type Report,
+  type SharedMember,
+  type SubjectReport,
+  withExposures,
+} from '../evaluate/results.ts';
 
 /** The people and companies that could have copied a material during the same period. */
 interface PackedExposure extends Omit<Exposure, 'party'> {

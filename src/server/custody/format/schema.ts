@@ -8,7 +8,7 @@ import { partyGroupValues, theftItemKindValues } from '../../../base/aws/shapes/
 import { factDefinitions, strictObject as object } from '../../../custody/facts-file.ts';
 import { levels } from '../../../custody/levels.ts';
 import { subjectKinds } from '../../../custody/server-vocabulary.ts';
-import { arrangements, REPORT_FORMAT, REPORT_VERSION } from '../evaluate/model/report.ts';
+import { arrangements, REPORT_FORMAT, REPORT_VERSION } from '../evaluate/results.ts';
 
 const text = Type.String();
 const count = Type.Integer({ minimum: 0 });

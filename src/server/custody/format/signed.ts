@@ -12,9 +12,8 @@ import { isObject } from '../../../base/text/json.ts';
 import { isStatementSigned, openCheckpoint } from '../../../base/tlog/checkpoint.ts';
 import { TlogError } from '../../../base/tlog/error.ts';
 import type { VerifierKey } from '../../../base/tlog/note.ts';
-import { mergedAssumptions } from '../evaluate/model/assumptions.ts';
-import { REPORT_VERSION, type Report } from '../evaluate/model/report.ts';
-import type { ReportTree } from '../evaluate/parts.ts';
+import type { ReportTree } from '../evaluate/index.ts';
+import { mergedAssumptions, REPORT_VERSION, type Report } from '../evaluate/results.ts';
 import { type PackedReport, unpackReport } from './packed.ts';
 
 const FORMAT = 'lockholm-signed-custody-report/1';

@@ -8,16 +8,17 @@ import { toIsoTime } from '../../../custody/basis.ts';
 import { type Fact, factText } from '../../../custody/facts.ts';
 import { leafHash } from '../../../verify/log/entry.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
-import type { Collector } from '../collect/index.ts';
-import { declaredFacts } from '../collect/index.ts';
-import type { KnownBackup } from '../collect/state.ts';
-import { backupExists } from '../collect/state.ts';
-import { allPrices, classicCosts } from '../evaluate/model/cost.ts';
-import { type Omitted, REPORT_FORMAT, REPORT_VERSION, type ReportPage } from '../evaluate/model/report.ts';
-import type { ReporterParts } from '../evaluate/parts.ts';
-import { assumptionsOf } from '../evaluate/report/assumptions.ts';
-import { reviewSafeguards } from '../evaluate/report/safeguards.ts';
-import { custodianNotes } from '../present/notes/custodian-notes.ts';
+import { type Collector, declaredFacts } from '../collect/index.ts';
+import { backupExists, type KnownBackup } from '../collect/state.ts';
+import {
+  allPrices,
+  assumptionsOf,
+  classicCosts,
+  type ReporterParts,
+  reviewSafeguards,
+} from '../evaluate/index.ts';
+import { type Omitted, REPORT_FORMAT, REPORT_VERSION, type ReportPage } from '../evaluate/results.ts';
+import { custodianNotes } from '../present/index.ts';
 import { describeLog } from './checkpoint.ts';
 
 export async function assemblePage(

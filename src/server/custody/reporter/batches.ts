@@ -4,7 +4,7 @@
  */
 
 import { setImmediate as turn } from 'node:timers/promises';
-import type { BuildParts } from '../evaluate/report/build.ts';
+import type { BuildParts } from '../evaluate/index.ts';
 
 /** The number of subjects processed concurrently, so that their waits for the database overlap. */
 const BATCH_SIZE = 20;

@@ -6,8 +6,8 @@
 import { TlogError } from '../../../base/tlog/error.ts';
 import { toIsoTime } from '../../../custody/basis.ts';
 import { hasCosigned, type WitnessState, witnessName } from '../../platform/audit/log-tree.ts';
-import type { ReportTree } from '../evaluate/parts.ts';
-import type { LogFacts } from '../present/report/witnesses.ts';
+import type { ReportTree } from '../evaluate/index.ts';
+import type { LogFacts } from '../present/index.ts';
 
 /**
  * Returns the log's newest checkpoint, with warnings about its witnesses. A failure yields a warning instead

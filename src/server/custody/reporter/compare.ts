@@ -2,10 +2,8 @@
 
 import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm/custody.ts';
 import { Collector } from '../collect/index.ts';
-import { evaluateOptions } from '../evaluate/ask/compare.ts';
-import type { ReporterParts } from '../evaluate/parts.ts';
-import { comparisonTable } from '../present/answer/comparison.ts';
-import { warningText } from '../present/notes/collector-notes.ts';
+import { evaluateOptions, type ReporterParts } from '../evaluate/index.ts';
+import { comparisonTable, warningText } from '../present/index.ts';
 
 export async function compareEncryption(sources: ReporterParts): Promise<CompareEncryptionResponse> {
   const collector = await Collector.open(sources);

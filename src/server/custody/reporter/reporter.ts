@@ -20,40 +20,40 @@ import { setImmediate as turn } from 'node:timers/promises';
 import type { Diagram, OptionId, WhatIf } from '../../../base/aws/shapes/lockholm.ts';
 import { TooManyWays } from '../../../custody/evaluate-facts.ts';
 import type { Question } from '../../../custody/questions.ts';
-import type { Reach } from '../collect/access.ts';
-import { type Permitted, whoCan } from '../collect/access.ts';
+import { SubjectError } from '../../../custody/subject-name.ts';
+import { type Permitted, type Reach, whoCan } from '../collect/access.ts';
 import { Collector } from '../collect/index.ts';
 import {
   countObjects,
   type FoundSubject,
   findWithHistory,
   pageOfSubjects,
-  SubjectError,
   transferredKeySubjects,
   UnknownContentError,
 } from '../collect/subjects.ts';
 import {
+  type BuildParts,
+  collectEvidence,
   evaluateAnswer,
   evaluatePaths,
+  evaluateSubject,
   evaluateWhatIf,
   findSubjectOrOption,
-} from '../evaluate/ask/question.ts';
-import { collectEvidence } from '../evaluate/evidence/evidence.ts';
-import type { Omitted, Rating, ReportPage, SubjectReport } from '../evaluate/model/report.ts';
-import type { Group } from '../evaluate/model/subject-group.ts';
-import type { ReporterParts } from '../evaluate/parts.ts';
-import type { BuildParts } from '../evaluate/report/build.ts';
-import { evaluateSubject } from '../evaluate/report/build.ts';
-import { reviewSafeguards } from '../evaluate/report/safeguards.ts';
-import { theftReport } from '../evaluate/theft/report.ts';
-import type { AnswerText } from '../present/answer/answer.ts';
-import { describeAnswer } from '../present/answer/answer.ts';
-import { diagramOf } from '../present/answer/diagram.ts';
-import type { Explanation } from '../present/answer/explanation.ts';
-import { explanationOf } from '../present/answer/explanation.ts';
-import { warningText } from '../present/notes/collector-notes.ts';
-import { subjectNotes } from '../present/notes/notes.ts';
-import { supposedSentences } from '../present/notes/simulation.ts';
+  type ReporterParts,
+  reviewSafeguards,
+  theftReport,
+} from '../evaluate/index.ts';
+import type { Group, Omitted, Rating, ReportPage, SubjectReport } from '../evaluate/results.ts';
+import {
+  type AnswerText,
+  describeAnswer,
+  diagramOf,
+  type Explanation,
+  explanationOf,
+  subjectNotes,
+  supposedSentences,
+  warningText,
+} from '../present/index.ts';
 import { assemblePage, missingOf } from './assemble-page.ts';
 import { inCallOrder, mapInBatches } from './batches.ts';
 import { describeLog } from './checkpoint.ts';

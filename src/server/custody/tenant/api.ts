@@ -5,23 +5,26 @@
 
 import type { CustodySubject } from '../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../base/ids.ts';
-import { partyText } from '../../../custody/party-names.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import type { CustodyApi } from '../../services/lockholm/index.ts';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
 import { listKeyDependents } from '../collect/subjects.ts';
-import { toReader } from '../evaluate/model/api-ratings.ts';
-import type { SubjectReport } from '../evaluate/model/report.ts';
-import type { ReporterParts } from '../evaluate/parts.ts';
-import { previewRekey, type ShowPolicy } from '../evaluate/rekey/preview.ts';
-import { optionNames } from '../evaluate/simulate/encryption-option-text.ts';
-import { optionNamed } from '../evaluate/simulate/encryption-options.ts';
-import { delayedNoticeCaveats } from '../present/notes/caveats.ts';
-import { findingsOf } from '../present/report/findings.ts';
-import { assumptionNotes } from '../present/report/overview.ts';
-import { aboutText, assumedText, exposureLines, shortName } from '../present/report/text.ts';
-import { theftSummary } from '../present/report/theft.ts';
-import { declarationText } from '../present/words/declarations.ts';
+import {
+  optionNamed,
+  optionNames,
+  previewRekey,
+  type ReporterParts,
+  type ShowPolicy,
+} from '../evaluate/index.ts';
+import { type SubjectReport, toReader } from '../evaluate/results.ts';
+import {
+  assumptionNotes,
+  delayedNoticeCaveats,
+  listFindings,
+  subjectDetails,
+  subjectSummary,
+  theftSummary,
+} from '../present/index.ts';
 import { Reporter } from '../reporter/reporter.ts';
 
 /**
@@ -43,14 +46,7 @@ export function tenantApi(sources: ReporterParts, account: AccountId, show: Show
         Time: Date.parse(report.validAt.time),
         Supposed: supposed,
         Readers: readers.map(toReader),
-        Warnings: report.warnings,
-        Notes: [...subject.notes, ...report.custodians, ...assumedText(report, true)],
-        Declared: report.declared.map(
-          ({ fact, by, at }) => `${declarationText(fact)}, declared by ${by} on ${at}`,
-        ),
-        Exposures: [
-          ...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material, partyText))),
-        ],
+        ...subjectDetails(report, subject),
       };
     },
 
@@ -60,13 +56,7 @@ export function tenantApi(sources: ReporterParts, account: AccountId, show: Show
         .catch(refuseUnknown);
       return {
         Subjects: subjects.map(summaryOf),
-        Findings: findingsOf(subjects).map(({ rank, title, start, actor, subjects: named }) => ({
-          Rank: rank,
-          Title: title,
-          Text: start,
-          Actor: actor,
-          Subjects: named.map(({ name }) => name),
-        })),
+        Findings: listFindings(subjects),
         Omitted: omitted.flatMap(({ name, reason, empty }) => (empty ? [] : { Name: name, Reason: reason })),
         Warnings: [...warnings, ...(theft ? [theftSummary(theft)] : [])],
         Caveats: [...delayedNoticeCaveats(await getRules(sources.rows)), ...assumptionNotes(subjects)],
@@ -77,12 +67,6 @@ export function tenantApi(sources: ReporterParts, account: AccountId, show: Show
 }
 
 function summaryOf(subject: SubjectReport): CustodySubject {
-  const way = optionNamed(subject.name);
-  return {
-    Name: subject.name,
-    Label: shortName(subject),
-    Kind: subject.kind,
-    About: way ? optionNames[way] : aboutText(subject).join(', '),
-    Readers: subject.answers.filter(({ isMain }) => isMain).map(toReader),
-  };
+  const option = optionNamed(subject.name);
+  return subjectSummary(subject, option && optionNames[option]);
 }

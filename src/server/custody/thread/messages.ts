@@ -9,7 +9,7 @@ import type { ScanOptions, TableName } from '../../platform/database/contract.ts
 import { untypedTable } from '../../platform/database/table.ts';
 import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../services/lockholm/index.ts';
 import type { Permitted } from '../collect/access.ts';
-import type { ReporterParts } from '../evaluate/parts.ts';
+import type { ReporterParts } from '../evaluate/index.ts';
 import type { ClusterParts } from '../sources/thread.ts';
 
 /** The members of the data sources that the worker adds by itself, for a tenant or for a simulation. */

@@ -2,11 +2,11 @@
 
 import type { AccountId } from '../../../base/ids.ts';
 import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
+import { SubjectError } from '../../../custody/subject-name.ts';
 import type { Collected } from '../collect/index.ts';
-import { type FoundSubject, SubjectError } from '../collect/subjects.ts';
-import type { ReporterParts } from '../evaluate/parts.ts';
-import type { ClusterParts } from '../sources/thread.ts';
-import { restrictSources } from '../sources/thread.ts';
+import type { FoundSubject } from '../collect/subjects.ts';
+import type { ReporterParts } from '../evaluate/index.ts';
+import { type ClusterParts, restrictSources } from '../sources/thread.ts';
 
 export interface ServerSources {
   readonly all: ReporterParts;

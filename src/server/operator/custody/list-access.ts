@@ -1,8 +1,7 @@
 /** The operator operation that lists who has, or could obtain, a permission on a resource. */
 
 import { listOf, structure, text, type ValueOf } from '../../../base/aws/operator-shapes.ts';
-import type { AccessStep } from '../../custody/collect/callers/access-path.ts';
-import type { Reporter } from '../../custody/reporter/reporter.ts';
+import type { AccessStep, Reporter } from '../../custody/index.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import { refuseObjectSubject } from './object-subjects.ts';

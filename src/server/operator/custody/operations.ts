@@ -1,6 +1,6 @@
 import type { StructureShape } from '../../../base/aws/shape.ts';
 import { operations } from '../../../base/aws/shapes/lockholm.ts';
-import type { SharedApi } from '../../custody/api.ts';
+import type { SharedApi } from '../../custody/index.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { type OperatorOperation, operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { CustodyInput, CustodyOutput } from '../../services/lockholm/index.ts';

@@ -4,7 +4,7 @@
  */
 
 import { modes } from '../../../keys/hsm/protocol/values.ts';
-import type { SharedApi } from '../../custody/api.ts';
+import { type ApiProcessSources, CustodyThread, type SharedApi } from '../../custody/index.ts';
 import {
   copiedHsmBackups,
   declarationsIn,
@@ -18,8 +18,6 @@ import {
   suppliedIssuersOf,
   withNodes,
 } from '../../custody/sources/server.ts';
-import { CustodyThread } from '../../custody/thread/client.ts';
-import type { ApiProcessSources } from '../../custody/thread/messages.ts';
 import { replacedWarnings } from '../../durability/backup/inspect.ts';
 import { gapWarnings } from '../../log-tree/history/gaps.ts';
 import { newLogWarnings } from '../../log-tree/identity.ts';

@@ -5,12 +5,12 @@
 
 import { ANYBODY } from '../../../../custody/names.ts';
 import { isPerson, type Person, parsePerson } from '../../../../custody/person-name.ts';
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import { listAccounts } from '../../../platform/auth/accounts.ts';
 import { userOrRoleArn } from '../../../platform/auth/caller-sets.ts';
 import { entityTable, idPrefixes } from '../../../platform/auth/directory/entity.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import type { Sources } from '../../sources/index.ts';
-import { SubjectError } from '../shared/found-subject.ts';
 import type { NamedCaller } from '../shared/question.ts';
 import { Issuers } from './issuers.ts';
 

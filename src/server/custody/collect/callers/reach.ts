@@ -21,6 +21,7 @@
 import { type AccountId, parseAccountId, rootArn } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { ANY_ACCOUNT, ANYBODY, HIDDEN_ACCOUNT } from '../../../../custody/names.ts';
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import {
   accountCallers,
   anonymousCallers,
@@ -31,7 +32,6 @@ import {
   tokenBearers,
 } from '../../../platform/auth/caller-sets.ts';
 import type { Issued } from '../../sources/index.ts';
-import { SubjectError } from '../shared/found-subject.ts';
 import { type AccessStep, isRemoved, type RemovedPermits } from './access-path.ts';
 import { entityGate, type Gate, takeovers } from './gates.ts';
 import type { Issuers } from './issuers.ts';

@@ -5,6 +5,7 @@
 
 import type { AccountId } from '../../../../base/ids.ts';
 import type { SubjectKind } from '../../../../custody/server-vocabulary.ts';
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import type { ClusterRecord } from '../../../services/cloudhsm/index.ts';
 import type { KeyName } from './key-history.ts';
 import type { Question } from './question.ts';
@@ -41,11 +42,6 @@ export interface FoundSubject extends Question {
         readonly hasKeyHost?: boolean;
       }
     | undefined;
-}
-
-/** A requested subject, actor or question is unknown or ambiguous. The message is meant for the user. */
-export class SubjectError extends Error {
-  override readonly name = 'SubjectError';
 }
 
 /** The subject is a bucket of which no object is left, on the server or in a backup. */

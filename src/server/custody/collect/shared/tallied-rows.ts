@@ -3,6 +3,7 @@
  * running totals ("tallies") for each bucket, so the cost does not grow with the number of objects.
  */
 
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import type { Table } from '../../../platform/database/table.ts';
@@ -18,7 +19,6 @@ import {
   versionsOf,
   versionTable,
 } from '../../../services/s3/index.ts';
-import { SubjectError } from './found-subject.ts';
 
 /**
  * The maximum number of database rows to read for a prefix or an object. Beyond that, the whole bucket's

@@ -1,10 +1,11 @@
 /** Looks up volumes and snapshots ("disks") for the custody report. */
 
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { findDisk } from '../../../services/ec2/index.ts';
 import { bucketTable } from '../../../services/s3/index.ts';
 import { protectionOf } from '../shared/disks.ts';
-import { type FoundSubject, SubjectError } from '../shared/found-subject.ts';
+import type { FoundSubject } from '../shared/found-subject.ts';
 
 /**
  * Looks up a disk by its ID, its ARN or `ACCOUNT/REGION/ID`. Returns undefined if the name is not that of a

@@ -4,11 +4,12 @@
  * A "family" is a cluster with all clusters that descend from it through backups.
  */
 
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { type ClusterRecord, clusterIdIn, clusterTable } from '../../../services/cloudhsm/index.ts';
 import { type ExportedKey, exportedKeysOf } from '../../../services/kms/index.ts';
-import { type FoundSubject, SubjectError } from '../shared/found-subject.ts';
+import type { FoundSubject } from '../shared/found-subject.ts';
 import { clusterKeysHistory, hsmKeyHistory, hsmKeySubject } from '../shared/key-history.ts';
 
 /**

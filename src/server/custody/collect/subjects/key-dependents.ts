@@ -5,6 +5,7 @@
 
 import type { KeyDependent, ListKeyDependentsResponse } from '../../../../base/aws/shapes/lockholm.ts';
 import { type AccountId, accountInArn, accountRegionPrefix } from '../../../../base/ids.ts';
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import { defaultsTable, listDisks } from '../../../services/ec2/index.ts';
@@ -17,7 +18,6 @@ import {
 } from '../../../services/s3/index.ts';
 import { listProxies } from '../../../services/xks/index.ts';
 import type { Sources } from '../../sources/index.ts';
-import { SubjectError } from '../shared/found-subject.ts';
 import { type KeyName, kmsKeyHistory } from '../shared/key-history.ts';
 import { keyNameOf } from '../shared/objects.ts';
 import { tallyBucket } from '../shared/tallied-rows.ts';

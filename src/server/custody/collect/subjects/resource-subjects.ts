@@ -3,11 +3,11 @@
  * custody report evaluates such a resource like an S3 object under those keys.
  */
 
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { parseResourceArn } from '../../../platform/service/resource.ts';
 import { encryptedTypes } from '../../sources/index.ts';
 import type { FoundSubject } from '../shared/found-subject.ts';
-import { SubjectError } from '../shared/found-subject.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
 import { kmsKeyHistory } from '../shared/key-history.ts';
 import { keyNameOf, resolveMaterial } from '../shared/objects.ts';

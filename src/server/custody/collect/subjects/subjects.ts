@@ -12,7 +12,7 @@ import {
   parseRegion,
 } from '../../../../base/ids.ts';
 import { bucketName, customerKeysName, objectName } from '../../../../custody/names.ts';
-import { abbreviatedKeyId, normalizeSubject } from '../../../../custody/subject-name.ts';
+import { abbreviatedKeyId, normalizeSubject, SubjectError } from '../../../../custody/subject-name.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import {
@@ -27,7 +27,7 @@ import { bucketTable, isBucketName, isKey } from '../../../services/s3/index.ts'
 import type { Sources } from '../../sources/index.ts';
 import { bucketKeysOf } from '../shared/bucket-keys.ts';
 import { hasCopy } from '../shared/earlier-keys.ts';
-import { EmptyBucketError, type FoundSubject, SubjectError } from '../shared/found-subject.ts';
+import { EmptyBucketError, type FoundSubject } from '../shared/found-subject.ts';
 import { customerKeyHistory, type KeyName, kmsKeyHistory, s3RootHistory } from '../shared/key-history.ts';
 import { contentsOf, keyNameOf, usedMaterials } from '../shared/objects.ts';
 import type { EarlierMaterial } from '../shared/question.ts';

@@ -22,10 +22,15 @@ import { groupOfActor, isProviderOrGovernment } from '../model/groups.ts';
 import type { Rating } from '../model/report.ts';
 import { ratingOf } from '../rate/rating.ts';
 import { cutPaths } from './cuts.ts';
-import type { MoveOption } from './remediations.ts';
-import { moveTo, type Remediation, remediationsInPlace, requireQuorum, useKeyHost } from './remediations.ts';
-import type { AdviceRequest } from './simulator.ts';
-import { Simulator } from './simulator.ts';
+import {
+  type MoveOption,
+  moveTo,
+  type Remediation,
+  remediationsInPlace,
+  requireQuorum,
+  useKeyHost,
+} from './remediations.ts';
+import { type AdviceRequest, Simulator } from './simulator.ts';
 
 export interface Advice {
   /** The change in the imperative, such as `revoke the grant`. */

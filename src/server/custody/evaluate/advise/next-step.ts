@@ -4,8 +4,7 @@
  */
 
 import type { SetUp } from '../../../../base/aws/shapes/lockholm/custody.ts';
-import type { Actor } from '../../../../custody/actors.ts';
-import { governmentUnder, UNDECLARED_JURISDICTION } from '../../../../custody/actors.ts';
+import { type Actor, governmentUnder, UNDECLARED_JURISDICTION } from '../../../../custody/actors.ts';
 import { doubtOf } from '../../../../custody/doubts.ts';
 import { TENANT } from '../../../../custody/facts.ts';
 import { isSafe, isYes } from '../../../../custody/levels.ts';
@@ -16,10 +15,8 @@ import { declareIssuer } from '../model/declare-commands.ts';
 import { groupOfActor, isProviderOrGovernment } from '../model/groups.ts';
 import type { Standing } from '../rate/level-rater.ts';
 import { isThroughKeyHost } from '../rate/rating.ts';
-import type { Advice } from './advice.ts';
-import { advise } from './advice.ts';
-import type { MissingDeclaration, QuestionRequest } from './open-questions.ts';
-import { findOpenQuestion } from './open-questions.ts';
+import { type Advice, advise } from './advice.ts';
+import { findOpenQuestion, type MissingDeclaration, type QuestionRequest } from './open-questions.ts';
 import type { AdviceRequest } from './simulator.ts';
 
 /** What the owner of the data can do about an answer. */

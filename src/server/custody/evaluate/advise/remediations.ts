@@ -29,8 +29,7 @@ import { MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../../../../custody/seal
 import { isOnYourMachine } from '../../../../custody/set-up-text.ts';
 import type { Permit, RemovedPermits } from '../../collect/access.ts';
 import type { Collected } from '../../collect/index.ts';
-import type { Credentials, Machine } from '../../collect/state.ts';
-import { isInHardware, trackedSecrets } from '../../collect/state.ts';
+import { type Credentials, isInHardware, type Machine, trackedSecrets } from '../../collect/state.ts';
 import type { FoundSubject, KeyHistory } from '../../collect/subjects.ts';
 import { soleHolderAdvice } from '../model/declare-commands.ts';
 import { type Audience, describeOption, hsmPlace } from '../simulate/encryption-option-text.ts';

@@ -13,8 +13,7 @@ import type { People } from '../../../../custody/people.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../../../../custody/seal-steps.ts';
 import { isFromColocatedFiles, isQuorum } from '../../../../custody/server-vocabulary.ts';
 import { slotHolderFacts } from '../../collect/index.ts';
-import type { Machine } from '../../collect/state.ts';
-import { machinesOf } from '../../collect/state.ts';
+import { type Machine, machinesOf } from '../../collect/state.ts';
 
 const ON_EVERY_NODE =
   'On several nodes, each change of the seal is a new file for every node: docs/deployment/high-availability.md#change-the-seal.';

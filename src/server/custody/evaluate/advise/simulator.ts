@@ -9,8 +9,7 @@ import type { RemovedPermits } from '../../collect/callers/access-path.ts';
 import type { FoundSubject } from '../../collect/shared/found-subject.ts';
 import type { CollectedEvidence } from '../evidence/evidence.ts';
 import type { FoundActors } from '../rate/find-actors.ts';
-import type { Standing } from '../rate/level-rater.ts';
-import { LevelRater, withFacts } from '../rate/level-rater.ts';
+import { LevelRater, type Standing, withFacts } from '../rate/level-rater.ts';
 import { sameActorIn } from '../rate/main-parties.ts';
 import type { Remediation, Situation } from './remediations.ts';
 

@@ -13,8 +13,12 @@ import type { ReporterParts } from '../parts.ts';
 import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties, sameActorIn } from '../rate/main-parties.ts';
 import { rateParty, ratingOf } from '../rate/rating.ts';
-import type { OptionText } from '../simulate/encryption-option-text.ts';
-import { type Audience, audienceOf, describeOption } from '../simulate/encryption-option-text.ts';
+import {
+  type Audience,
+  audienceOf,
+  describeOption,
+  type OptionText,
+} from '../simulate/encryption-option-text.ts';
 import { optionName, optionSubject, options } from '../simulate/encryption-options.ts';
 
 /** One party's answers for all encryption options, in the order of the table's rows (`optionIdValues`). */

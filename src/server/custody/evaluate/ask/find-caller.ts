@@ -7,8 +7,7 @@
  */
 
 import { ANY_ACCOUNT, HIDDEN_ACCOUNT } from '../../../../custody/names.ts';
-import type { NamedCaller } from '../../collect/access.ts';
-import { findNamedCaller } from '../../collect/access.ts';
+import { findNamedCaller, type NamedCaller } from '../../collect/access.ts';
 import type { Sources } from '../../collect/index.ts';
 import { isActorKind } from '../rate/find-actors.ts';
 

@@ -5,19 +5,14 @@
  */
 
 import type { Actor } from '../../../../custody/actors.ts';
-import type { Atom, Clause } from '../../../../custody/clause.ts';
-import { withoutOpening } from '../../../../custody/clause.ts';
+import { type Atom, type Clause, withoutOpening } from '../../../../custody/clause.ts';
 import type { EvaluatedFacts } from '../../../../custody/evaluate-facts.ts';
-import type { Step } from '../../../../custody/explain.ts';
-import { prove } from '../../../../custody/explain.ts';
-import type { Question } from '../../../../custody/questions.ts';
-import { questions } from '../../../../custody/questions.ts';
-import type { AccessPath, AccessStep } from '../../collect/access.ts';
-import { isRemoved } from '../../collect/access.ts';
+import { prove, type Step } from '../../../../custody/explain.ts';
+import { type Question, questions } from '../../../../custody/questions.ts';
+import { type AccessPath, type AccessStep, isRemoved } from '../../collect/access.ts';
 import type { Change } from '../advise/advice.ts';
 import type { Rating } from '../model/report.ts';
-import type { LevelRater, Standing } from '../rate/level-rater.ts';
-import { pathOf } from '../rate/level-rater.ts';
+import { type LevelRater, pathOf, type Standing } from '../rate/level-rater.ts';
 import { ratingOf } from '../rate/rating.ts';
 
 /** The proof for one question: key material, key use or plaintext. */

@@ -19,16 +19,21 @@ import {
 import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
 import { isSafe } from '../../../../custody/levels.ts';
 import { ANYBODY, bucketName } from '../../../../custody/names.ts';
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import { copiesTopic, IN_PLACE, poolTopic } from '../../../platform/audit/views/deliveries.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
-import type { Collected, Collector, FactsOfCopies, Sources } from '../../collect/index.ts';
-import { disclosedCopyFacts } from '../../collect/index.ts';
+import {
+  type Collected,
+  type Collector,
+  disclosedCopyFacts,
+  type FactsOfCopies,
+  type Sources,
+} from '../../collect/index.ts';
 import {
   type FoundSubject,
   findWithHistory,
   hasCopy,
   type RelatedPlace,
-  SubjectError,
   sourcePlaces,
   transferredKeySubjects,
   UnknownContentError,

@@ -3,8 +3,7 @@
  * facts: a provider with a single member, for example, has the name of that member.
  */
 
-import type { Actor } from '../../../../custody/actors.ts';
-import { declaredJurisdictions } from '../../../../custody/actors.ts';
+import { type Actor, declaredJurisdictions } from '../../../../custody/actors.ts';
 import type { EvaluatedFacts } from '../../../../custody/evaluate-facts.ts';
 import {
   FORMER_AWS,
@@ -14,8 +13,7 @@ import {
   XKS_PROVIDER,
 } from '../../../../custody/names.ts';
 import { actorText, partyText, UNDECLARED_AUTHORITY } from '../../../../custody/party-names.ts';
-import type { JointGroup } from './groups.ts';
-import { groupOfParty } from './groups.ts';
+import { groupOfParty, type JointGroup } from './groups.ts';
 
 /** Returns the name of an actor within a sentence, such as `the US government`. */
 export function nameOfActor(evaluation: EvaluatedFacts, actor: Actor): string {

@@ -7,7 +7,7 @@
 
 import type { Actor } from '../../../../custody/actors.ts';
 import { failsLimit, type Level, levels, parseLevel } from '../../../../custody/levels.ts';
-import { SubjectError } from '../../collect/subjects.ts';
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import type { Rating, Report, SubjectReport } from '../model/report.ts';
 import { findActors } from './find-actors.ts';
 import { type Evidence, LevelRater } from './level-rater.ts';

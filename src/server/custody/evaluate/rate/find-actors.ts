@@ -31,7 +31,7 @@ import {
   partyNames,
   partyText,
 } from '../../../../custody/party-names.ts';
-import { SubjectError } from '../../collect/subjects.ts';
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import { jointGroups } from '../model/groups.ts';
 import { type Evidence, LevelRater, withFacts } from './level-rater.ts';
 import { jointActor, mainParties } from './main-parties.ts';

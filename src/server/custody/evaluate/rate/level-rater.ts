@@ -31,8 +31,7 @@ import {
   levelOf,
   levelOfVerdict,
 } from '../../../../custody/levels.ts';
-import type { Question } from '../../../../custody/questions.ts';
-import { questions } from '../../../../custody/questions.ts';
+import { type Question, questions } from '../../../../custody/questions.ts';
 import { verdictsOf } from '../../../../custody/table.ts';
 import type { RowReport } from '../model/report.ts';
 import { sameActorIn } from './main-parties.ts';

@@ -18,8 +18,7 @@ import {
 import type { Evaluation } from '../../../../custody/evaluate-facts.ts';
 import { TENANT } from '../../../../custody/facts.ts';
 import { ANYBODY, PAST_ATTACKER, XKS_PROVIDER } from '../../../../custody/names.ts';
-import type { JointGroup } from '../model/groups.ts';
-import { groupOfParty, jointGroups } from '../model/groups.ts';
+import { groupOfParty, type JointGroup, jointGroups } from '../model/groups.ts';
 
 /** Returns all parties of a group as one actor, which may have no members. */
 export const jointActor = (evaluation: Evaluation, group: JointGroup): Actor => ({

@@ -7,8 +7,7 @@ import { doubtOf } from '../../../../custody/doubts.ts';
 import type { EvaluatedFacts } from '../../../../custody/evaluate-facts.ts';
 import type { Step } from '../../../../custody/explain.ts';
 import type { Rating } from '../model/report.ts';
-import type { Standing } from './level-rater.ts';
-import { pathOf } from './level-rater.ts';
+import { pathOf, type Standing } from './level-rater.ts';
 import { hasCiphertext, isThroughKeyHost, isUnseen, ratingOf, whomText } from './rating.ts';
 
 /** An actor's final answer about one subject, with the reasons for it. */

@@ -15,8 +15,7 @@ import { literalBeginning, OPEN } from '../../../../policy/bounds.ts';
 import type { CompiledPolicy } from '../../../../policy/compile.ts';
 import type { Condition } from '../../../../policy/document.ts';
 import { bucketArn, keyValues, objectArn, type StoredBucket } from '../../../services/s3/index.ts';
-import type { Gate } from '../../collect/access.ts';
-import { type GatePolicy, type PrincipalNode, Steps } from '../../collect/access.ts';
+import { type Gate, type GatePolicy, type PrincipalNode, Steps } from '../../collect/access.ts';
 
 export const KEY_CONDITION = 's3:x-amz-server-side-encryption-aws-kms-key-id';
 export const CONTEXT_CONDITION = 'kms:EncryptionContext:aws:s3:arn';

@@ -15,6 +15,7 @@ import {
 } from '../../../../base/ids.ts';
 import { TooManyWays } from '../../../../custody/evaluate-facts.ts';
 import { ANYBODY, customerKeysName } from '../../../../custody/names.ts';
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import {
   accountCallers,
   anonymousCallers,
@@ -28,15 +29,13 @@ import { CallerPermissions } from '../../../platform/auth/permissions.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { currentMaterialIfAny } from '../../../services/kms/index.ts';
 import { getBucket, isBucketName, type StoredBucket, uploadTable } from '../../../services/s3/index.ts';
-import type { PrincipalNode } from '../../collect/access.ts';
-import { bucketGate, type Gate, keyGate } from '../../collect/access.ts';
+import { bucketGate, type Gate, keyGate, type PrincipalNode } from '../../collect/access.ts';
 import {
   findSubject,
   type KeyHistory,
   type KeyName,
   kmsKeyHistory,
   materialsIn,
-  SubjectError,
   s3RootHistory,
 } from '../../collect/subjects.ts';
 import type { ReporterParts } from '../parts.ts';

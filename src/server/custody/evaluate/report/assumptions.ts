@@ -1,10 +1,13 @@
 import { OPERATORS_HOST, withDefaults } from '../../../../custody/defaults.ts';
-import type { Fact, Facts } from '../../../../custody/facts.ts';
-import { factsOfKind, isAttacker, partyKinds } from '../../../../custody/facts.ts';
+import { type Fact, type Facts, factsOfKind, isAttacker, partyKinds } from '../../../../custody/facts.ts';
 import { API_PROCESS, credentialName, issuerParty, SLOT_HOLDERS } from '../../../../custody/names.ts';
 import { canHaveJurisdiction, undeclaredIssuers } from '../../../../custody/placeholders.ts';
-import type { Assumption } from '../model/assumptions.ts';
-import { ABOUT_HOSTING, ABOUT_JURISDICTIONS, mergedAssumptions } from '../model/assumptions.ts';
+import {
+  ABOUT_HOSTING,
+  ABOUT_JURISDICTIONS,
+  type Assumption,
+  mergedAssumptions,
+} from '../model/assumptions.ts';
 import {
   declareCommand,
   declareIssuer,

@@ -24,8 +24,7 @@ import type { ArrangementName, LineageReport, SubjectReport } from '../model/rep
 import { type Group, withExposures } from '../model/subject-group.ts';
 import { type Evidence, LevelRater } from '../rate/level-rater.ts';
 import { rateEverybody } from '../rate/rating.ts';
-import type { Circumstances } from './circumstances.ts';
-import { circumstancesOf } from './circumstances.ts';
+import { type Circumstances, circumstancesOf } from './circumstances.ts';
 import { diskState } from './disk-state.ts';
 
 export interface BuildParts {

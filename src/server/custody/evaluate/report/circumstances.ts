@@ -4,21 +4,20 @@
  */
 
 import { isImportersOnly } from '../../../../custody/server-vocabulary.ts';
-import type { Collected } from '../../collect/index.ts';
-import type { HsmCluster, HsmExport, KnownBackup } from '../../collect/state.ts';
+import { type Collected, migrationNotes, type Note } from '../../collect/index.ts';
 import {
   claimsOf,
   countedQuorum,
   exportsOfMaterial,
+  type HsmCluster,
+  type HsmExport,
   isInHardware,
+  type KnownBackup,
   mayHaveUnknownExports,
 } from '../../collect/state.ts';
-import type { FoundSubject, MaterialHistory } from '../../collect/subjects.ts';
-import { backupsWith } from '../../collect/subjects.ts';
-import type { UncountedQuorum } from '../advise/quorum-advice.ts';
-import { quorumAdvice, uncountedQuorums } from '../advise/quorum-advice.ts';
-import type { Device } from '../evidence/devices.ts';
-import { devicesOf } from '../evidence/devices.ts';
+import { backupsWith, type FoundSubject, type MaterialHistory } from '../../collect/subjects.ts';
+import { quorumAdvice, type UncountedQuorum, uncountedQuorums } from '../advise/quorum-advice.ts';
+import { type Device, devicesOf } from '../evidence/devices.ts';
 import { optionNamed } from '../simulate/encryption-options.ts';
 import { newClusters } from '../simulate/what-if.ts';
 
@@ -26,6 +25,8 @@ import { newClusters } from '../simulate/what-if.ts';
 export interface Circumstances extends Omit<Collected, 'checkSoleHolders'> {
   /** Whether the subject is the simulated new key of an encryption option. */
   readonly isNewKey: boolean;
+  /** A note for each system that the data was migrated from. */
+  readonly migrationNotes: readonly Note[];
   readonly materials: readonly MaterialExports[];
   /** Whether the importer of a key is assumed to have its only original. */
   readonly isOriginalWithImporter: boolean;
@@ -72,6 +73,7 @@ export function circumstancesOf(found: FoundSubject, collected: Collected): Circ
   return {
     ...collected,
     isNewKey: optionNamed(found.name) !== undefined,
+    migrationNotes: migrationNotes(found),
     materials: found.keys.flatMap(({ materials }) => materials).map((each) => exportsOf(each, collected)),
     isOriginalWithImporter: facts.some(isImportersOnly),
     earlierCopies: earlierCopiesOf(found, collected),

@@ -10,8 +10,7 @@
 import type { OptionId, SetUp } from '../../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { hasProvider, isOnYourMachine, isUndeclared } from '../../../../custody/set-up-text.ts';
-import type { Machine } from '../../collect/state.ts';
-import { findHardware } from '../../collect/state.ts';
+import { findHardware, type Machine } from '../../collect/state.ts';
 import type { ReporterParts } from '../parts.ts';
 import { declaredSetUp } from './api-set-up.ts';
 

@@ -7,8 +7,7 @@
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import type { Fact } from '../../../../custody/facts.ts';
 import type { People } from '../../../../custody/people.ts';
-import type { Machine } from '../../collect/state.ts';
-import { isDeclared, isOnServer, presentKeyHosts } from '../../collect/state.ts';
+import { isDeclared, isOnServer, type Machine, presentKeyHosts } from '../../collect/state.ts';
 
 const NEW_HOST = { host: 'the new key host', isLocal: false, admitted: 0 };
 

@@ -11,8 +11,7 @@ import { type Jurisdiction, parseJurisdiction } from '../../../../custody/jurisd
 import { accountAliases, OWNER, THIS } from '../../../../custody/names.ts';
 import { People } from '../../../../custody/people.ts';
 import { getAccount } from '../../../platform/auth/accounts.ts';
-import type { Declared, Sources } from '../../collect/index.ts';
-import { declaredFacts } from '../../collect/index.ts';
+import { type Declared, declaredFacts, type Sources } from '../../collect/index.ts';
 import { machinesOf } from '../../collect/state.ts';
 
 /**

@@ -13,8 +13,12 @@ import { type Fact, factsOfKind, TENANT } from '../../../../custody/facts.ts';
 import { hsmKeyName, OWN_CLUSTER, OWN_MACHINE } from '../../../../custody/names.ts';
 import type { Collected, HsmFacts } from '../../collect/index.ts';
 import type { HsmCluster } from '../../collect/state.ts';
-import type { FoundSubject } from '../../collect/subjects.ts';
-import { isPresent, type KeyHistory, type MaterialHistory } from '../../collect/subjects.ts';
+import {
+  type FoundSubject,
+  isPresent,
+  type KeyHistory,
+  type MaterialHistory,
+} from '../../collect/subjects.ts';
 
 /** The ids of simulated clusters. They contain a space, so they cannot collide with a real id. */
 export const newClusters = { onServer: 'a new cluster', own: OWN_CLUSTER } as const;

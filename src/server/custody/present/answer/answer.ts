@@ -10,23 +10,23 @@ import { ruleNumbers } from '../../../../custody/clause.ts';
 import { isSafe, isYes, WHY_HSMS_DO_NOT_HELP } from '../../../../custody/levels.ts';
 import { API_PROCESS } from '../../../../custody/names.ts';
 import { capitalize } from '../../../../custody/party-names.ts';
-import type { EvaluatedAnswer } from '../../evaluate/ask/question.ts';
-import { nameOfActor } from '../../evaluate/model/actor-names.ts';
-import type { QuestionOptions } from '../../evaluate/parts.ts';
-import type { Outcome } from '../../evaluate/rate/outcome.ts';
-import type { Circumstances } from '../../evaluate/report/circumstances.ts';
-import type { Safeguards } from '../../evaluate/report/safeguards.ts';
+import {
+  type Circumstances,
+  type EvaluatedAnswer,
+  nameOfActor,
+  type Outcome,
+  type QuestionOptions,
+  type Safeguards,
+} from '../../evaluate/results.ts';
 import { caveatsOf, keyHostCaveats, stolenServerCaveats } from '../notes/caveats.ts';
 import { noteText } from '../notes/collector-notes.ts';
 import { custodianNotes } from '../notes/custodian-notes.ts';
 import { diskNotes } from '../notes/disk-notes.ts';
 import { unsavedSecretsNotes } from '../notes/notes.ts';
 import { simulatedNotes, supposedSentences } from '../notes/simulation.ts';
-import type { LogFacts } from '../report/witnesses.ts';
-import { witnessNotes } from '../report/witnesses.ts';
+import { type LogFacts, witnessNotes } from '../report/witnesses.ts';
 import { pathSteps } from '../words/proof-steps.ts';
-import type { NextStepText } from './next-step.ts';
-import { describeAssumed, describeNextStep } from './next-step.ts';
+import { describeAssumed, describeNextStep, type NextStepText } from './next-step.ts';
 import { decidingStep } from './path-phrase.ts';
 import { type Notice, noticeOf, pathSentence } from './sentences.ts';
 

@@ -1,13 +1,13 @@
 /** Builds the table that compares the encryption options, with its conclusion and assumptions. */
 
-import type { CompareEncryptionResponse } from '../../../../base/aws/shapes/lockholm/custody.ts';
-import { optionIdValues } from '../../../../base/aws/shapes/lockholm/custody.ts';
+import {
+  type CompareEncryptionResponse,
+  optionIdValues,
+} from '../../../../base/aws/shapes/lockholm/custody.ts';
 import { prices } from '../../../../custody/prices.ts';
 import { HARDWARE_ASSUMPTION } from '../../../../custody/server-vocabulary.ts';
 import { isUndeclared } from '../../../../custody/set-up-text.ts';
-import type { Comparison } from '../../evaluate/ask/compare.ts';
-import { toApiRating } from '../../evaluate/model/api-ratings.ts';
-import { EXPORT_HOURS } from '../../evaluate/model/cost.ts';
+import { type Comparison, EXPORT_HOURS, toApiRating } from '../../evaluate/results.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 
 const SIMULATED = [

@@ -10,10 +10,13 @@ import type { Step } from '../../../../custody/explain.ts';
 import { isYes } from '../../../../custody/levels.ts';
 import { ANYBODY, credentialName } from '../../../../custody/names.ts';
 import { capitalize, joinWords, partyText } from '../../../../custody/party-names.ts';
-import type { AccessStep } from '../../collect/access.ts';
-import type { FoundSubject } from '../../collect/subjects.ts';
-import type { AnnotatedProof, BlockingChange } from '../../evaluate/ask/proofs.ts';
-import { labelOfActor } from '../../evaluate/model/actor-names.ts';
+import {
+  type AccessStep,
+  type AnnotatedProof,
+  type BlockingChange,
+  type FoundSubject,
+  labelOfActor,
+} from '../../evaluate/results.ts';
 import { shortName } from '../report/text.ts';
 import { callStep, gainText, reasonsOf } from '../words/proof-steps.ts';
 

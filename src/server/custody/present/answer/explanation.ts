@@ -4,7 +4,7 @@ import type { Step } from '../../../../base/aws/shapes/lockholm.ts';
 import type { Path } from '../../../../custody/explain.ts';
 import { isSafe } from '../../../../custody/levels.ts';
 import type { Question } from '../../../../custody/questions.ts';
-import type { EvaluatedPaths } from '../../evaluate/ask/question.ts';
+import type { EvaluatedPaths } from '../../evaluate/results.ts';
 import { caveatsOf, keyHostCaveats } from '../notes/caveats.ts';
 import { unsavedSecretsNotes } from '../notes/notes.ts';
 import { pathSteps } from '../words/proof-steps.ts';

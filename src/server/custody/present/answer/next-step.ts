@@ -2,8 +2,7 @@
 
 import { capitalize } from '../../../../custody/party-names.ts';
 import { setUpAssumption } from '../../../../custody/set-up-text.ts';
-import type { Assumed, NextStep, NoAdviceReason } from '../../evaluate/advise/next-step.ts';
-import type { MissingDeclaration } from '../../evaluate/advise/open-questions.ts';
+import type { Assumed, MissingDeclaration, NextStep, NoAdviceReason } from '../../evaluate/results.ts';
 import { ASSUMES } from '../report/text.ts';
 
 export interface NextStepText {

@@ -21,7 +21,7 @@ import {
   UNENCRYPTED,
 } from '../../../../custody/names.ts';
 import { deviceWith } from '../../../../custody/server-vocabulary.ts';
-import type { AccessPath, AccessStep } from '../../collect/access.ts';
+import type { AccessPath, AccessStep } from '../../evaluate/results.ts';
 
 /** Returns the first fact of this kind that the step relies on. */
 export const factOf = <Name extends FactName>(step: Step, name: Name): FactOf<Name> | undefined =>

@@ -14,10 +14,14 @@ import { isYes, levelOf } from '../../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT } from '../../../../custody/names.ts';
 import { capitalize, namesOf, partyText, UNDECLARED_AUTHORITY } from '../../../../custody/party-names.ts';
 import { canHaveJurisdiction } from '../../../../custody/placeholders.ts';
-import type { AccessPath } from '../../collect/access.ts';
-import { memberName, nameOfActor } from '../../evaluate/model/actor-names.ts';
-import { groupOfActor, groupOfParty } from '../../evaluate/model/groups.ts';
-import type { Outcome } from '../../evaluate/rate/outcome.ts';
+import {
+  type AccessPath,
+  groupOfActor,
+  groupOfParty,
+  memberName,
+  nameOfActor,
+  type Outcome,
+} from '../../evaluate/results.ts';
 import {
   allSteps,
   decidingStep,

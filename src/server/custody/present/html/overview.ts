@@ -8,7 +8,7 @@ import { type Html, html } from '../../../../custody/html.ts';
 import { optionGroups, rowSpanOf } from '../../../../custody/levels.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
 import { setUpText } from '../../../../custody/set-up-text.ts';
-import type { SubjectReport } from '../../evaluate/model/report.ts';
+import type { SubjectReport } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
 import {
   assumptionNotes,

@@ -7,7 +7,7 @@ import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../../
 import { parseStep } from '../../../../base/text/next-step.ts';
 import { type Html, html } from '../../../../custody/html.ts';
 import { answerParagraphs } from '../../../../custody/levels.ts';
-import type { Report, SubjectReport } from '../../evaluate/model/report.ts';
+import type { Report, SubjectReport } from '../../evaluate/results.ts';
 import { topicText } from '../report/assumptions.ts';
 import { crosswalk } from '../report/common-claims.ts';
 import { findingsOf } from '../report/findings.ts';
@@ -25,8 +25,7 @@ import {
 import { theftSummary } from '../report/theft.ts';
 import { declarationText, nameText } from '../words/declarations.ts';
 import { comparison, overview } from './overview.ts';
-import type { PathsBySubject } from './picture.ts';
-import { pathPictures } from './picture.ts';
+import { type PathsBySubject, pathPictures } from './picture.ts';
 import { style } from './style.ts';
 import { figureList, folded, list, subjectSection } from './subject.ts';
 

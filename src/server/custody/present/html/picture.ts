@@ -7,8 +7,7 @@ import type { Step } from '../../../../base/aws/shapes/lockholm.ts';
 import { type Html, html } from '../../../../custody/html.ts';
 import { compareLevels } from '../../../../custody/levels.ts';
 import { capitalize, joinWords, partyText } from '../../../../custody/party-names.ts';
-import type { SubjectReport } from '../../evaluate/model/report.ts';
-import type { MainPath } from '../../evaluate/rate/main-paths.ts';
+import type { MainPath, SubjectReport } from '../../evaluate/results.ts';
 import { pathSteps } from '../words/proof-steps.ts';
 
 /** The access paths of the subjects that a page has pictures for. */

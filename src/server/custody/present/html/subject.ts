@@ -7,20 +7,19 @@ import { type Html, html } from '../../../../custody/html.ts';
 import { levelOfVerdict } from '../../../../custody/levels.ts';
 import { actorText, capitalize, namesOf, partyText } from '../../../../custody/party-names.ts';
 import { questions } from '../../../../custody/questions.ts';
-import type { Figure } from '../../evaluate/model/cost.ts';
 import type {
+  Figure,
   LineageReport,
   RatedParty,
   Rating,
   RowReport,
   SubjectReport,
-} from '../../evaluate/model/report.ts';
+} from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
 import { askHint, COST_TITLE, shownAnswers } from '../report/overview.ts';
 import { aboutText, exposureLines, origins, received, shortName, verdictText } from '../report/text.ts';
 import { thingText } from '../words/proof-steps.ts';
-import type { PathsBySubject } from './picture.ts';
-import { pathPictures } from './picture.ts';
+import { type PathsBySubject, pathPictures } from './picture.ts';
 
 interface SectionOptions {
   readonly paths: PathsBySubject;

@@ -4,7 +4,7 @@ import { toIsoTime } from '../../../../custody/basis.ts';
 import { DEV_FOLDER } from '../../../../custody/doubts.ts';
 import { factText } from '../../../../custody/facts.ts';
 import { declareKeyHost, SECURE_ACCOUNT } from '../../../../custody/server-vocabulary.ts';
-import type { Note, Warning } from '../../collect/index.ts';
+import type { Note, Warning } from '../../evaluate/results.ts';
 
 /** Returns the paragraph for a note about a subject. */
 export function noteText(note: Note): string {

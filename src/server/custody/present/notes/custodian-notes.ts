@@ -7,7 +7,7 @@ import { toIsoTime } from '../../../../custody/basis.ts';
 import { joinWords, partyText } from '../../../../custody/party-names.ts';
 import { quorumText, type Rules } from '../../../../verify/approvals/rules.ts';
 import { REVIEW_DAYS } from '../../../platform/service/custodians/actions.ts';
-import type { ApprovalReview, Safeguards } from '../../evaluate/report/safeguards.ts';
+import type { ApprovalReview, Safeguards } from '../../evaluate/results.ts';
 import { noticeDelayDays } from './caveats.ts';
 
 /** The most IDs that a note lists. */

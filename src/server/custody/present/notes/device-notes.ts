@@ -8,8 +8,7 @@ import { isAssumed } from '../../../../custody/basis.ts';
 import { factsOfKind } from '../../../../custody/facts.ts';
 import { devicePinName } from '../../../../custody/names.ts';
 import { joinWords } from '../../../../custody/party-names.ts';
-import { declareCommand } from '../../evaluate/model/declare-commands.ts';
-import type { Circumstances } from '../../evaluate/report/circumstances.ts';
+import { type Circumstances, declareCommand } from '../../evaluate/results.ts';
 import { ASSUMES, assumption, type Note } from '../report/text.ts';
 
 const howToDeclare = (command: string): string =>

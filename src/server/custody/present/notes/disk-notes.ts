@@ -2,8 +2,7 @@ import { factsOfKind } from '../../../../custody/facts.ts';
 import { UNENCRYPTED } from '../../../../custody/names.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
 import { type Disk, holdersOf } from '../../../services/ec2/index.ts';
-import type { FoundSubject } from '../../collect/subjects.ts';
-import type { Circumstances } from '../../evaluate/report/circumstances.ts';
+import type { Circumstances, FoundSubject } from '../../evaluate/results.ts';
 
 /**
  * Returns paragraphs about the attached volumes of a key, or about a disk and the other disks that share its

@@ -24,12 +24,16 @@ import {
   XKS_PROVIDER,
 } from '../../../../custody/names.ts';
 import { arnOf, type KeyRecord, relatedArns } from '../../../services/kms/index.ts';
-import { migrationNotes } from '../../collect/index.ts';
-import type { HsmExport, HsmSharing } from '../../collect/state.ts';
-import type { FoundSubject, KeyHistory, MaterialHistory } from '../../collect/subjects.ts';
-import { soleHolderAdvice } from '../../evaluate/model/declare-commands.ts';
-import type { SubjectReport } from '../../evaluate/model/report.ts';
-import type { Circumstances } from '../../evaluate/report/circumstances.ts';
+import {
+  type Circumstances,
+  type FoundSubject,
+  type HsmExport,
+  type HsmSharing,
+  type KeyHistory,
+  type MaterialHistory,
+  type SubjectReport,
+  soleHolderAdvice,
+} from '../../evaluate/results.ts';
 import { ASSUMES, assumption, type Note } from '../report/text.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 import { noteText } from './collector-notes.ts';
@@ -85,7 +89,7 @@ const notesOf = (found: FoundSubject, collected: Circumstances): readonly Note[]
         ),
       ]
     : []),
-  ...migrationNotes(found).map(noteText),
+  ...collected.migrationNotes.map(noteText),
   ...(collected.hasLeftAws
     ? [assumption(`${ASSUMES} the applications no longer run on AWS, which could read what they read.`)]
     : []),

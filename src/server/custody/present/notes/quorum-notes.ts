@@ -4,8 +4,7 @@
  */
 
 import { namesOf } from '../../../../custody/party-names.ts';
-import type { UncountedQuorum } from '../../evaluate/advise/quorum-advice.ts';
-import type { Circumstances } from '../../evaluate/report/circumstances.ts';
+import type { Circumstances, UncountedQuorum } from '../../evaluate/results.ts';
 import { ASSUMES, assumption, type Note } from '../report/text.ts';
 
 const QUORUM_ASSUMPTION = `${ASSUMES} each HSM administrator is a different person, that only its designated holder has the unlock code, and that nobody kept a copy of an earlier backup. That holder must have no password or access key, and none of these people may have access to the machines or backups. The server cannot check that.`;

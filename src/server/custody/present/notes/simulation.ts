@@ -1,9 +1,7 @@
 /** Describes the changes that a what-if custody question simulates. */
 
 import type { WhatIf } from '../../../../base/aws/shapes/lockholm/custody.ts';
-import type { FoundSubject } from '../../collect/subjects.ts';
-import type { QuestionOptions } from '../../evaluate/parts.ts';
-import type { Circumstances } from '../../evaluate/report/circumstances.ts';
+import type { Circumstances, FoundSubject, QuestionOptions } from '../../evaluate/results.ts';
 
 /**
  * Returns a sentence for each simulated change, even if it has no effect on the subject. The sentences must

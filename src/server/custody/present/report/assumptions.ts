@@ -2,8 +2,7 @@
 
 import { tenantKinds } from '../../../../custody/party-names.ts';
 import { SERVER_ROLES } from '../../../../custody/placeholders.ts';
-import type { Assumption } from '../../evaluate/model/assumptions.ts';
-import { ABOUT_HOSTING, ABOUT_JURISDICTIONS } from '../../evaluate/model/assumptions.ts';
+import { ABOUT_HOSTING, ABOUT_JURISDICTIONS, type Assumption } from '../../evaluate/results.ts';
 
 export type DeclareOption = '--jurisdiction COUNTRY' | '--provider NAME' | '--jurisdiction owner=COUNTRY';
 

@@ -2,7 +2,8 @@
  * A table in the custody report that compares three views of each encryption option ("arrangement"): the
  * common claim about it, AWS's statement, and what is true in Lockholm.
  */
-import type { ArrangementName } from '../../evaluate/model/report.ts';
+
+import type { ArrangementName } from '../../evaluate/results.ts';
 
 export interface CrosswalkRow {
   readonly arrangement: ArrangementName;

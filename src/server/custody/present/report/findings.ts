@@ -18,8 +18,7 @@ import {
 } from '../../../../custody/names.ts';
 import { joinWords, namesOf, partyText } from '../../../../custody/party-names.ts';
 import { DISK_ATTACKER, isFromColocatedFiles } from '../../../../custody/server-vocabulary.ts';
-import type { AccessPath } from '../../collect/access.ts';
-import { diskStates, type SubjectReport } from '../../evaluate/model/report.ts';
+import { type AccessPath, diskStates, type SubjectReport } from '../../evaluate/results.ts';
 import { shortName } from './text.ts';
 
 export interface Finding {

@@ -1,6 +1,6 @@
 /** The legend and closing notices of the custody report, shared by its HTML and terminal forms. */
 import { assumptions, levelStyles, levels, levelText, terms } from '../../../../custody/levels.ts';
-import type { Report } from '../../evaluate/model/report.ts';
+import type { Report } from '../../evaluate/results.ts';
 import { received } from './text.ts';
 import { witnessSentence } from './witnesses.ts';
 

@@ -7,7 +7,7 @@
 import { partyGroupValues } from '../../../../base/aws/shapes/lockholm.ts';
 import { quoteForShell } from '../../../../base/text/printable.ts';
 import { compareLevels, isSafe, worstLevel } from '../../../../custody/levels.ts';
-import type { RatedParty, Report, SubjectReport } from '../../evaluate/model/report.ts';
+import type { RatedParty, Report, SubjectReport } from '../../evaluate/results.ts';
 import { arrangementText } from './text.ts';
 
 export const COST_HEAD = 'Monthly cost on AWS';

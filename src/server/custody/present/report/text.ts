@@ -7,14 +7,14 @@ import { levelOfVerdict, levelText } from '../../../../custody/levels.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
 import type { Question } from '../../../../custody/questions.ts';
 import type { SubjectKind } from '../../../../custody/server-vocabulary.ts';
-import { exposedText } from '../../evaluate/model/exposure.ts';
-import type {
-  ArrangementName,
-  LineageReport,
-  Report,
-  RowReport,
-  SubjectReport,
-} from '../../evaluate/model/report.ts';
+import {
+  type ArrangementName,
+  exposedText,
+  type LineageReport,
+  type Report,
+  type RowReport,
+  type SubjectReport,
+} from '../../evaluate/results.ts';
 import { type DeclareOption, missingOptions, topicText } from './assumptions.ts';
 
 /**

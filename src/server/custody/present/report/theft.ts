@@ -3,7 +3,7 @@
  * steps.
  */
 
-import type { TheftReport } from '../../evaluate/model/report.ts';
+import type { TheftReport } from '../../evaluate/results.ts';
 
 /**
  * Returns a closing sentence if the checklist is empty, or has only HSM keys, whose deletion the server

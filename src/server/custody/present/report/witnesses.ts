@@ -6,7 +6,7 @@
 
 import { toIsoTime } from '../../../../custody/basis.ts';
 import { joinWords } from '../../../../custody/party-names.ts';
-import type { Report, ReportCheckpoint } from '../../evaluate/model/report.ts';
+import type { Report, ReportCheckpoint } from '../../evaluate/results.ts';
 
 export interface LogFacts {
   readonly checkpoint?: ReportCheckpoint;

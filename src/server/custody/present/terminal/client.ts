@@ -1,6 +1,6 @@
 /** The parts of a printed custody report that depend on how the command has connected to the server. */
 
-import type { TheftReport } from '../../evaluate/model/report.ts';
+import type { TheftReport } from '../../evaluate/results.ts';
 
 export interface Client {
   readonly isTenant: boolean;

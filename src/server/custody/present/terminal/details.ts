@@ -6,7 +6,7 @@
 import { printable } from '../../../../base/text/printable.ts';
 import { textTable, wrapText } from '../../../../base/text/text-layout.ts';
 import { questions } from '../../../../custody/questions.ts';
-import type { LineageReport, SubjectReport } from '../../evaluate/model/report.ts';
+import type { LineageReport, SubjectReport } from '../../evaluate/results.ts';
 import { exposureLines, origins, verdictText } from '../report/text.ts';
 import { answersText } from './subject.ts';
 

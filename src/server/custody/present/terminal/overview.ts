@@ -2,7 +2,7 @@
 
 import { paragraph, section, splitTable, textTable } from '../../../../base/text/text-layout.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
-import type { SubjectReport } from '../../evaluate/model/report.ts';
+import type { SubjectReport } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
 import { assumptionNotes, COST_HEAD, costSentence, overviewOf } from '../report/overview.ts';
 import { shortName } from '../report/text.ts';

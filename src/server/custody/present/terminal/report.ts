@@ -2,7 +2,7 @@
 
 import { paragraph, section, wrapText } from '../../../../base/text/text-layout.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
-import type { Report } from '../../evaluate/model/report.ts';
+import type { Report } from '../../evaluate/results.ts';
 import { crosswalk } from '../report/common-claims.ts';
 import { legend, notices, receivers, validity } from '../report/footer.ts';
 import { COST_TITLE, groupIdentical } from '../report/overview.ts';

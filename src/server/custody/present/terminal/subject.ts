@@ -5,7 +5,7 @@
 import { parseInstruction } from '../../../../base/text/next-step.ts';
 import { printable } from '../../../../base/text/printable.ts';
 import { paragraph, textTable, wrapText } from '../../../../base/text/text-layout.ts';
-import type { RatedParty, SubjectReport } from '../../evaluate/model/report.ts';
+import type { RatedParty, SubjectReport } from '../../evaluate/results.ts';
 import { askHint, shownAnswers } from '../report/overview.ts';
 import { aboutText, shortName } from '../report/text.ts';
 import type { Client } from './client.ts';

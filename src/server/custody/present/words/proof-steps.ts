@@ -20,7 +20,7 @@ import {
   OWN_MACHINE,
 } from '../../../../custody/names.ts';
 import { capitalize, partyText } from '../../../../custody/party-names.ts';
-import type { AccessPath, AccessStep, Permit } from '../../collect/access.ts';
+import type { AccessPath, AccessStep, Permit } from '../../evaluate/results.ts';
 
 /**
  * Returns the steps in the order in which an actor would take them, each once. `calls` has the API calls and
