@@ -26,6 +26,7 @@ import {
   findDamage,
   type Item,
   type KeyRange,
+  type PageWriter,
   type Place,
   readLeaves,
   type Tree,
@@ -72,6 +73,15 @@ export interface SnapshotsOptions {
   readonly pageBytes?: number;
 }
 
+/** A tree that a save has built, and that no root refers to yet. */
+interface NewTree {
+  readonly tree: Tree;
+  /** The last pages, which are too few to fill a commit. They are committed with the root. */
+  readonly pendingPages: readonly Row[];
+  /** The row ids of the pages that the tree no longer uses. */
+  readonly unusedIds: readonly string[];
+}
+
 const EMPTY_ROOT: Root = { index: 0, generation: 0, ...EMPTY_TREE };
 const NO_MAC = Buffer.alloc(0);
 /**
@@ -84,9 +94,21 @@ const MAX_MAC_BYTES = 64;
  * long.
  */
 const COMMIT_BYTES = MIB;
+/** Finds the row ids in the list of unused pages, even if the list is no longer valid JSON. */
+const LISTED_ID = /[\w/-]{54,99}/g;
+/** Sorts after the base64url hash in every page id. */
+const AFTER_ALL_HASHES = '~';
 
 const textOf = (row: Row | undefined): string => (row ? Buffer.from(row.content).toString() : '');
 const padded = (generation: number): string => String(generation).padStart(10, '0');
+const hashOf = (content: Uint8Array): string => hash('sha256', content, 'base64url');
+const rowWithoutMac = (id: string, content: Uint8Array): Row => ({
+  table,
+  id,
+  version: 1,
+  content,
+  mac: NO_MAC,
+});
 
 /** Returns a snapshot without values, whose save replaces all pages. */
 export const emptied = (snapshot: Snapshot): Snapshot => ({ ...snapshot, ...EMPTY_TREE, index: 0 });
@@ -95,8 +117,12 @@ export const emptied = (snapshot: Snapshot): Snapshot => ({ ...snapshot, ...EMPT
 export class Snapshots {
   readonly #store: Store;
   readonly #authenticator: RowAuthenticator;
-  readonly #name: string;
+  readonly #rootId: string;
+  readonly #unusedListId: string;
+  /** The id of a page's row is this prefix and the page's id, which is `GENERATION/HASH`. */
+  readonly #pagePrefix: string;
   readonly #pageBytes: number;
+  readonly #pagesPerCommit: number;
   /** A parsed page takes about three times the size of its row. */
   readonly #cache = new LruCache<{ readonly items: readonly Item[]; readonly size: number }>({
     bytes: 8 * MIB,
@@ -106,22 +132,23 @@ export class Snapshots {
   constructor({ store, authenticator, name, pageBytes = 8192 }: SnapshotsOptions) {
     this.#store = store;
     this.#authenticator = authenticator;
-    this.#name = name;
+    this.#rootId = `${name}/root`;
+    this.#unusedListId = `${name}/unused`;
+    this.#pagePrefix = `${name}/page/`;
     this.#pageBytes = pageBytes;
+    this.#pagesPerCommit = Math.ceil(COMMIT_BYTES / pageBytes);
   }
 
   /** Reads the root. Returns `known` itself if the stored root has not changed. */
   async load(known?: Snapshot): Promise<Snapshot> {
-    const row = await this.#store.get(table, this.#id('root'));
+    const row = await this.#store.get(table, this.#rootId);
     const content = textOf(row);
     if (content === known?.content) return known;
     const hasMac = row !== undefined && row.mac.length > 0 && row.mac.length <= MAX_MAC_BYTES;
     const isAuthentic = hasMac && (await this.#authenticator.verify([row]))[0] === true;
-    return {
-      ...(isAuthentic ? (JSON.parse(content) as Root) : EMPTY_ROOT),
-      content,
-      authentic: isAuthentic ? content : undefined,
-    };
+    if (!isAuthentic) return { ...EMPTY_ROOT, content, authentic: undefined };
+    const root: Root = JSON.parse(content);
+    return { ...root, content, authentic: content };
   }
 
   /**
@@ -129,7 +156,7 @@ export class Snapshots {
    * the root was removed.
    */
   async hasPages(): Promise<boolean> {
-    return (await this.#store.scan(table, this.#id('page/'), { limit: 1 })).length > 0;
+    return (await this.#store.scan(table, this.#pagePrefix, { limit: 1 })).length > 0;
   }
 
   /** Yields the leaves that may have keys of a range, or all leaves. Rejects with DamagedPageError. */
@@ -151,62 +178,90 @@ export class Snapshots {
   async save<Change>(base: Snapshot, position: Position, edit: Edit<Change>): Promise<Snapshot> {
     const claim = await this.#claim(base);
     await this.sweep();
-    const prefix = this.#id('page/');
-    const rowsAfter = (after: string) =>
-      scanPages((page) => this.#store.scan(table, prefix, { after, ...page }), this.#pagesPerCommit);
-    await this.#delete(rowsAfter(`${prefix}${padded(base.generation)}/~`), [claim]);
-    const unused = base.top === '' ? await Array.fromAsync(rowsAfter(prefix), ({ id }) => id) : [];
+    await this.#deleteAbandonedPages(base, claim);
     const generation = base.generation + 1;
-    const put: Row[] = [];
-    const write = async (text: string) => {
-      const content = Buffer.from(text);
-      const id = `${padded(generation)}/${hash('sha256', content, 'base64url')}`;
-      if (put.push({ table, id: prefix + id, version: 1, content, mac: NO_MAC }) >= this.#pagesPerCommit)
-        await this.#store.commit({ expect: [claim], put: put.splice(0) });
-      return id;
-    };
-    const free = (id: string) => void unused.push(prefix + id);
-    const pages = { read: this.#readPage, pageBytes: this.#pageBytes, write, free };
-    const tree = await editTree(pages, { top: base.top, height: base.height }, edit);
-    const root: Root = { ...position, ...tree, generation };
-    const content = JSON.stringify(root);
-    const list = Buffer.from(JSON.stringify(unused));
-    put.push({ table, id: this.#id('unused'), version: 1, content: list, mac: NO_MAC });
-    await this.#store.commit({ put: [...put, await this.#rootRow(content, claim)] });
-    return { ...root, content, authentic: content };
+    const written = await this.#writeTree(base, edit, generation, claim);
+    return this.#replaceRoot({ ...position, ...written.tree, generation }, written, claim);
   }
 
   /** Deletes the pages that the last save has replaced. If this fails, the next save repeats it. */
   async sweep(): Promise<void> {
-    const store = this.#store;
-    const size = this.#pagesPerCommit;
-    const prefix = this.#id('page/');
-    const list = await store.get(table, this.#id('unused'));
-    if (list === undefined) return;
+    const list = await this.#store.get(table, this.#unusedListId);
+    if (list !== undefined) await this.#delete(this.#rowsToSweep(list));
+  }
+
+  /** Yields the pages in the list of unused pages. The list comes last, so that a failed sweep keeps it. */
+  async *#rowsToSweep(list: Row): AsyncGenerator<Row> {
     // The list has no MAC, so accept only ids of pages. An attacker who can forge the list could delete those
     // anyway.
-    const ids = (textOf(list).match(/[\w/-]{54,99}/g) ?? []).filter((id) => id.startsWith(prefix));
-    async function* rows() {
-      for (let at = 0; at < ids.length; at += size)
-        yield* await store.getTogether(ids.slice(at, at + size).map((id) => ({ table, id })));
-      yield assertDefined(list, 'list');
+    const ids = (textOf(list).match(LISTED_ID) ?? []).filter((id) => id.startsWith(this.#pagePrefix));
+    for (let at = 0; at < ids.length; at += this.#pagesPerCommit) {
+      const batch = ids.slice(at, at + this.#pagesPerCommit);
+      yield* await this.#store.getTogether(batch.map((id) => ({ table, id })));
     }
-    await this.#delete(rows());
+    yield list;
   }
 
-  get #pagesPerCommit(): number {
-    return Math.ceil(COMMIT_BYTES / this.#pageBytes);
+  /** Deletes the pages of generations after that of `base`, which unfinished saves have left. */
+  #deleteAbandonedPages(base: Snapshot, claim: RowState): Promise<void> {
+    const endOfBase = `${this.#pagePrefix}${padded(base.generation)}/${AFTER_ALL_HASHES}`;
+    return this.#delete(this.#pagesAfter(endOfBase), [claim]);
   }
 
-  #id(rest: string): string {
-    return `${this.#name}/${rest}`;
+  /** Applies an edit to the tree of `base`, and commits each full batch of new pages. */
+  async #writeTree<Change>(
+    base: Tree,
+    edit: Edit<Change>,
+    generation: number,
+    claim: RowState,
+  ): Promise<NewTree> {
+    // An empty tree refers to no page, so every stored page is unused.
+    const isEmpty = base.top === EMPTY_TREE.top;
+    const unusedIds = isEmpty
+      ? await Array.fromAsync(this.#pagesAfter(this.#pagePrefix), ({ id }) => id)
+      : [];
+    const pendingPages: Row[] = [];
+    const writer: PageWriter = {
+      read: this.#readPage,
+      pageBytes: this.#pageBytes,
+      write: async (text) => {
+        const content = Buffer.from(text);
+        const id = `${padded(generation)}/${hashOf(content)}`;
+        pendingPages.push(rowWithoutMac(this.#pagePrefix + id, content));
+        if (pendingPages.length >= this.#pagesPerCommit)
+          await this.#store.commit({ expect: [claim], put: pendingPages.splice(0) });
+        return id;
+      },
+      free: (id) => {
+        unusedIds.push(this.#pagePrefix + id);
+      },
+    };
+    const tree = await editTree(writer, { top: base.top, height: base.height }, edit);
+    return { tree, pendingPages, unusedIds };
   }
 
+  /** Commits the new root together with the last pages and the list of unused pages. */
+  async #replaceRoot(root: Root, { pendingPages, unusedIds }: NewTree, claim: RowState): Promise<Snapshot> {
+    const content = JSON.stringify(root);
+    const unusedList = rowWithoutMac(this.#unusedListId, Buffer.from(JSON.stringify(unusedIds)));
+    await this.#store.commit({ put: [...pendingPages, unusedList, await this.#rootRow(content, claim)] });
+    return { ...root, content, authentic: content };
+  }
+
+  /** Yields the stored pages whose row ids sort after `after`. */
+  #pagesAfter(after: string): AsyncIterable<Row> {
+    return scanPages(
+      (options) => this.#store.scan(table, this.#pagePrefix, { after, ...options }),
+      this.#pagesPerCommit,
+    );
+  }
+
+  /** Returns the items of a page, or undefined if it is missing or does not match the hash in its id. */
   readonly #readPage = async (id: string): Promise<readonly Item[] | undefined> => {
     const cached = this.#cache.get(id);
     if (cached !== undefined) return cached.items;
-    const row = await this.#store.get(table, this.#id(`page/${id}`));
-    if (row === undefined || !id.endsWith(`/${hash('sha256', row.content, 'base64url')}`)) return undefined;
+    const row = await this.#store.get(table, this.#pagePrefix + id);
+    if (row === undefined || !id.endsWith(`/${hashOf(row.content)}`)) return undefined;
     const items: readonly Item[] = JSON.parse(textOf(row));
     this.#cache.set(id, { items, size: row.content.length });
     return items;
@@ -217,7 +272,7 @@ export class Snapshots {
    * expect.
    */
   async #claim(base: Snapshot): Promise<RowState> {
-    const row = await this.#store.get(table, this.#id('root'));
+    const row = await this.#store.get(table, this.#rootId);
     if (textOf(row) !== base.content) throw new StoreError('conflict', 'another node has stored a snapshot');
     const content = base.authentic ?? JSON.stringify(EMPTY_ROOT);
     const claim = await this.#rootRow(content, { version: row?.version ?? 0, mac: row && macText(row) });
@@ -225,18 +280,24 @@ export class Snapshots {
     return { table, id: claim.id, version: claim.version, mac: macText(claim) };
   }
 
+  /** Returns the root's row with a new MAC. Writing it requires that the stored root is still `before`. */
   async #rootRow(content: string, before: Pick<RowState, 'version' | 'mac'>) {
-    const row = { table, id: this.#id('root'), version: before.version + 1, content: Buffer.from(content) };
+    const row = { table, id: this.#rootId, version: before.version + 1, content: Buffer.from(content) };
     const [mac] = await this.#authenticator.authenticate([row]);
     return { ...row, mac: assertDefined(mac, 'MAC'), replaces: before.mac };
   }
 
+  /** Deletes rows in batches. Each commit requires the states in `expect`. */
   async #delete(rows: AsyncIterable<Row>, expect: readonly RowState[] = []): Promise<void> {
-    const found = new Map<string, RowState>();
-    const commit = () =>
-      this.#store.commit({ expect, delete: [...found.values()] }).then(() => found.clear());
-    for await (const { id, version } of rows)
-      if (found.set(id, { table, id, version }).size >= this.#pagesPerCommit) await commit();
-    if (found.size > 0) await commit();
+    const batch = new Map<string, RowState>();
+    const commitBatch = async () => {
+      await this.#store.commit({ expect, delete: [...batch.values()] });
+      batch.clear();
+    };
+    for await (const { id, version } of rows) {
+      batch.set(id, { table, id, version });
+      if (batch.size >= this.#pagesPerCommit) await commitBatch();
+    }
+    if (batch.size > 0) await commitBatch();
   }
 }

@@ -116,7 +116,7 @@ export class FreshRows {
   /** Loads the states. The engine MUST have its keys, and the journal MUST be open. */
   async open(authenticator: RowAuthenticator): Promise<void> {
     const log = new RowLog(this.#parts, authenticator);
-    await log.load(true);
+    await log.load({ onDamage: 'skip' });
     this.#opened = { log, authenticator };
   }
 

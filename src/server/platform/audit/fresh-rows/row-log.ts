@@ -53,9 +53,17 @@ export type EarlierStates = Map<string, string[]>;
  */
 const SAVE_AFTER = { entries: 50_000, changes: 10_000 };
 
+/** How many changes from the journal are authenticated together. */
 const VERIFIED_AT_ONCE = 200;
+/** How many states are computed before other work may run. */
 const ROWS_PER_STEP = 32;
+/** The number of rows with unread changes at which `isFarBehind` becomes true. */
 const FAR_BEHIND = 500;
+/** In place of a row's id, this stands for every row of the table. */
+const WHOLE_TABLE = '';
+
+/** Whether a damaged block of the journal fails a read, or is skipped and makes the states incomplete. */
+type OnDamage = 'fail' | 'skip';
 
 /**
  * Identifies an audit log entry that changes a cryptographic key or a permission, by its event id. Its index
@@ -74,6 +82,7 @@ export const GAPS_ROW = 'gaps';
 const isDecision = (rows: readonly RowEntry[]): boolean =>
   rows.some(([table, id]) => table !== 'setting' || id !== GAPS_ROW);
 
+/** Converts a row's new state to a change feed entry. Its version shows only whether the row exists. */
 const asFeedEntry = ([table, id, state]: RowEntry) => ({
   table,
   id,
@@ -100,16 +109,19 @@ export class RowLog {
   readonly #parts: RowLogParts;
   readonly #authenticator: RowAuthenticator;
   readonly #snapshots: SavedStates;
-  #index = 0;
-  #unsaved = 0;
-  #lastRead: Decision | undefined;
-  #lastCommitted: Decision | undefined;
-  /** The entries of this node's commits that have not been read from the journal yet. */
-  readonly #unread = new Set<string>();
+  /** `states` reflects the entries before this index. */
+  #nextIndex = 0;
+  /** How many changes of rows have been applied since the last snapshot was saved. */
+  #unsavedChanges = 0;
+  #lastReadDecision: Decision | undefined;
+  /** This node's latest decision, until it is read from the journal. */
+  #lastCommittedDecision: Decision | undefined;
+  /** The event ids of the decisions that this node is committing, and has not read from the journal yet. */
+  readonly #unreadDecisions = new Set<string>();
   /**
-   * The keys of the rows that commits or the change feed have named since the journal was last read. The
-   * empty id means a whole table. Each mention stores a new object, so that a mention during a read is not
-   * cleared by that read.
+   * The keys of the rows that commits or the change feed have named since the journal was last read. An id
+   * may be `WHOLE_TABLE`. Each mention stores a new object, so that a mention during a read is not cleared by
+   * that read.
    */
   readonly #behind = new Map<string, object>();
 
@@ -120,26 +132,27 @@ export class RowLog {
   }
 
   /**
-   * Loads the snapshot, and applies the later entries. At startup, a damaged block makes the states
+   * Loads the snapshot, and applies the later entries. Startup skips a damaged block, which makes the states
    * incomplete. After startup, a damaged block instead fails the reads that need it.
    */
-  async load(isStart = false): Promise<void> {
+  async load({ onDamage }: { readonly onDamage: OnDamage }): Promise<void> {
     const { journal } = this.#parts;
     const { index, states } = await this.#snapshots.load();
     await journal.catchUp();
     this.states = states;
-    this.#lastCommitted = undefined;
+    this.#lastCommittedDecision = undefined;
     this.onChange?.('unknown');
     this.isIncomplete = index < journal.first;
-    [this.savedIndex, this.#index] = [index, Math.min(index, journal.size)];
-    await this.#readJournal(isStart);
+    this.savedIndex = index;
+    this.#nextIndex = Math.min(index, journal.size);
+    await this.#readJournal(onDamage);
     // The journal was truncated and will reuse these indexes, so replace the snapshot.
-    if (index > journal.size) await this.#save().catch(ignoreConflict);
+    if (index > journal.size) await this.#saveSnapshot().catch(ignoreConflict);
   }
 
   /** The last decision that this node has committed or read. It is the same object until there is another. */
   get lastDecision(): Decision | undefined {
-    return this.#lastCommitted ?? this.#lastRead;
+    return this.#lastCommittedDecision ?? this.#lastReadDecision;
   }
 
   /**
@@ -156,12 +169,12 @@ export class RowLog {
   }
 
   /** Notes that a row may have changed, or without an id, any row of the table. */
-  markBehind(table: TableName, id = ''): void {
+  markBehind(table: TableName, id = WHOLE_TABLE): void {
     this.#behind.set(keyOf({ table, id }), {});
   }
 
   isBehind({ table, id }: RowRef): boolean {
-    return this.#behind.has(keyOf({ table, id })) || this.#behind.has(keyOf({ table, id: '' }));
+    return this.#behind.has(keyOf({ table, id })) || this.#behind.has(keyOf({ table, id: WHOLE_TABLE }));
   }
 
   /**
@@ -171,7 +184,7 @@ export class RowLog {
   isRangeBehind(table: TableName, prefix: string, first: string): boolean {
     const start = keyOf({ table, id: prefix });
     return (
-      this.isBehind({ table, id: '' }) ||
+      this.isBehind({ table, id: WHOLE_TABLE }) ||
       this.#behind.keys().some((key) => key >= first && key.startsWith(start))
     );
   }
@@ -186,13 +199,14 @@ export class RowLog {
     const parts = await splitChange(this.#authenticator, { rows });
     const copies = [...(change.copies ?? []), ...parts.map((facts) => this.#event(ROWS_CHANGED, facts))];
     const decision = { from: this.#parts.journal.size, event: copies.at(-1)?.id ?? '' };
-    if (isDecision(rows)) this.#unread.add(decision.event);
+    if (isDecision(rows)) this.#unreadDecisions.add(decision.event);
     try {
       const result = await this.#parts.store.commit({ ...change, copies });
-      if (this.#unread.has(decision.event)) this.#lastCommitted = decision;
+      // If the entry was read during the commit, a later decision may have been read too.
+      if (this.#unreadDecisions.has(decision.event)) this.#lastCommittedDecision = decision;
       return result;
     } finally {
-      this.#unread.delete(decision.event);
+      this.#unreadDecisions.delete(decision.event);
       // Mark the rows as outdated. Otherwise a row that an attacker rolls back immediately would still match
       // the states in memory.
       for (const [table, id] of rows) this.markBehind(table, id);
@@ -200,19 +214,20 @@ export class RowLog {
   }
 
   get hasUnsavedChanges(): boolean {
-    return this.#unsaved > 0;
+    return this.#unsavedChanges > 0;
   }
 
   /** Whether the next start would be slow, or retention is waiting for a snapshot. */
   get isSaveDue(): boolean {
     const { size, lastSegment } = this.#parts.journal;
-    const isLong = size - this.savedIndex >= SAVE_AFTER.entries || this.#unsaved >= SAVE_AFTER.changes;
+    const isLong = size - this.savedIndex >= SAVE_AFTER.entries || this.#unsavedChanges >= SAVE_AFTER.changes;
     return isLong || this.savedIndex < lastSegment;
   }
 
+  /** Reads the latest entries, and saves a snapshot of the states unless they are incomplete. */
   readonly save = coalesceRuns(async () => {
     await this.catchUp();
-    await this.#save();
+    await this.#saveSnapshot();
   });
 
   /** Appends an event that belongs to no commit. */
@@ -220,76 +235,98 @@ export class RowLog {
     return this.#parts.journal.append(this.#event(name, facts));
   }
 
-  async #save(): Promise<void> {
+  async #saveSnapshot(): Promise<void> {
     let index = this.savedIndex;
-    let changes = 0;
+    let savedChanges = 0;
     // Check every page if retention is about to remove entries. Afterwards, a damaged page would put the next
     // start in recovery mode.
-    const isChecked = this.savedIndex < this.#parts.journal.lastSegment;
-    await this.#snapshots.save(() => {
+    const checksPages = this.savedIndex < this.#parts.journal.lastSegment;
+    // The states can advance while the stored snapshot is read, so they are captured only after that.
+    const captureStates = () => {
       // Save nothing, because a snapshot would make the incomplete states look complete.
       if (this.isIncomplete) return undefined;
-      [index, changes] = [this.#index, this.#unsaved];
+      index = this.#nextIndex;
+      savedChanges = this.#unsavedChanges;
       return { index, states: this.states };
-    }, isChecked);
-    this.#unsaved -= changes;
+    };
+    await this.#snapshots.save(captureStates, checksPages);
+    this.#unsavedChanges -= savedChanges;
     this.savedIndex = index;
   }
 
+  /** Applies the new entries, and clears the marks in `#behind` that were set before it began. */
   readonly #follow = coalesceRuns(async () => {
     const { journal } = this.#parts;
     const behind = [...this.#behind];
     await journal.catchUp();
-    await (this.#index < journal.first ? this.load() : this.#readJournal());
+    const hasNextExpired = this.#nextIndex < journal.first;
+    if (hasNextExpired) await this.load({ onDamage: 'fail' });
+    else await this.#readJournal('fail');
     for (const [key, mention] of behind) if (this.#behind.get(key) === mention) this.#behind.delete(key);
   });
 
-  async #readJournal(passesDamage = false): Promise<void> {
+  /** Reads the entries from `#nextIndex` on, and applies their authentic changes to `states` all at once. */
+  async #readJournal(onDamage: OnDamage): Promise<void> {
     const { journal } = this.#parts;
-    const { size } = journal;
-    const claims: ClaimedChange[] = [];
-    const changes: RowsChanged[] = [];
-    let next = this.#index;
-    const verify = async () => {
-      const authentic = await authenticChanges(this.#authenticator, claims);
-      if (authentic.length < claims.length) this.isIncomplete = true;
-      changes.push(...authentic);
-      claims.length = 0;
-    };
-    const onGap = (): void => {
-      this.isIncomplete = true;
-    };
-    for await (const entry of journal.read(next, 'own', passesDamage ? onGap : undefined)) {
+    const sizeAtStart = journal.size;
+    const onGap = onDamage === 'skip' ? this.#markIncomplete : undefined;
+    const unverified: ClaimedChange[] = [];
+    const verified: RowsChanged[] = [];
+    let next = this.#nextIndex;
+    for await (const entry of journal.read(next, 'own', onGap)) {
       next = entry.index + 1;
-      if (isLostEntry(entry)) this.isIncomplete = true;
-      if (!isRowsChanged(entry)) continue;
-      const claim = claimIn(entry);
-      if (Array.isArray(claim.rows) && isDecision(claim.rows)) this.#noteRead(entry);
-      if (claims.push(claim) >= VERIFIED_AT_ONCE) await verify();
+      const claim = this.#readEntry(entry);
+      if (claim !== undefined) unverified.push(claim);
+      if (unverified.length >= VERIFIED_AT_ONCE) await this.#verifyClaims(unverified, verified);
     }
-    await verify();
-    const rows = changes.flatMap((change) => change.rows);
-    const apply = rows.length > 0 ? await this.#prepare(rows) : undefined;
-    apply?.();
-    this.#index = Math.max(next, size);
-    if (changes.length > 0) this.onChange?.(rows.map(asFeedEntry));
+    await this.#verifyClaims(unverified, verified);
+
+    const rows = verified.flatMap((change) => change.rows);
+    if (rows.length > 0) {
+      const applyUpdate = await this.#prepareUpdate(rows);
+      applyUpdate();
+    }
+    // The index advances in the same synchronous step as the states, because a snapshot stores both.
+    this.#nextIndex = Math.max(next, sizeAtStart);
+    if (verified.length > 0) this.onChange?.(rows.map(asFeedEntry));
   }
+
+  /** Returns the change of rows that an entry claims, if any. Notes if the entry is lost or is a decision. */
+  #readEntry(entry: JournalEntry): ClaimedChange | undefined {
+    if (isLostEntry(entry)) this.#markIncomplete();
+    if (!isRowsChanged(entry)) return undefined;
+    const claim = claimIn(entry);
+    if (Array.isArray(claim.rows) && isDecision(claim.rows)) this.#noteDecision(entry);
+    return claim;
+  }
+
+  /** Empties `claims`, and appends the authentic ones to `verified`. Others make the states incomplete. */
+  async #verifyClaims(claims: ClaimedChange[], verified: RowsChanged[]): Promise<void> {
+    const authentic = await authenticChanges(this.#authenticator, claims);
+    if (authentic.length < claims.length) this.#markIncomplete();
+    verified.push(...authentic);
+    claims.length = 0;
+  }
+
+  readonly #markIncomplete = (): void => {
+    this.isIncomplete = true;
+  };
 
   /**
    * Records a decision that was read from the journal. This node's own commit remains the last decision until
    * it is read, because the entries before it are older.
    */
-  #noteRead({ index, id }: JournalEntry): void {
-    this.#lastRead = { from: index, event: id };
-    this.#unread.delete(id);
-    if (this.#lastCommitted?.event === id) this.#lastCommitted = undefined;
+  #noteDecision({ index, id }: JournalEntry): void {
+    this.#lastReadDecision = { from: index, event: id };
+    this.#unreadDecisions.delete(id);
+    if (this.#lastCommittedDecision?.event === id) this.#lastCommittedDecision = undefined;
   }
 
   /**
    * Computes the new states in steps, on a copy. The returned function applies them atomically, so that no
    * read or snapshot sees a partial update.
    */
-  async #prepare(rows: readonly RowEntry[]): Promise<() => void> {
+  async #prepareUpdate(rows: readonly RowEntry[]): Promise<() => void> {
     const next = this.states.copy();
     const replaced: KeyAndState[] = [];
     for (const [table, id, state] of rows) {
@@ -304,7 +341,7 @@ export class RowLog {
       for (const earlier of this.reads)
         for (const [key, state] of replaced) earlier.getOrInsert(key, []).push(state);
       this.states.adopt(next);
-      this.#unsaved += rows.length;
+      this.#unsavedChanges += rows.length;
     };
   }
 

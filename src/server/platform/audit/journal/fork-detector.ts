@@ -20,6 +20,16 @@ const PAGE = 1000;
  */
 const KEPT = 20_000;
 
+/** The headers that continue a known head. They are not authentic until they end at another head. */
+interface Chain {
+  /** The size of the log at the end of the chain. */
+  size: number;
+  /** The hash of the last header. */
+  last: Head['last'];
+  /** The hash of each header, by the first index of its block. */
+  readonly hashes: Map<number, string>;
+}
+
 /** Verifies the chain between consecutive heads, and keeps the hashes of the latest block headers. */
 export class ForkDetector {
   /** The hashes of the latest headers by their first index, oldest first. */
@@ -40,24 +50,21 @@ export class ForkDetector {
     }
     // Blocks are grouped into segments, each identified by its first index.
     const segments = next.segment === known.segment ? [known.segment] : await store.segments();
-    const found = new Map<number, string>();
-    let { size, last } = known;
+    const chain: Chain = { size: known.size, last: known.last, hashes: new Map() };
     for (const segment of segments.filter((first) => first >= known.segment))
-      for (let isFull = true; isFull && size < next.size; ) {
-        const rows = await store.headersAfter(segment, size - 1, PAGE);
-        for (const row of rows.filter(({ first }) => first < next.size)) {
-          const header = parseHeader(row);
-          if (row.first !== size || header?.previous !== last || !(header.count > 0))
-            throw notContinued(store, known);
-          last = hash('sha256', row.header);
-          found.set(size, last);
-          size += header.count;
-        }
-        isFull = rows.length === PAGE;
+      while (chain.size < next.size) {
+        const rows = await store.headersAfter(segment, chain.size - 1, PAGE);
+        if (!extendChain(chain, rows, next.size)) throw notContinued(store, known);
+        if (rows.length !== PAGE) break;
       }
     // The head is authentic, so a match with its hash authenticates every header in the chain.
-    if (size !== next.size || last !== next.last) throw notContinued(store, known);
-    for (const [first, link] of found) this.#hashes.set(first, link);
+    if (chain.size !== next.size || chain.last !== next.last) throw notContinued(store, known);
+    this.#keepHashes(chain);
+  }
+
+  /** Adds the hashes of an authenticated chain, and evicts the oldest ones beyond `KEPT`. */
+  #keepHashes({ hashes }: Chain): void {
+    for (const [first, link] of hashes) this.#hashes.set(first, link);
     for (const first of this.#hashes.keys()) {
       this.#from = first;
       if (this.#hashes.size <= KEPT) break;
@@ -71,6 +78,18 @@ export class ForkDetector {
    */
   readonly isKnown = ({ first, header }: HeaderRow): boolean =>
     first < this.#from || this.#hashes.get(first) === hash('sha256', header);
+}
+
+/** Appends the headers that begin before index `end`. Returns false if one does not continue the chain. */
+function extendChain(chain: Chain, rows: readonly HeaderRow[], end: number): boolean {
+  for (const row of rows.filter(({ first }) => first < end)) {
+    const header = parseHeader(row);
+    if (row.first !== chain.size || header?.previous !== chain.last || !(header.count > 0)) return false;
+    chain.last = hash('sha256', row.header);
+    chain.hashes.set(chain.size, chain.last);
+    chain.size += header.count;
+  }
+  return true;
 }
 
 function parseHeader({ header }: HeaderRow): BlockHeader | undefined {

@@ -36,6 +36,14 @@ interface ReaderParts {
 /** Called instead of yielding the damaged entries that begin at `index`. It may rethrow `error`. */
 type GapListener = (index: number, error: JournalError) => MaybePromise<void>;
 
+/** How far a sequential read has come. */
+interface Cursor {
+  /** The index of the next entry. */
+  readonly next: number;
+  /** The hash of the previous block's header. It is undefined at the start, and after a lost block. */
+  readonly previous: string | undefined;
+}
+
 /** Reads and verifies blocks from a store that is not trusted. */
 export class LogReader {
   readonly #parts: ReaderParts;
@@ -102,29 +110,38 @@ export class LogReader {
    * Yields blocks whose headers are authentic, and follow one another. Their data is not checked yet.
    */
   async *#chain(index: number, filter?: ReadFilter): AsyncGenerator<{ segment: number; row: BlockRow }> {
-    let previous: string | undefined;
-    for (let next = index; next < this.#head().size; ) {
-      const segment = await this.#segmentOf(next);
-      const damaged = (what: string) => this.#damaged(what, segment, next);
-      const rows = await this.#parts.store.blocksFrom(segment, next, filter);
+    let cursor: Cursor = { next: index, previous: undefined };
+    while (cursor.next < this.#head().size) {
+      const segment = await this.#segmentOf(cursor.next);
+      const rows = await this.#parts.store.blocksFrom(segment, cursor.next, filter);
       const forged = await this.#findForged(rows);
-      if (rows.length === 0) throw damaged(`entry ${next} is missing`);
+      if (rows.length === 0) throw this.#damaged(`entry ${cursor.next} is missing`, segment, cursor.next);
       for (const row of rows) {
-        const { size, last } = this.#head();
-        if (next >= size) return;
-        if (row === forged) throw damaged(`the block at entry ${row.first} is not authentic`);
-        const header = headerOf(row);
-        const end = row.first + header.count;
-        if (row.first > next || end <= next) throw damaged(`entry ${next} is missing`);
-        const link = row.isLost ? undefined : hash('sha256', row.header);
-        const isChained =
-          (previous ?? header.previous) === header.previous && (end !== size || link === last);
-        if (link && !(isChained && this.#parts.isKnown?.(row) !== false))
-          throw damaged(`entry ${next} belongs to another history`);
+        if (cursor.next >= this.#head().size) return;
+        if (row === forged)
+          throw this.#damaged(`the block at entry ${row.first} is not authentic`, segment, cursor.next);
+        cursor = this.#advance(cursor, segment, row);
         yield { segment, row };
-        [next, previous] = [end, link];
       }
     }
+  }
+
+  /**
+   * Returns the cursor after a block. Throws JournalError if the block lacks the cursor's next entry, or
+   * belongs to a fork. The placeholder for a lost block is not part of the hash chain.
+   */
+  #advance({ next, previous }: Cursor, segment: number, row: BlockRow): Cursor {
+    const header = headerOf(row);
+    const end = row.first + header.count;
+    if (row.first > next || end <= next) throw this.#damaged(`entry ${next} is missing`, segment, next);
+    if (row.isLost) return { next: end, previous: undefined };
+    const head = this.#head();
+    const link = hash('sha256', row.header);
+    const followsPrevious = previous === undefined || previous === header.previous;
+    const agreesWithHead = end !== head.size || link === head.last;
+    if (!followsPrevious || !agreesWithHead || this.#parts.isKnown?.(row) === false)
+      throw this.#damaged(`entry ${next} belongs to another history`, segment, next);
+    return { next: end, previous: link };
   }
 
   async *readAccount(range: AccountRange): AsyncGenerator<AccountStep> {

@@ -81,10 +81,12 @@ const ANONYMOUS_HOLDER = 'anybody';
  */
 export const UNKNOWN_HOLDER = 'unknown';
 
+type DeliveryKind = 'credentials' | 'key' | 'bucket' | 'pool' | 'proxy';
+
 /**
  * The operations that deliver something, each with the kind of thing that the caller received or read from.
  */
-const kinds: ReadonlyMap<string, 'credentials' | 'key' | 'bucket' | 'pool' | 'proxy'> = new Map([
+const kinds: ReadonlyMap<string, DeliveryKind> = new Map([
   ['AssumeRole', 'credentials'],
   ['AssumeRoleWithWebIdentity', 'credentials'],
   ['GetFederationToken', 'credentials'],
@@ -177,33 +179,61 @@ function apply(entry: JournalEntry, facts: EntryFacts, put: Put<Delivery>): void
     recordXksUse(put, entry, facts);
     return;
   }
-  if (WRITES.has(facts.name) && facts.errorCode === undefined) recordWrites(put, entry, facts);
+  if (facts.errorCode !== undefined) return;
+  if (WRITES.has(facts.name)) recordWrites(put, entry, facts);
+  if (facts.name === 'ReEncrypt') recordReEncryption(put, facts);
   const kind = kinds.get(facts.name);
-  if (kind === undefined || facts.errorCode !== undefined) return;
-  if (facts.name === 'ReEncrypt' && facts.uses[0]?.keyArn !== facts.uses.at(-1)?.keyArn)
-    recordCopy(put, facts.uses[0]?.keyArn, facts.uses.at(-1)?.keyArn, facts.time);
+  if (kind !== undefined) recordDelivery(put, entry, facts, kind);
+}
+
+/** Records a ReEncrypt from one key to another as a copy. */
+function recordReEncryption(put: Put<Delivery>, { uses, time }: EntryFacts): void {
+  const source = uses[0]?.keyArn;
+  const destination = uses.at(-1)?.keyArn;
+  if (source !== destination) recordCopy(put, source, destination, time);
+}
+
+/** Records what a successful call gave to its caller, unless the caller is the operator or a service. */
+function recordDelivery(
+  put: Put<Delivery>,
+  entry: JournalEntry,
+  facts: EntryFacts,
+  kind: DeliveryKind,
+): void {
   const body = facts.caller === undefined ? parseBody(entry) : undefined;
   const identity = facts.caller ?? (body?.userIdentity as Identity | undefined);
   if (identity?.type === 'Operator' || identity?.type === 'AWSService') return;
   const { time } = facts;
-  const lastRead = kind === 'credentials' || NEW_DATA_KEYS.has(facts.name) ? 0 : time;
-  const lastPresigned =
-    (body ?? facts).additionalEventData?.AuthenticationMethod === 'QueryString' ? lastRead : 0;
-  const delivery = {
+  const { additionalEventData } = body ?? facts;
+  const isRead = kind !== 'credentials' && !NEW_DATA_KEYS.has(facts.name);
+  const isPresigned = additionalEventData?.AuthenticationMethod === 'QueryString';
+  const delivery: Delivery = {
     holder: holderOf(identity),
     of: 'direct',
     first: time,
     last: time,
-    lastRead,
-    lastPresigned,
+    lastRead: isRead ? time : 0,
+    lastPresigned: isRead && isPresigned ? time : 0,
   };
   if (kind === 'credentials') recordIssued(put, delivery, parseBody(entry), facts);
   else if (kind === 'proxy') recordProxyCredential(put, facts.resources.find(isProxy), delivery);
-  else if (kind === 'pool') recordPool(put, delivery, (body ?? facts).additionalEventData);
-  // The source of a copy is its last resource, and the source of a ReEncrypt its first key.
+  else if (kind === 'pool') recordPool(put, delivery, additionalEventData);
+  // The source of a copy is its last resource.
   else if (kind === 'bucket') record(put, facts.resources.at(-1)?.split('/', 1)[0], delivery);
-  else if (identity?.invokedBy === undefined) record(put, facts.uses[0]?.keyArn, delivery);
-  else if (facts.name === 'Decrypt') record(put, facts.uses[0]?.keyArn, { ...delivery, of: 'service' });
+  else recordKeyUse(put, delivery, identity, facts);
+}
+
+/** Records plaintext from a KMS key. If a service calls for the principal, only Decrypt counts. */
+function recordKeyUse(
+  put: Put<Delivery>,
+  delivery: Delivery,
+  identity: Identity | undefined,
+  { name, uses }: EntryFacts,
+): void {
+  // The source of a ReEncrypt is its first key.
+  const keyArn = uses[0]?.keyArn;
+  if (identity?.invokedBy === undefined) record(put, keyArn, delivery);
+  else if (name === 'Decrypt') record(put, keyArn, { ...delivery, of: 'service' });
 }
 
 /** Records that entries from before `time` can no longer be read. */

@@ -18,25 +18,40 @@ export function searchRefusals(log: AccountLog): {
   find(account: string, id: string): Promise<JournalEntry | undefined>;
 } {
   const queue = new FairQueue(1);
-  const search = async (account: string, id: string) => {
-    const range = { account, from: 0, to: log.size, since: -Infinity, until: Infinity, newestFirst: true };
-    let entries = 0;
-    let blocks = 0;
-    for await (const { entry } of log.readAccount(range)) {
-      if (entry === undefined ? ++blocks > SEARCH_BLOCKS : ++entries > SEARCH_ENTRIES) break;
-      if (entry === undefined || !envelopeIncludes(entry, id)) continue;
-      const { envelope, body: { decision } = {} } = parseEvent(entry);
-      if ((envelope.requestId !== id && envelope.id !== id) || isOwnerCopy(envelope)) continue;
-      if (decision !== undefined && 'missing' in decision && mayKnow(account, decision)) return entry;
-    }
-    return undefined;
-  };
   return {
     async find(account, id) {
       await log.catchUp();
-      return queue.run(account, () => search(account, id));
+      return queue.run(account, () => searchRecentEntries(log, account, id));
     },
   };
+}
+
+/** Searches an account's entries, newest first, until it finds the refusal or reaches a limit. */
+async function searchRecentEntries(
+  log: AccountLog,
+  account: string,
+  id: string,
+): Promise<JournalEntry | undefined> {
+  const range = { account, from: 0, to: log.size, since: -Infinity, until: Infinity, newestFirst: true };
+  let entries = 0;
+  let blocks = 0;
+  for await (const { entry } of log.readAccount(range)) {
+    // A step without an entry reports progress, such as the end of a block.
+    if (entry === undefined) blocks += 1;
+    else entries += 1;
+    if (blocks > SEARCH_BLOCKS || entries > SEARCH_ENTRIES) break;
+    if (entry !== undefined && isVisibleRefusal(entry, account, id)) return entry;
+  }
+  return undefined;
+}
+
+/** Whether an entry has this request id or event id, and is a refusal whose reason the account may see. */
+function isVisibleRefusal(entry: JournalEntry, account: string, id: string): boolean {
+  if (!envelopeIncludes(entry, id)) return false;
+  const { envelope, body: { decision } = {} } = parseEvent(entry);
+  const hasId = envelope.requestId === id || envelope.id === id;
+  if (!hasId || isOwnerCopy(envelope)) return false;
+  return decision !== undefined && 'missing' in decision && mayKnow(account, decision);
 }
 
 /**
