@@ -15,7 +15,7 @@
 
 import { EntrySums, entryOf, entryOfDamaged, sumRowCounts } from './charges.ts';
 import { retryConflicts } from './conflict.ts';
-import type { LedgerEntry, Row, Store } from './contract.ts';
+import type { LedgerEntry, Row, Store, TableName } from './contract.ts';
 import { decodeRow } from './row-content.ts';
 import type { ApiProcessRows, Stored } from './rows-contract.ts';
 import { defineTable, type Table, type Tables, untypedTable } from './table.ts';
@@ -37,11 +37,13 @@ export const countTable = defineTable<LastCount>({
 });
 const LAST = 'last';
 
+const isLastCount = ({ table, id }: Row): boolean => table === countTable.name && id === LAST;
+
 /**
  * Whether a row is the record of a finished recount. If so, the ledger in the same snapshot covers all rows.
  */
 export function provesCompleteLedger(row: Row): boolean {
-  if (row.table !== countTable.name || row.id !== LAST) return false;
+  if (!isLastCount(row)) return false;
   try {
     return decodeRow<LastCount>(row).value.hasTallies === true;
   } catch {
@@ -55,6 +57,30 @@ export interface RecountParts {
   readonly tables: Pick<Tables, 'allTables'>;
   /** Called after each page with the number of rows so far. It can throw to abort the recount. */
   readonly progress?: (rows: number) => void;
+}
+
+/** An amount that a recount adds to the ledger or to a tally. */
+type Correction = LedgerEntry | TallyEntry;
+
+/** Selects the ledger entries whose rows stay counted even if they are missing. */
+type StaysCounted = (entry: LedgerEntry) => boolean;
+const keepAllCounts: StaysCounted = () => true;
+const keepNoCounts: StaysCounted = () => false;
+
+type TablesByName = ReadonlyMap<TableName, Table<object>>;
+
+/** The sums over the rows, minus the stored sums. A negative row count means that rows are missing. */
+interface Differences {
+  readonly ledger: EntrySums;
+  readonly tallies: TallySums;
+}
+
+/** The result of counting the rows in one read snapshot. */
+interface SnapshotCount extends Differences {
+  /** The number of the last commit in the snapshot. */
+  readonly position: string;
+  /** The snapshot's version of the row in `countTable`. */
+  readonly lastCount: Stored<LastCount> | undefined;
 }
 
 /**
@@ -76,73 +102,100 @@ export const isInBucket = ({ account }: LedgerEntry): boolean => account === '';
 /** Runs `recountKeepingObjects` if there has been no recount since the store was migrated or restored. */
 export const countIfNew = (parts: RecountParts): Promise<void> =>
   retryConflicts(async () => {
-    if ((await lastRecount(parts.store)) === undefined) await correct(parts, isInBucket);
+    if ((await lastRecount(parts.store)) === undefined) await recountOnce(parts, isInBucket);
   });
 
 /** Like `recount`, but missing objects, uploads and parts stay counted. */
 export async function recountKeepingObjects(parts: RecountParts): Promise<void> {
-  await retryConflicts(() => correct(parts, isInBucket));
+  await retryConflicts(() => recountOnce(parts, isInBucket));
 }
 
 /** Like `recount`, but missing rows stay counted, because only the operator may accept their loss. */
 export async function repairTallies(parts: RecountParts): Promise<void> {
-  await retryConflicts(() => correct(parts, () => true));
+  await retryConflicts(() => recountOnce(parts, keepAllCounts));
 }
 
 /** Counts the rows, and returns the entries that it added to correct the ledger and the tallies. */
-export const recount = (parts: RecountParts): Promise<readonly (LedgerEntry | TallyEntry)[]> =>
-  retryConflicts(() => correct(parts, () => false));
+export const recount = (parts: RecountParts): Promise<readonly Correction[]> =>
+  retryConflicts(() => recountOnce(parts, keepNoCounts));
 
 /**
  * Runs one recount, and returns the corrections that it has committed. If a table lacks rows and
  * `staysCounted` selects it, its entries in the ledger are left unchanged. The missing rows are tallied as
  * unreadable, so that custody answers and DeleteBucket do not overlook them.
  */
-async function correct(
-  parts: RecountParts,
-  staysCounted: (entry: LedgerEntry) => boolean,
-): Promise<readonly (LedgerEntry | TallyEntry)[]> {
-  const { store, rows, tables, progress } = parts;
-  // Make sure that the row exists. Otherwise the final commit could not detect a roll forward after the
-  // snapshot.
+async function recountOnce(parts: RecountParts, staysCounted: StaysCounted): Promise<readonly Correction[]> {
+  await ensureCountRow(parts);
+  await markDamagedAsIncomplete(parts);
+  const tables: TablesByName = new Map(parts.tables.allTables.map((table) => [table.name, table]));
+  const count = await countSnapshot(parts, tables);
+  const differences = count.ledger.entries;
+  if (differences.some(({ rowCount }) => rowCount < 0)) await parts.store.verify();
+
+  const { applied, withheld } = splitDifferences(differences, staysCounted);
+  tallyMissingRows(count.tallies, withheld, tables);
+  const tallies = count.tallies.entries;
+  const record = countTable.upsert(LAST, count.lastCount, { position: count.position, hasTallies: true });
+  await parts.rows.commit({ ...record, entries: applied, tallies });
+  return [...applied, ...tallies];
+}
+
+/**
+ * Creates the row in `countTable` if it is missing. Without the row, the final commit could not detect a roll
+ * forward after the snapshot.
+ */
+async function ensureCountRow({ store, rows }: RecountParts): Promise<void> {
   if ((await store.get(countTable.name, LAST)) === undefined)
     await rows.commit(countTable.insert(LAST, { position: await store.position() }));
-  await markDamagedAsIncomplete(parts);
-  const byName = new Map(tables.allTables.map((table) => [table.name, table]));
-  const difference = new EntrySums();
-  const tallySums = new TallySums();
-  let last: Stored<LastCount> | undefined;
-  let counted = 0;
-  const readSnapshot = await store.readSnapshot();
+}
+
+/** Counts all rows of a new read snapshot, and subtracts the sums that are stored in the same snapshot. */
+async function countSnapshot(
+  { store, rows, progress }: RecountParts,
+  tables: TablesByName,
+): Promise<SnapshotCount> {
+  const differences: Differences = { ledger: new EntrySums(), tallies: new TallySums() };
+  let lastCount: Stored<LastCount> | undefined;
+  let rowsRead = 0;
+  const snapshot = await store.readSnapshot();
   try {
-    for (const entry of await readSnapshot.ledger()) difference.add(entry, -1);
-    for (const tally of await readSnapshot.tallies()) tallySums.subtractStored(tally);
-    for (let page = await readSnapshot.next(); page.length > 0; page = await readSnapshot.next()) {
-      const tallied = page.filter(({ table }) => hasTallies(byName.get(table)));
+    for (const entry of await snapshot.ledger()) differences.ledger.add(entry, -1);
+    for (const tally of await snapshot.tallies()) differences.tallies.subtractStored(tally);
+    for (let page = await snapshot.next(); page.length > 0; page = await snapshot.next()) {
+      const tallied = page.filter(({ table }) => hasTallies(tables.get(table)));
       const damaged = new Set(await rows.findDamaged(tallied));
       for (const row of page) {
-        if (row.table === countTable.name && row.id === LAST) last = decodeRow(row);
-        addStored(row, byName.get(row.table), damaged.has(row), difference, tallySums);
+        if (isLastCount(row)) lastCount = decodeRow(row);
+        addStored(row, tables.get(row.table), damaged.has(row), differences);
       }
-      counted += page.length;
-      progress?.(counted);
+      rowsRead += page.length;
+      progress?.(rowsRead);
     }
   } finally {
-    await readSnapshot.close();
+    await snapshot.close();
   }
-  if (difference.entries.some(({ rowCount }) => rowCount < 0)) await store.verify();
+  return { ...differences, position: snapshot.position, lastCount };
+}
+
+/** Separates the differences to apply to the ledger from those of tables whose missing rows stay counted. */
+function splitDifferences(
+  differences: readonly LedgerEntry[],
+  staysCounted: StaysCounted,
+): Record<'applied' | 'withheld', readonly LedgerEntry[]> {
+  const byTable = [...Map.groupBy(differences, ({ table }) => table).values()];
   // A damaged id can move a row to another bucket, so only the sum over a table shows that rows are missing.
-  const { applied = [], withheld = [] } = Object.groupBy(
-    Map.groupBy(difference.entries, ({ table }) => table).values(),
-    (ofTable) => (sumRowCounts(ofTable) < 0 && ofTable.some(staysCounted) ? 'withheld' : 'applied'),
-  );
-  for (const { table, bucket, rowCount } of withheld.flat().filter(isInBucket))
-    if (rowCount < 0 && hasTallies(byName.get(table))) tallySums.addMissing(bucket, -rowCount);
-  const entries = applied.flat();
-  const { entries: tallies } = tallySums;
-  const record = countTable.upsert(LAST, last, { position: readSnapshot.position, hasTallies: true });
-  await rows.commit({ ...record, entries, tallies });
-  return [...entries, ...tallies];
+  const isWithheld = (ofTable: readonly LedgerEntry[]) =>
+    sumRowCounts(ofTable) < 0 && ofTable.some(staysCounted);
+  return {
+    applied: byTable.filter((ofTable) => !isWithheld(ofTable)).flat(),
+    withheld: byTable.filter(isWithheld).flat(),
+  };
+}
+
+/** Tallies the missing rows that stay counted as unreadable rows of their buckets. */
+function tallyMissingRows(tallies: TallySums, withheld: readonly LedgerEntry[], tables: TablesByName): void {
+  for (const { table, bucket, rowCount } of withheld.filter(isInBucket))
+    if (rowCount < 0 && hasTallies(tables.get(table))) tallies.addMissing(bucket, -rowCount);
 }
 
 /**
@@ -173,8 +226,7 @@ function addStored(
   { id, content }: Row,
   table: Table<object> | undefined,
   isDamaged: boolean,
-  entries: EntrySums,
-  tallies: TallySums,
+  { ledger, tallies }: Differences,
 ): void {
   if (table === undefined || table.charges === 'none') return;
   let entry: LedgerEntry | undefined;
@@ -186,5 +238,5 @@ function addStored(
     entry = entryOfDamaged(table.name, table.charges, id);
     tallies.addRow(table.charges, { id, value: {} });
   }
-  if (entry !== undefined) entries.add(entry);
+  if (entry !== undefined) ledger.add(entry);
 }

@@ -10,11 +10,13 @@ import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
 import { EntrySums, entriesOf } from './charges.ts';
 import { isId } from './check.ts';
 import {
+  type LedgerEntry,
   type Row,
   type RowRef,
   type RowState,
   type ScanOptions,
   type Store,
+  type StoreChange,
   StoreError,
   type StoreScanOptions,
   type TableName,
@@ -33,7 +35,7 @@ import type {
 } from './rows-contract.ts';
 import type { Table } from './table.ts';
 import { checkTallies, invalidateTallies, talliesOf } from './tallies.ts';
-import type { Tally } from './tally-contract.ts';
+import type { Tally, TallyEntry } from './tally-contract.ts';
 
 export interface RowsOptions {
   /** Rows cached for each table. */
@@ -186,19 +188,12 @@ class AuthenticatedRows implements ApiProcessRows {
   }
 
   async commit(change: RowsChange): Promise<void> {
-    const unsigned = (change.put ?? []).map(({ table, id, read, value }) => ({
-      table,
-      id,
-      version: (read?.version ?? 0) + 1,
-      content: encodeContent(value),
-    }));
-    for (const { table } of [...unsigned, ...(change.delete ?? []), ...(change.expect ?? [])])
-      this.#table(table);
-    const { event } = change;
+    const unsigned = (change.put ?? []).map(encodeRow);
+    this.#checkTables(change);
     const { entries } = new EntrySums(change.entries ?? entriesOf(change));
     const discarded = discardedIn(change);
-    const spoiled = discarded.flatMap(({ charges, id }) => invalidateTallies(charges, id));
-    const tallies = (change.tallies ?? talliesOf(change)).concat(spoiled);
+    const invalidated = discarded.flatMap(({ charges, id }) => invalidateTallies(charges, id));
+    const tallies = (change.tallies ?? talliesOf(change)).concat(invalidated);
     const [macs] = await Promise.all([this.#authenticator.authenticate(unsigned), change.after]);
     const put = unsigned.map((row, i) => ({
       ...row,
@@ -208,29 +203,33 @@ class AuthenticatedRows implements ApiProcessRows {
     const written: readonly RowRef[] = [...put, ...(change.delete ?? [])];
     for (const { table, id } of written) this.#table(table).commitBegins(id);
     try {
-      await this.#store.commit({
-        ...(change.expect && { expect: change.expect.map(stateOf) }),
-        ...(change.expectEmpty && { expectEmpty: change.expectEmpty }),
-        ...(change.delete && { delete: change.delete.map(stateOf) }),
-        put,
-        // Tell all nodes to evict the damaged rows that this commit discards, because such a row's version
-        // may be lower than the one that other nodes have cached.
-        ...(discarded.length > 0 && { announce: discarded.map(({ table, id }) => ({ table, id })) }),
-        ...(entries.length > 0 && { entries }),
-        ...(tallies.length > 0 && { tallies }),
-        ...(event && { event }),
-        ...(event?.copies && { copies: event.copies }),
-      });
+      await this.#store.commit(toStoreChange(change, put, discarded, entries, tallies));
     } catch (error) {
-      // After a conflict the cache was out of date; after any other failure the outcome is unknown. Evict the
-      // rows.
-      for (const { table, id } of written) this.#table(table).commitEnds(id, undefined);
-      for (const { table, id } of change.expect ?? []) this.#table(table).forget(id);
+      this.#evictAfterFailure(change, written);
       throw error;
     }
+    this.#cacheCommitted(change, put);
+    for (const { bucket } of invalidated) this.#onUnknownTallies?.(bucket);
+  }
+
+  /** Throws RangeError if a change names a row of a table that has no authenticated rows. */
+  #checkTables({ put = [], delete: deleted = [], expect = [] }: RowsChange): void {
+    for (const { table } of [...put, ...deleted, ...expect]) this.#table(table);
+  }
+
+  /**
+   * Evicts the rows of a failed commit. After a conflict the cache was out of date, and after any other
+   * failure the outcome is unknown.
+   */
+  #evictAfterFailure(change: RowsChange, written: readonly RowRef[]): void {
+    for (const { table, id } of written) this.#table(table).commitEnds(id, undefined);
+    for (const { table, id } of change.expect ?? []) this.#table(table).forget(id);
+  }
+
+  /** Caches the rows that a commit has written, and evicts those that it has deleted. */
+  #cacheCommitted(change: RowsChange, put: readonly Row[]): void {
     for (const row of put) this.#table(row.table).commitEnds(row.id, sizedRow(row));
     for (const { table, id } of change.delete ?? []) this.#table(table).commitEnds(id, undefined);
-    for (const { bucket } of spoiled) this.#onUnknownTallies?.(bucket);
   }
 
   async refresh(): Promise<string> {
@@ -302,6 +301,38 @@ class AuthenticatedRows implements ApiProcessRows {
 function inTurn<T>(queue: FairQueue, scan: () => Promise<T>): Promise<T> {
   const party = currentParty();
   return party === SERVER_PARTY ? scan() : queue.run(party, scan);
+}
+
+type RowToPut = NonNullable<RowsChange['put']>[number];
+
+/** Returns the next version of a row as it is stored, but without its MAC. */
+const encodeRow = ({ table, id, read, value }: RowToPut) => ({
+  table,
+  id,
+  version: (read?.version ?? 0) + 1,
+  content: encodeContent(value),
+});
+
+/** Assembles a change for the store, without the members that the change does not use. */
+function toStoreChange(
+  change: RowsChange,
+  put: NonNullable<StoreChange['put']>,
+  discarded: readonly RowRef[],
+  entries: readonly LedgerEntry[],
+  tallies: readonly TallyEntry[],
+): StoreChange {
+  const result: { -readonly [Member in keyof StoreChange]: StoreChange[Member] } = { put };
+  if (change.expect) result.expect = change.expect.map(stateOf);
+  if (change.expectEmpty) result.expectEmpty = change.expectEmpty;
+  if (change.delete) result.delete = change.delete.map(stateOf);
+  // Tell all nodes to evict the damaged rows that this commit discards, because such a row's version may be
+  // lower than the one that other nodes have cached.
+  if (discarded.length > 0) result.announce = discarded.map(({ table, id }) => ({ table, id }));
+  if (entries.length > 0) result.entries = entries;
+  if (tallies.length > 0) result.tallies = tallies;
+  if (change.event) result.event = change.event;
+  if (change.event?.copies) result.copies = change.event.copies;
+  return result;
 }
 
 /** Returns the damaged rows that a change replaces or deletes. */

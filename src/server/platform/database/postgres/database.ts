@@ -214,7 +214,9 @@ export class Database implements Queryable {
   ): Promise<T> {
     const began = performance.now();
     const remaining = () => Math.ceil(began + (waitMs ?? this.waitMs) - performance.now());
-    for (let isInDoubt = false; ; ) {
+    // Whether a failed attempt may have been applied.
+    let isInDoubt = false;
+    for (;;) {
       if (this.#checking) await this.#waitForCheck(this.#checking, remaining());
       if (this.#failure) throw this.#failure;
       let client: pg.PoolClient | undefined;
@@ -224,19 +226,33 @@ export class Database implements Queryable {
         if (this.#failure) throw this.#failure;
         return await attempt(client, Math.min(Math.max(remaining(), RETRY_MS), STATEMENT_MS));
       } catch (cause) {
-        if (client) this.#release(client, true);
-        if (cause instanceof SilenceError) this.#dropSilentConnections();
-        const { error, kind } = this.#diagnose(cause);
-        // Report `unavailable` instead. `full` would imply that nothing was written, but an earlier attempt
-        // may have been applied.
-        if (isInDoubt && error.code === 'full') throw new StoreError('unavailable', error.message);
-        if (kind === 'unprepared' && remaining() > 0) continue;
-        if (kind === 'gated' && this.#checking && remaining() > 0) continue;
-        if (kind !== 'transient' || remaining() < 2 * RETRY_MS) throw error;
+        this.#closeFailedConnections(client, cause);
+        if (this.#planRetry(cause, isInDoubt, remaining) === 'immediately') continue;
         isInDoubt ||= client !== undefined;
       }
       await delay(RETRY_MS);
     }
+  }
+
+  /** Closes the connection of a failed attempt. After a timeout, it also closes the other silent ones. */
+  #closeFailedConnections(client: pg.PoolClient | undefined, cause: unknown): void {
+    if (client) this.#release(client, true);
+    if (cause instanceof SilenceError) this.#dropSilentConnections();
+  }
+
+  /**
+   * Returns when to repeat a failed attempt. A statement that the database refused before running it is
+   * repeated immediately. Throws StoreError if the failure is permanent, or if too little time remains.
+   */
+  #planRetry(cause: unknown, isInDoubt: boolean, remainingMs: () => number): 'immediately' | 'after-delay' {
+    const { error, kind } = this.#diagnose(cause);
+    // Report `unavailable` instead. `full` would imply that nothing was written, but an earlier attempt may
+    // have been applied.
+    if (isInDoubt && error.code === 'full') throw new StoreError('unavailable', error.message);
+    if (kind === 'unprepared' && remainingMs() > 0) return 'immediately';
+    if (kind === 'gated' && this.#checking && remainingMs() > 0) return 'immediately';
+    if (kind !== 'transient' || remainingMs() < 2 * RETRY_MS) throw error;
+    return 'after-delay';
   }
 
   async #waitForCheck(checking: Promise<void>, ms: number): Promise<void> {

@@ -27,6 +27,8 @@ export type Outcome = { readonly value: unknown } | { readonly error: unknown };
 
 /** The change feed (the list of each commit's rows) is pruned once in this many commits. */
 const PRUNE_EVERY = 1000;
+/** In the change feed, this version evicts a row from caches, whichever version they have. */
+const EVICT = 0;
 
 /**
  * Updates the rows, the batches of audit events, the ledger (usage by account) and the change feed in the
@@ -41,6 +43,8 @@ export class Writes {
   readonly #addTallies;
   /** The sequence number of the latest commit. */
   #position = 0;
+  /** How many entries the latest commit has in the change feed. */
+  #feedEntries = 0;
 
   constructor(db: DatabaseSync, reads: Reads, path: string, keepChanges: number) {
     this.#db = db;
@@ -117,30 +121,9 @@ export class Writes {
     const conflict = this.#conflict(change);
     if (conflict) return { error: conflict };
     this.#position += 1;
-    let n = 0;
-    // Lists a row in the change feed twice. The entry with version 0 evicts the row from caches. The entry
-    // before it, with the real version, shows the backup that the row still exists.
-    const announce = ({ table, id }: RowRef, version = 0): void => {
-      if (Number.isSafeInteger(version) && version > 0)
-        this.#statements.change.run(this.#position, n++, table, id, version);
-      this.#statements.change.run(this.#position, n++, table, id, 0);
-    };
-    for (const { table, id, version, content, mac } of change.put ?? []) {
-      const padding = paddingOf(table);
-      if (version === 1) this.#statements.insert.run(table, id, version, mac, padding, content);
-      else this.#statements.update.run(version, mac, padding, content, table, id);
-      this.#statements.change.run(this.#position, n++, table, id, version);
-    }
-    for (const { table, id } of change.delete ?? []) {
-      this.#statements.remove.run(table, id);
-      this.#statements.change.run(this.#position, n++, table, id, 0);
-    }
-    for (const { table, id, row } of change.repairs ?? []) {
-      this.#statements.remove.run(table, id);
-      if (row) this.#statements.insert.run(table, id, row.version, row.mac, paddingOf(table), row.content);
-      announce({ table, id }, row?.version);
-    }
-    for (const ref of change.announce ?? []) announce(ref, this.#reads.get(ref.table, ref.id)?.version);
+    this.#feedEntries = 0;
+    this.#writeRows(change);
+    for (const ref of change.announce ?? []) this.#announce(ref, this.#reads.get(ref.table, ref.id)?.version);
     for (const { table, id, mac, replaces } of change.newMacs ?? [])
       this.#statements.newMac.run(mac, table, id, replaces);
     for (const entry of change.entries ?? []) sums.add(entry);
@@ -148,6 +131,40 @@ export class Writes {
     const { batch } = change;
     if (batch) this.#statements.batch.run(batch.id ?? null, batch.data, batch.mac);
     return { value: { position: String(this.#position) } };
+  }
+
+  /** Applies the puts, deletions and repairs of a change, and lists their rows in the change feed. */
+  #writeRows(change: StoreChange): void {
+    const { insert, update, remove } = this.#statements;
+    for (const { table, id, version, content, mac } of change.put ?? []) {
+      const padding = paddingOf(table);
+      if (version === 1) insert.run(table, id, version, mac, padding, content);
+      else update.run(version, mac, padding, content, table, id);
+      this.#appendToFeed(table, id, version);
+    }
+    for (const { table, id } of change.delete ?? []) {
+      remove.run(table, id);
+      this.#appendToFeed(table, id, EVICT);
+    }
+    for (const { table, id, row } of change.repairs ?? []) {
+      remove.run(table, id);
+      if (row) insert.run(table, id, row.version, row.mac, paddingOf(table), row.content);
+      this.#announce({ table, id }, row?.version);
+    }
+  }
+
+  /**
+   * Evicts a row from caches through the change feed. If the row exists, an entry with its real version comes
+   * first, which shows the backup that the row still exists.
+   */
+  #announce({ table, id }: RowRef, version: number | undefined): void {
+    if (version !== undefined && Number.isSafeInteger(version) && version > 0)
+      this.#appendToFeed(table, id, version);
+    this.#appendToFeed(table, id, EVICT);
+  }
+
+  #appendToFeed(table: RowRef['table'], id: string, version: number): void {
+    this.#statements.change.run(this.#position, this.#feedEntries++, table, id, version);
   }
 
   #charge({ account, bucket, table, ...amounts }: LedgerEntry): void {
