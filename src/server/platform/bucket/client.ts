@@ -13,6 +13,8 @@ import { type Chunks, PartBudget, Upload, type WriteOptions } from './upload.ts'
 const PAGE = { root: 'ListBucketResult', maxBytes: 4 * 1024 ** 2 };
 /** A listing fails after this many consecutive pages without objects, so that it cannot run forever. */
 const MAX_EMPTY_PAGES = 1000;
+/** A download that has advanced by this many bytes gets new retry limits at its next failure. */
+const PROGRESS_BYTES = 64 * 1024;
 
 export interface BucketOptions extends Partial<RetryLimits> {
   /**
@@ -43,6 +45,26 @@ export interface ListedObject {
   readonly size: number;
   /** The modification time in milliseconds since the epoch, according to the store's clock. */
   readonly modified: number;
+}
+
+/** The bytes that a response contains, from `start` to before `end`, and the whole object's size and ETag. */
+interface ReplyRange {
+  readonly start: number;
+  readonly end: number;
+  readonly size: number;
+  readonly etag: string | undefined;
+}
+
+/** The state of one read, which may take several requests. */
+interface Download {
+  readonly key: string;
+  readonly mayEndEarly: boolean;
+  /** The offset of the next byte to yield. */
+  offset: number;
+  /** The exclusive end offset. If the caller gave none, the first response sets it. */
+  end: number | undefined;
+  /** The range of the first response. Later responses must have the same size and ETag. */
+  firstReply: ReplyRange | undefined;
 }
 
 /**
@@ -92,42 +114,58 @@ export class BucketClient {
    */
   async *read(
     key: string,
-    { start = 0, end, mayEndEarly, signal }: ReadOptions = {},
+    { start = 0, end, mayEndEarly = false, signal }: ReadOptions = {},
   ): AsyncGenerator<Buffer> {
     const request = { method: 'GET', key, accept: ['NoSuchKey', 'InvalidRange'], signal } as const;
+    const download: Download = { key, mayEndEarly, offset: start, end, firstReply: undefined };
     let retry = this.#transport.retrier(request);
-    let at = start;
-    let progress = start;
-    let first: ReturnType<typeof rangeOf> | undefined;
-    while (end === undefined || at < end) {
+    let offsetAtReset = start;
+    while (download.end === undefined || download.offset < download.end) {
       let reply: IncomingMessage | undefined;
       try {
-        const isWhole = at === 0 && end === undefined;
-        const headers = isWhole ? {} : { Range: `bytes=${at}-${end === undefined ? '' : end - 1}` };
-        const opened = await this.#transport.open({ ...request, headers });
-        if (opened === 'NoSuchKey') throw this.#error('missing', key, 'is missing');
-        if (opened === 'InvalidRange' && mayEndEarly && first === undefined) return;
-        if (opened === 'InvalidRange') throw this.#error('damaged', key, 'is too short');
-        reply = opened;
-        const range = rangeOf(reply);
-        first ??= range;
-        if (end === undefined || (mayEndEarly && range.size < end)) end = range.size;
-        if (range.etag !== first.etag || range.size !== first.size)
-          throw this.#error('damaged', key, 'changed while it was read');
-        if (range.size < end) throw this.#error('damaged', key, 'is too short');
-        if (range.start !== at || range.end !== end) throw new Error('the reply has another range');
+        const opened = await this.#transport.open({ ...request, headers: rangeHeaders(download) });
+        if (opened === 'InvalidRange' && mayEndEarly && download.firstReply === undefined) return;
+        reply = this.#requireContent(key, opened);
+        this.#acceptRange(download, rangeOf(reply));
         for await (const chunk of this.#transport.chunks(reply)) {
-          at += chunk.length;
+          download.offset += chunk.length;
           yield chunk;
         }
       } catch (error) {
-        // Reset the retry limits if the download has made progress since the last failure.
-        if (at - progress >= 64 * 1024) [retry, progress] = [this.#transport.retrier(request), at];
+        // Reset the retry limits if the download has made progress since they were last reset.
+        if (download.offset - offsetAtReset >= PROGRESS_BYTES) {
+          retry = this.#transport.retrier(request);
+          offsetAtReset = download.offset;
+        }
         await retry(error);
       } finally {
         reply?.destroy();
       }
     }
+  }
+
+  /** Returns the response to a GET. Throws BucketError if the store has answered with an error code. */
+  #requireContent(key: string, opened: IncomingMessage | 'NoSuchKey' | 'InvalidRange'): IncomingMessage {
+    if (opened === 'NoSuchKey') throw this.#error('missing', key, 'is missing');
+    if (opened === 'InvalidRange') throw this.#error('damaged', key, 'is too short');
+    return opened;
+  }
+
+  /**
+   * Sets the end of a download from a response, and checks that the response has exactly the remaining bytes.
+   *
+   * @throws BucketError `damaged` if the object has changed or is too short. A response with another range
+   *   causes a plain Error, so that the request is retried.
+   */
+  #acceptRange(download: Download, range: ReplyRange): void {
+    download.firstReply ??= range;
+    download.end ??= range.size;
+    if (download.mayEndEarly) download.end = Math.min(download.end, range.size);
+    const { key, offset, end, firstReply } = download;
+    if (range.etag !== firstReply.etag || range.size !== firstReply.size)
+      throw this.#error('damaged', key, 'changed while it was read');
+    if (range.size < end) throw this.#error('damaged', key, 'is too short');
+    if (range.start !== offset || range.end !== end) throw new Error('the reply has another range');
   }
 
   /**
@@ -215,6 +253,12 @@ export class BucketClient {
   }
 }
 
+/** Returns the headers that request the rest of a download. A whole object needs none. */
+function rangeHeaders({ offset, end }: Download): Readonly<Record<string, string>> {
+  if (end !== undefined) return { Range: `bytes=${offset}-${end - 1}` };
+  return offset === 0 ? {} : { Range: `bytes=${offset}-` };
+}
+
 function parseSize(text: string | undefined): number {
   if (!/^\d{1,15}$/.test(text ?? '')) throw new Error('the reply has no valid size');
   return Number(text);
@@ -224,7 +268,7 @@ function parseSize(text: string | undefined): number {
  * Returns the byte range that a response contains, and the object's size and ETag. The body needs no length
  * check, because Node ends it at Content-Length and reports an error if it is shorter.
  */
-function rangeOf({ statusCode, headers }: IncomingMessage) {
+function rangeOf({ statusCode, headers }: IncomingMessage): ReplyRange {
   const length = parseSize(headers['content-length']);
   if (statusCode === 200) return { start: 0, end: length, size: length, etag: headers.etag };
   const [, first, size] = /^bytes (\d+)-\d+\/(\d+)$/.exec(headers['content-range'] ?? '') ?? [];

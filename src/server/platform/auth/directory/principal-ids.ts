@@ -6,7 +6,7 @@
  * policy is saved, and is displayed as an ARN again as long as the user or role exists (IAM user guide,
  * "Principal").
  */
-import { isUniqueId, parseAccountId, rootArn } from '../../../../base/ids.ts';
+import { type AccountId, isUniqueId, parseAccountId, rootArn } from '../../../../base/ids.ts';
 import { normalisePolicy } from '../../../../policy/normalise.ts';
 import type { Directory } from './directory.ts';
 import { entityArn, type Role } from './entity.ts';
@@ -18,6 +18,8 @@ type Replace = (name: string) => Promise<string>;
  * Covers every ARN form that the policy engine accepts for a user or role, so that none is stored by name.
  */
 const ENTITY_ARN = /^arn:[^:]*:(?:iam|sts)::([0-9]{12}):(user|role|assumed-role)\/(.+)$/;
+/** The ARN of a caller. Its groups are the service, the account, the kind of principal and the path. */
+const CALLER_ARN = /^arn:aws:(iam|sts)::([0-9]{12}):(root|user|role|assumed-role|federated-user)(?:\/(.+))?$/;
 
 const invalidPrincipal = (name: string) => malformedPolicy(`Invalid principal in policy: "AWS":"${name}"`);
 
@@ -81,25 +83,32 @@ export const toPrincipalArns = (directory: Directory, document: string): Promise
  * found.
  */
 export async function principalId(directory: Directory, arn: string): Promise<string | undefined> {
-  const [, service, owner = '', kind, path = ''] =
-    /^arn:aws:(iam|sts)::([0-9]{12}):(root|user|role|assumed-role|federated-user)(?:\/(.+))?$/.exec(arn) ??
-    [];
+  const [, service, owner = '', kind, path = ''] = CALLER_ARN.exec(arn) ?? [];
   const account = parseAccountId(owner);
   if (account === undefined) return undefined;
   if (kind === 'root') return arn === rootArn(account) ? account : undefined;
-  const [first = '', session = '', ...more] = path.split('/');
-  if (service === 'sts' && kind === 'federated-user')
-    return first === path ? `${account}:${path}` : undefined;
+  if (service === 'sts' && kind === 'federated-user') return federatedUserId(account, path);
   if (service === 'sts' && kind === 'assumed-role') {
-    const role = session === '' || more.length > 0 ? undefined : await directory.find(account, 'role', first);
-    // Role names are looked up case-insensitively, but `kms:GranteePrincipal` must get the exact spelling
-    // that policies use.
-    return role && sessionArn(role.value, session) === arn ? `${role.value.id}:${session}` : undefined;
+    const [roleName = '', session = '', ...more] = path.split('/');
+    if (session === '' || more.length > 0) return undefined;
+    const role = await directory.find(account, 'role', roleName);
+    return role && sessionId(role.value, session, arn);
   }
   if (service !== 'iam' || (kind !== 'user' && kind !== 'role')) return undefined;
   const found = await directory.find(account, kind, path.slice(path.lastIndexOf('/') + 1));
   return found !== undefined && entityArn(kind, found.value) === arn ? found.value.id : undefined;
 }
+
+/** Returns the id of a federated user, or undefined if the name has a path. */
+const federatedUserId = (account: AccountId, name: string): string | undefined =>
+  name.includes('/') ? undefined : `${account}:${name}`;
+
+/**
+ * Returns the id of a role's session, or undefined unless `arn` is exactly that session's ARN. Role names are
+ * looked up case-insensitively, but `kms:GranteePrincipal` must get the exact spelling that policies use.
+ */
+const sessionId = (role: Role, session: string, arn: string): string | undefined =>
+  sessionArn(role, session) === arn ? `${role.id}:${session}` : undefined;
 
 /** Returns the ARN for a unique id. As on AWS, a deleted user or role is shown by its id. */
 export async function principalArn(directory: Directory, id: string): Promise<string> {
