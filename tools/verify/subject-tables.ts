@@ -69,7 +69,11 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/cli/migrate/': [service('lockholm'), service('kms/migration'), service('s3/model/migration')],
   'test/cli/rekey': [service('s3')],
   'test/cli/tasks': ['src/keys/hsm/', service('cloudhsm'), service('kms/key-stores')],
-  'test/cli/theft-steps': ['src/server/rotation/', 'src/server/custody/theft/'],
+  'test/cli/theft-steps': [
+    'src/server/rotation/',
+    'src/server/custody/evaluate/theft/',
+    'src/server/custody/present/report/theft.ts',
+  ],
   'test/console/': ['console/', 'src/server/processes/api-process/console/'],
   'test/console/activity': [service('cloudtrail')],
   'test/console/custody': ['src/server/custody/'],

@@ -1,5 +1,5 @@
 /**
- * Solves the clauses that the custody rules produce (../rules/clause.ts). An atom is a statement such as
+ * Solves the clauses that the custody rules produce (../clause.ts). An atom is a statement such as
  * `has(m)`, "has the key material m". For each atom, the solver finds the smallest groups of parties
  * ("coalitions") for which the atom holds. It does not depend on what the atoms mean.
  *

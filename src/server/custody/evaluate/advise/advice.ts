@@ -7,8 +7,8 @@
  * rules, so the answer that it promises is computed like any other.
  *
  * Sometimes only moving the data denies access to the provider or a government. The step is then the first
- * encryption option that achieves this, which is also what the comparison of options recommends.
- * A smaller move is not recommended, because the data would have to move again.
+ * encryption option that achieves this, which is also what the comparison of options recommends. A smaller
+ * move is not recommended, because the data would have to move again.
  */
 
 import type { OptionId } from '../../../../base/aws/shapes/lockholm.ts';

@@ -2,7 +2,7 @@
  * Finds out for a custody answer why a quorum of HSM administrators does not protect the keys yet, and lists
  * the steps after which it does. A "gap" is a way around the quorum, such as an unlock code that one
  * administrator knows. A "family" is an HSM cluster with all clusters restored from its backups.
- * ../collect/hsms/quorum-gaps.ts finds the gaps.
+ * ../../sources/hsms/quorum-gaps.ts finds the gaps.
  */
 
 import { secretsTagCommand, WITH_HOLDER } from '../../../../base/aws/secrets-tag.ts';

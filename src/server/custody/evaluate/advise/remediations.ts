@@ -5,8 +5,8 @@
  * Advice is harmful if a user follows it and does not get the promised answer. So no remediation states its
  * own result. Each has the steps to print, and a model of their effect: permissions to treat as removed
  * (`cuts`), a change to the evaluated key or data (the "subject"), or a change to the facts about the system.
- * advice.ts applies that model and evaluates the custody rules again. The steps of a remediation MUST achieve
- * everything that its model assumes.
+ * simulator.ts applies that model and evaluates the custody rules again. The steps of a remediation MUST
+ * achieve everything that its model assumes.
  *
  * There are three groups. `cutRemediation` removes permissions, `remediationsInPlace` keeps the current keys,
  * and `moveTo` re-encrypts the data under a new key.

@@ -1,6 +1,6 @@
 /**
  * The data model of the custody report (docs/audit/custody-report.md, "Generate a report"). `--json` prints
- * it in the form defined in ../report/packed.ts.
+ * it in the form defined in ../../format/packed.ts.
  *
  * The report has one section for each "subject": a key, bucket, object, volume or HSM cluster. For each
  * subject, it states which "actors" can read it. An actor is a "party" (a person, company or role), or a
@@ -83,7 +83,7 @@ export interface LineageReport {
   readonly objects?: number;
 }
 
-/** The encryption options that the report distinguishes. ../report/common-claims.ts compares them. */
+/** The encryption options that the report distinguishes. */
 export const arrangements = [
   'default key',
   'customer managed key',
@@ -203,7 +203,7 @@ export interface Report {
   };
   readonly host: string;
   readonly endpoint: string;
-  /** Whether the report assumes that the host is switched off: server/custody/evaluate/simulate/stopped-server.ts. */
+  /** Whether the report assumes that the host is switched off: ../simulate/stopped-server.ts. */
   readonly stopped: boolean;
   /** Reasons why the answers are less certain than they look. Show them before the answers. */
   readonly warnings: readonly string[];

@@ -2,7 +2,7 @@
  * Compares what a principal can do with a bucket's objects under two keys, to preview `lockholm key rekey`,
  * which re-encrypts the objects.
  *
- * Policies are evaluated as in the custody report (../collect/callers/steps.ts), but for the calls that S3
+ * Policies are evaluated as in the custody report (collect/callers/steps.ts), but for the calls that S3
  * makes to KMS. A "gate" is a key or bucket with its policies. A "use" is reading, writing, or writing in
  * parts. A principal loses a use if it has all the permissions for that use under the old key, but under the
  * new key lacks a permission or has it on different conditions. Session policies, and the policies of other

@@ -1,3 +1,11 @@
+/**
+ * Lists the worst-case assumptions that a custody report had to make, because the operator has not declared
+ * something that the server cannot observe, such as who hosts the machine. Each comes with the
+ * `lockholm custody declare` command that would replace it.
+ *
+ * The input is the report's facts: statements such as "this person is root on that host", each marked as
+ * declared, assumed or otherwise established.
+ */
 import { OPERATORS_HOST, withDefaults } from '../../../../custody/defaults.ts';
 import { type Fact, type Facts, factsOfKind, isAttacker, partyKinds } from '../../../../custody/facts.ts';
 import { API_PROCESS, credentialName, issuerParty, SLOT_HOLDERS } from '../../../../custody/names.ts';

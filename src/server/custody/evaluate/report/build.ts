@@ -1,7 +1,7 @@
 /**
  * Builds the custody report's section about one "subject": a key, bucket, object, volume or HSM cluster. The
- * section has the answers for all parties, the history of the key material, and costs. Subjects whose
- * facts (the input of the custody rules) are equivalent form a group, which is evaluated only once.
+ * section has the answers for all parties, the history of the key material, and costs. Subjects whose facts
+ * (the input of the custody rules) are equivalent form a group, which is evaluated only once.
  */
 
 import { type Actor, actorsOf, UNDECLARED_JURISDICTION } from '../../../../custody/actors.ts';

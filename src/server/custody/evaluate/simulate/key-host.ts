@@ -1,6 +1,6 @@
 /**
  * Simulates moving the server's root key to a key host, a separate machine that performs key operations. The
- * custody report uses this to compute the answer that the steps in ../ask/key-host-remediation.ts would
+ * custody report uses this to compute the answer that the steps in ../advise/key-host-remediation.ts would
  * achieve.
  */
 
