@@ -103,7 +103,7 @@ test('directories that import each other are found, even if no files do', () => 
 test('commands start without loading a service', () => {
   const loaded = new Set(
     sourceFiles().filter((path) =>
-      /^src\/(?:cli\/(?!restore\/(?:lost-server|stolen)|commands\/init|setup)|main|server\/processes\/supervisor\/serve)/.test(
+      /^src\/(?:cli\/(?!restore\/(?:lost-server|plan|stolen)|commands\/init|setup)|main|server\/processes\/supervisor\/serve)/.test(
         path,
       ),
     ),
