@@ -5,12 +5,12 @@
 
 import { ANYBODY } from '../../../../custody/names.ts';
 import { isPerson, type Person, parsePerson } from '../../../../custody/person-name.ts';
+import { SubjectError } from '../../../../custody/subject-name.ts';
 import { listAccounts } from '../../../platform/auth/accounts.ts';
 import { userOrRoleArn } from '../../../platform/auth/caller-sets.ts';
 import { entityTable, idPrefixes } from '../../../platform/auth/directory/entity.ts';
 import { scanAll } from '../../../platform/database/scan-all.ts';
 import type { Sources } from '../../sources/index.ts';
-import { SubjectError } from '../shared/found-subject.ts';
 import type { NamedCaller } from '../shared/question.ts';
 import { Issuers } from './issuers.ts';
 
@@ -22,8 +22,8 @@ export async function findNamedCaller(sources: Sources, who: string): Promise<Na
   const { rows, viewer, declared } = sources;
   const person = parsePerson(who);
   // If the operator has declared this user or role as a party of the report, leave the name to
-  // find-actors.ts. Accounts are always resolved here, because an account's ID and name must give the same
-  // answer.
+  // evaluate/rate/find-actors.ts. Accounts are always resolved here, because an account's ID and name must
+  // give the same answer.
   if (person?.principal && declared.some(({ about }) => about.party === who)) return undefined;
   if (person === undefined) return findByName(sources, who);
   const { account, principal } = person;

@@ -29,8 +29,7 @@ import { MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../../../../custody/seal
 import { isOnYourMachine } from '../../../../custody/set-up-text.ts';
 import type { Permit, RemovedPermits } from '../../collect/access.ts';
 import type { Collected } from '../../collect/index.ts';
-import type { Credentials, Machine } from '../../collect/state.ts';
-import { isInHardware, trackedSecrets } from '../../collect/state.ts';
+import { type Credentials, isInHardware, type Machine, trackedSecrets } from '../../collect/state.ts';
 import type { FoundSubject, KeyHistory } from '../../collect/subjects.ts';
 import { soleHolderAdvice } from '../model/declare-commands.ts';
 import { type Audience, describeOption, hsmPlace } from '../simulate/encryption-option-text.ts';
@@ -384,8 +383,11 @@ const movesFor = (audience: Audience) => ({
 
 const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
 
+/** The encryption options to which advice can move the data. */
+export type MoveOption = keyof ReturnType<typeof movesFor>;
+
 /** Returns the remediation that re-encrypts the data with another encryption option. */
-export function moveTo(id: keyof ReturnType<typeof movesFor>, situation: Situation): Remediation {
+export function moveTo(id: MoveOption, situation: Situation): Remediation {
   const isNew = optionNamed(situation.found.name) !== undefined;
   const copying = id === 'own-server' ? moveToOwnServer(situation) : moveData(situation);
   const what = movesFor(situation.audience)[id][isNew ? 1 : 0];

@@ -3,22 +3,21 @@
  * caveats mention. They are derived from the collected data, and are no input of any answer.
  */
 
-import type { Collected } from '../../collect/collector.ts';
-import { isInHardware } from '../../collect/hsms/device.ts';
-import { countedQuorum } from '../../collect/hsms/hsm-quorum.ts';
-import type { HsmExport } from '../../collect/shared/copies.ts';
-import { exportsOfMaterial } from '../../collect/shared/copies.ts';
-import { backupsWith } from '../../collect/shared/earlier-keys.ts';
-import type { FoundSubject } from '../../collect/shared/found-subject.ts';
-import { claimsOf, mayHaveUnknownExports } from '../../collect/shared/holdings.ts';
-import type { MaterialHistory } from '../../collect/shared/key-history.ts';
-import { isImportersOnly } from '../../collect/shared/vocabulary.ts';
-import type { HsmCluster } from '../../sources/hsms/hsm-facts.ts';
-import type { KnownBackup } from '../../sources/sources.ts';
-import type { UncountedQuorum } from '../advise/quorum-advice.ts';
-import { quorumAdvice, uncountedQuorums } from '../advise/quorum-advice.ts';
-import type { Device } from '../evidence/devices.ts';
-import { devicesOf } from '../evidence/devices.ts';
+import { isImportersOnly } from '../../../../custody/server-vocabulary.ts';
+import { type Collected, migrationNotes, type Note } from '../../collect/index.ts';
+import {
+  claimsOf,
+  countedQuorum,
+  exportsOfMaterial,
+  type HsmCluster,
+  type HsmExport,
+  isInHardware,
+  type KnownBackup,
+  mayHaveUnknownExports,
+} from '../../collect/state.ts';
+import { backupsWith, type FoundSubject, type MaterialHistory } from '../../collect/subjects.ts';
+import { quorumAdvice, type UncountedQuorum, uncountedQuorums } from '../advise/quorum-advice.ts';
+import { type Device, devicesOf } from '../evidence/devices.ts';
 import { optionNamed } from '../simulate/encryption-options.ts';
 import { newClusters } from '../simulate/what-if.ts';
 
@@ -26,6 +25,8 @@ import { newClusters } from '../simulate/what-if.ts';
 export interface Circumstances extends Omit<Collected, 'checkSoleHolders'> {
   /** Whether the subject is the simulated new key of an encryption option. */
   readonly isNewKey: boolean;
+  /** A note for each system that the data was migrated from. */
+  readonly migrationNotes: readonly Note[];
   readonly materials: readonly MaterialExports[];
   /** Whether the importer of a key is assumed to have its only original. */
   readonly isOriginalWithImporter: boolean;
@@ -72,6 +73,7 @@ export function circumstancesOf(found: FoundSubject, collected: Collected): Circ
   return {
     ...collected,
     isNewKey: optionNamed(found.name) !== undefined,
+    migrationNotes: migrationNotes(found),
     materials: found.keys.flatMap(({ materials }) => materials).map((each) => exportsOf(each, collected)),
     isOriginalWithImporter: facts.some(isImportersOnly),
     earlierCopies: earlierCopiesOf(found, collected),

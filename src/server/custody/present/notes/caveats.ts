@@ -11,13 +11,13 @@ import type { Actor } from '../../../../custody/actors.ts';
 import { isSafe, type Level } from '../../../../custody/levels.ts';
 import { SEAL_SERVICE } from '../../../../custody/names.ts';
 import { joinWords } from '../../../../custody/party-names.ts';
+import { DISK_ATTACKER, HARDWARE_ASSUMPTION } from '../../../../custody/server-vocabulary.ts';
 import type { Rules } from '../../../../verify/approvals/rules.ts';
 import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
-import { DISK_ATTACKER, HARDWARE_ASSUMPTION } from '../../collect/shared/vocabulary.ts';
-import type { FoundSubject, KeyHistory } from '../../collect/subjects.ts';
-import type { Circumstances } from '../../evaluate/report/circumstances.ts';
+import type { Circumstances, FoundSubject, KeyHistory } from '../../evaluate/results.ts';
 import { ASSUMES } from '../report/text.ts';
 import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host.ts';
+import { noteText } from './collector-notes.ts';
 import { holderCaveats, undeclaredDeviceCaveats } from './device-notes.ts';
 import { quorumCaveats, quorumLimits, uncountedQuorumNotes } from './quorum-notes.ts';
 
@@ -115,6 +115,6 @@ function subjectCaveats(collected: Circumstances): readonly string[] {
   const activeAssumptions = Object.entries(assumptions).flatMap(([words, isMade]) => (isMade ? words : []));
   return [
     ...(activeAssumptions.length === 0 ? [] : [`${ASSUMES} ${joinWords(activeAssumptions, 'and that')}.`]),
-    ...readNotes,
+    ...readNotes.map(noteText),
   ];
 }
