@@ -4,7 +4,7 @@ import { posix } from 'node:path';
 import { services } from '../../src/server/services/index.ts';
 import { readEntryFiles } from '../../tools/subsystems/entry-files.ts';
 
-/** The seven folders of src/, each with the others that it may import. */
+/** The eight folders of src/, each with the others that it may import. */
 export const folders: Readonly<Record<string, readonly string[]>> = {
   base: [],
   keys: ['base'],
@@ -12,7 +12,8 @@ export const folders: Readonly<Record<string, readonly string[]>> = {
   verify: ['base'],
   custody: ['base', 'policy'],
   server: ['base', 'keys', 'policy', 'verify', 'custody'],
-  cli: ['base', 'keys', 'policy', 'verify', 'custody', 'server'],
+  'client-tools': ['base', 'policy', 'custody', 'server'],
+  cli: ['base', 'keys', 'policy', 'verify', 'custody', 'server', 'client-tools'],
 };
 
 /**
@@ -28,8 +29,12 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'client/',
     'hsm-client/',
     'pkcs11-bridge/',
+    'declarations/',
+    'enrollment/',
     'setup/',
+    'restore/',
     'off-site-backup/',
+    'doctor/',
     'commands/',
   ],
   'server/': [
@@ -53,23 +58,33 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   'server/durability/': ['backup/', 'recovery/', 'scrub/'],
   'server/processes/': ['startup/', 'api-process/', 'supervisor/', 'key-host/', 'drill/'],
+  // In the next three, the last layer is the entry files.
   'server/custody/': [
-    'records/',
+    'sources/',
     'collect/',
-    'text/',
-    'model/',
-    'subjects/',
-    'rate/',
-    'simulate/',
-    'ask/',
-    'rekey/',
-    'theft/',
-    'report/',
-    'html/',
+    'evaluate/',
+    'present/',
+    'format/',
+    'reporter/',
     'api.ts',
     'tenant/',
     'thread/',
+    '',
   ],
+  'server/custody/evaluate/': [
+    'parts.ts',
+    'model/',
+    'rate/',
+    'simulate/',
+    'evidence/',
+    'advise/',
+    'theft/',
+    'rekey/',
+    'report/',
+    'ask/',
+    '',
+  ],
+  'server/custody/present/': ['words/', 'report/', 'notes/', 'answer/', 'terminal/', 'html/', ''],
   // The last layer is the rest: requests/, and the files that assemble the service.
   'server/services/s3/': ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''],
 };
@@ -81,17 +96,17 @@ const layers: Readonly<Record<string, readonly string[]>> = {
 const closed = [
   { folder: 'keys/algorithms/', users: ['keys/engine/', 'keys/hsm/'], open: [] },
   { folder: 'keys/engine/', users: ['keys/seal/file/'], open: ['keys/engine/protocol/'] },
-  { folder: 'keys/hsm/', users: [], open: ['keys/hsm/client/', 'keys/hsm/protocol/'] },
+  {
+    folder: 'keys/hsm/',
+    users: [],
+    open: ['keys/hsm/client/', 'keys/hsm/protocol/', 'keys/hsm/host.ts', 'keys/hsm/broker.ts'],
+  },
   {
     folder: 'keys/seal/file/',
-    users: ['keys/seal/', 'keys/hsm-host/', 'keys/engine/main.ts', 'server/processes/supervisor/'],
+    users: ['keys/seal/', 'keys/hsm-host/', 'server/processes/supervisor/'],
     open: ['keys/seal/file/error.ts'],
   },
 ] as const;
-
-/** An engine reads the root keys in the form in which the seal's code writes them. */
-const isEngineReadingRootKeys = (from: string, to: string): boolean =>
-  from === 'keys/engine/main.ts' && to === 'keys/seal/file/root-keys.ts';
 
 const isInAny = (path: string, prefixes: readonly string[]): boolean =>
   prefixes.some((prefix) => path.startsWith(prefix));
@@ -138,16 +153,59 @@ function breachOfService(from: string, to: string): string | undefined {
   return 'a service is imported only through its index.ts';
 }
 
+/**
+ * The topics of the custody report's collector import `shared/`, but neither each other nor the files above
+ * them, which compose them.
+ */
+function breachOfTopics(from: string, to: string): string | undefined {
+  const collector = 'server/custody/collect/';
+  if (!from.startsWith(collector) || !to.startsWith(collector)) return undefined;
+  const [topic, file] = from.slice(collector.length).split('/');
+  if (file === undefined || isInAny(to, [`${collector}${topic}/`, `${collector}shared/`])) return undefined;
+  return `within the collector, ${topic}/ may import only itself and shared/`;
+}
+
+/**
+ * The stages of the custody report, each with the only other part of server/custody/ that it may import. The
+ * entry files in each stage's README narrow that further.
+ */
+const custodyStages: Readonly<Record<string, string>> = {
+  'server/custody/collect/': 'server/custody/sources/',
+  'server/custody/evaluate/': 'server/custody/collect/',
+  'server/custody/present/': 'server/custody/evaluate/results.ts',
+};
+
+function breachOfStages(from: string, to: string): string | undefined {
+  if (!to.startsWith('server/custody/')) return undefined;
+  for (const [stage, input] of Object.entries(custodyStages))
+    if (from.startsWith(stage) && !isInAny(to, [stage, input]))
+      return `of the other stages, ${stage} may import only ${input}`;
+  return undefined;
+}
+
+/** Whether the file collects or evaluates custody facts. The stage `present/` must not load such a file. */
+export const computesCustodyAnswers = (path: string): boolean =>
+  isInAny(path, [
+    'custody/evaluate/',
+    'custody/evaluate-facts.ts',
+    'custody/rules/rules.ts',
+    'server/custody/sources/',
+    'server/custody/collect/',
+    'server/custody/evaluate/',
+  ]) && !isInAny(path, ['server/custody/evaluate/results.ts', 'server/custody/evaluate/model/']);
+
 /** Returns why the file may not import the specifier, or undefined if it may. */
 export function forbiddenImport(from: string, specifier: string): string | undefined {
   if (!specifier.startsWith('.')) return undefined;
   const to = posix.join(posix.dirname(from), specifier);
   if (to.startsWith('..')) return `${from} imports ${specifier}, which is outside src/`;
   // The entry point composes the command line and the server.
-  if (from === 'main.ts' || isEngineReadingRootKeys(from, to)) return undefined;
+  if (from === 'main.ts') return undefined;
   const breach =
     breachOfFolders(from, to) ??
     breachOfLayers(from, to) ??
+    breachOfTopics(from, to) ??
+    breachOfStages(from, to) ??
     breachOfClosedCode(from, to) ??
     breachOfEntryFiles(from, to) ??
     breachOfService(from, to);

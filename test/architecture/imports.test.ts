@@ -4,7 +4,7 @@ import { dirname, extname, join, relative } from 'node:path/posix';
 import { test } from 'node:test';
 import { programs } from '../../src/base/program-file.ts';
 import { readEntryFiles } from '../../tools/subsystems/entry-files.ts';
-import { folders, forbiddenImport } from './import-direction.ts';
+import { computesCustodyAnswers, folders, forbiddenImport } from './import-direction.ts';
 import { codeOnly, importsOf, projectFiles, read, sourceFiles } from './source.ts';
 
 const manifest: { dependencies: object; optionalDependencies?: object } = JSON.parse(read('package.json'));
@@ -38,7 +38,7 @@ test('run-time code imports Node and shipped dependencies only, types too', () =
 const loadedBy = (path: string): string[] =>
   importsOf(
     read(path)
-      .replace(/^import type [^;]*;/gm, '')
+      .replace(/^(?:import type |export type \{)[^;]*;/gm, '')
       .replace(/\bimport\(/g, 'later('),
   )
     .filter((to) => to.startsWith('.'))
@@ -133,12 +133,24 @@ test('directories that import each other are found, even if no files do', () => 
 test('commands start without loading a service', () => {
   const loaded = new Set(
     sourceFiles().filter((path) =>
-      /^src\/(?:cli\/(?!commands\/init|setup)|main|server\/processes\/supervisor\/serve)/.test(path),
+      /^src\/(?:cli\/(?!restore\/(?:lost-server|plan|stolen)|commands\/init|setup)|main|server\/processes\/supervisor\/serve)/.test(
+        path,
+      ),
     ),
   );
   for (const path of loaded)
     for (const next of loadedBy(path)) {
       assert.doesNotMatch(next, /^src\/server\/services\/.*index\.ts$/, `${path} loads ${next}`);
+      loaded.add(next);
+    }
+});
+
+test('the code that presents custody answers loads nothing that computes them', () => {
+  const loaded = new Set(codeBelow(/^src\/server\/custody\/present\//));
+  assert.ok(loaded.size > 0);
+  for (const path of loaded)
+    for (const next of loadedBy(path)) {
+      assert.ok(!computesCustodyAnswers(relative('src', next)), `${path} loads ${next}`);
       loaded.add(next);
     }
 });
@@ -155,7 +167,7 @@ test('commands make unchecked calls only to draft a request, to run one, and to 
   );
 });
 
-test('src/ has the seven folders, each with a README, and one entry point', () => {
+test('src/ has the eight folders, each with a README, and one entry point', () => {
   const names = projectFiles()
     .filter((path) => path.startsWith('src/'))
     .map((path) => path.split('/')[1]);
@@ -188,9 +200,14 @@ test('an import against the layout is refused', () => {
     ['server/services/s3/model/x.ts', 'server/services/s3/operation.ts'],
     ['server/services/s3/operations/x.ts', 'server/services/s3/requests/x.ts'],
     ['server/custody/collect/x.ts', 'server/services/kms/keys.ts'],
-    ['server/custody/ask/x.ts', 'server/custody/report/x.ts'],
+    ['server/custody/evaluate/x.ts', 'server/custody/present/index.ts'],
+    ['server/custody/evaluate/x.ts', 'server/custody/sources/index.ts'],
+    ['server/custody/present/x.ts', 'server/custody/collect/index.ts'],
+    ['server/custody/present/x.ts', 'server/custody/evaluate/index.ts'],
     ['cli/client/x.ts', 'cli/commands/serve.ts'],
     ['cli/terminal/x.ts', 'cli/client/api-client.ts'],
+    ['server/operator/x.ts', 'client-tools/copier/contract.ts'],
+    ['client-tools/migration/x.ts', 'cli/terminal/output.ts'],
     ['cli/x.ts', 'base/ids.ts'],
     ['unknown/x.ts', 'base/ids.ts'],
     ['server/unknown/x.ts', 'base/ids.ts'],
@@ -202,11 +219,11 @@ test('an import along the layout is allowed', () => {
   const allowed = [
     ['server/services/kms/keys.ts', 'keys/engine/protocol/messages.ts'],
     ['server/services/kms/keys.ts', 'server/services/kms/rules/key-states.ts'],
-    ['server/services/kms/backend.ts', 'keys/hsm/client/connection.ts'],
+    ['server/services/kms/backend.ts', 'keys/hsm/client/index.ts'],
     ['server/processes/supervisor/supervisor.ts', 'keys/seal/file/file.ts'],
     ['keys/engine/dispatch.ts', 'keys/engine/tokens.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/protocol/binding.ts'],
-    ['custody/aws/x.ts', 'policy/decide.ts'],
+    ['client-tools/aws-report/x.ts', 'policy/decide.ts'],
     ['main.ts', 'server/processes/supervisor/serve.ts'],
   ] as const;
   for (const [from, to] of allowed) assert.equal(importOf(from, to), undefined, `${from} ${to}`);

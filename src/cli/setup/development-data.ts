@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { refuseDevelopmentHsmHome } from '../../keys/hsm-host/home.ts';
 import { refuseSealOfOtherVersion } from '../../keys/seal/other-version.ts';
-import { refuseDevelopmentBackup } from '../../server/durability/backup/development-backup.ts';
+import { refuseDevelopmentBackup } from '../../server/durability/backup/repositories.ts';
 import { BucketClient } from '../../server/platform/bucket/client.ts';
 import { StoreError } from '../../server/platform/database/contract.ts';
 import { refuseDevelopmentServer } from '../../server/platform/database/development-folder.ts';
@@ -27,7 +27,7 @@ export async function refuseDevelopmentData(settings: Settings): Promise<void> {
 }
 
 async function refuseDevelopmentDatabase(url: string, { storePasswordFile }: Settings): Promise<void> {
-  const { isNewDatabase } = await import('../../server/platform/database/postgres/migrate.ts');
+  const { isNewDatabase } = await import('../../server/platform/database/postgres/index.ts');
   await connectToStore(url, storePasswordFile, isNewDatabase).catch((error: unknown) => {
     if (error instanceof StoreError && error.code === 'development') throw error;
   });

@@ -1,5 +1,5 @@
 /**
- * Solves the clauses that the custody rules produce (../rules/clause.ts). An atom is a statement such as
+ * Solves the clauses that the custody rules produce (../clause.ts). An atom is a statement such as
  * `has(m)`, "has the key material m". For each atom, the solver finds the smallest groups of parties
  * ("coalitions") for which the atom holds. It does not depend on what the atoms mean.
  *
@@ -13,7 +13,7 @@
  * For example, if Ann can read a backup, and Bob or Cem has the seal, then the key in that backup can be
  * obtained by {Ann, Bob} and by {Ann, Cem}.
  */
-import { type Atom, type Clause, member } from '../rules/clause.ts';
+import { type Atom, type Clause, member } from '../clause.ts';
 import { type Classes, type Coalition, coversAny, minimalCoalitions, union } from './coalition.ts';
 
 /** The evaluation exceeded its limit of coalitions, because the facts have too many distinct parties. */

@@ -7,15 +7,17 @@
 import type { Path } from '../../base/aws/shapes/lockholm.ts';
 import { randomUUID } from '../../base/crypto/random.ts';
 import { ServiceError, validationError } from '../../base/errors.ts';
-import { TooManyWays } from '../../custody/evaluate/fixpoint.ts';
+import { TooManyWays } from '../../custody/evaluate-facts.ts';
+import { SubjectError } from '../../custody/subject-name.ts';
 import type { CustodyApi } from '../services/lockholm/index.ts';
-import { compareEncryption, toApiRating } from './ask/compare.ts';
-import { EmptyBucketError, SubjectError } from './collect/found-subject.ts';
-import type { ReporterParts } from './model/parts.ts';
-import { packReport } from './report/packed.ts';
-import { type ExplainedPath, Reporter } from './report/reporter.ts';
-import { signPage } from './report/signed.ts';
-import { withSetUp } from './simulate/api-set-up.ts';
+import { EmptyBucketError } from './collect/subjects.ts';
+import { type ReporterParts, withSetUp } from './evaluate/index.ts';
+import { toApiRating } from './evaluate/results.ts';
+import { packReport } from './format/packed.ts';
+import { signPage } from './format/signed.ts';
+import type { ExplainedPath } from './present/index.ts';
+import { compareEncryption } from './reporter/compare.ts';
+import { Reporter } from './reporter/reporter.ts';
 
 /** Subjects per page. Within a page, subjects that are protected identically share one evaluation. */
 export const PAGE = 200;

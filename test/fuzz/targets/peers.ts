@@ -13,7 +13,7 @@ import { template, wanted } from '../../../src/cli/pkcs11-bridge/rpc/attributes.
 import { mechanism } from '../../../src/cli/pkcs11-bridge/rpc/mechanisms.ts';
 import type { Argument } from '../../../src/cli/pkcs11-bridge/rpc/values.ts';
 import { Failure } from '../../../src/cli/terminal/failure.ts';
-import { parseJson } from '../../../src/custody/aws/collect/fields.ts';
+import { parseJson } from '../../../src/client-tools/parse-json.ts';
 import { decodeBinding, encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { messages as engineMessages } from '../../../src/keys/engine/protocol/messages.ts';
 import { peerMessages as enginePeerMessages } from '../../../src/keys/engine/protocol/peer.ts';
@@ -36,7 +36,7 @@ import type { QuorumSlot } from '../../../src/keys/seal/file/document.ts';
 import { ShareCollector } from '../../../src/keys/seal/file/quorum.ts';
 import { toVolumeHost } from '../../../src/keys/volume-host/messages.ts';
 import { checkRequest, parseRequest } from '../../../src/keys/volume-host/nbd/requests.ts';
-import { parseSignedReport } from '../../../src/server/custody/report/signed.ts';
+import { parseSignedReport } from '../../../src/server/custody/format/signed.ts';
 import { parseXmlError } from '../../../src/server/platform/bucket/s3-wire.ts';
 import { keyHostMessages } from '../../../src/server/processes/key-host/messages.ts';
 import { parseUnsealRequest } from '../../../src/server/processes/supervisor/sealed.ts';

@@ -2,15 +2,15 @@
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import type { Answers } from '../../../src/cli/setup/declared-answers.ts';
+import type { Answers } from '../../../src/cli/declarations/answers.ts';
 import type { Level } from '../../../src/custody/levels.ts';
-import { collectEvidence } from '../../../src/server/custody/ask/evidence.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
-import { Clusters } from '../../../src/server/custody/collect/hsms/clusters.ts';
-import type { KnownBackup, Machine } from '../../../src/server/custody/collect/sources.ts';
-import { findActors } from '../../../src/server/custody/rate/find-actors.ts';
-import { Reporter } from '../../../src/server/custody/report/reporter.ts';
-import { findWithHistory } from '../../../src/server/custody/subjects/subjects.ts';
+import { findWithHistory } from '../../../src/server/custody/collect/subjects/subjects.ts';
+import { collectEvidence } from '../../../src/server/custody/evaluate/evidence/evidence.ts';
+import { findActors } from '../../../src/server/custody/evaluate/rate/find-actors.ts';
+import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
+import { Clusters } from '../../../src/server/custody/sources/hsms/clusters.ts';
+import type { KnownBackup, Machine } from '../../../src/server/custody/sources/sources.ts';
 import { recount } from '../../../src/server/platform/database/recount.ts';
 import { bucketTable, objectTable } from '../../../src/server/services/s3/index.ts';
 import { ACCOUNT, REGION, type TestKms } from '../../support/kms.ts';

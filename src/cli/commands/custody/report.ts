@@ -7,22 +7,21 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { printable } from '../../../base/text/printable.ts';
-import { type PageExtras, reportPage } from '../../../server/custody/html/page.ts';
-import { isHostingAssumed } from '../../../server/custody/model/assumptions.ts';
-import type { Report } from '../../../server/custody/model/report.ts';
-import {
-  breachesOf,
-  type Condition,
-  ConditionError,
-  parseCondition,
-} from '../../../server/custody/rate/fail-if.ts';
 import {
   assumptionNotes,
   summaryText,
   withDistinctAliases,
   worstParty,
-} from '../../../server/custody/report/overview.ts';
-import { packReport } from '../../../server/custody/report/packed.ts';
+} from '../../../server/custody/present/terminal.ts';
+import {
+  breachesOf,
+  type Condition,
+  ConditionError,
+  type PageExtras,
+  parseCondition,
+  reportPage,
+} from '../../../server/custody/report-analysis.ts';
+import { isHostingAssumed, packReport, type Report } from '../../../server/custody/report-format.ts';
 import { commandLine, type Target } from '../../client/command-line.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from '../../client/custody-connection.ts';
 import { fetchReport } from '../../client/custody-report.ts';

@@ -14,29 +14,36 @@ import { distinctFacts, type Fact, type Facts, withNewParties } from '../../../c
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import type { KeyOutputs } from '../../platform/audit/views/key-outputs.ts';
 import type { Disk } from '../../services/ec2/index.ts';
-import type { DeclaredSince } from '../records/declarations.ts';
+import type {
+  Credentials,
+  DeclaredSince,
+  KnownBackup,
+  Machine,
+  Sources,
+  UnreachableClusters,
+} from '../sources/index.ts';
 import type { AccessPath, RemovedPermits } from './callers/access-path.ts';
 import type { Callers } from './callers/callers.ts';
 import { EVERY_CREDENTIAL } from './callers/key-use.ts';
 import type { Reach } from './callers/reach.ts';
 import { type Common, readCommon } from './common.ts';
-import type { BackupGroup } from './copies/backups.ts';
+import { findContext, keyUseFacts, ownAccount, type SubjectContext } from './context.ts';
 import { contentProviderNotes } from './copies/content-providers.ts';
-import { type HsmExports, withUntracedImports } from './copies/copies.ts';
-import type { Disks } from './copies/disks.ts';
+import { withUntracedImports } from './copies/material-copies.ts';
 import { hasMigratedFromAws } from './copies/migrated.ts';
-import type { Related } from './copies/related.ts';
 import { withDependentFacts } from './dependent.ts';
 import { gatherFacts } from './gather.ts';
-import type { ClusterWithMaterial } from './hsms/hsm.ts';
-import type { UnreachableClusters } from './hsms/hsm-facts.ts';
 import { type CustodianContext, withCustodians } from './parties/custodians.ts';
-import type { AccessPeriod } from './parties/exposures.ts';
 import { applyDeployment } from './parties/ownership.ts';
-import type { Question } from './question.ts';
 import type { TheftParts } from './secrets/stolen.ts';
-import type { Credentials, KnownBackup, Machine, Sources } from './sources.ts';
-import { findContext, keyUseFacts, ownAccount, type SubjectContext } from './subject.ts';
+import type { HsmExports } from './shared/copies.ts';
+import type { Disks } from './shared/disks.ts';
+import type { AccessPeriod } from './shared/exposures.ts';
+import type { ClusterWithMaterial } from './shared/holdings.ts';
+import type { Note, Warning } from './shared/notes.ts';
+import type { Question } from './shared/question.ts';
+import type { Related } from './shared/related.ts';
+import type { BackupGroup } from './shared/stored-secrets.ts';
 
 /** The facts about one subject, with the details that notes and advice need. */
 export interface Collected {
@@ -45,17 +52,17 @@ export interface Collected {
   readonly relatives: readonly Disk[];
   /** When each source disk that now exists only in backups was last backed up: `Question.deletedSources`. */
   readonly deletedSources: readonly (number | undefined)[];
-  /** Paragraphs about reads through presigned URLs, and about recorded reads that `paths` cannot explain. */
-  readonly readNotes: readonly string[];
-  /** Paragraphs about the XKS proxies that expose the key. */
-  readonly proxyNotes: readonly string[];
+  /** Notes about reads through presigned URLs, and about recorded reads that `paths` cannot explain. */
+  readonly readNotes: readonly Note[];
+  /** Notes about the XKS proxies that expose the key. */
+  readonly proxyNotes: readonly Note[];
   /** The path of each party that can read the subject through the API. */
   readonly paths: readonly AccessPath[];
   /** The HSM clusters that have held the subject's key material. */
   readonly holdings: readonly ClusterWithMaterial[];
   readonly backups: readonly BackupGroup[];
   /** Notes on what the providers of external object storage learn about objects. */
-  readonly contentNotes: readonly string[];
+  readonly contentNotes: readonly Note[];
   readonly keyOutputs: ReadonlyMap<string, KeyOutputs>;
   readonly hsmExports: HsmExports;
   /** Clusters whose HSMs could not be asked for their exports. */
@@ -63,9 +70,9 @@ export interface Collected {
   /** Whether an account of the subject has migrated from AWS. */
   readonly hasLeftAws?: boolean;
   /**
-   * Applies `withUntracedImports` (copies/copies.ts) to a list of simulated facts. A `sole` fact states that
-   * one party has the only external copy of some key material. It is kept only if that party cannot have
-   * imported the copy into another account.
+   * Applies `withUntracedImports` (copies/material-copies.ts) to a list of simulated facts. A `sole` fact
+   * states that one party has the only external copy of some key material. It is kept only if that party
+   * cannot have imported the copy into another account.
    */
   checkSoleHolders(facts: readonly Fact[]): Promise<readonly Fact[]>;
 }
@@ -136,7 +143,7 @@ export class Collector {
     return this.#common.accessPeriods;
   }
   /** Warnings about `--dev`, and about declarations that were corrected or ignored. */
-  get warnings(): readonly string[] {
+  get warnings(): readonly Warning[] {
     return this.#common.warnings;
   }
 

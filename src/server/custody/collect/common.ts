@@ -4,31 +4,37 @@
  * read once for each page of the report.
  */
 
-import { DEV_FOLDER } from '../../../custody/doubts.ts';
 import type { Fact } from '../../../custody/facts.ts';
+import { People } from '../../../custody/people.ts';
 import type { DeclarationsEntry } from '../../platform/audit/views/declarations.ts';
 import { type Account, listAccounts } from '../../platform/auth/accounts.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { getRules, type RulesRecord } from '../../platform/service/custodians/rules.ts';
 import { s3RootTable } from '../../services/s3/index.ts';
-import { type DeclaredSince, missingDeclarations } from '../records/declarations.ts';
+import type {
+  Credentials,
+  FilesTogether,
+  KnownBackup,
+  Machine,
+  Sources,
+  UnreachableClusters,
+} from '../sources/index.ts';
+import { type DeclaredSince, declaredFacts, missingDeclarations } from '../sources/index.ts';
 import { Callers } from './callers/callers.ts';
 import { Reach } from './callers/reach.ts';
 import { XksProxies } from './callers/xks-proxies.ts';
 import { type ContentProvider, listContentProviders } from './copies/content-providers.ts';
 import { hasNotices } from './copies/disclosures.ts';
-import { Disks } from './copies/disks.ts';
-import type { UnreachableClusters } from './hsms/hsm-facts.ts';
 import { keyHostWarnings } from './machines/key-hosts.ts';
-import { databaseHistory, withDistinctNodes } from './machines/nodes.ts';
-import { checkDeclarations, declaredFacts } from './parties/declared.ts';
-import { type AccessPeriod, accessPeriodsOf } from './parties/exposures.ts';
 import { collectKnownNames } from './parties/known-names.ts';
-import { People } from './parties/people.ts';
 import { activeCredentials } from './secrets/credentials.ts';
 import { countWarnings } from './secrets/data-keys.ts';
 import { Stolen, theftWarnings } from './secrets/stolen.ts';
-import type { Credentials, FilesTogether, KnownBackup, Machine, Sources } from './sources.ts';
+import { checkDeclarations } from './shared/declared.ts';
+import { Disks } from './shared/disks.ts';
+import { type AccessPeriod, accessPeriodsOf } from './shared/exposures.ts';
+import { databaseHistory, withDistinctNodes } from './shared/nodes.ts';
+import type { Warning } from './shared/notes.ts';
 
 export interface Common {
   /** Describes who has access through the API. */
@@ -41,7 +47,7 @@ export interface Common {
   readonly people: People;
   /** The declarations in effect, after `checkDeclarations` has corrected or dropped invalid ones. */
   readonly declared: readonly Fact[];
-  readonly warnings: readonly string[];
+  readonly warnings: readonly Warning[];
   readonly machine: Machine;
   /** The IDs of the domain keys, under which the server encrypts stored key material. */
   readonly domainKeys: readonly number[];
@@ -117,8 +123,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     declared: [...declared, ...atWorst],
     warnings: [
       ...theftWarnings(stolen),
-      ...(sources.isDevFolder() ? [DEV_FOLDER] : []),
-      ...(await sources.warnings()),
+      ...(await serverWarnings(sources)),
       ...(await countWarnings(sources)),
       ...keyHostWarnings(machine, people),
       ...warnings,
@@ -148,4 +153,10 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     }),
   };
   return { ...common, accounts: new Map(accounts.map((each) => [each.id, each])) };
+}
+
+async function serverWarnings(sources: Sources): Promise<readonly Warning[]> {
+  const warnings: Warning[] = sources.isDevFolder() ? [{ kind: 'dev-folder' }] : [];
+  for (const message of await sources.warnings()) warnings.push({ kind: 'server', message });
+  return warnings;
 }

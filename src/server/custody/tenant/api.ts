@@ -8,21 +8,24 @@ import type { AccountId } from '../../../base/ids.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import type { CustodyApi } from '../../services/lockholm/index.ts';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
-import { toReader } from '../ask/compare.ts';
-import type { ReporterParts } from '../model/parts.ts';
-import type { SubjectReport } from '../model/report.ts';
-import { previewRekey, type ShowPolicy } from '../rekey/preview.ts';
-import { delayedNoticeCaveats } from '../report/caveats.ts';
-import { findingsOf } from '../report/findings.ts';
-import { assumptionNotes } from '../report/overview.ts';
-import { Reporter } from '../report/reporter.ts';
-import { aboutText, assumedText, exposureLines, shortName } from '../report/text.ts';
-import { optionNames } from '../simulate/encryption-option-text.ts';
-import { optionNamed } from '../simulate/encryption-options.ts';
-import { listKeyDependents } from '../subjects/key-dependents.ts';
-import { declarationText } from '../text/declarations.ts';
-import { partyText } from '../text/party-names.ts';
-import { theftSummary } from '../theft/text.ts';
+import { listKeyDependents } from '../collect/subjects.ts';
+import {
+  optionNamed,
+  optionNames,
+  previewRekey,
+  type ReporterParts,
+  type ShowPolicy,
+} from '../evaluate/index.ts';
+import { type SubjectReport, toReader } from '../evaluate/results.ts';
+import {
+  assumptionNotes,
+  delayedNoticeCaveats,
+  listFindings,
+  subjectDetails,
+  subjectSummary,
+  theftSummary,
+} from '../present/index.ts';
+import { Reporter } from '../reporter/reporter.ts';
 
 /**
  * Returns the operations. `sources` MUST be restricted to `account` by `tenantSources`. `show` replaces the
@@ -43,14 +46,7 @@ export function tenantApi(sources: ReporterParts, account: AccountId, show: Show
         Time: Date.parse(report.validAt.time),
         Supposed: supposed,
         Readers: readers.map(toReader),
-        Warnings: report.warnings,
-        Notes: [...subject.notes, ...report.custodians, ...assumedText(report, true)],
-        Declared: report.declared.map(
-          ({ fact, by, at }) => `${declarationText(fact)}, declared by ${by} on ${at}`,
-        ),
-        Exposures: [
-          ...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material, partyText))),
-        ],
+        ...subjectDetails(report, subject),
       };
     },
 
@@ -60,13 +56,7 @@ export function tenantApi(sources: ReporterParts, account: AccountId, show: Show
         .catch(refuseUnknown);
       return {
         Subjects: subjects.map(summaryOf),
-        Findings: findingsOf(subjects).map(({ rank, title, start, actor, subjects: named }) => ({
-          Rank: rank,
-          Title: title,
-          Text: start,
-          Actor: actor,
-          Subjects: named.map(({ name }) => name),
-        })),
+        Findings: listFindings(subjects),
         Omitted: omitted.flatMap(({ name, reason, empty }) => (empty ? [] : { Name: name, Reason: reason })),
         Warnings: [...warnings, ...(theft ? [theftSummary(theft)] : [])],
         Caveats: [...delayedNoticeCaveats(await getRules(sources.rows)), ...assumptionNotes(subjects)],
@@ -77,12 +67,6 @@ export function tenantApi(sources: ReporterParts, account: AccountId, show: Show
 }
 
 function summaryOf(subject: SubjectReport): CustodySubject {
-  const way = optionNamed(subject.name);
-  return {
-    Name: subject.name,
-    Label: shortName(subject),
-    Kind: subject.kind,
-    About: way ? optionNames[way] : aboutText(subject).join(', '),
-    Readers: subject.answers.filter(({ isMain }) => isMain).map(toReader),
-  };
+  const option = optionNamed(subject.name);
+  return subjectSummary(subject, option && optionNames[option]);
 }

@@ -9,7 +9,6 @@
  * while they are applied. Every recovery point is authenticated, and is chained to the next by its hash.
  */
 import { hash } from 'node:crypto';
-import { randomUUID } from '../../../base/crypto/random.ts';
 import { TILES_FOLDER } from '../../../base/files/data-files.ts';
 import { entryTime } from '../../../verify/log/entry.ts';
 import { eventAt } from '../../log-tree/history/history.ts';
@@ -25,20 +24,27 @@ import {
 import type { LogSnapshot } from '../../platform/audit/journal/transfer.ts';
 import { type Bundle, bundleTable } from '../../platform/audit/tree-rows.ts';
 import { type Row, StoreError } from '../../platform/database/contract.ts';
-import type { InsideGate } from '../../platform/database/postgres/gate.ts';
-import { replaceRows } from '../../platform/database/postgres/loader.ts';
+import type { InsideGate } from '../../platform/database/postgres/failover.ts';
+import { replaceRows } from '../../platform/database/postgres/failover.ts';
 import { decodeRow } from '../../platform/database/row-content.ts';
 import type { Tables } from '../../platform/database/table.ts';
 import { BackupError, ignoreDamage } from '../backup/errors.ts';
-import { type Archive, ArchiveWriter, readRecords } from '../backup/repository/archive.ts';
-import { readCopy } from '../backup/repository/copies.ts';
-import { outlineOf, type RecoveryPoint, rowOfRecord } from '../backup/repository/recovery-point.ts';
-import { copyName, endName, pointName, putFile, type Repository } from '../backup/repository/repository.ts';
-import { unnumberedIn } from '../backup/repository/unnumbered.ts';
-import { hasPoint } from '../backup/write/rollback-check.ts';
-import type { SealedSource } from '../backup/write/source.ts';
-import { openAuthentic } from '../backup/write/verify-macs.ts';
-import { entriesOfRecord } from './point-entries.ts';
+import type { SealedSource } from '../backup/readers.ts';
+import {
+  type Archive,
+  copyName,
+  entriesOfRecord,
+  hasPoint,
+  openAuthentic,
+  POSITION_LEAP,
+  pointName,
+  type RecoveryPoint,
+  type Repository,
+  readCopy,
+  readRecords,
+  rowOfRecord,
+  unnumberedIn,
+} from '../backup/readers.ts';
 
 export interface RollParts {
   readonly inside: InsideGate;
@@ -60,11 +66,6 @@ export interface MissedRecoveryPoints {
 }
 
 const PAGE_ROWS = 500;
-/**
- * `claimRepository` advances the database's position in its list of changes by this much. A former primary
- * never gets that far, so a leader that still uses the former primary detects that it is behind.
- */
-export const POSITION_LEAP = 1_000_000_000n;
 
 const cannot = (why: string): BackupError => new BackupError('behind', why);
 /** The database has changes that the repository lacks, and also lacks some of its recovery points. */
@@ -97,31 +98,46 @@ export async function findMissed(parts: RollParts): Promise<MissedRecoveryPoints
  * caller MUST NOT commit.
  */
 export async function applyPoints(parts: RollParts, { base, points }: MissedRecoveryPoints): Promise<number> {
-  const { inside, repository } = parts;
   // The rows that the database has changed since `base`. If the recovery points lack any of them, the two
   // have diverged.
   const unexplained = await changedSince(parts, base);
   const journal = new JournalTail(parts, base.journal.size);
-  let unnumbered: EncodedEvent[] = [];
-  for (const point of points) {
-    const rows: Row[] = [];
-    unnumbered = [];
-    for await (const [head, body] of readRecords(repository, point)) {
-      if (head[0] === 'row') {
-        unexplained.delete(`${head[1]} ${head[2]}`);
-        if (rows.push(rowOfRecord(head, body)) === PAGE_ROWS) await putRows(parts, rows.splice(0));
-      }
-      unnumbered.push(...unnumberedIn(head, body));
-      for await (const { beginsSegment, events } of entriesOfRecord(head, body)) {
-        if (beginsSegment) journal.beginSegment();
-        await journal.add(events);
-      }
-    }
-    await putRows(parts, rows);
-    if (journal.size !== point.summary.journal.size) throw cannot(`${point.name} lacks entries`);
-  }
-  if (unexplained.size > 0 || BigInt(base.position) < BigInt(inside.head.pruned)) throw new DivergedError();
+  // Each recovery point has all events that had no index at its time, so only those of the last one count.
+  let unnumbered: readonly EncodedEvent[] = [];
+  for (const point of points) unnumbered = await applyPoint(parts, point, journal, unexplained);
+  const areChangesPruned = BigInt(base.position) < BigInt(parts.inside.head.pruned);
+  if (unexplained.size > 0 || areChangesPruned) throw new DivergedError();
   return journal.finish(unnumbered);
+}
+
+/**
+ * Stores the rows and audit log entries of one recovery point, and removes those rows from `unexplained`.
+ * Returns the recovery point's events that have no index yet.
+ */
+async function applyPoint(
+  parts: RollParts,
+  point: Archive<RecoveryPoint>,
+  journal: JournalTail,
+  unexplained: Set<string>,
+): Promise<readonly EncodedEvent[]> {
+  const page: Row[] = [];
+  const unnumbered: EncodedEvent[] = [];
+  for await (const [head, body] of readRecords(parts.repository, point)) {
+    if (head[0] === 'row') {
+      const [, table, id] = head;
+      unexplained.delete(`${table} ${id}`);
+      page.push(rowOfRecord(head, body));
+      if (page.length === PAGE_ROWS) await putRows(parts, page.splice(0));
+    }
+    unnumbered.push(...unnumberedIn(head, body));
+    for await (const { beginsSegment, events } of entriesOfRecord(head, body)) {
+      if (beginsSegment) journal.beginSegment();
+      await journal.add(events);
+    }
+  }
+  await putRows(parts, page);
+  if (journal.size !== point.summary.journal.size) throw cannot(`${point.name} lacks entries`);
+  return unnumbered;
 }
 
 /**
@@ -241,29 +257,4 @@ class JournalTail {
       throw new StoreError('unavailable', 'another process is writing the audit log');
     [this.#stored, this.#isNewSegment] = [extended, false];
   }
-}
-
-/**
- * Claims the repository by writing an empty next recovery point, and returns that point's position. Rejects
- * if the point exists already. A leader that still runs on the former primary can then no longer write. And
- * if two copies of the database try this, only one succeeds.
- */
-export async function claimRepository({ repository, newest, source }: RollParts): Promise<string> {
-  const { records: _records, isFinal: _isFinal, ...last } = newest.summary;
-  const position = String(BigInt(last.position) + POSITION_LEAP);
-  // Keep the last recovery point's `writer`. The nodes that trust that writer can then retry after a crash.
-  const point = {
-    ...last,
-    number: last.number + 1,
-    id: randomUUID(),
-    previous: newest.hash,
-    position,
-    content: null,
-  };
-  const archive = new ArchiveWriter(repository, pointName(point.number));
-  for await (const [head, body] of readRecords(repository, newest))
-    if (unnumberedIn(head, body).length > 0) await archive.add(head, body);
-  await archive.publish(point, source.authenticator, outlineOf(point));
-  await putFile(repository, endName(point.number), '');
-  return position;
 }

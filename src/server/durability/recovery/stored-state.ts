@@ -9,19 +9,19 @@ import { listGaps } from '../../log-tree/history/gaps.ts';
 import { findLoss, type History, type Loss, type StoredHistory } from '../../log-tree/history/history.ts';
 import { getIdentity } from '../../log-tree/identity.ts';
 import type { LogParts } from '../../platform/audit/journal/head.ts';
-import { PostgresJournalStore } from '../../platform/audit/journal/postgres-store.ts';
+import { PostgresJournalStore } from '../../platform/audit/journal/stores.ts';
 import { snapshotLog } from '../../platform/audit/journal/transfer.ts';
 import { engineAuthenticator } from '../../platform/database/engine-authenticator.ts';
 import { isAlive, type NodeRecord, nodeTable } from '../../platform/database/nodes.ts';
-import type { Queryable } from '../../platform/database/postgres/database.ts';
-import { type InsideGate, lacksCommit, readRows } from '../../platform/database/postgres/gate.ts';
-import type { PostgresStore } from '../../platform/database/postgres/store.ts';
+import { type InsideGate, lacksCommit, readRows } from '../../platform/database/postgres/failover.ts';
+import type { PostgresStore, Queryable } from '../../platform/database/postgres/index.ts';
 import { decodeRow, notAuthentic } from '../../platform/database/row-content.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { stateRefused } from '../../rotation/domain-keys/errors.ts';
 import { decodeState, domainRow } from '../../rotation/domain-keys/state-row.ts';
-import { RESTORE_ROW, type RestoreRecord, restoreTable } from '../backup/restore/suspension.ts';
-import type { SealedSource } from '../backup/write/source.ts';
+import type { SealedSource } from '../backup/readers.ts';
+import type { RestoreRecord } from '../backup/state.ts';
+import { getLastRestore } from '../backup/state.ts';
 import { readPendingGap } from './pending-gap.ts';
 
 export interface StoredState extends StoredHistory {
@@ -87,7 +87,7 @@ export async function readStoredState(
     log: (await getIdentity(rows))?.log,
     gaps: await listGaps(rows),
     pendingGap: await readPendingGap(inside, authenticator),
-    restore: (await rows.get(restoreTable, RESTORE_ROW))?.value,
+    restore: (await getLastRestore(rows))?.value,
     journal: await snapshotLog(parts),
     lacks: (commit) => lacksCommit(inside, inside.head, commit),
   };

@@ -4,14 +4,21 @@
  */
 
 import { modes } from '../../../keys/hsm/protocol/values.ts';
-import type { SharedApi } from '../../custody/api.ts';
-import { machineCustody } from '../../custody/collect/machines/kinds.ts';
-import { withNodes } from '../../custody/collect/machines/node-hosts.ts';
-import { declarationsIn, suppliedIssuersOf } from '../../custody/records/declarations.ts';
-import { readKeyHosts } from '../../custody/records/key-hosts.ts';
-import { CustodyThread } from '../../custody/thread/client.ts';
-import type { ApiProcessSources } from '../../custody/thread/messages.ts';
-import { replacedWarnings } from '../../durability/backup/replace-data.ts';
+import { type ApiProcessSources, CustodyThread, type SharedApi } from '../../custody/index.ts';
+import {
+  copiedHsmBackups,
+  declarationsIn,
+  findCompanyAccounts,
+  findFilesTogether,
+  knownBackups,
+  machineOf,
+  machineTraits,
+  observeSeal,
+  readKeyHosts,
+  suppliedIssuersOf,
+  withNodes,
+} from '../../custody/sources/server.ts';
+import { replacedWarnings } from '../../durability/backup/inspect.ts';
 import { gapWarnings } from '../../log-tree/history/gaps.ts';
 import { newLogWarnings } from '../../log-tree/identity.ts';
 import { rowWarnings } from '../../log-tree/operations/refused-rows.ts';
@@ -32,11 +39,7 @@ import { widestHost } from '../../settings/console.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { type RegisterParts, readers } from '../machines/register.ts';
 import type { ServerFacts } from '../parts.ts';
-import { findFilesTogether } from './colocated-files.ts';
-import { findCompanyAccounts } from './company.ts';
-import { observeSeal } from './key-hosts.ts';
-import { copiedHsmBackups, knownBackups, machineOf } from './machine.ts';
-import { settingSecrets } from './setting-files.ts';
+import { settingSecrets, usedSecrets } from './setting-files.ts';
 
 interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {
   readonly rows: Rows;
@@ -139,7 +142,12 @@ async function sourcesOf(
     declarationsEntries: audit.declarations,
     backups,
     filesTogether: async () =>
-      findFilesTogether(settings, await server.seal({ call: 'describe' }), await backups()),
+      findFilesTogether(
+        settings,
+        await server.seal({ call: 'describe' }),
+        await backups(),
+        usedSecrets(settings),
+      ),
     domainKeys: async () => (await domain.settled()).keys.map(({ id }) => id),
     sessionKeysSince: () => domain.inForce.sessionKeys.at(-1)?.created ?? 0,
     isDevFolder: () => domain.inForce.isDev,
@@ -171,7 +179,7 @@ async function sourcesOf(
 export async function readSharedMachines(register: RegisterParts) {
   const keyHosts = await register.keyHosts();
   const parts = { ...register, keyHosts: async () => keyHosts };
-  const kinds = kindNames.filter((kind) => machineCustody[kind].shownTo === 'every tenant');
+  const kinds = kindNames.filter((kind) => machineTraits[kind].shownTo === 'every tenant');
   const registered = (await Array.fromAsync(kinds, (kind) => readers[kind].read(parts))).flat();
   return { registered, ...(keyHosts && { keyHosts }) };
 }

@@ -30,10 +30,11 @@ import {
   XKS_PROVIDER,
 } from '../../../../custody/names.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
-import { disksUnder } from '../copies/disks.ts';
-import type { RelatedPlaces } from '../copies/related.ts';
-import type { Question } from '../question.ts';
-import type { KeyHistory } from '../secrets/key-history.ts';
+import { disksUnder } from '../shared/disks.ts';
+import type { KeyHistory } from '../shared/key-history.ts';
+import type { Note } from '../shared/notes.ts';
+import type { Question } from '../shared/question.ts';
+import type { RelatedPlaces } from '../shared/related.ts';
 import type { RemovedPermits } from './access-path.ts';
 import { bucketGate, type Gate, keyGate, relativeGates } from './gates.ts';
 import type { AccountsWithAccess } from './key-use.ts';
@@ -226,7 +227,7 @@ export class Callers {
   async readNotes({
     question: { bucketKeys = [], earlier = [] },
     keys,
-  }: RelatedPlaces): Promise<readonly string[]> {
+  }: RelatedPlaces): Promise<readonly Note[]> {
     const { sources, reach } = this.#parts;
     const resources = new Map<string, Omit<ReadResource, 'arn'>>();
     for (const { nameInFacts, record } of keys)

@@ -1,15 +1,15 @@
 /**
  * Produces the facts (inputs of the custody report's rules) about an HSM cluster whose quorum of
- * administrators cannot be bypassed (see quorum-gaps.ts). Such HSMs export a key only with enough approvals.
- * The approvals are modelled as a secret, of which each administrator has one share.
+ * administrators cannot be bypassed (see ../../sources/hsms/quorum-gaps.ts). Such HSMs export a key only with
+ * enough approvals. The approvals are modelled as a secret, of which each administrator has one share.
  */
 
 import { assumed, enforced, withBasis } from '../../../../custody/basis.ts';
 import type { Fact, FactWithoutBasis, PartyKind } from '../../../../custody/facts.ts';
 import { administratorName, approvalName, unlockName } from '../../../../custody/names.ts';
-import type { AccessPeriod } from '../parties/exposures.ts';
-import type { People } from '../parties/people.ts';
-import type { HsmCluster } from './hsm-facts.ts';
+import type { People } from '../../../../custody/people.ts';
+import type { HsmCluster } from '../../sources/index.ts';
+import type { AccessPeriod } from '../shared/exposures.ts';
 
 /** Returns the size of the cluster's quorum if the report counts it, or else undefined. */
 export const countedQuorum = ({ quorum }: HsmCluster): number | undefined =>

@@ -16,8 +16,8 @@ import { AUTHORITY_ROW, authorityTable } from '../../../platform/auth/stored-aut
 import { reportTheft } from '../../../platform/auth/theft.ts';
 import { isBucketUrl } from '../../../platform/bucket/settings.ts';
 import { isDamaged } from '../../../platform/database/damage.ts';
-import type { Queryable } from '../../../platform/database/postgres/database.ts';
-import { completeRestore } from '../../../platform/database/postgres/loader.ts';
+import type { Queryable } from '../../../platform/database/postgres/index.ts';
+import { completeRestore } from '../../../platform/database/restore.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
 import { scanAll, scanAllPastDamage } from '../../../platform/database/scan-all.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -28,8 +28,8 @@ import { commitWithEvent, encodeServerEvent } from '../../../platform/service/se
 import { markStolen } from '../../../rotation/renewal.ts';
 import type { ClusterImages } from '../../../services/cloudhsm/index.ts';
 import { backupTable, listBackups, withPoint } from '../record.ts';
-import { settleHostedVolumes, settleVolumes } from '../volumes/restore.ts';
 import { isInPlace, isOfSingleServer, type PendingRestore } from './pending-restore.ts';
+import { settleHostedVolumes, settleVolumes } from './settle-volumes.ts';
 import { RESTORE_ROW, restoreTable } from './suspension.ts';
 
 export interface FinishParts extends EventParts {

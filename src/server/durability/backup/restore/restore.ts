@@ -31,11 +31,9 @@ import { HSM_BACKUPS_FOLDER } from '../../../../keys/hsm-host/files.ts';
 import type { SealedRecoveryPoint } from '../../../../keys/seal/state.ts';
 import type { BucketSettings } from '../../../platform/bucket/settings.ts';
 import type { Row } from '../../../platform/database/contract.ts';
-import type { Database } from '../../../platform/database/postgres/database.ts';
-import { requireEmpty } from '../../../platform/database/postgres/loader.ts';
-import { openReadOnly, openUnverifiedRows } from '../../../platform/database/sqlite/inspect.ts';
-import { openDiskMap, openStoreLoader } from '../../../platform/database/sqlite/loader.ts';
-import { Reads } from '../../../platform/database/sqlite/reads.ts';
+import type { Database } from '../../../platform/database/postgres/index.ts';
+import { openDiskMap, openStoreLoader, requireEmpty } from '../../../platform/database/restore.ts';
+import { openUnverifiedRows, readUnverifiedRow } from '../../../platform/database/sqlite/inspect.ts';
 import type { Table } from '../../../platform/database/table.ts';
 import { RULES_ROW, rulesTable } from '../../../platform/service/custodians/rules.ts';
 import { decodeState, domainRow } from '../../../rotation/domain-keys/state-row.ts';
@@ -45,11 +43,11 @@ import { BackupError } from '../errors.ts';
 import { proofRow } from '../repository/archive.ts';
 import { folderRepository } from '../repository/folder.ts';
 import { refuseDevelopmentRepository } from '../repository/identity.ts';
+import { withProgress } from '../repository/progress.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import { snapshotWarnings, staleClusterText } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
 import { pointName, requireRepository } from '../repository/repository.ts';
-import { withProgress } from '../verify.ts';
 import { captureTable } from '../volumes/capture.ts';
 import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/restore.ts';
 import { applyPlan, saveLaterCalls } from './apply-plan.ts';
@@ -387,7 +385,6 @@ async function findCustodians(folder: string): Promise<Pick<PendingRestore, 'cus
 }
 
 function readSealedPoint(folder: string, { seal: generation = 1, time }: RecoveryPoint): SealedRecoveryPoint {
-  using db = openReadOnly(databasePath(folder), false);
-  const row = new Reads(db).get(domainRow.table, domainRow.id);
+  const row = readUnverifiedRow(databasePath(folder), domainRow.table, domainRow.id);
   return { generation, time, domainState: row === undefined ? new Uint8Array() : decodeState(row).blob };
 }

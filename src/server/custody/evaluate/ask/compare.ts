@@ -1,0 +1,108 @@
+/**
+ * Compares the encryption options on this server. It simulates a new key of each kind, and evaluates whether
+ * the main parties, such as the provider or a government, could read data under that key.
+ */
+
+import { type OptionId, optionIdValues, partyGroupValues } from '../../../../base/aws/shapes/lockholm.ts';
+import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
+import { isSafe, isYes, type Level } from '../../../../custody/levels.ts';
+import type { Collector } from '../../collect/index.ts';
+import { collectEvidence } from '../evidence/evidence.ts';
+import type { RatedParty, Rating } from '../model/report.ts';
+import type { ReporterParts } from '../parts.ts';
+import { LevelRater } from '../rate/level-rater.ts';
+import { mainParties, sameActorIn } from '../rate/main-parties.ts';
+import { rateParty, ratingOf } from '../rate/rating.ts';
+import {
+  type Audience,
+  audienceOf,
+  describeOption,
+  type OptionText,
+} from '../simulate/encryption-option-text.ts';
+import { optionName, optionSubject, options } from '../simulate/encryption-options.ts';
+
+/** One party's answers for all encryption options, in the order of the table's rows (`optionIdValues`). */
+interface Column extends RatedParty {
+  readonly ratings: readonly Rating[];
+}
+
+/** One encryption option, with an answer for each of the comparison's parties. */
+interface OptionRow extends OptionText {
+  readonly id: OptionId;
+  /** The name by which a question refers to a new key with this option. */
+  readonly subject: string;
+  /** AWS's list price for a month, in US dollars. */
+  readonly usd: number;
+  readonly ratings: readonly Rating[];
+}
+
+export interface Comparison {
+  readonly audience: Audience;
+  readonly parties: readonly RatedParty[];
+  /** The options, the easiest first. */
+  readonly rows: readonly OptionRow[];
+  /** The easiest option that keeps out the provider and all governments while the data is in use. */
+  readonly safe: OptionRow | undefined;
+  /** The easiest option under which they cannot obtain the key. */
+  readonly keepsKey: OptionRow | undefined;
+}
+
+/** Returns the comparison for the tenant who asks. For the operator, it uses the first account. */
+export async function evaluateOptions(sources: ReporterParts, collector: Collector): Promise<Comparison> {
+  const account = sources.viewer ?? FIRST_ACCOUNT;
+  // One evaluation for each encryption option.
+  const raters = await Array.fromAsync(optionIdValues, async (id) => {
+    const found = optionSubject(id, account, sources.now());
+    return new LevelRater(await collectEvidence(sources, collector, found), found.subject);
+  });
+  const columns = columnsOf(raters);
+  const audience = await audienceOf(sources, account, collector.machine);
+  const rows = optionIdValues.map((id, row) => ({
+    ...describeOption(id, audience),
+    id,
+    subject: optionName(id),
+    usd: options[id].usd,
+    ratings: columns.flatMap(({ ratings }) => ratings[row] ?? []),
+  }));
+  const keptOut = columns.filter(({ group }) => group === 'provider' || group === 'government');
+  const firstOption = (holds: (level: Level) => boolean) =>
+    rows.find(
+      ({ id }, row) =>
+        id !== 'own-hsms-disconnected' &&
+        keptOut.every(({ ratings }) => holds(ratings[row]?.level ?? 'not-known')),
+    );
+  return {
+    audience,
+    parties: columns,
+    rows,
+    safe: firstOption(isSafe),
+    keepsKey: firstOption((level) => level === 'until-revoked' || isSafe(level)),
+  };
+}
+
+/**
+ * Returns a column for each main party that occurs under any option. External principals get a
+ * column only if an answer about them is not "No".
+ */
+function columnsOf(raters: readonly LevelRater[]): readonly Column[] {
+  const columns = new Map<string, Column>();
+  for (const levelRater of raters)
+    for (const actor of mainParties(levelRater.evaluation)) {
+      if (columns.has(actor.id)) continue;
+      const ratings = raters.map((each, row) => {
+        const rating = ratingOf(each.place(sameActorIn(each.evaluation, actor)));
+        // Running your own server does not remove the risk of an attack, but moves it to your machine.
+        const isMoved =
+          optionIdValues[row] === 'own-server' && ['root-attacker', 'stolen-server'].includes(actor.kind);
+        const how =
+          rating.level === 'until-revoked' ? `on your own machine, ${rating.how}` : 'on your own machine';
+        return isMoved && isYes(rating.level) ? { ...rating, how } : rating;
+      });
+      columns.set(actor.id, { ...rateParty(levelRater, actor, true), ratings });
+    }
+  return [...columns.values()]
+    .filter(
+      ({ group, ratings }) => group !== 'external-principals' || ratings.some(({ level }) => level !== 'no'),
+    )
+    .sort((a, b) => partyGroupValues.indexOf(a.group) - partyGroupValues.indexOf(b.group));
+}
