@@ -13,7 +13,7 @@ import type { RowsChange } from '../../../../platform/database/rows-contract.ts'
 import { joinChanges } from '../../../../platform/database/table.ts';
 import { isAlgorithm } from '../../content/digests.ts';
 import type { ObjectBinding } from '../../envelope/binding.ts';
-import type { Manifest } from '../../envelope/manifest.ts';
+import type { Checksum } from '../../envelope/manifest.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import type { Wrap } from '../../envelope/object-keys.ts';
 import { encodePartList, openPartSums, type PartList, sealPartSums } from '../../envelope/part-list.ts';
@@ -115,7 +115,8 @@ export class NewContent implements Disposable {
     this.#reservations.push(reservation);
     const reader = await this.#openReader(source, keys.from);
     try {
-      const checks = checksOf(reader.manifest);
+      const { checksum } = reader.manifest;
+      const checks = checksOf(checksum);
       const isSseS3 = keys.wrap.by === 's3-root';
       const body = {
         payload: bodyOf(reader, { start: 0, end: source.size }),
@@ -216,7 +217,7 @@ export class NewContent implements Disposable {
 }
 
 /** Returns the check that the plaintext matches its stored checksum, if it has one. */
-function checksOf({ checksum }: Manifest): BodyChecks {
+function checksOf(checksum: Checksum | undefined): BodyChecks {
   if (checksum === undefined) return {};
   const { algorithm, value } = checksum;
   return isAlgorithm(algorithm) ? { checksum: { algorithm, value } } : {};
