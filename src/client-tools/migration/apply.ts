@@ -8,7 +8,7 @@
 import type { Report } from '../copier/contract.ts';
 import { describeError, statusOf, throwIfFatal } from '../sdk/errors.ts';
 import { acceptanceOf, type Decision } from './decisions.ts';
-import { digestOf, type ItemOf, type Kind, ownerOf } from './items.ts';
+import { digestOf, type Item, type ItemOf, type Kind, ownerOf } from './items.ts';
 import { hasInterimPolicy } from './kinds.ts';
 import type { Plan } from './plan.ts';
 import { type Note, problemOf } from './problems.ts';
@@ -97,37 +97,62 @@ export class Applier {
     else note('not-written', `${item.name} (${describeError(error)})`);
   }
 
+  /** Carries out the step's verdict. Returns whether the item is in place afterwards. */
   async #attempt(step: Step): Promise<boolean> {
-    const { item, verdict, decision, present } = step;
-    const { note, isAccepted } = this.#options;
-    const { records, here } = this.#plan;
-    if (verdict === 'nothing' || verdict === 'removed-here') return verdict === 'nothing';
-    if (verdict === 'unreadable') {
-      const error =
-        here.unread.get(item.name) ?? here.unread.get(item.arn) ?? here.unread.get(item.listing ?? '');
-      note('unreadable-here', `${item.name} (${error})`);
-      return false;
+    const { item, verdict, decision } = step;
+    switch (verdict) {
+      case 'nothing':
+        return true;
+      case 'removed-here':
+        return false;
+      case 'unreadable':
+        this.#reportUnreadable(item);
+        return false;
+      case 'differs':
+        if (decision !== undefined && this.#options.isAccepted(decision))
+          await this.#plan.records.put(acceptanceOf(decision), true);
+        return true;
+      case 'record':
+      case 'taken':
+        return this.#canProceed(step) && this.#recordExisting(step);
+      case 'write':
+      case 'ask-write':
+        return this.#canProceed(step) && this.#write(step);
     }
-    if (verdict === 'differs') {
-      if (decision !== undefined && isAccepted(decision)) await records.put(acceptanceOf(decision), true);
-      return true;
-    }
-    if (decision !== undefined && !isAccepted(decision)) return false;
-    if (this.#missing.has(ownerOf(item) ?? '')) return false;
-    const before = digestOf(present?.value);
-    const record = records.get(item.name);
+  }
+
+  #reportUnreadable({ name, arn, listing = '' }: Item): void {
+    const { unread } = this.#plan.here;
+    const error = unread.get(name) ?? unread.get(arn) ?? unread.get(listing);
+    this.#options.note('unreadable-here', `${name} (${error})`);
+  }
+
+  /** Returns false if the user has not accepted the step's decision, or if the item's resource is missing. */
+  #canProceed({ item, decision }: Step): boolean {
+    if (decision !== undefined && !this.#options.isAccepted(decision)) return false;
+    return !this.#missing.has(ownerOf(item) ?? '');
+  }
+
+  /** Records an item that the destination already has, without writing it. */
+  #recordExisting(step: Step): Promise<boolean> {
+    const { item, verdict, present } = step;
+    const record = this.#plan.records.get(item.name);
     // Record a Block Public Access setting that the account already had as `kept`. If it were recorded as a
     // copy from the source, a later run could remove it.
     const isOwnBlock = item.kind === 'account-block' && item.value !== undefined && record?.state !== 'begun';
     const isKept = verdict === 'taken' || record?.state === 'kept' || isOwnBlock;
-    if (verdict === 'record' || verdict === 'taken')
-      return this.#record(step, isKept ? 'kept' : 'done', before);
+    return this.#record(step, isKept ? 'kept' : 'done', digestOf(present?.value));
+  }
+
+  /** Writes an item between its two records, unless it needs an item that is missing. */
+  async #write(step: Step): Promise<boolean> {
+    const { item, present } = step;
     const awaited = item.needs?.find((name) => this.#missing.has(name));
     if (awaited !== undefined) {
-      note('waiting', `${item.name}, for ${awaited}`);
+      this.#options.note('waiting', `${item.name}, for ${awaited}`);
       return false;
     }
-    if (!(await this.#record(step, 'begun', before))) return false;
+    if (!(await this.#record(step, 'begun', digestOf(present?.value)))) return false;
     const sourceArn = step.sourceName.split('#', 1)[0] ?? '';
     await write(item, present, {
       ...this.#sides,

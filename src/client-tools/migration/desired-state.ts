@@ -174,8 +174,7 @@ function canMove(arn: string, scope: DesiredScope): boolean {
  * name.
  */
 function translateItem(item: Item, scope: DesiredScope, policies: ItemPolicies): Item | undefined {
-  const { source, chosen, note } = scope;
-  const part = (word: string) => `${item.arn}#${word}`;
+  const { source, chosen } = scope;
   const identityPolicyOf = (subject: string, policy: PolicyJson | undefined) =>
     policies.choose(subject, policy, interimIdentityPolicy);
   switch (item.kind) {
@@ -203,50 +202,71 @@ function translateItem(item: Item, scope: DesiredScope, policies: ItemPolicies):
     case 'alias':
       return { ...item, value: item.value && rename(item.value, scope), needs: stringsOf(item.value) };
     case 'rotation':
-      if (!isInKeyStore(item.arn, scope)) return item;
-      if (item.value !== undefined) note('key-not-rotated', item.arn);
-      return undefined;
+      return translateRotation(item, scope);
     case 'grant':
       return translateGrant(item, scope);
     case 'disabled':
-      return { ...item, needs: [part('material')] };
-    case 'key-policy': {
-      const value = policies.choose(item.name, item.value, interimKeyPolicy(scope.migrator));
-      if (policies.proposals.length > 0) return { ...item, value };
-      if (!policies.isSupplied && canChangePolicy(item.value) && !canChangePolicy(value)) {
-        const text =
-          'None of the principals that may change this policy exists here. If you accept, the policy can never be changed here.';
-        scope.stop(newDecision(item.name, text, value));
-      }
-      // Policies can test a key's tags and aliases, so those come first.
-      const aliases = ofKind(source.items.values(), 'alias').filter((alias) => alias.value === item.arn);
-      return {
-        ...item,
-        value,
-        needs: [
-          ...['material', 'tags', 'disabled'].map(part),
-          aliasesIn(item.region ?? ''),
-          ...aliases.map(({ name }) => name),
-        ],
-      };
-    }
+      return { ...item, needs: settingsOf(item, ['material']) };
+    case 'key-policy':
+      return translateKeyPolicy(item, scope, policies);
     case 'bucket':
       return { ...item, value: item.value && { region: item.value.region } };
     case 'lock':
-      return { ...item, needs: [part('versioning')] };
+      return { ...item, needs: settingsOf(item, ['versioning']) };
     case 'encryption':
       return { ...item, value: item.value && translateEncryption(item, item.value, scope) };
-    case 'bucket-policy': {
-      const interim = interimBucketPolicy(scope.migrator, rename(item.arn, scope));
-      const value = policies.choose(item.name, item.value, interim);
-      if (policies.proposals.length > 0) return { ...item, value };
-      const accountBlock = accountBlockName({ ...scope.migrator, account: scope.fromAccount ?? '' });
-      const settings = ['block', 'encryption', 'lock', 'retention', 'suspension', 'lifecycle'];
-      return { ...item, value, needs: [accountBlock, ...settings.map(part)] };
-    }
+    case 'bucket-policy':
+      return translateBucketPolicy(item, scope, policies);
     default:
       return item;
   }
+}
+
+/** Returns the item names of these settings of the item's resource. */
+const settingsOf = ({ arn }: Item, settings: readonly string[]): readonly string[] =>
+  settings.map((setting) => `${arn}#${setting}`);
+
+/** Leaves out the rotation of a key in a custom key store, which cannot be rotated. */
+function translateRotation(item: ItemOf<'rotation'>, scope: DesiredScope): Item | undefined {
+  if (!isInKeyStore(item.arn, scope)) return item;
+  if (item.value !== undefined) scope.note('key-not-rotated', item.arn);
+  return undefined;
+}
+
+/** Translates a key policy, and adds a decision if no principal could change the result. */
+function translateKeyPolicy(item: ItemOf<'key-policy'>, scope: DesiredScope, policies: ItemPolicies): Item {
+  const value = policies.choose(item.name, item.value, interimKeyPolicy(scope.migrator));
+  if (policies.proposals.length > 0) return { ...item, value };
+  if (!policies.isSupplied && canChangePolicy(item.value) && !canChangePolicy(value)) {
+    const text =
+      'None of the principals that may change this policy exists here. If you accept, the policy can never be changed here.';
+    scope.stop(newDecision(item.name, text, value));
+  }
+  // Policies can test a key's tags and aliases, so those come first.
+  const aliases = ofKind(scope.source.items.values(), 'alias').filter((alias) => alias.value === item.arn);
+  return {
+    ...item,
+    value,
+    needs: [
+      ...settingsOf(item, ['material', 'tags', 'disabled']),
+      aliasesIn(item.region ?? ''),
+      ...aliases.map(({ name }) => name),
+    ],
+  };
+}
+
+/** Translates a bucket policy. The policy opens the bucket, so it waits for the bucket's other settings. */
+function translateBucketPolicy(
+  item: ItemOf<'bucket-policy'>,
+  scope: DesiredScope,
+  policies: ItemPolicies,
+): Item {
+  const interim = interimBucketPolicy(scope.migrator, rename(item.arn, scope));
+  const value = policies.choose(item.name, item.value, interim);
+  if (policies.proposals.length > 0) return { ...item, value };
+  const accountBlock = accountBlockName({ ...scope.migrator, account: scope.fromAccount ?? '' });
+  const settings = ['block', 'encryption', 'lock', 'retention', 'suspension', 'lifecycle'];
+  return { ...item, value, needs: [accountBlock, ...settingsOf(item, settings)] };
 }
 
 function translateGrant(item: ItemOf<'grant'>, scope: DesiredScope): Item | undefined {

@@ -27,10 +27,7 @@ export interface Phases {
   readonly hasCutOver: boolean;
 }
 
-/**
- * Returns the phases of the selected resources. A cutover sets a resource's policy last, which replaces a
- * restrictive *interim policy*. So the policy shows whether an interrupted cutover has opened the resource.
- */
+/** Returns the phases of the selected resources. */
 export function findPhases(
   selected: readonly Item[],
   here: Inventory,
@@ -40,22 +37,40 @@ export function findPhases(
   const cutOver = new Set<string>();
   const unopened = new Set<string>();
   for (const [arn, state] of records.cutovers) if (state === 'open') cutOver.add(arn);
-  for (const { kind, arn, listing = '' } of selected) {
-    const record = kinds[kind].isContainer ? records.get(arn) : undefined;
-    if (record === undefined || record.state === 'begun' || cutOver.has(arn)) continue;
-    if (records.cutovers.get(arn) !== 'opening') continue;
-    const policy = `${arn}#policy`;
-    if (record.state === 'kept') cutOver.add(arn);
-    else if ([arn, policy, listing].some((name) => here.unread.has(name))) {
-      // The policy cannot be read, perhaps because the resource's real policy denies that. The interim policy
-      // allows the user who began the cutover, so a denial for that user shows that the real policy is set.
-      const isOpener = records.getText(openerOf(arn)) === migratorIdOf(migrator);
-      const isDenied = isOpener && (here.denied.has(arn) || here.denied.has(policy));
-      const state = records.get(policy)?.state;
-      if (state === 'done' || (state === 'begun' && isDenied)) cutOver.add(arn);
-    } else if (!hasInterimPolicy(here.items.get(policy))) cutOver.add(arn);
-    else unopened.add(arn);
+  for (const item of selected) {
+    if (!hasInterruptedCutover(item, records) || cutOver.has(item.arn)) continue;
+    const access = accessAfterInterruption(item, here, records, migrator);
+    if (access === 'open') cutOver.add(item.arn);
+    if (access === 'closed') unopened.add(item.arn);
   }
   const mayBeOpen = [...records.cutovers].some(([arn, state]) => state === 'opening' && !unopened.has(arn));
   return { cutOver, unopened, hasCutOver: cutOver.size > 0 || mayBeOpen };
+}
+
+/** Returns whether the item is a key or bucket whose cutover has begun, but is not recorded as finished. */
+function hasInterruptedCutover({ kind, arn }: Item, records: Records): boolean {
+  const record = kinds[kind].isContainer ? records.get(arn) : undefined;
+  return record !== undefined && record.state !== 'begun' && records.cutovers.get(arn) === 'opening';
+}
+
+/**
+ * Returns whether an interrupted cutover has opened a resource. A cutover sets the resource's policy last,
+ * which replaces a restrictive *interim policy*. So the policy shows whether the resource is open.
+ */
+function accessAfterInterruption(
+  { arn, listing = '' }: Item,
+  here: Inventory,
+  records: Records,
+  migrator: Identity,
+): 'open' | 'closed' | 'unknown' {
+  if (records.get(arn)?.state === 'kept') return 'open';
+  const policy = `${arn}#policy`;
+  const isUnread = [arn, policy, listing].some((name) => here.unread.has(name));
+  if (!isUnread) return hasInterimPolicy(here.items.get(policy)) ? 'closed' : 'open';
+  // The policy cannot be read, perhaps because the resource's real policy denies that. The interim policy
+  // allows the user who began the cutover, so a denial for that user shows that the real policy is set.
+  const isOpener = records.getText(openerOf(arn)) === migratorIdOf(migrator);
+  const isDenied = isOpener && (here.denied.has(arn) || here.denied.has(policy));
+  const state = records.get(policy)?.state;
+  return state === 'done' || (state === 'begun' && isDenied) ? 'open' : 'unknown';
 }

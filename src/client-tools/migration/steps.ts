@@ -22,7 +22,7 @@ import type { Phases } from './phases.ts';
 import type { Note } from './problems.ts';
 import type { Inventory } from './read/inventory.ts';
 import { isPendingDeletion } from './read/keys.ts';
-import { reconcileInUse, reconcileMirrored, type Verdict } from './reconcile.ts';
+import { type Facts, reconcileInUse, reconcileMirrored, type Verdict } from './reconcile.ts';
 import type { Records } from './records.ts';
 
 const ADMINISTRATOR = 'arn:aws:iam::aws:policy/AdministratorAccess';
@@ -139,19 +139,22 @@ function planStep(desired: DesiredState, comparison: Comparison, resource?: Step
   return { ...desired, verdict, stage, present, decision };
 }
 
-function verdictOf(item: Item, comparison: Comparison, resource: Step | undefined): Verdict {
-  const { here, records, phases } = comparison;
-  const traits = kinds[item.kind];
-  const record = records.get(item.name);
-  const present = here.items.get(item.name);
+function factsOf(item: Item, { here, records }: Comparison): Facts {
   const isUnread = [item.name, item.arn, item.listing].some((name) => here.unread.has(name ?? ''));
-  const facts = {
-    record,
+  return {
+    record: records.get(item.name),
     wanted: digestOf(item.value),
-    here: isUnread ? undefined : digestOf(present?.value),
+    here: isUnread ? undefined : digestOf(here.items.get(item.name)?.value),
     isResource: ownerOf(item) === undefined && item.kind !== 'account-block',
-    isStepwise: traits.isStepwise === true,
+    isStepwise: kinds[item.kind].isStepwise === true,
   };
+}
+
+/** Decides what to do with an item. `resource` is the step of the resource that the item is a setting of. */
+function verdictOf(item: Item, comparison: Comparison, resource: Step | undefined): Verdict {
+  const { here, phases } = comparison;
+  const facts = factsOf(item, comparison);
+  const { record } = facts;
   if (item.kind === 'key' && record !== undefined && isPendingDeletion(here.keys.get(item.arn)))
     return item.value === undefined ? 'nothing' : 'removed-here';
   if (phases.cutOver.has(item.arn)) {
@@ -159,27 +162,47 @@ function verdictOf(item: Item, comparison: Comparison, resource: Step | undefine
     // Skip updating the record, because the server accepts no records for a resource after its cutover.
     return verdict === 'record' ? 'nothing' : verdict;
   }
-  if (record?.state === 'kept' && present !== undefined)
-    return traits.isContainer ? 'nothing' : reconcileInUse(facts);
-  if (isInUse(item, comparison, resource)) return reconcileInUse(facts);
+  if (record?.state === 'kept' && here.items.has(item.name))
+    return kinds[item.kind].isContainer ? 'nothing' : reconcileInUse(facts);
+  return isInUse(item, comparison, resource) ? reconcileInUse(facts) : verdictOfMirrored(item, facts, here);
+}
+
+/** Decides about an item that still follows the source, with the exceptions that some kinds need. */
+function verdictOfMirrored(item: Item, facts: Facts, here: Inventory): Verdict {
   if (facts.here === undefined) return 'unreadable';
-  if (traits.opens) return item.value === undefined && !item.kind.endsWith('-policy') ? 'record' : 'write';
-  if (item.kind === 'bucket' && present !== undefined) {
-    // The bucket was deleted and recreated at the destination, so it is no longer the mirror.
-    if (record?.state === 'done' && facts.here !== record.here) return 'taken';
-    // If an earlier run failed to create or close the bucket, a user may have set a policy on it.
-    if (record?.state === 'begun' && !hasInitialValue(here.items.get(`${item.arn}#policy`))) return 'taken';
-  }
-  // Nothing can be written in these cases. Versioning and Object Lock cannot be turned off, and key material
-  // cannot be read back.
-  if ((item.kind === 'versioning' || item.kind === 'lock') && item.value === undefined) return 'nothing';
-  if (item.kind === 'material' && record?.state === 'done') return 'nothing';
+  if (kinds[item.kind].opens)
+    return item.value === undefined && !item.kind.endsWith('-policy') ? 'record' : 'write';
+  if (isBucketTakenOver(item, facts, here)) return 'taken';
+  if (isFinal(item, facts)) return 'nothing';
   const verdict = reconcileMirrored(facts);
   // Keep a Block Public Access setting that was changed at the destination. The account's setting also
   // protects other buckets, and a user may have relaxed a setting on this command's advice.
-  const isBlock = item.kind === 'account-block' || item.kind === 'block';
-  const isSetHere = isBlock && !hasInitialValue(present) && facts.here !== record?.here;
-  return verdict === 'write' && isSetHere ? 'differs' : verdict;
+  return verdict === 'write' && isBlockChangedHere(item, facts, here) ? 'differs' : verdict;
+}
+
+/** Returns whether the item is a bucket of an earlier run that a user has since put to another use. */
+function isBucketTakenOver(item: Item, facts: Facts, here: Inventory): boolean {
+  if (item.kind !== 'bucket' || !here.items.has(item.name)) return false;
+  const { record } = facts;
+  // A bucket that was deleted and recreated at the destination is no longer the mirror.
+  if (record?.state === 'done') return facts.here !== record.here;
+  // If an earlier run failed to create or close the bucket, a user may have set a policy on it.
+  return record?.state === 'begun' && !hasInitialValue(here.items.get(`${item.arn}#policy`));
+}
+
+/**
+ * Returns whether nothing can be written for the item. Versioning and Object Lock cannot be turned off, and
+ * key material cannot be read back.
+ */
+function isFinal({ kind, value }: Item, { record }: Facts): boolean {
+  if (kind === 'versioning' || kind === 'lock') return value === undefined;
+  return kind === 'material' && record?.state === 'done';
+}
+
+/** Returns whether the item is a Block Public Access setting that a user has set at the destination. */
+function isBlockChangedHere({ kind, name }: Item, facts: Facts, here: Inventory): boolean {
+  const isBlock = kind === 'account-block' || kind === 'block';
+  return isBlock && !hasInitialValue(here.items.get(name)) && facts.here !== facts.record?.here;
 }
 
 /** Returns whether a change of the item could affect something that applications already use. */

@@ -50,47 +50,69 @@ interface Opened {
 }
 
 /**
+ * The destination key's ARN if the blob was adopted now, undefined if there was nothing to do, or the problem
+ * that prevented the adoption.
+ */
+type AdoptionResult = string | problems.Outcome | undefined;
+
+/**
  * Adopts a blob unless it already decrypts at the destination.
- * @returns The destination key's ARN if this call adopted the blob, undefined if there was nothing to do, or
- *   the problem that prevented the adoption.
  * @throws Failure if the source or the destination cannot be used at all.
  */
-export async function adoptBlob(
+export async function adoptBlob(job: AdoptJob, blob: FoundBlob): Promise<AdoptionResult> {
+  let adoptedUnder: string | undefined;
+  try {
+    adoptedUnder = await findAdoptedKey(job, blob);
+  } catch (error) {
+    return problems.notAdopted(refusalOf('destination', error));
+  }
+  const namedArn = keyArnOf(blob);
+  if (namedArn !== undefined) {
+    if (idOf(namedArn) === adoptedUnder) return undefined;
+    if (job.keyFor(namedArn) === undefined) return problems.otherKey;
+  }
+  if (Object.keys(blob.context ?? {}).some(isReserved)) return problems.serviceContext;
+  const regions = job.regions.filter((region) => namedArn === undefined || region === regionOf(namedArn));
+  if (regions.length === 0) return problems.otherKey;
+
+  const clients = regions.map((region) => job.sourceKms(region));
+  const opened = await decrypt('source', clients, blob, contextsToTry(job, blob));
+  if (typeof opened !== 'string') return adoptDecrypted(job, blob, opened, adoptedUnder);
+  // The source cannot decrypt the blob, so try the destination. An application that has already switched
+  // writes blobs that only the destination can decrypt, and those need no adoption.
+  const isNative = adoptedUnder === undefined && (await decryptsAtDestination(job, blob, regions));
+  return isNative ? undefined : problems.notDecrypted(opened);
+}
+
+/** Returns the ARN of a blob's key, if its file has one. */
+const keyArnOf = ({ keyName }: FoundBlob): string | undefined =>
+  keyName?.startsWith('arn:') && keyName.includes(':key/') ? keyName : undefined;
+
+const contextsToTry = (job: AdoptJob, { context }: FoundBlob): readonly EncryptionContext[] =>
+  context === undefined ? [{}, ...job.contexts] : [context];
+
+async function decryptsAtDestination(
   job: AdoptJob,
   blob: FoundBlob,
-): Promise<string | problems.Outcome | undefined> {
-  // The key's ARN, if the file has one.
-  const named = blob.keyName?.startsWith('arn:') && blob.keyName.includes(':key/') ? blob.keyName : undefined;
-  const adoptedUnder = await findAdoptedKey(job, blob).catch((error: unknown) =>
-    problems.notAdopted(refusalOf('destination', error)),
-  );
-  if (typeof adoptedUnder === 'object') return adoptedUnder;
-  if (named !== undefined && idOf(named) === adoptedUnder) return undefined;
-  if (named !== undefined && job.keyFor(named) === undefined) return problems.otherKey;
-  if (Object.keys(blob.context ?? {}).some(isReserved)) return problems.serviceContext;
-  const regions = job.regions.filter((region) => named === undefined || region === regionOf(named));
-  if (regions.length === 0) return problems.otherKey;
-  const contexts = blob.context === undefined ? [{}, ...job.contexts] : [blob.context];
-  const opened = await decrypt(
-    'source',
-    regions.map((region) => job.sourceKms(region)),
-    blob,
-    contexts,
-  );
-  if (typeof opened === 'string') {
-    if (adoptedUnder !== undefined) return problems.notDecrypted(opened);
-    // The source cannot decrypt the blob, so try the destination. An application that has already switched
-    // writes blobs that only the destination can decrypt, and those need no adoption.
-    const native = await decrypt(
-      'destination',
-      regions.map((region) => job.kms(region)),
-      blob,
-      contexts,
-    );
-    if (typeof native === 'string') return problems.notDecrypted(opened);
-    native.plaintext.fill(0);
-    return undefined;
-  }
+  regions: readonly string[],
+): Promise<boolean> {
+  const clients = regions.map((region) => job.kms(region));
+  const opened = await decrypt('destination', clients, blob, contextsToTry(job, blob));
+  if (typeof opened === 'string') return false;
+  opened.plaintext.fill(0);
+  return true;
+}
+
+/**
+ * Adopts a blob that the source has decrypted, and zeroes its plaintext. If the blob is already adopted under
+ * the key with the ID `adoptedUnder`, this only checks that key.
+ */
+async function adoptDecrypted(
+  job: AdoptJob,
+  blob: FoundBlob,
+  opened: Opened,
+  adoptedUnder: string | undefined,
+): Promise<AdoptionResult> {
   try {
     if (adoptedUnder !== undefined)
       return adoptedUnder === idOf(opened.keyArn) ? undefined : problems.otherMeaning;

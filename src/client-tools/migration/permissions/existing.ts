@@ -62,21 +62,46 @@ function statementsFor(
  * source's translated item, and `present` is the destination's. If in doubt, returns true.
  */
 export function isRevocation(item: Item, present: Item | undefined, sides: BothSides): boolean {
-  const exceeds = (ours: PolicyJson | undefined, theirs: PolicyJson | undefined) =>
-    !allowsNoMore(ours ?? {}, theirs ?? {});
-  if (['description', 'rotation', 'cors', 'lifecycle', 'suspension', 'versioning'].includes(item.kind))
-    return false;
-  // Disabling or deleting the source's key is no revocation. It is the last step of a migration, and must not
-  // be repeated at the destination.
-  if (item.kind === 'key' || item.kind === 'disabled') return false;
-  if (item.kind === 'grant') return item.value === undefined;
-  if (item.kind === 'block' || item.kind === 'account-block') return item.value !== undefined;
-  if (item.kind === 'policy' && present?.kind === 'policy')
-    return item.value === undefined || exceeds(present.value?.document, item.value.document);
-  if (item.kind === 'trust' && present?.kind === 'trust') return exceeds(present.value, item.value);
-  if (item.kind === 'key-policy' && present?.kind === 'key-policy') return exceeds(present.value, item.value);
-  if (item.kind === 'bucket-policy' && present?.kind === 'bucket-policy')
-    return exceeds(present.value, item.value);
+  switch (item.kind) {
+    case 'description':
+    case 'rotation':
+    case 'cors':
+    case 'lifecycle':
+    case 'suspension':
+    case 'versioning':
+      return false;
+    case 'key':
+    case 'disabled':
+      // Disabling or deleting the source's key is no revocation. It is the last step of a migration, and must
+      // not be repeated at the destination.
+      return false;
+    case 'grant':
+      return item.value === undefined;
+    case 'block':
+    case 'account-block':
+      return item.value !== undefined;
+    case 'policy':
+      if (present?.kind !== 'policy' || item.value === undefined) return true;
+      return exceeds(present.value?.document, item.value.document);
+    case 'trust':
+    case 'key-policy':
+    case 'bucket-policy':
+      return present?.kind !== item.kind || exceeds(present.value, item.value);
+    case 'user':
+    case 'group':
+    case 'role':
+      return hasIdentityLostAccess(item, present, sides);
+    default:
+      return true;
+  }
+}
+
+/** Returns whether the destination's policy (`ours`) may allow more than the source's. */
+const exceeds = (ours: PolicyJson | undefined, theirs: PolicyJson | undefined): boolean =>
+  !allowsNoMore(ours ?? {}, theirs ?? {});
+
+/** Returns whether a user, group or role may have less access at the source than at the destination. */
+function hasIdentityLostAccess(item: Item, present: Item | undefined, sides: BothSides): boolean {
   const [ours, theirs] = [holderOf(present), holderOf(item)];
   if (ours === undefined || theirs === undefined) return true;
   const all = (items: Items) => ({ Statement: statementsFor(item.arn, items, sides.builtIn) });

@@ -140,38 +140,56 @@ const translatePrincipals: Step = (statement, place) => {
 const NAMES_ACCOUNT =
   /^(?:aws|kms|s3|sts|iam|ec2):\w*(?:Account|Arn|Principal|Owner|KeyId|Boundary)$|kms-key-id$/i;
 
+/** One test in a statement's `Condition`, such as `StringEquals` of `aws:SourceAccount` with some values. */
+interface ConditionTest {
+  readonly operator: string;
+  readonly key: string;
+  readonly values: readonly string[];
+}
+
 const translateConditions: Step = (statement, place) => {
   if (!isObject(statement.Condition)) return statement;
   const Condition: Record<string, Record<string, unknown>> = Object.create(null);
   for (const [operator, tests] of Object.entries(statement.Condition)) {
     // An unknown form is passed on, so that the server refuses the policy.
     if (!isObject(tests)) return statement;
-    const admits = isAllow(statement) !== operator.includes('Not');
     for (const [key, given] of Object.entries(tests)) {
-      const all = stringsOf(given);
-      const values = admits && NAMES_ACCOUNT.test(key) ? withoutOtherAccounts(all, place) : all;
-      if (values.length === 0 && all.length > 0) {
-        // All values were removed, so the Allow can no longer apply, or the Deny loses this exception.
-        if (isAllow(statement)) return undefined;
-        continue;
-      }
-      // Applications choose their encryption context, so its values are not renamed.
-      const isOwnText = /^kms:EncryptionContext:(?!aws:)/i.test(key);
-      // A restriction on an AWS managed policy must cover both its copy and this server's own version.
-      const originals = admits ? [] : values.filter((value) => place.copies.has(value));
-      const isPattern = /Like|Arn/.test(operator) && /^iam:(?:PolicyARN|PermissionsBoundary)$/i.test(key);
-      const copies = new Set(
-        admits || !isPattern ? [] : values.flatMap((each) => findCopiesMatching(each, place)),
-      );
-      const renamed = [...values.map((value) => renameValue(key, value, place)), ...originals, ...copies];
-      Condition[operator] = {
-        ...Condition[operator],
-        [renameKey(key)]: isOwnText ? values : renamed,
-      };
+      const values = translateValues({ operator, key, values: stringsOf(given) }, statement, place);
+      // If all values were removed, the Allow can no longer apply, or the Deny loses this exception.
+      if (values !== undefined) Condition[operator] = { ...Condition[operator], [renameKey(key)]: values };
+      else if (isAllow(statement)) return undefined;
     }
   }
   return { ...statement, Condition: Object.keys(Condition).length > 0 ? { ...Condition } : undefined };
 };
+
+/** Translates the values of a test. Returns undefined if all were removed for naming other accounts. */
+function translateValues(
+  test: ConditionTest,
+  statement: Statement,
+  place: Place,
+): readonly string[] | undefined {
+  const { operator, key, values } = test;
+  // `admits` is true if a request gains access by matching one of the values.
+  const admits = isAllow(statement) !== operator.includes('Not');
+  const kept = admits && NAMES_ACCOUNT.test(key) ? withoutOtherAccounts(values, place) : values;
+  if (kept.length === 0 && values.length > 0) return undefined;
+  // Applications choose their encryption context, so its values are not renamed.
+  if (/^kms:EncryptionContext:(?!aws:)/i.test(key)) return kept;
+  const renamed = kept.map((value) => renameValue(key, value, place));
+  return admits ? renamed : [...renamed, ...findOtherPolicyVersions(test, place)];
+}
+
+/**
+ * Returns the further ARNs that a restriction must name. A restriction on an AWS managed policy must cover
+ * both its copy and this server's own version.
+ */
+function findOtherPolicyVersions({ operator, key, values }: ConditionTest, place: Place): readonly string[] {
+  const originals = values.filter((value) => place.copies.has(value));
+  const isPattern = /Like|Arn/.test(operator) && /^iam:(?:PolicyARN|PermissionsBoundary)$/i.test(key);
+  const copies = isPattern ? values.flatMap((pattern) => findCopiesMatching(pattern, place)) : [];
+  return [...originals, ...new Set(copies)];
+}
 
 /** Removes the trailing slash from the issuer in an OIDC claim's condition key, as Lockholm does. */
 const renameKey = (key: string): string => key.replace(/^([\w-]+\.[^:]+)\/:/, '$1:');
