@@ -3,10 +3,11 @@
  * or cluster in the report, and its "arrangement" is its encryption option.
  */
 
-import type { Question } from '../../../../custody/evaluate-facts.ts';
 import { levelOfVerdict, levelText } from '../../../../custody/levels.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
+import type { Question } from '../../../../custody/questions.ts';
 import type { SubjectKind } from '../../collect/shared/vocabulary.ts';
+import { exposedText } from '../../evaluate/model/exposure.ts';
 import type {
   ArrangementName,
   LineageReport,
@@ -14,8 +15,7 @@ import type {
   RowReport,
   SubjectReport,
 } from '../../evaluate/model/report.ts';
-import { type DeclareOption, missingOptions, topicText } from '../../evaluate/report/assumptions.ts';
-import { exposedText } from '../../evaluate/report/exposure.ts';
+import { type DeclareOption, missingOptions, topicText } from './assumptions.ts';
 
 /**
  * Returns, in words, whether an actor can obtain the key material (M), use the key (U) or see plaintext (P).
