@@ -26,6 +26,12 @@ export const SHARED: readonly string[] = [
 
 const cli = (...paths: readonly string[]) => paths.map((path) => `src/cli/${path}`);
 
+/** Returns these parts of src/client-tools/, with the code that all its parts share. */
+const clientTools = (...paths: readonly string[]) =>
+  [...paths, 'parse-json', 'sdk/', 'selectors'].map((path) => `src/client-tools/${path}`);
+
+const COPIER = [...clientTools('copier/'), ...cli('client/copier', 'terminal/copy-problems')];
+
 /** Maps commands to the parts of their implementation that are outside src/cli/commands/. */
 export const COMMAND_CODE: Readonly<Record<string, readonly string[]>> = {
   account: cli(
@@ -34,9 +40,12 @@ export const COMMAND_CODE: Readonly<Record<string, readonly string[]>> = {
     'client/new-access-key',
     'client/recovery-steps',
   ),
-  backup: cli('restore/data-folder', 'restore/promotion', 'terminal/backup-pause'),
+  backup: [...cli('restore/data-folder', 'restore/promotion', 'terminal/backup-pause'), ...COPIER],
   custodians: cli('client/approval-'),
-  custody: cli('client/custody-', 'installation/declarations-file', 'declarations/'),
+  custody: [
+    ...cli('client/custody-', 'installation/declarations-file', 'declarations/'),
+    ...clientTools('aws-report/'),
+  ],
   doctor: cli('doctor/'),
   hsm: cli('hsm-client/', 'terminal/file-arguments', 'terminal/secret'),
   init: cli('declarations/', 'enrollment/', 'installation/', 'off-site-backup/', 'restore/', 'setup/'),
@@ -49,6 +58,7 @@ export const COMMAND_CODE: Readonly<Record<string, readonly string[]>> = {
     'installation/machine-settings',
     'installation/this-machine',
   ),
+  migrate: [...COPIER, 'src/client-tools/migration/'],
   seal: cli('client/seal-'),
 };
 
@@ -67,9 +77,13 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/cli/join-code': ['src/server/operator/accounts/'],
   'test/cli/login': ['src/server/processes/api-process/sign-in/', service('sts')],
   'test/cli/migrate/': [service('lockholm'), service('kms/migration'), service('s3/model/migration')],
+  'test/cli/profiles': clientTools(),
   'test/cli/rekey': [service('s3')],
   'test/cli/tasks': ['src/keys/hsm/', service('cloudhsm'), service('kms/key-stores')],
   'test/cli/theft-steps': ['src/server/rotation/', 'src/server/custody/theft/'],
+  'test/client-tools/aws-report/': clientTools(),
+  'test/client-tools/copier/': [...clientTools(), service('lockholm'), service('s3/model/migration')],
+  'test/client-tools/migration/': [...clientTools('copier/'), service('lockholm'), service('kms/migration')],
   'test/console/': ['console/', 'src/server/processes/api-process/console/'],
   'test/console/activity': [service('cloudtrail')],
   'test/console/custody': ['src/server/custody/'],

@@ -1,6 +1,6 @@
 /**
- * Creates the API clients for the two sides of a migration: the source, which is only read, and the
- * destination.
+ * The two sides of a migration: the source, which is only read, and the destination. This file signs in to
+ * the source, and finds out what kind of server it is.
  *
  * Both profiles share one environment, in which AWS_ENDPOINT_URL would redirect the calls of both. So the
  * source's endpoint comes only from its profile, and each client gets its endpoint explicitly.

@@ -38,7 +38,7 @@ function apiKindOf(headers: Readonly<Record<string, string>>): ApiKind {
  * that prefers HTTP/2.
  *
  * The SDK reads a gateway's page with status 200 as an empty result. So the response to a signed request is
- * buffered, and rejected with UnexpectedReply unless it comes from the service (../aws/evidence.ts). The
+ * buffered, and rejected with UnexpectedReply unless it comes from the service (base/aws/evidence.ts). The
  * handler is therefore not suitable for downloading objects.
  */
 export class SdkHandler extends NodeHttpHandler {

@@ -2,7 +2,7 @@
  * Lists how long AWS keeps the data key of each kind of resource in memory, with the AWS document that says
  * so. The report can examine only the kinds that are listed here. If AWS describes one data key for a whole
  * running resource, or states no time limit, the key is assumed to stay in memory while the resource is in
- * use. ../../data-keys.ts has the rule that turns a lifetime into an answer of the custody report.
+ * use. custody/data-keys.ts has the rule that turns a lifetime into an answer of the custody report.
  */
 import { type DataKeyLifetime, VOLUME_KEY_LIFETIME } from '../../../custody/data-keys.ts';
 

@@ -1,6 +1,6 @@
 /**
  * Copies the object versions that plan.ts selects from the restored backup to the live server, using the
- * copier of `lockholm migrate`. A version that cannot be restored is reported, and does not stop the others.
+ * same code as a migration. A version that cannot be restored is reported, and does not stop the others.
  * In a plan, `there` lists the versions in the backup, and `here` lists those on the live server.
  */
 import { HISTORY_PARAMETER, sourceHeaders } from '../../../base/aws/migration.ts';

@@ -20,7 +20,7 @@ const advice = {
 
 type Cause = keyof typeof advice;
 
-/** Maps the causes that the copier of `lockholm migrate` reports to the causes above. */
+/** Maps the causes that objects/errors.ts reports to the causes above. */
 const causes: Readonly<Record<string, Cause>> = {
   'refused-here': 'refused',
   corrupt: 'damaged',
