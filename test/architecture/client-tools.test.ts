@@ -16,23 +16,39 @@ const isSdk = (specifier: string): boolean => /^@(?:aws-sdk|smithy)\//.test(spec
 const isClientTool = (path: string): boolean => path.startsWith('src/client-tools/');
 const otherFiles = sourceFiles().filter((path) => !isClientTool(path));
 
-for (const { name, entries } of processes.filter(({ name }) => !COMMANDS.includes(name)))
-  test(`${name}: it cannot load the client tools or the AWS SDK, even on demand`, () => {
-    const { files, packages } = loadedFrom(entries);
+const serversAndHosts = processes.filter(({ name }) => !COMMANDS.includes(name));
+
+for (const { name, entries } of serversAndHosts)
+  test(`${name}: it cannot load the client tools, even on demand`, () => {
+    const loaded = [...loadedFrom(entries).files.keys()];
     assert.deepEqual(
-      [...files.keys()].filter((path) => isClientTool(`src/${path}`)),
+      loaded.filter((path) => isClientTool(`src/${path}`)),
       [],
     );
-    assert.deepEqual(packages.filter(isSdk), []);
   });
 
-test("outside the client tools, only the SDK's parser of config files is imported", () => {
-  const imports = otherFiles.flatMap((path) =>
-    importsOf(read(path))
-      .filter(isSdk)
-      .map((specifier) => `${path}: ${specifier}`),
+test("no server or host can load the SDK, except to sign in with a tenant's profile", () => {
+  const users = serversAndHosts.filter(({ entries }) => loadedFrom(entries).packages.some(isSdk));
+  assert.deepEqual(
+    users.map(({ name }) => name),
+    ['`lockholm serve --as hsm-host`, or `tenant-hsm-host`'],
   );
-  assert.deepEqual(imports, ['src/base/aws/profiles/files.ts: @smithy/core/config']);
+});
+
+test("only the client tools import the SDK's service clients", () => {
+  const isClient = (specifier: string) => /^@aws-sdk\/(?!credential-provider-)/.test(specifier);
+  assert.deepEqual(
+    otherFiles.filter((path) => importsOf(read(path)).some(isClient)),
+    [],
+  );
+});
+
+test('outside the client tools, the SDK only reads profiles and gets their credentials', () => {
+  assert.deepEqual(otherFiles.filter((path) => importsOf(read(path)).some(isSdk)).sort(), [
+    'src/base/aws/profiles/files.ts',
+    'src/base/aws/sdk/credential-sources.ts',
+    'src/base/aws/sdk/handler.ts',
+  ]);
 });
 
 /** The parts of src/client-tools/ that other code may import, each with those importers in src/cli/. */
@@ -45,7 +61,6 @@ const IMPORTERS: Readonly<Record<string, readonly string[]>> = {
     'client/copier.ts',
     'terminal/copy-problems.ts',
   ],
-  'sdk/profile.ts': ['client/profile-credentials.ts'],
 };
 
 const mayImport = (path: string, specifier: string): boolean =>

@@ -55,7 +55,7 @@ const bypassesIn = (text: string) => [
 ];
 
 test('no module but base/net/outgoing.ts and its handler for the SDK can open an HTTP connection', () => {
-  const homes = ['src/base/net/outgoing.ts', 'src/client-tools/sdk/handler.ts'];
+  const homes = ['src/base/net/outgoing.ts', 'src/base/aws/sdk/handler.ts'];
   const found = sourceFiles()
     .filter((path) => !homes.includes(path))
     .flatMap((path) => bypassesIn(read(path)).map((use) => `${path}: ${use}`));

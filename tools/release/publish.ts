@@ -6,7 +6,7 @@ import { type SpawnSyncOptions, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempDisposableSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { parseJson } from '../../src/client-tools/parse-json.ts';
+import { parseJson } from '../../src/base/text/parse-json.ts';
 import { readArguments } from '../bootstrap/arguments.ts';
 import { Failure, main } from '../bootstrap/project.mjs';
 import { isNewer } from './node-security.ts';

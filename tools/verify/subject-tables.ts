@@ -28,7 +28,7 @@ const cli = (...paths: readonly string[]) => paths.map((path) => `src/cli/${path
 
 /** Returns these parts of src/client-tools/, with the code that all its parts share. */
 const clientTools = (...paths: readonly string[]) =>
-  [...paths, 'parse-json', 'sdk/', 'selectors'].map((path) => `src/client-tools/${path}`);
+  [...paths, 'sdk/', 'selectors'].map((path) => `src/client-tools/${path}`);
 
 const COPIER = [...clientTools('copier/'), ...cli('client/copier', 'terminal/copy-problems')];
 

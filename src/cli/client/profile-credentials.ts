@@ -40,9 +40,10 @@ export function renewingCredentials(
  * must not receive a token of IAM Identity Center.
  */
 async function openAtAws(profile: ResolvedProfile, source: SdkSource): Promise<Session> {
-  const { connectProfile } = await import('../../client-tools/sdk/profile.ts');
-  const atAws = await connectProfile({ ...profile, endpointOf: () => undefined }, undefined, askMfaCode);
-  return atAws.openWithSdk(source).catch((error: unknown) => {
+  const { readSdkSettings } = await import('../../base/aws/sdk/settings.ts');
+  const { openSdkSession } = await import('../../base/aws/sdk/credential-sources.ts');
+  const { clientSettings } = await readSdkSettings({ ...profile, endpointOf: () => undefined });
+  return openSdkSession(source, profile, clientSettings).catch((error: unknown) => {
     throw new Failure(`The profile ${source.profile} gave no credentials: ${messageOf(error)}`);
   });
 }

@@ -1,12 +1,12 @@
 /** Signs in to the Lockholm server that receives a copy. */
 import { ApiFailure } from '../../base/aws/api-failure.ts';
 import type { AwsCredentials } from '../../base/aws/credentials.ts';
+import { SdkHandler } from '../../base/aws/sdk/handler.ts';
 import { Failure } from '../../base/failure.ts';
 import { commandRoute } from '../../base/net/outgoing.ts';
 import { retry } from '../../base/scheduling/retry.ts';
 import { type Clients, openClients } from '../sdk/clients.ts';
 import { isOutage } from '../sdk/errors.ts';
-import { SdkHandler } from '../sdk/handler.ts';
 import { type Identity, identify } from '../sdk/identity.ts';
 import { type OnOutage, retryPolicy } from '../sdk/retries.ts';
 import type { CallLockholm } from './contract.ts';

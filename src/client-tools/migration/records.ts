@@ -11,8 +11,8 @@ import { CUTOVER_PREFIX, type CutoverState } from '../../base/aws/migration.ts';
 import { developmentDataMessage } from '../../base/development-data.ts';
 import { Failure } from '../../base/failure.ts';
 import { isObject } from '../../base/text/json.ts';
+import { parseJson } from '../../base/text/parse-json.ts';
 import type { CallLockholm } from '../copier/contract.ts';
-import { parseJson } from '../parse-json.ts';
 import { ABSENT } from './items.ts';
 
 /**

@@ -6,9 +6,9 @@ import { S3 } from '@aws-sdk/client-s3';
 import { S3Control } from '@aws-sdk/client-s3-control';
 import { STS } from '@aws-sdk/client-sts';
 import type { ResolvedProfile } from '../../base/aws/profiles/resolve.ts';
+import type { SdkHandler } from '../../base/aws/sdk/handler.ts';
+import { endpointSettings } from '../../base/aws/sdk/settings.ts';
 import { Failure } from '../../base/failure.ts';
-import type { SdkHandler } from './handler.ts';
-import { endpointSettings } from './profile.ts';
 import { type OnOutage, retryOutages } from './retries.ts';
 
 /** How to reach the S3 API of the source or the destination. */

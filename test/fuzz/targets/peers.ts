@@ -4,6 +4,7 @@
 
 import { hash } from 'node:crypto';
 import { findSshSigner, parseSshKey } from '../../../src/base/crypto/ssh-signature.ts';
+import { parseJson } from '../../../src/base/text/parse-json.ts';
 import { parseCheckpoint } from '../../../src/base/tlog/checkpoint.ts';
 import { parseNote, parseVerifierKey } from '../../../src/base/tlog/note.ts';
 import { Reader } from '../../../src/base/wire/codec.ts';
@@ -13,7 +14,6 @@ import { template, wanted } from '../../../src/cli/pkcs11-bridge/rpc/attributes.
 import { mechanism } from '../../../src/cli/pkcs11-bridge/rpc/mechanisms.ts';
 import type { Argument } from '../../../src/cli/pkcs11-bridge/rpc/values.ts';
 import { Failure } from '../../../src/cli/terminal/failure.ts';
-import { parseJson } from '../../../src/client-tools/parse-json.ts';
 import { decodeBinding, encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { messages as engineMessages } from '../../../src/keys/engine/protocol/messages.ts';
 import { peerMessages as enginePeerMessages } from '../../../src/keys/engine/protocol/peer.ts';

@@ -15,6 +15,7 @@
 import type { AccountId } from '../../../base/ids.ts';
 import { BudgetExceeded, StepBudget } from '../../../base/scheduling/step-budget.ts';
 import { isObject } from '../../../base/text/json.ts';
+import { parseJson } from '../../../base/text/parse-json.ts';
 import { bounds, type CallerSet, OPEN } from '../../../policy/bounds.ts';
 import { compileActions, compilePolicy } from '../../../policy/compile.ts';
 import { type Condition, PolicyError, readPolicy, type Statement } from '../../../policy/document.ts';
@@ -24,7 +25,6 @@ import {
   isPublicStatement,
   namesEverybody,
 } from '../../../policy/public.ts';
-import { parseJson } from '../../parse-json.ts';
 import type { Scope } from './scope.ts';
 
 /** A means of access for a principal outside the examined accounts. */

@@ -4,7 +4,7 @@
  * dropped, and counts as missing. The custody report applies this filter to every call.
  */
 import { isObject } from '../../../base/text/json.ts';
-import { parseJson } from '../../parse-json.ts';
+import { parseJson } from '../../../base/text/parse-json.ts';
 
 /**
  * An allowlist of fields. For an array, the fields of its items are given in brackets. `$json` marks a string

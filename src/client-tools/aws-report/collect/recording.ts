@@ -4,7 +4,7 @@
  * recording reproduces the report without credentials.
  */
 import { isObject } from '../../../base/text/json.ts';
-import { parseJson } from '../../parse-json.ts';
+import { parseJson } from '../../../base/text/parse-json.ts';
 import { errorName, isNetworkError } from '../../sdk/error-name.ts';
 import { type CallName, callRow } from './calls.ts';
 import { keepFields } from './fields.ts';

@@ -5,14 +5,14 @@
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { NodeHttpHandler } from '@smithy/node-http-handler';
+import { createAgent, type Route } from '../../net/outgoing.ts';
 import {
   type ApiKind,
   describeUnexpected,
   isFromService,
   isTransientStatus,
   UNEXPECTED_REPLY,
-} from '../../base/aws/evidence.ts';
-import { createAgent, type Route } from '../../base/net/outgoing.ts';
+} from '../evidence.ts';
 
 const CONNECTION_MS = 10_000;
 /** The options of the SDK's own agents. */
