@@ -8,7 +8,8 @@ import type { Suspension } from './restore/suspension.ts';
 import type { HandOver } from './stop/hand-over.ts';
 import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
 import type { Backup } from './write/backup.ts';
-import type { OnDemandBackups, TargetBounds } from './write/on-demand-backups.ts';
+import type { OnDemandBackups } from './write/on-demand-backups.ts';
+import type { TargetBounds } from './write/on-demand-target.ts';
 
 /** The dependencies of the operator operations on backups. */
 export interface BackupParts {

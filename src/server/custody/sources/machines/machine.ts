@@ -27,10 +27,10 @@ import {
 import {
   type BackupFacts,
   type BackupRecord,
+  getLastRestore,
   listBackups,
   type RemoteImages,
-} from '../../../durability/backup/record.ts';
-import { getLastRestore } from '../../../durability/backup/state.ts';
+} from '../../../durability/backup/state.ts';
 import { listAccounts } from '../../../platform/auth/accounts.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAll, scanAllPastDamage } from '../../../platform/database/scan-all.ts';

@@ -9,8 +9,9 @@
 export { acceptRolledBackData } from '../stored-recovery-mode.ts';
 // What a restore leaves on disk: the calls that it undoes, its temporary folder, and the pending restore.
 export type { LaterCall } from './later-calls.ts';
+export type { RestoreResult } from './options.ts';
 export { partialFolder } from './partial-folder.ts';
 export { type PendingRestore, readPendingRestore } from './pending-restore.ts';
 // `restoreBackup` does the whole restore. `planRestore` only finds the recovery point that it would use.
 export { planRestore } from './plan.ts';
-export { type RestoreOptions, type RestoreResult, restoreBackup } from './restore.ts';
+export { type RestoreOptions, restoreBackup } from './restore.ts';

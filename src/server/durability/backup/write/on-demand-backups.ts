@@ -3,13 +3,11 @@
  * repository with a single recovery point and its snapshot.
  */
 
-import { existsSync } from 'node:fs';
-import { lstat, realpath, rename, stat } from 'node:fs/promises';
+import { lstat, rename } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { basename, dirname, isAbsolute, join } from 'node:path';
+import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '../../../../base/errors.ts';
-import { isWithin } from '../../../../base/files/disks.ts';
 import { syncFolder } from '../../../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../../../base/files/missing-files.ts';
 import { assertDefined } from '../../../../base/ids.ts';
@@ -19,8 +17,6 @@ import { isRefusedBySandbox } from '../../../../base/processes/confined.ts';
 import { liveNodes } from '../../../platform/database/nodes.ts';
 import type { EventParts } from '../../../platform/service/server-event.ts';
 import { commitWithEvent, encodeServerEvent } from '../../../platform/service/server-event.ts';
-import type { Settings } from '../../../settings/settings.ts';
-import { BackupError } from '../errors.ts';
 import {
   type BackupRecord,
   backupTable,
@@ -33,17 +29,14 @@ import { backupIdAt } from '../remove.ts';
 import { accessThrough, removeRepository, repositoryProcess } from '../repository/access.ts';
 import { newBackupId } from '../repository/backup-id.ts';
 import { initRepository } from '../repository/folder.ts';
-import { IDENTITY_FILE } from '../repository/identity.ts';
 import { staleClusterText } from '../repository/recovery-point.ts';
 import { capturedTimes } from '../volumes/captures.ts';
+import { backupTarget, type TargetBounds } from './on-demand-target.ts';
 import { RecoveryPointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
 
 /** Returns the temporary path of a backup. The folder is renamed only when it is complete. */
 const partialPath = ({ path, id }: BackupRecord): string => `${path}.${id}.partial`;
-
-/** The settings that limit where an on-demand backup is written. */
-export type TargetBounds = Pick<Settings, 'onDemandBackups' | 'seal'>;
 
 /** Starts on-demand backups, tracks the running one, and records the outcome of each. */
 export class OnDemandBackups {
@@ -213,49 +206,5 @@ export class OnDemandBackups {
   }
 }
 
-/**
- * Returns the folder to create for a backup: `path` itself or, if that folder exists, a subfolder named after
- * the backup's id. Rejects with BackupError `target`.
- *
- * The caller needs no multi-party approval, so the places that it may choose are limited. A folder beside the
- * seal, for example, could take a name that a rotation needs.
- */
-async function backupTarget(
-  path: string,
-  id: string,
-  data: string,
-  { onDemandBackups: allowed, seal }: TargetBounds,
-): Promise<string> {
-  if (allowed === null)
-    throw refuse(
-      'No folder is set for on-demand backups: name one in the setting on-demand-backups, and run lockholm admin reload',
-    );
-  if (!isAbsolute(path)) throw refuse(`${path} is not an absolute path`);
-  const found = await stat(path).catch(() => undefined);
-  if (found !== undefined && !found.isDirectory())
-    throw refuse(`${path} exists and is not a folder: name a new or an existing folder`);
-  const target = found === undefined ? path : join(path, `lockholm-backup-${id}`);
-  const parent = await realpath(dirname(target)).catch((error: NodeJS.ErrnoException) => {
-    throw refuse(`${dirname(target)} cannot be used (${error.code}): make that folder first`);
-  });
-  if (isWithin(parent, await realpath(data)))
-    throw refuse(`${target} is in the data folder: choose a place outside, best on another disk`);
-  if (!isWithin(parent, await realpath(allowed).catch(() => allowed)))
-    throw refuse(`${target} is not below ${allowed}, which the setting on-demand-backups names`);
-  if (await isRefusedBySandbox(parent))
-    throw refuse(
-      `The server's sandbox does not cover ${allowed} yet, which the setting on-demand-backups names: try again in a few seconds`,
-    );
-  const name = basename(target);
-  if (name.startsWith(basename(seal)) && parent === (await realpath(dirname(seal)).catch(() => undefined)))
-    throw refuse(`${target} is beside the seal, whose rotation may need that name: choose another place`);
-  for (let folder = parent; folder !== dirname(folder); folder = dirname(folder))
-    if (existsSync(join(folder, IDENTITY_FILE)))
-      throw refuse(`${target} is in the backup ${folder}: choose a place outside`);
-  return join(parent, name);
-}
-
 const isFolder = async (path: string): Promise<boolean> =>
   (await lstat(path).catch(ignoreMissing))?.isDirectory() === true;
-
-const refuse = (message: string): BackupError => new BackupError('target', message);
