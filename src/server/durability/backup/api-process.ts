@@ -10,13 +10,24 @@ import type { Repository } from './repository/repository.ts';
 import { repositoryBucket } from './start.ts';
 
 // 1. Choose the behavior of a single server or of a node. A backlog lists what is not backed up yet.
+
 export type { BackupDeployment } from './deployment.ts';
 export { nodeBackup, singleServerBackup } from './deployment-kinds.ts';
 export { SharedBacklog } from './nodes/shared-backlog.ts';
-// 5. Create the guards. They hold back background work until a restored server is promoted, calls in
-// suspended accounts, changes during a hand-over, and bulk work while the repository is nearly full.
-export { Activation } from './restore/activation.ts';
+export type { Backlog } from './write/backlog.ts';
+export { LocalBacklog } from './write/local-backlog.ts';
+
+// 2. Before using the database, swap in what `lockholm recover` has restored, or wait for another node.
+
+export { replaceData } from './restore/replace-data.ts';
+export { awaitsRestore } from './restore/target-store.ts';
+
+// 3. Wrap the database, so that a response waits until its commits are in the repository.
+
+export { CommitTracker, mayHaveChanged } from './write/commit-tracker.ts';
+
 // 4. At the first start after a restore, authenticate the data, import the audit log, and finish.
+
 export { endRestore, finishRestore } from './restore/finish.ts';
 export { type ImportingApiProcess, importRestoredLog } from './restore/import-at-start.ts';
 export {
@@ -25,20 +36,20 @@ export {
   readPendingRestore,
   verifyRestored,
 } from './restore/pending-restore.ts';
-// 2. Before using the database, swap in what `lockholm recover` has restored, or wait for another node.
-export { replaceData } from './restore/replace-data.ts';
+
+// 5. Create the guards. They hold back background work until a restored server is promoted, calls in
+// suspended accounts, changes during a hand-over, and bulk work while the repository is nearly full.
+
+export { Activation } from './restore/activation.ts';
 export { isRestoredCopy, Suspension } from './restore/suspension.ts';
-export { awaitsRestore } from './restore/target-store.ts';
+export { HandOver } from './stop/hand-over.ts';
+export { BulkSpace } from './write/bulk-space.ts';
+
 // 6. Create the writers. The result starts them, and completes the backup at a clean stop.
+
 export { type BoundBackup, bindBackup } from './start.ts';
 export type { CleanStop } from './stop/clean-stop.ts';
-export { HandOver } from './stop/hand-over.ts';
-export type { Backlog } from './write/backlog.ts';
 export type { Backup } from './write/backup.ts';
-export { BulkSpace } from './write/bulk-space.ts';
-// 3. Wrap the database, so that a response waits until its commits are in the repository.
-export { CommitTracker, mayHaveChanged } from './write/commit-tracker.ts';
-export { LocalBacklog } from './write/local-backlog.ts';
 
 /** What opens the server's repository before its writers exist. Only a bucket needs the seal. */
 interface RepositoryOwner {

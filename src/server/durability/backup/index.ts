@@ -22,14 +22,17 @@ import { backupProblems } from './problems.ts';
 import { backupTable } from './record.ts';
 import { captureTable } from './volumes/capture.ts';
 
-// The inputs and results of operations, for the commands that call them.
-export type { BackupDescription } from './operations/describe-backup.ts';
-export type { ResumeFacts } from './operations/resume-account.ts';
-export type { RetrievalInput } from './operations/retrieve-objects.ts';
 // The backup's health, for `lockholm status`, the metrics and restore drills.
+
 export { backupProblems, captureGraceMs } from './problems.ts';
 export { type BackupParts, type BackupStatus, backupStatus, backupStatusShape } from './status.ts';
 export { oldestVolumeCapture } from './volumes/captures.ts';
+
+// The inputs and results of operations, for the commands that call them.
+
+export type { BackupDescription } from './operations/describe-backup.ts';
+export type { ResumeFacts } from './operations/resume-account.ts';
+export type { RetrievalInput } from './operations/retrieve-objects.ts';
 
 const operatorOperations = (parts: WatchedBackup) =>
   [

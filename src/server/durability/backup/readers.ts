@@ -6,23 +6,32 @@
  */
 
 // For the scrub: intact copies of single items, and checks of the repository's own files.
+
 export type { BackupCopies, Finding, GoodCopies, RepairedFile, RequiredRow } from './copies/contract.ts';
 
 // Finding and authenticating recovery points. Each is stored as an archive: records, and a summary.
+
 export type { Archive } from './repository/archive.ts';
-// Reading a recovery point's rows and audit events, and the files that its rows name.
-export { readRecords } from './repository/archive.ts';
-export { readCopy } from './repository/copies.ts';
 export { findNewestRecoveryPoint } from './repository/newest.ts';
-export { entriesOfRecord } from './repository/point-entries.ts';
 export type { RecoveryPoint } from './repository/recovery-point.ts';
-export { rowOfRecord } from './repository/recovery-point.ts';
-export { copyName, pointName, type Repository, requireRepository } from './repository/repository.ts';
-export { unnumberedIn } from './repository/unnumbered.ts';
-// Comparing a database with the repository.
-export { findNewestTheft, lacksTheft } from './restore/later-theft.ts';
-// The only write: a database that has caught up claims the repository, which stops the former writer.
-export { claimRepository, POSITION_LEAP } from './write/claim.ts';
-export { behindText, hasPoint } from './write/rollback-check.ts';
+export { pointName, type Repository, requireRepository } from './repository/repository.ts';
 export type { SealedSource } from './write/source.ts';
 export { openAuthentic } from './write/verify-macs.ts';
+
+// Reading a recovery point's rows and audit events, and the files that its rows name.
+
+export { readRecords } from './repository/archive.ts';
+export { readCopy } from './repository/copies.ts';
+export { entriesOfRecord } from './repository/point-entries.ts';
+export { rowOfRecord } from './repository/recovery-point.ts';
+export { copyName } from './repository/repository.ts';
+export { unnumberedIn } from './repository/unnumbered.ts';
+
+// Comparing a database with the repository.
+
+export { findNewestTheft, lacksTheft } from './restore/later-theft.ts';
+export { behindText, hasPoint } from './write/rollback-check.ts';
+
+// The only write: a database that has caught up claims the repository, which stops the former writer.
+
+export { claimRepository, POSITION_LEAP } from './write/claim.ts';

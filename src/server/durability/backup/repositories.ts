@@ -13,17 +13,25 @@ import { withProgress } from './repository/progress.ts';
 import type { VerifyResult } from './verify/repository.ts';
 
 // Creating an empty repository.
+
 export { newBackupId } from './repository/backup-id.ts';
+export { initBucketRepository } from './repository/bucket.ts';
+export { initRepository } from './repository/folder.ts';
+
 // Opening a repository.
-export { bucketRepository, initBucketRepository, type ObjectStore } from './repository/bucket.ts';
+
+export { bucketRepository, type ObjectStore } from './repository/bucket.ts';
 export { RepositoryCipher } from './repository/cipher.ts';
 export { refuseDevelopmentBackup } from './repository/development-backup.ts';
-export { folderRepository, initRepository } from './repository/folder.ts';
-// The copies that an off-site backup host has pulled.
-export { isOffSiteRun, oldestTimeIn, openCopyOfBucket } from './repository/off-site-runs.ts';
+export { folderRepository } from './repository/folder.ts';
 export type { Repository } from './repository/repository.ts';
 
+// The copies that an off-site backup host has pulled.
+
+export { isOffSiteRun, oldestTimeIn, openCopyOfBucket } from './repository/off-site-runs.ts';
+
 // Verification. Its code is loaded on demand, because most commands only open a repository.
+
 export type { VerifyResult } from './verify/repository.ts';
 
 /** Called with the number of bytes read so far. */

@@ -3,9 +3,8 @@
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import { RESTORE_ROW, type RestoreRecord, restoreTable } from './restore/suspension.ts';
 
-// The leader's progress in a high-availability cluster. The same table has the row of a hand-over.
-export { HAND_OVER_ROW, progressTable } from './nodes/records.ts';
 // The backups that exist, and the times and keys that each of them covers.
+
 export {
   type BackupFacts,
   type BackupRecord,
@@ -14,7 +13,12 @@ export {
   type RemoteImages,
 } from './record.ts';
 
+// The leader's progress in a high-availability cluster. The same table has the row of a hand-over.
+
+export { HAND_OVER_ROW, progressTable } from './nodes/records.ts';
+
 // The last restore, and the accounts that it has suspended.
+
 export { type RestoreRecord, suspendingRestore } from './restore/suspension.ts';
 
 /** Reads the record of the server's last restore. Returns undefined if the server was never restored. */

@@ -8,6 +8,10 @@ import { laterCallsPath, pendingRestorePath } from '../../../../src/base/files/d
 import { numberedName, pointName } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { endRestore } from '../../../../src/server/durability/backup/restore/finish.ts';
 import {
+  type RestoreOptions,
+  restoreBackup,
+} from '../../../../src/server/durability/backup/restore/index.ts';
+import {
   lockPartialFolder,
   partialFolder,
 } from '../../../../src/server/durability/backup/restore/partial-folder.ts';
@@ -15,10 +19,6 @@ import {
   readPendingRestore,
   verifyRestored,
 } from '../../../../src/server/durability/backup/restore/pending-restore.ts';
-import {
-  type RestoreOptions,
-  restoreBackup,
-} from '../../../../src/server/durability/backup/restore/restore.ts';
 import { TargetBucket } from '../../../../src/server/durability/backup/restore/target-bucket.ts';
 import { awaitsRestore } from '../../../../src/server/durability/backup/restore/target-store.ts';
 import type { Database } from '../../../../src/server/platform/database/postgres/database.ts';

@@ -5,13 +5,18 @@
  * This file loads the tables of the services, so a command should import it only when it runs.
  */
 
+// `restoreBackup` does the whole restore. `planRestore` only finds the recovery point that it would use.
+
+export type { RestoreOptions, RestoreResult } from './options.ts';
+export { planRestore } from './plan.ts';
+export { restoreBackup } from './restore.ts';
+
 // Keeps the data of a server in recovery mode, and marks that data as restored to an earlier time.
+
 export { acceptRolledBackData } from '../stored-recovery-mode.ts';
+
 // What a restore leaves on disk: the calls that it undoes, its temporary folder, and the pending restore.
+
 export type { LaterCall } from './later-calls.ts';
-export type { RestoreResult } from './options.ts';
 export { partialFolder } from './partial-folder.ts';
 export { type PendingRestore, readPendingRestore } from './pending-restore.ts';
-// `restoreBackup` does the whole restore. `planRestore` only finds the recovery point that it would use.
-export { planRestore } from './plan.ts';
-export { type RestoreOptions, restoreBackup } from './restore.ts';
