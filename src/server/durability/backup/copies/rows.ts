@@ -16,6 +16,16 @@ export const rowKey = ({ table, id }: RowRef): string => `${table} ${id}`;
 
 export type RowRecord = readonly [Extract<RecordHeader, { 0: 'row' }>, Buffer];
 
+/** The state of `findRows`. Rows are identified by their `rowKey`. */
+interface RowSearch {
+  /** The rows whose search has not ended. */
+  wanted: Set<string>;
+  /** The hash of the required version, for the rows that have one. */
+  readonly states: ReadonlyMap<string, RequiredRow['state']>;
+  readonly found: Row[];
+  readonly isGood: (row: Row, archive: string) => Promise<boolean> | boolean;
+}
+
 /**
  * Returns the newest record of each row that passes `isGood`. Unless the reference has a `state` (the hash of
  * the required version), the search for a row ends at the row's deletion, or at an intact snapshot that lacks
@@ -25,40 +35,58 @@ export type RowRecord = readonly [Extract<RecordHeader, { 0: 'row' }>, Buffer];
 export async function findRows(
   repository: Repository,
   refs: readonly RequiredRow[],
-  isGood: (row: Row, archive: string) => Promise<boolean> | boolean,
+  isGood: RowSearch['isGood'],
   lastPoint = Number.POSITIVE_INFINITY,
   recordsOf = (name: string): AsyncIterable<RowRecord> => salvageRecords(repository, name, 'row'),
 ): Promise<readonly Row[]> {
-  let wanted = new Set(refs.map(rowKey));
   const states = new Map(refs.flatMap((ref) => (ref.state === undefined ? [] : [[rowKey(ref), ref.state]])));
-  const found: Row[] = [];
-  const archives = [
-    ...(await listNumbered(repository, 'points')),
-    ...(await listNumbered(repository, 'snapshots')),
-  ];
-  for (const name of archives.sort((a, b) => pointNumberOf(a) - pointNumberOf(b)).reverse()) {
-    if (wanted.size === 0) break;
+  const search: RowSearch = { wanted: new Set(refs.map(rowKey)), states, found: [], isGood };
+  for (const name of await listNewestFirst(repository)) {
+    if (search.wanted.size === 0) break;
     if (pointNumberOf(name) > lastPoint) continue;
+    const badRows = await searchArchive(search, name, recordsOf(name));
+    if (!name.startsWith('snapshots/')) continue;
     // The rows whose search continues past a snapshot: those with a `state`, and those that have a bad record
     // here.
-    const existing = new Set(states.keys());
-    for await (const [head, body] of recordsOf(name)) {
-      const key = rowKey({ table: head[1], id: head[2] });
-      if (!wanted.has(key)) continue;
-      const row = rowOfRecord(head, Buffer.from(body));
-      if (states.has(key) && states.get(key) !== stateOf(row)) continue;
-      const isDeletion = row.version === 0 && body.length === 0;
-      if (!isDeletion && (row.isDamaged || !(await isGood(row, name)))) {
-        existing.add(key);
-        continue;
-      }
-      if (!isDeletion) found.push(row);
-      wanted.delete(key);
-      if (wanted.size === 0) break;
-    }
-    const lacksSome = name.startsWith('snapshots/') && !wanted.isSubsetOf(existing);
-    if (lacksSome && (await checkArchive(repository, name).catch(ignoreDamage)))
-      wanted = wanted.intersection(existing);
+    const continued = badRows.union(states);
+    if (search.wanted.isSubsetOf(continued)) continue;
+    if (await checkArchive(repository, name).catch(ignoreDamage))
+      search.wanted = search.wanted.intersection(continued);
   }
-  return found;
+  return search.found;
+}
+
+/** Lists the recovery points and snapshots. A snapshot comes before the point that has the same number. */
+async function listNewestFirst(repository: Repository): Promise<readonly string[]> {
+  const points = await listNumbered(repository, 'points');
+  const snapshots = await listNumbered(repository, 'snapshots');
+  return [...points, ...snapshots].sort((a, b) => pointNumberOf(a) - pointNumberOf(b)).reverse();
+}
+
+/**
+ * Ends the search for each wanted row that has a good record or a deletion in one archive. Returns the wanted
+ * rows that have a bad record there.
+ */
+async function searchArchive(
+  { wanted, states, found, isGood }: RowSearch,
+  archive: string,
+  records: AsyncIterable<RowRecord>,
+): Promise<ReadonlySet<string>> {
+  const badRows = new Set<string>();
+  for await (const [head, body] of records) {
+    const [, table, id] = head;
+    const key = rowKey({ table, id });
+    if (!wanted.has(key)) continue;
+    const row = rowOfRecord(head, Buffer.from(body));
+    if (states.has(key) && states.get(key) !== stateOf(row)) continue;
+    const isDeletion = row.version === 0 && body.length === 0;
+    if (isDeletion) wanted.delete(key);
+    else if (row.isDamaged || !(await isGood(row, archive))) badRows.add(key);
+    else {
+      found.push(row);
+      wanted.delete(key);
+    }
+    if (wanted.size === 0) break;
+  }
+  return badRows;
 }

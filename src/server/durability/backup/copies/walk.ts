@@ -46,30 +46,62 @@ export async function* checkFiles(repository: Repository, after: string): AsyncG
   await requireRepository(repository);
   if (after === '')
     yield { name: IDENTITY_FILE, isIntact: !(await hasWrongIdentity(repository)), cursor: '0' };
+  for (const folder of await listFolders(repository)) {
+    // Skip the folders that the cursor has passed. `~` sorts after the space in a cursor.
+    if (`${folder.position}~` < after) continue;
+    yield* checkFolder(repository, folder, after);
+  }
+}
+
+/** One folder of the walk. */
+interface WalkedFolder {
+  /** The first part of its files' cursors. Positions sort in the order of the walk. */
+  readonly position: string;
+  list(): Promise<readonly string[]>;
+  needsCheck(name: string): boolean;
+  /** Reads a file, and rejects if it is damaged. */
+  check(repository: Repository, name: string): Promise<unknown>;
+}
+
+/** Returns the numbered folders, and then the folders of copies (shards). */
+async function listFolders(repository: Repository): Promise<readonly WalkedFolder[]> {
   const first = await firstReadable(repository);
   // The backup file of an HSM cluster keeps the number of the recovery point that first had it, so it may be
   // needed although its number is below `first`.
   const images =
     (await findNewestRecoveryPoint(repository)).head?.summary.clusters.map(({ copy }) => copy) ?? [];
-  for (const folder of [...NUMBERED, ...(await listShards(repository))]) {
-    const isNumbered = NUMBERED.includes(folder);
-    const place = isNumbered ? String(NUMBERED.indexOf(folder) + 1) : folder;
-    // Skip the folders that the cursor has passed. `~` sorts after the space in a cursor.
-    if (`${place}~` < after) continue;
-    for (const name of await (isNumbered ? listNumbered(repository, folder) : repository.list(folder))) {
-      const cursor = `${place} ${name}`;
-      if (
-        cursor <= after ||
-        (isNumbered ? pointNumberOf(name) < first && !images.includes(name) : !isCopy(name))
-      )
-        continue;
-      const check = isNumbered && folder !== 'clusters' ? checkArchive : readCopy;
-      const isIntact = await check(repository, name).then(() => true, ignoreDamage);
-      if (!isIntact) await requireRepository(repository);
-      // A file that has been pruned since the listing is not damaged.
-      if (isIntact || (await exists(repository, name)))
-        yield { name: withoutAlias(name), isIntact: isIntact === true, cursor };
-    }
+  const isObsolete = (name: string) => pointNumberOf(name) < first && !images.includes(name);
+  const numbered = NUMBERED.map(
+    (folder, index): WalkedFolder => ({
+      position: String(index + 1),
+      list: () => listNumbered(repository, folder),
+      needsCheck: (name) => !isObsolete(name),
+      check: folder === 'clusters' ? readCopy : checkArchive,
+    }),
+  );
+  const shards = (await listShards(repository)).map(
+    (folder): WalkedFolder => ({
+      position: folder,
+      list: () => repository.list(folder),
+      needsCheck: isCopy,
+      check: readCopy,
+    }),
+  );
+  return [...numbered, ...shards];
+}
+
+async function* checkFolder(
+  repository: Repository,
+  folder: WalkedFolder,
+  after: string,
+): AsyncGenerator<CheckedFile> {
+  for (const name of await folder.list()) {
+    const cursor = `${folder.position} ${name}`;
+    if (cursor <= after || !folder.needsCheck(name)) continue;
+    const isIntact = (await folder.check(repository, name).then(() => true, ignoreDamage)) ?? false;
+    if (!isIntact) await requireRepository(repository);
+    // A file that has been pruned since the listing is not damaged.
+    if (isIntact || (await exists(repository, name))) yield { name: withoutAlias(name), isIntact, cursor };
   }
 }
 

@@ -12,6 +12,7 @@ import { flag, isoTime, listOf, structure, text } from '../../../../base/aws/ope
 import { messageOf, validationError } from '../../../../base/errors.ts';
 import { getTheft, reportTheft } from '../../../platform/auth/theft.ts';
 import { retryConflicts } from '../../../platform/database/conflict.ts';
+import type { Rows, RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { markStolen } from '../../../rotation/renewal.ts';
@@ -76,15 +77,7 @@ export const promoteServer = (parts: BackupParts) =>
       const promoted = UpToDate ? 'up-to-date' : 'rolled-back';
       if (restore.value.promoted === 'no') {
         await checkRepository(restore.value, UpToDate, parts);
-        // The old server stopped at the restored time, so it cannot have made later backups.
-        const unknown = UpToDate && (await getBackup(rows, unknownBackupsId(restore.value.id)));
-        await call.commit(
-          joinChanges(
-            restoreTable.update(restore, { ...restore.value, promoted }),
-            unknown ? backupTable.delete(unknown) : {},
-            restore.value.predatesTheft ? [await reportTheft(rows, call.time), await markStolen(rows)] : [],
-          ),
-        );
+        await call.commit(await planPromotion(rows, restore, promoted, call.time));
         await suspension.load();
       } else if (restore.value.promoted !== promoted)
         throw validationError(`This server was promoted already, as ${restore.value.promoted}.`);
@@ -94,14 +87,7 @@ export const promoteServer = (parts: BackupParts) =>
         throw validationError(
           `The repository cannot be written: ${continuous.state.problem ?? POINT_IS_WAITING}. Repair that, and run this command again.`,
         );
-      if (UpToDate) {
-        await retryConflicts(async () => {
-          await suspension.load();
-          const accounts = suspension.accounts.filter(({ value }) => value.suspendedBy === restore.value.id);
-          await rows.commit((await planResumption(rows, accounts, suspension.restore ?? restore)).change);
-        });
-        await suspension.load();
-      }
+      if (UpToDate) await resumeAccounts(parts, restore);
       const { isCopy = false, started } = restore.value;
       return {
         RestoredTo: isoTime(restore.value.time),
@@ -111,6 +97,36 @@ export const promoteServer = (parts: BackupParts) =>
       };
     },
   });
+
+/** Returns the change that records the promotion, and a theft that the restored state lacks. */
+async function planPromotion(
+  rows: Rows,
+  restore: Stored<RestoreRecord>,
+  promoted: Exclude<RestoreRecord['promoted'], 'no'>,
+  now: number,
+): Promise<RowsChange> {
+  const { id, predatesTheft } = restore.value;
+  // If the old server stopped at the restored time, it cannot have made later backups.
+  const unknownBackups = promoted === 'up-to-date' ? await getBackup(rows, unknownBackupsId(id)) : undefined;
+  return joinChanges(
+    restoreTable.update(restore, { ...restore.value, promoted }),
+    unknownBackups ? backupTable.delete(unknownBackups) : {},
+    predatesTheft ? [await reportTheft(rows, now), await markStolen(rows)] : [],
+  );
+}
+
+/** Resumes the accounts that this restore has suspended, except those that must be secured first. */
+async function resumeAccounts(
+  { suspension, rows }: BackupParts,
+  restore: Stored<RestoreRecord>,
+): Promise<void> {
+  await retryConflicts(async () => {
+    await suspension.load();
+    const accounts = suspension.accounts.filter(({ value }) => value.suspendedBy === restore.value.id);
+    await rows.commit((await planResumption(rows, accounts, suspension.restore ?? restore)).change);
+  });
+  await suspension.load();
+}
 
 /**
  * Retries until the first recovery point is written, or the time runs out. The limit is long while the point

@@ -49,6 +49,18 @@ export async function collectRequiredContent(
   }
 }
 
+/** The state that the steps of `restoreContent` share. */
+interface ContentRestore {
+  readonly repository: Repository;
+  /** The number of the restored recovery point. */
+  readonly number: number;
+  readonly wanted: RequiredContent;
+  readonly files: TargetFiles;
+  readonly bucket: TargetBucket | undefined;
+  /** A message for each damaged archive that was used. */
+  readonly damage: Set<string>;
+}
+
 /**
  * Copies the content in `wanted`, and returns a message for each damaged archive that it has used. Content
  * never changes, so it can come from any archive. The archives up to the restored recovery point are searched
@@ -63,63 +75,89 @@ export async function restoreContent(
   bucket: TargetBucket | undefined,
   isSelection = false,
 ): Promise<readonly string[]> {
-  const damage = new Set<string>();
-  async function inSearchOrder(folder: string): Promise<readonly string[]> {
-    const names = await listNumbered(repository, folder);
-    const { earlier = [], later = [] } = Object.groupBy(names, (name) =>
-      pointNumberOf(name) <= number ? 'earlier' : 'later',
-    );
-    return [...earlier.reverse(), ...later];
+  const restore: ContentRestore = { repository, number, wanted, files, bucket, damage: new Set() };
+  await expandLists(restore);
+  if (isSelection) await restoreFromSpans(repository, await inSearchOrder(restore, 'content'), wanted, files);
+  await restoreRanges(restore);
+  await restoreWholeFiles(restore);
+  await bucket?.flush();
+  return [...restore.damage];
+}
+
+/** Lists a folder's archives: from the restored recovery point backwards, and then the later ones. */
+async function inSearchOrder(
+  { repository, number }: ContentRestore,
+  folder: string,
+): Promise<readonly string[]> {
+  const names = await listNumbered(repository, folder);
+  const { earlier = [], later = [] } = Object.groupBy(names, (name) =>
+    pointNumberOf(name) <= number ? 'earlier' : 'later',
+  );
+  return [...earlier.reverse(), ...later];
+}
+
+/** Yields the records of a folder's archives, until no content of this kind is wanted any more. */
+async function* recordsWhileWanted(restore: ContentRestore, folder: string, kind: 'list' | 'range') {
+  const { repository, wanted, damage } = restore;
+  const damaged: string[] = [];
+  for (const name of await inSearchOrder(restore, folder)) {
+    if (wanted.entries(kind).next().done) return;
+    const archive = await checkArchive(repository, name).catch(ignoreDamage);
+    if (archive === undefined) damaged.push(name);
+    else
+      for await (const [head, body] of readRecords(repository, archive)) yield { head, body, isIntact: true };
   }
-  async function* recordsWhileWanted(folder: string, kind: 'list' | 'range') {
-    const damaged: string[] = [];
-    for (const name of await inSearchOrder(folder)) {
-      if (wanted.entries(kind).next().done) return;
-      const archive = await checkArchive(repository, name).catch(ignoreDamage);
-      if (archive === undefined) damaged.push(name);
-      else
-        for await (const [head, body] of readRecords(repository, archive))
-          yield { head, body, isIntact: true };
-    }
-    for (const name of damaged) {
-      if (wanted.entries(kind).next().done) return;
-      damage.add(damagedFile(name).message);
-      for await (const [head, body] of salvageRecords(repository, name, kind))
-        yield { head, body, isIntact: false };
-    }
+  for (const name of damaged) {
+    if (wanted.entries(kind).next().done) return;
+    damage.add(damagedFile(name).message);
+    for await (const [head, body] of salvageRecords(repository, name, kind))
+      yield { head, body, isIntact: false };
   }
-  for await (const { head, isIntact } of recordsWhileWanted('content', 'list')) {
+}
+
+/** Adds the parts that the wanted lists name to the wanted content. */
+async function expandLists(restore: ContentRestore): Promise<void> {
+  const { wanted } = restore;
+  for await (const { head, isIntact } of recordsWhileWanted(restore, 'content', 'list')) {
     if (head[0] !== 'list') continue;
-    const key = `list ${head[1]} ${head[2]}`;
+    const [, path, offset, parts] = head;
+    const key = `list ${path} ${offset}`;
     const list = wanted.take(key);
     if (list === undefined) continue;
-    if (isListOf(list, head[3])) for (const ref of head[3]) addRequiredContent(wanted, ref, list.row);
+    if (isListOf(list, parts)) for (const ref of parts) addRequiredContent(wanted, ref, list.row);
     else if (isIntact) throw damagedFile(`the list of ${list.row}`);
     else wanted.set(key, list);
   }
-  if (isSelection) await restoreFromSpans(repository, await inSearchOrder('content'), wanted, files);
-  for await (const { head, body } of recordsWhileWanted('ranges', 'range')) {
+}
+
+/** Copies the small objects. A range whose copy is damaged stays wanted, because it may have another copy. */
+async function restoreRanges(restore: ContentRestore): Promise<void> {
+  const { wanted, files, bucket } = restore;
+  for await (const { head, body } of recordsWhileWanted(restore, 'ranges', 'range')) {
     if (head[0] !== 'range') continue;
-    const key = `range ${head[1]} ${head[2]}`;
+    const [, path, offset] = head;
+    const key = `range ${path} ${offset}`;
     const ref = wanted.take(key);
     if (ref === undefined || ref.range === 'whole') continue;
     // For content that belongs in a bucket, the generation is its id there.
     const generation = generationOf(ref);
     // A longer range would overwrite its neighbours. The checksum of a part is in its encrypted list, so only
     // the restored server can check that.
-    if (body.length !== ref.range.size || (ref.gmac !== undefined && !matchesGmac(ref, body)))
-      wanted.set(key, ref);
+    const isIntact = body.length === ref.range.size && (ref.gmac === undefined || matchesGmac(ref, body));
+    if (!isIntact) wanted.set(key, ref);
     else if (bucket && generation) await bucket.write(generation, body);
     else files.write(ref.path, ref.range.at, body);
   }
+}
+
+/** Copies the content that has a file of its own in the repository. */
+async function restoreWholeFiles({ repository, wanted, files, bucket }: ContentRestore): Promise<void> {
   for (const [key, ref] of wanted.entries('file')) {
     const generation = generationOf(ref);
     if (bucket && generation)
       await bucket.copy(generation, repository, copyName(ref.path), () => wanted.take(key));
     else if (await files.copy(repository, ref)) wanted.take(key);
   }
-  await bucket?.flush();
-  return [...damage];
 }
 
 /**

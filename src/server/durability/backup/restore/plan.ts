@@ -59,59 +59,122 @@ export async function planRestore(
   await requireRepository(repository);
   const first = await firstRetained(repository);
   const snapshots = new Set(await listNumbered(repository, 'snapshots'));
-  const damage: string[] = [];
-  const otherDamage: string[] = [];
-  let chain: { target: Archive<RecoveryPoint>; changes: Pick<ArchiveProof, 'name' | 'hash'>[] } | undefined;
-  // The loop goes from newest to oldest, so this is the recovery point that it has visited last.
-  let later: RecoveryPoint | undefined;
-  let fallback: RestorePlan | undefined;
+  const search = new PlanSearch(repository, { at, first, snapshots });
   for (const name of (await listRecoveryPoints(repository, first)).toReversed()) {
-    const point = await openRecoveryPoint(repository, name).catch(collectDamage(damage));
-    if (point === undefined) continue;
-    const { summary } = point;
-    const isNeeded = chain !== undefined || summary.time <= at;
-    if (isNeeded && later !== undefined && later.previous !== point.hash) {
-      damage.push(`${pointName(later.number - 1)} is missing or was replaced`);
-      chain = undefined;
-    }
-    if (fallback !== undefined && (chain === undefined || isOutline(point))) break;
-    later = summary;
-    if (chain === undefined && summary.time > at) continue;
-    // An outline is all that can be read of a recovery point that is encrypted for another seal.
-    if (isOutline(point)) throw needsOtherSeal(point, damage);
-    chain ??= { target: point, changes: [] };
-    // This point's own snapshot is essential only if the point cannot be reached from an earlier one.
-    const needsSnapshot = !summary.hasChanges || summary.number === first;
-    if (needsSnapshot || snapshots.has(snapshotName(summary))) {
-      const snapshot = await checkArchive<RecoveryPoint>(repository, snapshotName(summary)).catch(
-        collectDamage(needsSnapshot ? damage : otherDamage),
-      );
-      if (snapshot) {
-        const identity = await findIdentityDamage(repository, chain.target.summary.repository);
-        const plan: RestorePlan = {
-          snapshot,
-          changes: chain.changes.toReversed(),
-          target: chain.target,
-          damage: [...damage],
-          otherDamage: identity === undefined ? [...otherDamage] : [...otherDamage, identity],
-        };
-        if (snapshot.summary.isVerified) return plan;
-        fallback = plan;
-      }
-    }
-    if (needsSnapshot || !(await checkArchive(repository, name).catch(collectDamage(damage))))
-      chain = undefined;
-    else chain.changes.push({ name, hash: point.hash });
+    const plan = await search.visit(name);
+    if (plan !== undefined) return plan;
   }
-  if (fallback !== undefined) return fallback;
-  // The recovery points may be unreadable because they have a later format.
-  await readIdentity(repository).catch(collectDamage(damage));
-  const when = Number.isFinite(at) ? ` up to ${isoTime(at)}` : '';
-  const oldest = later !== undefined && later.time > at ? `: it begins at ${isoTime(later.time)}` : '';
-  throw new BackupError(
-    'damaged',
-    [`the repository has no recovery point${when} that can be restored${oldest}`, ...damage].join('; '),
-  );
+  return search.finish();
+}
+
+interface SearchScope {
+  /** The latest time that may be restored, in milliseconds since the epoch. */
+  readonly at: number;
+  /** The number of the oldest retained recovery point. */
+  readonly first: number;
+  /** The names of the repository's snapshots. */
+  readonly snapshots: ReadonlySet<string>;
+}
+
+/** A candidate for the restore, and the intact recovery points that lead to it, newest first. */
+interface Chain {
+  readonly target: Archive<RecoveryPoint>;
+  readonly changes: Pick<ArchiveProof, 'name' | 'hash'>[];
+}
+
+/**
+ * Visits recovery points from the newest to the oldest. The first point that is old enough begins a chain,
+ * which grows backwards until it reaches a snapshot. A missing or damaged point breaks the chain, and the
+ * next intact point begins a new one.
+ */
+class PlanSearch {
+  readonly #repository: Repository;
+  readonly #scope: SearchScope;
+  readonly #damage: string[] = [];
+  readonly #otherDamage: string[] = [];
+  #chain: Chain | undefined;
+  /** The oldest readable recovery point so far. */
+  #lastVisited: RecoveryPoint | undefined;
+  /** A plan whose snapshot may lack rows. It is used if its chain reaches no verified snapshot. */
+  #fallback: RestorePlan | undefined;
+
+  constructor(repository: Repository, scope: SearchScope) {
+    this.#repository = repository;
+    this.#scope = scope;
+  }
+
+  /** Examines the next older recovery point. Returns the plan if that ends the search. */
+  async visit(name: string): Promise<RestorePlan | undefined> {
+    const point = await openRecoveryPoint(this.#repository, name).catch(collectDamage(this.#damage));
+    if (point === undefined) return undefined;
+    const { summary } = point;
+    if (this.#chain !== undefined || summary.time <= this.#scope.at) this.#checkLink(point.hash);
+    const canExtend = this.#chain !== undefined && !isOutline(point);
+    if (this.#fallback !== undefined && !canExtend) return this.#fallback;
+    this.#lastVisited = summary;
+    if (this.#chain === undefined && summary.time > this.#scope.at) return undefined;
+    // An outline is all that can be read of a recovery point that is encrypted for another seal.
+    if (isOutline(point)) throw needsOtherSeal(point, this.#damage);
+
+    this.#chain ??= { target: point, changes: [] };
+    const plan = await this.#planFromSnapshot(summary, this.#chain);
+    if (plan?.snapshot.summary.isVerified) return plan;
+    if (plan !== undefined) this.#fallback = plan;
+
+    if (await this.#canApplyChanges(name, summary)) this.#chain.changes.push({ name, hash: point.hash });
+    else this.#chain = undefined;
+    return undefined;
+  }
+
+  /** Ends a search that has visited every recovery point. Rejects with BackupError if there is no plan. */
+  async finish(): Promise<RestorePlan> {
+    if (this.#fallback !== undefined) return this.#fallback;
+    // The recovery points may be unreadable because they have a later format.
+    await readIdentity(this.#repository).catch(collectDamage(this.#damage));
+    const { at } = this.#scope;
+    const oldest = this.#lastVisited;
+    const upTo = Number.isFinite(at) ? ` up to ${isoTime(at)}` : '';
+    const beginsAt = oldest !== undefined && oldest.time > at ? `: it begins at ${isoTime(oldest.time)}` : '';
+    const problem = `the repository has no recovery point${upTo} that can be restored${beginsAt}`;
+    throw new BackupError('damaged', [problem, ...this.#damage].join('; '));
+  }
+
+  /** Breaks the chain unless the recovery point that was visited last follows the one with this hash. */
+  #checkLink(hash: string): void {
+    const successor = this.#lastVisited;
+    if (successor === undefined || successor.previous === hash) return;
+    this.#damage.push(`${pointName(successor.number - 1)} is missing or was replaced`);
+    this.#chain = undefined;
+  }
+
+  /** Whether a point's own snapshot is essential, because the point cannot be reached from an earlier one. */
+  #needsSnapshot({ hasChanges, number }: RecoveryPoint): boolean {
+    return !hasChanges || number === this.#scope.first;
+  }
+
+  /** Returns the plan that starts from the snapshot of `point`, if that snapshot exists and is intact. */
+  async #planFromSnapshot(
+    point: RecoveryPoint,
+    { target, changes }: Chain,
+  ): Promise<RestorePlan | undefined> {
+    const name = snapshotName(point);
+    const isEssential = this.#needsSnapshot(point);
+    if (!isEssential && !this.#scope.snapshots.has(name)) return undefined;
+    const snapshot = await checkArchive<RecoveryPoint>(this.#repository, name).catch(
+      collectDamage(isEssential ? this.#damage : this.#otherDamage),
+    );
+    if (snapshot === undefined) return undefined;
+    const otherDamage = [...this.#otherDamage];
+    const identityDamage = await findIdentityDamage(this.#repository, target.summary.repository);
+    if (identityDamage !== undefined) otherDamage.push(identityDamage);
+    return { snapshot, changes: changes.toReversed(), target, damage: [...this.#damage], otherDamage };
+  }
+
+  /** Whether a recovery point is intact, and has the changes that lead to it from the previous point. */
+  async #canApplyChanges(name: string, point: RecoveryPoint): Promise<boolean> {
+    if (this.#needsSnapshot(point)) return false;
+    return (await checkArchive(this.#repository, name).catch(collectDamage(this.#damage))) !== undefined;
+  }
 }
 
 /**

@@ -7,7 +7,7 @@
  *
  * 1. Choose the recovery point, and the snapshot and earlier points that lead to it (plan.ts).
  * 2. Apply those in order, which gives the database rows and the audit log.
- * 3. Copy the objects, volumes and HSM backups that belong to that point.
+ * 3. Copy the objects, volumes and HSM backups that belong to that point (fill-folder.ts).
  * 4. Write the *pending restore*, a file that tells the first start to complete the restore
  *    (pending-restore.ts).
  *

@@ -95,47 +95,81 @@ class Verification implements AsyncDisposable {
     const head = (
       await openArchive<RecoveryPoint>(repository, names.at(-1) ?? pointName(first)).catch(this.#collect)
     )?.summary;
-    const identity = await (head
-      ? findIdentityDamage(repository, head.repository)
-      : readIdentity(repository).then(() => undefined, this.#collect));
-    if (identity !== undefined) this.#damage.push(identity);
+    await this.#checkIdentity(head);
     this.#thinned = pointNumberOf((await listNumbered(repository, 'thinned')).at(-1) ?? '0');
+    const oldestTime = await this.#verifyChain(names, first, head?.pending ?? []);
+    await this.#checkDeferredCopies();
+    if (head && this.#hasCaptures) this.#damage.push(...(await verifyChanges(repository, head)));
+    return {
+      points: names.length,
+      from: oldestTime ?? 0,
+      to: head?.time ?? 0,
+      damage: [...new Set(this.#damage)],
+      ...this.#describeMissingContent(head, first),
+    };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#unchecked?.[Symbol.asyncDispose]();
+  }
+
+  /** Checks the identity file, and compares it with the newest recovery point if that is readable. */
+  async #checkIdentity(head: RecoveryPoint | undefined): Promise<void> {
+    if (head === undefined) {
+      await readIdentity(this.#repository).catch(this.#collect);
+      return;
+    }
+    const damage = await findIdentityDamage(this.#repository, head.repository);
+    if (damage !== undefined) this.#damage.push(damage);
+  }
+
+  /**
+   * Checks each recovery point, and that it follows the previous one. Returns the time of the oldest intact
+   * point. `pending` names the archives whose content the server is still copying.
+   */
+  async #verifyChain(
+    names: readonly string[],
+    first: number,
+    pending: readonly string[],
+  ): Promise<number | undefined> {
     let previous: Archive<RecoveryPoint> | undefined;
-    let from: number | undefined;
-    let expected = first;
+    let oldestTime: number | undefined;
+    let expectedName = pointName(first);
     for (const name of names) {
-      const point = await checkArchive<RecoveryPoint>(repository, name).catch(this.#collect);
-      if (name !== pointName(expected)) this.#collect(missingFile(pointName(expected)));
+      const point = await checkArchive<RecoveryPoint>(this.#repository, name).catch(this.#collect);
+      if (name !== expectedName) this.#collect(missingFile(expectedName));
       else if (point && previous && point.summary.previous !== previous.hash)
         this.#damage.push(`${name} does not follow ${previous.name}`);
-      expected = pointNumberOf(name) + 1;
+      expectedName = pointName(pointNumberOf(name) + 1);
       previous = point;
-      from ??= point?.summary.time;
-      if (point) await this.#verifyRecoveryPoint(point, first, head?.pending ?? []);
+      oldestTime ??= point?.summary.time;
+      if (point) await this.#verifyRecoveryPoint(point, first, pending);
     }
+    return oldestTime;
+  }
+
+  /** Checks the copies whose names are waiting in the temporary file. */
+  async #checkDeferredCopies(): Promise<void> {
+    if (this.#unchecked === undefined) return;
     for (let partition = 0; partition < PARTITIONS; partition++)
-      for (const name of (await this.#unchecked?.read(partition)) ?? [])
-        await readCopy(repository, name).catch(this.#collect);
-    if (head && this.#hasCaptures) this.#damage.push(...(await verifyChanges(repository, head)));
+      for (const name of await this.#unchecked.read(partition))
+        await readCopy(this.#repository, name).catch(this.#collect);
+  }
+
+  /** Divides the content that the repository lacks into what is lost, and what may still be copied. */
+  #describeMissingContent(
+    head: RecoveryPoint | undefined,
+    first: number,
+  ): Pick<VerifyResult, 'losses' | 'notices'> {
     const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
     if (this.#thinned > first)
       losses.push(
         `the recovery points before ${pointName(this.#thinned)} are incomplete, because pruning has removed content: finish it with lockholm backup prune --now`,
       );
     // If the server has stopped writing, the content that it has not copied yet is lost.
-    if (Date.now() - (head?.time ?? 0) > ABANDONED_MS) losses.push(...this.#notices.splice(0));
-    return {
-      points: names.length,
-      from: from ?? 0,
-      to: head?.time ?? 0,
-      damage: [...new Set(this.#damage)],
-      losses,
-      notices: this.#notices,
-    };
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#unchecked?.[Symbol.asyncDispose]();
+    const isAbandoned = Date.now() - (head?.time ?? 0) > ABANDONED_MS;
+    if (isAbandoned) return { losses: [...losses, ...this.#notices], notices: [] };
+    return { losses, notices: this.#notices };
   }
 
   async #verifyRecoveryPoint(

@@ -146,31 +146,38 @@ async function* loadCaptures(
   captures: readonly Capture[],
   writers: ReadonlyMap<string, Writer>,
 ): AsyncGenerator<LoadedCapture> {
-  const differences = Map.groupBy(captures, ({ base }) => base);
-  for (const related of Map.groupBy(differences.get(undefined) ?? [], ({ pool }) => pool).values()) {
-    let before: { readonly id: string; readonly manifest: Manifest } | undefined;
+  const byBase = Map.groupBy(captures, ({ base }) => base);
+  const fullCaptures = byBase.get(undefined) ?? [];
+  for (const inPool of Map.groupBy(fullCaptures, ({ pool }) => pool).values()) {
+    let lastComplete: ImageToLoad | undefined;
     // A clone cannot be smaller than its source.
-    for (const capture of related.sort((a, b) => a.size - b.size)) {
+    for (const capture of inPool.sort((a, b) => a.size - b.size)) {
       const manifest = await Manifest.readFromRepository(repository, capture);
       if (manifest === undefined) continue;
-      const blocks = before ? changesBetween(before.manifest, manifest) : manifest;
       const writer = writers.get(capture.disk);
-      const missing = await loadImage(repository, host, {
-        capture,
-        manifest,
-        source: before?.id,
-        blocks,
-        writer,
-      });
-      if (missing === 0) before = { id: capture.id, manifest };
-      yield { ...capture, missing };
-      for (const later of differences.get(capture.id) ?? []) {
-        const changes = await Manifest.readFromRepository(repository, later);
-        if (changes === undefined) continue;
-        const image = { capture: later, manifest: changes, source: capture.id, blocks: changes, writer };
-        yield { ...later, missing: missing + (await loadImage(repository, host, image)) };
-      }
+      const blocks = lastComplete ? changesBetween(lastComplete.manifest, manifest) : manifest;
+      const image = { capture, manifest, source: lastComplete?.capture.id, blocks, writer };
+      const loaded = { ...capture, missing: await loadImage(repository, host, image) };
+      if (loaded.missing === 0) lastComplete = image;
+      yield loaded;
+      yield* loadDifferentials(repository, host, loaded, byBase.get(capture.id) ?? [], writer);
     }
+  }
+}
+
+/** Writes differential captures as clones of their base. Each also counts the blocks that its base lacks. */
+async function* loadDifferentials(
+  repository: Repository,
+  host: VolumeCalls,
+  base: LoadedCapture,
+  differentials: readonly Capture[],
+  writer: Writer | undefined,
+): AsyncGenerator<LoadedCapture> {
+  for (const capture of differentials) {
+    const manifest = await Manifest.readFromRepository(repository, capture);
+    if (manifest === undefined) continue;
+    const image = { capture, manifest, source: base.id, blocks: manifest, writer };
+    yield { ...capture, missing: base.missing + (await loadImage(repository, host, image)) };
   }
 }
 

@@ -26,7 +26,7 @@ import {
   startName,
 } from '../repository/repository.ts';
 import { putMarker } from '../repository/reserve.ts';
-import type { KnownDamage } from './damage.ts';
+import type { CheckedChain, KnownDamage } from './damage.ts';
 import type { KnownSnapshot } from './prune.ts';
 import type { BackupSource } from './source.ts';
 
@@ -57,42 +57,66 @@ export async function checkChain(
   last: number,
 ): Promise<void> {
   const now = source.clock.now();
-  const found: string[] = [];
-  const read = (name: string) =>
-    checkArchive<RecoveryPoint>(repository, name).catch(
-      (error: unknown) => ignoreDamage(error) ?? void found.push(name),
-    );
-  let checked = damage.checked?.snapshot === snapshot.id ? damage.checked : undefined;
-  let snapshotDue = checked?.snapshotDue ?? (snapshot.size > SMALL_SNAPSHOT ? now + REREAD_MS : now);
+  const check: ChainCheck = { repository, snapshot, found: [] };
+  const earlier = damage.checked?.snapshot === snapshot.id ? damage.checked : undefined;
+  let snapshotDue = earlier?.snapshotDue ?? (snapshot.size > SMALL_SNAPSHOT ? now + REREAD_MS : now);
   if (snapshotDue <= now) {
-    await read(snapshotName(snapshot));
+    await readIfIntact(check, snapshotName(snapshot));
     snapshotDue = Number.POSITIVE_INFINITY;
   }
-  if (checked === undefined || (!isInBucket && Math.abs(now - checked.time) >= REREAD_MS))
-    checked = {
-      snapshot: snapshot.id,
-      number: snapshot.number - 1,
-      hash: snapshot.previous,
-      time: now,
-      snapshotDue,
-    };
+  const canResume = earlier !== undefined && (isInBucket || Math.abs(now - earlier.time) < REREAD_MS);
+  const start = canResume ? earlier : { number: snapshot.number - 1, hash: snapshot.previous, time: now };
+  const { number, hash } = await checkPoints(check, start, last);
+  if (check.found.length > 0) await requireRepository(repository);
+  for (const name of check.found) damage.add(name);
+  damage.checked = { snapshot: snapshot.id, number, hash, time: start.time, snapshotDue };
+}
+
+/** One run of `checkChain`. */
+interface ChainCheck {
+  readonly repository: Repository;
+  readonly snapshot: KnownSnapshot;
+  /** The names of the damaged and missing files. */
+  readonly found: string[];
+}
+
+/** A recovery point that has been read back. */
+type ChainLink = Pick<CheckedChain, 'number' | 'hash'>;
+
+/**
+ * Checks that the chain's recovery points exist, and reads those after `start`. Returns the last intact point
+ * that has been read.
+ */
+async function checkPoints(check: ChainCheck, start: ChainLink, last: number): Promise<ChainLink> {
+  const { repository, snapshot, found } = check;
   const listed = new Set(await listNumbered(repository, 'points'));
+  let lastRead = start;
   for (let number = snapshot.number; number <= last && found.length < MAX_FOUND; number++) {
     const name = pointName(number);
-    if (!listed.has(name)) found.push(name);
-    const point: Archive<RecoveryPoint> | undefined =
-      listed.has(name) && number > checked.number ? await read(name) : undefined;
+    if (!listed.has(name)) {
+      found.push(name);
+      continue;
+    }
+    if (number <= start.number) continue;
+    const point = await readIfIntact(check, name);
     if (point === undefined) continue;
-    const summary: RecoveryPoint = point.summary;
-    const hash: string = point.hash;
-    if (!summary.hasChanges && number > snapshot.number) found.push(snapshotName(summary));
-    else if (checked.number === number - 1 && summary.previous !== checked.hash)
-      found.push(pointName(Math.max(number - 1, snapshot.number)));
-    checked = { ...checked, number, hash };
+    const needsLaterSnapshot = !point.summary.hasChanges && number > snapshot.number;
+    const isLinkBroken = lastRead.number === number - 1 && point.summary.previous !== lastRead.hash;
+    if (needsLaterSnapshot) found.push(snapshotName(point.summary));
+    else if (isLinkBroken) found.push(pointName(Math.max(number - 1, snapshot.number)));
+    lastRead = { number, hash: point.hash };
   }
-  if (found.length > 0) await requireRepository(repository);
-  for (const name of found) damage.add(name);
-  damage.checked = { ...checked, snapshotDue };
+  return lastRead;
+}
+
+/** Reads a whole archive. If it is damaged, adds its name to `found`, and returns undefined. */
+async function readIfIntact(
+  { repository, found }: ChainCheck,
+  name: string,
+): Promise<Archive<RecoveryPoint> | undefined> {
+  const archive = await checkArchive<RecoveryPoint>(repository, name).catch(ignoreDamage);
+  if (archive === undefined) found.push(name);
+  return archive;
 }
 
 /**

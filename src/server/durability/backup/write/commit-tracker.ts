@@ -3,6 +3,15 @@
  * could encrypt data under a new key, and lose both when the server's disk fails. The rules are the same for
  * a single server and for a node: what differs is in the `Backlog`, which lists what is not backed up yet. A
  * `sync` table is one whose commits wait for the backup, such as those of keys and permissions.
+ *
+ * The tracker acts at two moments of a call:
+ *
+ * 1. At a commit to a `sync` table, it adds the commit and its new keys to the backlog, and wakes the writer.
+ * 2. Before the response, it waits for a recovery point if the call may have changed a `sync` table, or has
+ *    used a key that is in the backlog.
+ *
+ * If the repository is down, new key material is refused, unless the setting backup-outage allows it. Other
+ * changes are acknowledged and logged, so that an outage of the backup cannot prevent a revocation.
  */
 
 import { ServiceError } from '../../../../base/errors.ts';
@@ -24,11 +33,20 @@ const notBackedUp = (): ServiceError =>
     'server',
   );
 
-function writesSync({ put = [], delete: deleted = [] }: StoreChange | RowsChange, tables: Tables): boolean {
+function writesSyncTable(
+  { put = [], delete: deleted = [] }: StoreChange | RowsChange,
+  tables: Tables,
+): boolean {
   const isSync = ({ table }: RowRef): boolean => tables.tableNamed(table).backup === 'sync';
   return put.some(isSync) || deleted.some(isSync);
 }
 
+function changesKeyStorePassword({ put = [], delete: deleted = [] }: StoreChange): boolean {
+  const isPassword = ({ table }: RowRef): boolean => table === credentialTable.name;
+  return put.some(isPassword) || deleted.some(isPassword);
+}
+
+/** Converts the ARN of a KMS key to the id of its database row. */
 function rowIdOfKey(arn: string): string {
   const [, , , region, account, resource = ''] = arn.split(':');
   return `${account}/${region}/${resource.slice('key/'.length)}`;
@@ -39,19 +57,23 @@ function rowIdOfKey(arn: string): string {
  * response may confirm another call's change.
  */
 export const mayHaveChanged = ({ change, bound }: PipelineCall, tables: Tables): boolean =>
-  change === undefined ? !bound.operation.readOnly : writesSync(change, tables);
+  change === undefined ? !bound.operation.readOnly : writesSyncTable(change, tables);
 
 /** Returns the ids of the keys and the key material that a call's response depends on. */
-const keyRowsOf = ({ record, change, operation }: PipelineCall): readonly string[] => [
-  ...record.uses.flatMap(({ keyArn, materialId }) => [
-    rowIdOfKey(keyArn),
-    `${rowIdOfKey(keyArn)}/${materialId}`,
-  ]),
+function keyRowsOf({ record, change, operation }: PipelineCall): readonly string[] {
+  const used = record.uses.flatMap(({ keyArn, materialId }) => {
+    const keyId = rowIdOfKey(keyArn);
+    return [keyId, `${keyId}/${materialId}`];
+  });
   // With a public key, a client can encrypt data without calling the server again.
-  ...(operation === 'GetPublicKey' ? record.resources.map(rowIdOfKey) : []),
-  ...(change?.put ?? []).filter((row) => isKeyRow(row) && row.read === undefined).map(({ id }) => id),
-];
+  const published = operation === 'GetPublicKey' ? record.resources.map(rowIdOfKey) : [];
+  const created = (change?.put ?? [])
+    .filter((row) => isKeyRow(row) && row.read === undefined)
+    .map(({ id }) => id);
+  return [...used, ...published, ...created];
+}
 
+/** Returns the keys and the key material that a commit creates. */
 const newKeysOf = ({ put = [] }: StoreChange): readonly NewKey[] =>
   put
     .filter((row) => isKeyRow(row) && row.version === 1)
@@ -65,6 +87,7 @@ export class CommitTracker {
   passwordChanges = 0;
   readonly #backlog: Backlog;
   readonly #tables: Tables;
+  /** Whether the settings forbid the use of key material that is not backed up. A reload can change that. */
   readonly #refusesInOutage: () => boolean;
   /** Undefined if the server has no repository. */
   #backup: Backup | undefined;
@@ -73,7 +96,7 @@ export class CommitTracker {
   constructor(backlog: Backlog, tables: Tables, refusesInOutage: () => boolean) {
     const { store } = backlog;
     this.store = withCommit(store, (change) =>
-      writesSync(change, tables) ? this.#commit(change) : store.commit(change),
+      writesSyncTable(change, tables) ? this.#commitTracked(change) : store.commit(change),
     );
     this.#backlog = backlog;
     this.#tables = tables;
@@ -115,16 +138,20 @@ export class CommitTracker {
    */
   readonly beforeAnswer = (call: PipelineCall): Promise<void> | undefined => {
     if (this.#backup === undefined || this.#backlog.isEmpty) return undefined;
-    if (mayHaveChanged(call, this.#tables) || this.#needsUnsaved(call)) return this.#save(this.#backup, call);
-    return call.change && this.#backlog.catchUp();
+    if (mayHaveChanged(call, this.#tables) || this.#usesUnsavedKey(call))
+      return this.#waitForBackup(this.#backup, call);
+    const hasCommitted = call.change !== undefined;
+    return hasCommitted ? this.#backlog.catchUp() : undefined;
   };
 
-  async #save(backup: Backup, call: PipelineCall): Promise<void> {
-    const isSaved = await backup.save(this.#needsUnsaved(call) && this.#refusesInOutage() ? 'long' : 'brief');
+  /** Waits for the next recovery point. The backlog changes meanwhile, so each step checks it again. */
+  async #waitForBackup(backup: Backup, call: PipelineCall): Promise<void> {
+    // A call that would otherwise be refused waits longer.
+    const isSaved = await backup.save(this.#usesWithheldKey(call) ? 'long' : 'brief');
     // Even a recovery point that was written can lack a key, because the backup of an HSM may be stale.
     // Before refusing the call, make sure that the list of keys is as new as that point.
-    if (isSaved && this.#needsUnsaved(call)) await this.#backlog.catchUp();
-    if (this.#needsUnsaved(call) && this.#refusesInOutage()) throw notBackedUp();
+    if (isSaved && this.#usesUnsavedKey(call)) await this.#backlog.catchUp();
+    if (this.#usesWithheldKey(call)) throw notBackedUp();
     if (!isSaved) this.#logUnsaved(backup, call);
   }
 
@@ -142,23 +169,31 @@ export class CommitTracker {
       this.#log?.error('a change is acknowledged without a backup', { service, operation, requestId });
   }
 
-  #needsUnsaved(call: PipelineCall): boolean {
+  /** Whether a call's response depends on key material that is not in the repository yet. */
+  #usesUnsavedKey(call: PipelineCall): boolean {
     const { keys } = this.#backlog;
     return keys.size > 0 && keyRowsOf(call).some((id) => keys.has(id));
   }
 
-  async #commit(change: StoreChange): Promise<CommitResult> {
+  /** Whether a call must be refused unless its key material reaches the repository. */
+  #usesWithheldKey(call: PipelineCall): boolean {
+    return this.#usesUnsavedKey(call) && this.#refusesInOutage();
+  }
+
+  /** Commits a change to a `sync` table. A new key that an outage would withhold is not committed at all. */
+  async #commitTracked(change: StoreChange): Promise<CommitResult> {
     const backup = this.#backup;
-    const refuses = this.#refusesInOutage();
+    const refusesInOutage = this.#refusesInOutage();
     // Track the new keys that calls must wait for. If keys are allowed in an outage, only those in HSMs are
     // tracked, because a list of all keys would grow for as long as the outage lasts.
-    const newKeys = backup ? newKeysOf(change).filter(({ isInHsm }) => refuses || isInHsm) : [];
-    if (refuses && newKeys.length > 0 && !(await backup?.probe())) throw notBackedUp();
+    const newKeys = backup ? newKeysOf(change).filter(({ isInHsm }) => refusesInOutage || isInHsm) : [];
+    const needsRepository = backup !== undefined && refusesInOutage && newKeys.length > 0;
+    if (needsRepository && !(await backup.probe())) throw notBackedUp();
     try {
       return await this.#backlog.commit(change, newKeys);
     } finally {
-      const { put = [], delete: deleted = [] } = change;
-      if ([...put, ...deleted].some(({ table }) => table === credentialTable.name)) this.passwordChanges += 1;
+      // A commit that rejects may still have taken effect.
+      if (changesKeyStorePassword(change)) this.passwordChanges += 1;
       backup?.wake();
     }
   }

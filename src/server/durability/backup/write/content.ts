@@ -54,6 +54,9 @@ interface ContentRef {
   readonly generation: string | undefined;
 }
 
+/** `lost` means missing or damaged on the server, and `skipped` that the repository has no space. */
+type CopyOutcome = 'copied' | 'lost' | 'skipped';
+
 interface RangeRef extends ContentRef {
   readonly at: number;
   readonly size: number;
@@ -274,22 +277,27 @@ export class ContentWriter {
   async #flushFiles(): Promise<void> {
     while (this.#files.length > 0) {
       const files = this.#files.splice(0, COPIES_AT_ONCE);
-      const outcomes = await Promise.all(files.map((file) => this.#copyFile(file)));
-      // Retry the skipped files one at a time. The other files of the group claimed space while they were
-      // checked, even if the repository had them already.
-      if (outcomes.some((outcome) => outcome !== 'skipped'))
-        for (const [i, file] of files.entries())
-          if (outcomes[i] === 'skipped') outcomes[i] = await this.#copyFile(file);
-      for (const [i, { ref, row, account = '' }] of files.entries())
-        if (outcomes[i] === 'skipped') this.#skip(account, ref.sizes?.min ?? 0);
-        else
-          await (outcomes[i] === 'copied'
-            ? this.#index.add(['file', ref.path])
-            : this.#addLost(ref.path, row));
+      for (const [{ ref, row, account = '' }, outcome] of await this.#copyGroup(files)) {
+        if (outcome === 'copied') await this.#index.add(['file', ref.path]);
+        else if (outcome === 'lost') await this.#addLost(ref.path, row);
+        else this.#skip(account, ref.sizes?.min ?? 0);
+      }
     }
   }
 
-  async #copyFile({ ref, account, generation }: ContentRef): Promise<'copied' | 'lost' | 'skipped'> {
+  /** Copies files in parallel, and returns their outcomes in the order of `files`. */
+  async #copyGroup(files: readonly ContentRef[]): Promise<ReadonlyMap<ContentRef, CopyOutcome>> {
+    const copies = files.map(async (file) => [file, await this.#copyFile(file)] as const);
+    const outcomes = new Map(await Promise.all(copies));
+    const skipped = files.filter((file) => outcomes.get(file) === 'skipped');
+    // Retry the skipped files one at a time. The other files of the group claimed space while they were
+    // checked, even if the repository had them already.
+    if (skipped.length < files.length)
+      for (const file of skipped) outcomes.set(file, await this.#copyFile(file));
+    return outcomes;
+  }
+
+  async #copyFile({ ref, account, generation }: ContentRef): Promise<CopyOutcome> {
     const name = copyName(ref.path);
     let isCopied = false;
     const hasSpace = await this.#ifSpace(account, ref.sizes?.max ?? 0, async () => {

@@ -38,6 +38,25 @@ import type { BackupSource } from './source.ts';
 /** Returns the temporary path of a backup. The folder is renamed only when it is complete. */
 const partialPath = ({ path, id }: BackupRecord): string => `${path}.${id}.partial`;
 
+const POLL_MS = 1000;
+
+interface RunningBackup {
+  readonly id: string;
+  /** The process that writes the backup's files. */
+  readonly child: CallProcess;
+  /** Resolves when the backup has ended, whether it has completed or failed. */
+  readonly ended: Promise<void>;
+}
+
+/**
+ * How a backup has ended. An `abandoned` backup has failed too, but this process cannot remove its files. The
+ * custody report must still count those, so the backup is recorded as complete, with a loss.
+ */
+type Outcome =
+  | { readonly kind: 'complete' }
+  | { readonly kind: 'failed'; readonly failure: string }
+  | { readonly kind: 'abandoned'; readonly failure: string; readonly host: string };
+
 /** Starts on-demand backups, tracks the running one, and records the outcome of each. */
 export class OnDemandBackups {
   readonly #source: BackupSource;
@@ -45,9 +64,10 @@ export class OnDemandBackups {
   readonly #log: Log;
   readonly #writer: BackupRecord['writer'];
   readonly #abort = new AbortController();
-  #isClaimed = false;
-  #running: { readonly id: string; readonly child: CallProcess; readonly ended: Promise<void> } | undefined;
-  #files = 0;
+  /** Set while `begin` checks the path and commits the record, so that no second backup begins meanwhile. */
+  #isStarting = false;
+  #running: RunningBackup | undefined;
+  #copiedFiles = 0;
 
   /** `node` is the name of this node, in a high-availability cluster. */
   constructor(source: BackupSource, events: EventParts, log: Log, node?: string) {
@@ -59,7 +79,7 @@ export class OnDemandBackups {
 
   /** Returns the number of whole files that a running backup has copied. */
   progress(id: string): number | undefined {
-    return this.#running?.id === id ? this.#files : undefined;
+    return this.#running?.id === id ? this.#copiedFiles : undefined;
   }
 
   /**
@@ -71,8 +91,8 @@ export class OnDemandBackups {
     bounds: TargetBounds,
     commit: (record: BackupRecord) => Promise<void>,
   ): Promise<BackupRecord | undefined> {
-    if (this.#isClaimed || this.#running) return undefined;
-    this.#isClaimed = true;
+    if (this.#isStarting || this.#running) return undefined;
+    this.#isStarting = true;
     try {
       const created = this.#source.clock.now();
       const id = newBackupId(created);
@@ -85,28 +105,30 @@ export class OnDemandBackups {
       };
       await commit(record);
       const child = repositoryProcess({ path: partialPath(record) });
-      this.#files = 0;
+      this.#copiedFiles = 0;
       this.#running = { id, child, ended: this.#run(record, child) };
       return record;
     } finally {
-      this.#isClaimed = false;
+      this.#isStarting = false;
     }
   }
 
   /** Waits until the running backup has copied its content, or `giveUp` returns true. */
   async copied(giveUp: () => boolean): Promise<void> {
     const running = this.#running;
-    while (running && running === this.#running && !giveUp()) await delay(1000, undefined, { ref: false });
+    while (running && running === this.#running && !giveUp()) await delay(POLL_MS, undefined, { ref: false });
   }
 
   /** Records the outcome of on-demand backups that a crash interrupted. */
   async recover(): Promise<void> {
     const { rows } = this.#source;
     const records = await listBackups(rows);
-    const live = new Set(this.#writer ? (await liveNodes(rows)).map(({ id }) => id) : []);
-    for (const { value } of records)
-      if (value.status === 'Running' && !live.has(value.writer?.node ?? ''))
-        await this.#settle(value, 'the server was stopped while it was written');
+    const liveWriters = new Set(this.#writer ? (await liveNodes(rows)).map(({ id }) => id) : []);
+    for (const { value: record } of records) {
+      const hasLiveWriter = record.writer !== undefined && liveWriters.has(record.writer.node);
+      if (record.status === 'Running' && !hasLiveWriter)
+        await this.#settle(record, 'the server was stopped while it was written');
+    }
     await this.#dropCaptures();
   }
 
@@ -132,8 +154,9 @@ export class OnDemandBackups {
     await this.#running?.ended;
   }
 
+  /** Writes a backup, cleans up, and records the outcome. */
   async #run(record: BackupRecord, child: CallProcess): Promise<void> {
-    const failure = await this.#write(record, child).then(() => '', messageOf);
+    const failure = await this.#write(record, child).then(() => undefined, messageOf);
     child.kill();
     await this.#dropCaptures(record.id);
     // If this fails, the next start repairs the record.
@@ -143,6 +166,7 @@ export class OnDemandBackups {
     this.#running = undefined;
   }
 
+  /** Writes a backup into its temporary folder, stores its losses, and gives the folder its final name. */
   async #write(record: BackupRecord, child: CallProcess): Promise<void> {
     const source = this.#source;
     const { id, path } = record;
@@ -157,53 +181,87 @@ export class OnDemandBackups {
       id,
       head: undefined,
       isOnDemand: true,
-      repository: { ...access, copy: (...args) => access.copy(...args).finally(() => this.#files++) },
+      repository: { ...access, copy: (...args) => access.copy(...args).finally(() => this.#copiedFiles++) },
       announce: (described) => updateBackup(source.rows, id, () => withPoint(record, described)),
       // Nothing is left in the background, so `write` itself rejects.
       failed: () => undefined,
       lost: () =>
         losses.push('the server has lost some content, or found it damaged: lockholm backup verify names it'),
     }).write(true);
-    const capturedIds = new Set(captured);
-    for (const disk of await capturedTimes(source.rows))
-      if (disk.captured === undefined && capturedIds.has(disk.id))
-        losses.push(
-          `the content of ${disk.id} may be missing, because another node dropped its capture: try again`,
-        );
+    for (const disk of await this.#findDroppedCaptures(new Set(captured)))
+      losses.push(
+        `the content of ${disk} may be missing, because another node dropped its capture: try again`,
+      );
     losses.push(...point.staleClusters.map(staleClusterText));
     await updateBackup(source.rows, id, () => ({ ...withPoint(record, point), losses }));
     await rename(partialPath(record), path);
     await syncFolder(dirname(path));
   }
 
-  /** Records whether a backup has completed or failed, and removes its temporary folder. */
-  async #settle(record: BackupRecord, failure: string): Promise<void> {
+  /** Returns the ids of the disks that were captured for this backup, but no longer have a capture. */
+  async #findDroppedCaptures(capturedDisks: ReadonlySet<string>): Promise<readonly string[]> {
+    const disks = await capturedTimes(this.#source.rows);
+    return disks
+      .filter(({ id, captured }) => captured === undefined && capturedDisks.has(id))
+      .map(({ id }) => id);
+  }
+
+  /**
+   * Records whether a backup has completed or failed, and removes its temporary folder. `failure` is the
+   * reason why the writing stopped early, if it did.
+   */
+  async #settle(record: BackupRecord, failure: string | undefined): Promise<void> {
     const { rows, clock } = this.#source;
-    const { id, path, created } = record;
-    const isComplete = (await backupIdAt(path)) === id;
-    // The setting on-demand-backups may have named another folder when the backup began.
-    const isOutOfReach = (await isRefusedBySandbox(partialPath(record))) || (await isRefusedBySandbox(path));
-    if (!isOutOfReach && (await isFolder(partialPath(record)))) await removeRepository(partialPath(record));
-    const stored = assertDefined(await getBackup(rows, id), 'record');
-    const complete = { ...stored.value, status: 'Complete', completed: clock.now() } as const;
-    const { host } = record.writer ?? {};
-    // The files on another machine cannot be removed from here, so the custody report must still count them.
-    const mayRemain = isOutOfReach || (host !== undefined && host !== this.#writer?.host);
-    const loss = `${failure}, so it may be incomplete: remove it on ${host ?? hostname()}, then run lockholm backup delete --gone`;
-    const change = backupTable.update(
-      stored,
-      isComplete || mayRemain
-        ? { ...complete, ...(!isComplete && { losses: [loss] }) }
-        : { id, path, created, status: 'Failed', failure },
-    );
-    if (!isComplete) this.#log.error('backup-failed', { id, failure });
-    const event = encodeServerEvent(this.#events, isComplete ? 'BackupCompleted' : 'BackupFailed', {
-      backup: id,
-      path,
-      ...(!isComplete && { failure }),
-    });
+    const outcome = await this.#cleanUp(record, failure);
+    const stored = assertDefined(await getBackup(rows, record.id), 'record');
+    const change = backupTable.update(stored, withOutcome(stored.value, outcome, clock.now()));
+    if (outcome.kind !== 'complete')
+      this.#log.error('backup-failed', { id: record.id, failure: outcome.failure });
+    const event = encodeOutcome(this.#events, record, outcome);
     await commitWithEvent(this.#events, event, () => rows.commit({ ...change, event }));
   }
+
+  /**
+   * Removes a backup's temporary folder if possible, and returns the outcome. A backup is complete if it is
+   * at its final path, even if the writer has failed or crashed after the rename.
+   */
+  async #cleanUp(record: BackupRecord, failure: string | undefined): Promise<Outcome> {
+    const { id, path, writer } = record;
+    const partial = partialPath(record);
+    const isComplete = (await backupIdAt(path)) === id;
+    // The setting on-demand-backups may have named another folder when the backup began.
+    const isOutOfReach = (await isRefusedBySandbox(partial)) || (await isRefusedBySandbox(path));
+    if (!isOutOfReach && (await isFolder(partial))) await removeRepository(partial);
+    if (isComplete) return { kind: 'complete' };
+    const isOnOtherHost = writer !== undefined && writer.host !== this.#writer?.host;
+    // No reason is known if the backup was written, and has disappeared since.
+    const reason = failure ?? '';
+    if (isOutOfReach || isOnOtherHost)
+      return { kind: 'abandoned', failure: reason, host: writer?.host ?? hostname() };
+    return { kind: 'failed', failure: reason };
+  }
+}
+
+/** Returns the final record of a backup that has ended at the time `now`. */
+function withOutcome(record: BackupRecord, outcome: Outcome, now: number): BackupRecord {
+  const { id, path, created } = record;
+  switch (outcome.kind) {
+    case 'complete':
+      return { ...record, status: 'Complete', completed: now };
+    case 'abandoned': {
+      const loss = `${outcome.failure}, so it may be incomplete: remove it on ${outcome.host}, then run lockholm backup delete --gone`;
+      return { ...record, status: 'Complete', completed: now, losses: [loss] };
+    }
+    case 'failed':
+      return { id, path, created, status: 'Failed', failure: outcome.failure };
+  }
+}
+
+/** Returns the audit event for the end of a backup. */
+function encodeOutcome(events: EventParts, { id, path }: BackupRecord, outcome: Outcome) {
+  return outcome.kind === 'complete'
+    ? encodeServerEvent(events, 'BackupCompleted', { backup: id, path })
+    : encodeServerEvent(events, 'BackupFailed', { backup: id, path, failure: outcome.failure });
 }
 
 const isFolder = async (path: string): Promise<boolean> =>

@@ -9,7 +9,7 @@ import { hash } from 'node:crypto';
 import { SpilledPairs, SpillFile } from '../../../../base/files/spill-file.ts';
 import { decodeRow } from '../../../platform/database/row-content.ts';
 import { ignoreDamage } from '../errors.ts';
-import { openArchive, readRecords } from '../repository/archive.ts';
+import { type Archive, openArchive, readRecords } from '../repository/archive.ts';
 import {
   type ContentSummary,
   isComplete,
@@ -31,10 +31,10 @@ import { putMarker } from '../repository/reserve.ts';
 import { type BackupSource, findTable } from './source.ts';
 import { openAuthentic } from './verify-macs.ts';
 
-/**
- * Returns a short hash that identifies a piece of content by its file and offset. The offset of a whole file
- * is -1.
- */
+/** The offset of content that is a whole file, as `offsetOf` returns it. */
+const WHOLE_FILE = -1;
+
+/** Returns a short hash that identifies a piece of content by its file and offset. */
 const placeOf = (path: string, offset: number): string => fingerprintOf(`${path} ${offset}`).toString(36);
 
 /**
@@ -48,39 +48,72 @@ async function followPoints(
   snapshot: RecoveryPoint,
   onlyComplete: boolean,
   needed: SpillFile,
-) {
-  const open = <Summary>(name: string) =>
-    openAuthentic<Summary>(repository, name, source).catch(ignoreDamage);
-  // Each state of a row is numbered, so that none is dropped as a duplicate.
+): Promise<Pick<RecoveryPoint, 'number' | 'time'>> {
   await using states = new SpilledPairs(source.data);
   let archive = await openAuthentic<RecoveryPoint>(repository, snapshotName(snapshot), source);
   // The clock may have been set back, so the last recovery point need not have the latest time.
   let { time } = snapshot;
   for (;;) {
-    for await (const [head, body] of readRecords(repository, archive)) {
-      // Skip damaged rows, so that the content of their last good state is kept.
-      if (head[0] !== 'row' || head[5] === 'damaged') continue;
-      const files = findTable(source, head[1])?.files ?? 'none';
-      if (files === 'none') continue;
-      // `head[3]` is the row's version, and 0 means that the row was deleted.
-      const refs = head[3] === 0 ? [] : files.of(decodeRow<object>(rowOfRecord(head, body)).value);
-      const places = refs.map((ref) => placeOf(ref.path, offsetOf(ref)));
-      await states.add(hash('sha256', `${head[1]} ${head[2]}`, 'base64'), [states.size, ...places].join(' '));
-    }
-    const next = await open<RecoveryPoint>(pointName(archive.summary.number + 1));
-    if (!next?.summary.hasChanges) break;
-    const { content } = next.summary;
-    if (onlyComplete && content !== null && !isComplete((await open<ContentSummary>(content))?.summary))
-      break;
+    await addRowStates(repository, source, archive, states);
+    const next = await openNextPoint(repository, source, archive.summary, onlyComplete);
+    if (next === undefined) break;
     archive = next;
     time = Math.max(time, next.summary.time);
   }
+  await addPlacesOfLastStates(states, needed);
+  return { number: archive.summary.number, time };
+}
+
+/** Opens the recovery point after `point`. Returns undefined if `followPoints` must stop before it. */
+async function openNextPoint(
+  repository: RepositoryAccess,
+  source: BackupSource,
+  point: RecoveryPoint,
+  onlyComplete: boolean,
+): Promise<Archive<RecoveryPoint> | undefined> {
+  const open = <Summary>(name: string) =>
+    openAuthentic<Summary>(repository, name, source).catch(ignoreDamage);
+  const next = await open<RecoveryPoint>(pointName(point.number + 1));
+  if (!next?.summary.hasChanges) return undefined;
+  const { content } = next.summary;
+  if (!onlyComplete || content === null) return next;
+  const index = await open<ContentSummary>(content);
+  return isComplete(index?.summary) ? next : undefined;
+}
+
+/**
+ * Adds a pair to `states` for each row of an archive that can name content. The key identifies the row. The
+ * value is a serial number, so that no state is dropped as a duplicate, and then the places of the content.
+ */
+async function addRowStates(
+  repository: RepositoryAccess,
+  source: BackupSource,
+  archive: Archive<RecoveryPoint>,
+  states: SpilledPairs,
+): Promise<void> {
+  for await (const [head, body] of readRecords(repository, archive)) {
+    if (head[0] !== 'row') continue;
+    const [, table, id, version, , fault] = head;
+    // Skip damaged rows, so that the content of their last good state is kept.
+    if (fault === 'damaged') continue;
+    const files = findTable(source, table)?.files ?? 'none';
+    if (files === 'none') continue;
+    const isDeleted = version === 0;
+    const refs = isDeleted ? [] : files.of(decodeRow<object>(rowOfRecord(head, body)).value);
+    const places = refs.map((ref) => placeOf(ref.path, offsetOf(ref)));
+    await states.add(hash('sha256', `${table} ${id}`, 'base64'), [states.size, ...places].join(' '));
+  }
+}
+
+/** Adds the places that the last state of each row names to `needed`. */
+async function addPlacesOfLastStates(states: SpilledPairs, needed: SpillFile): Promise<void> {
   for await (const pairs of states.read()) {
-    for (const last of new Map(pairs).values())
-      for (const place of last.split(' ').slice(1)) needed.add(place);
+    for (const lastState of new Map(pairs).values()) {
+      const [_serial, ...places] = lastState.split(' ');
+      for (const place of places) needed.add(place);
+    }
     await needed.flushIfFull();
   }
-  return { number: archive.summary.number, time };
 }
 
 export interface SupersededOptions {
@@ -152,32 +185,91 @@ async function* findSuperseded(
   needed: SpillFile,
   scratch: string,
 ): AsyncGenerator<string> {
-  const recordsOf = async (name: string) => readRecords(repository, await openArchive(repository, name));
-  const need = (place: string) => {
-    needed.add(place);
-    return needed.flushIfFull();
-  };
   await using parts = new SpilledPairs(scratch);
   await using copies = new SpilledPairs(scratch);
   await using ranges = new SpilledPairs(scratch);
-  for (const name of await listNumbered(repository, 'content'))
-    for await (const [head] of await recordsOf(name)) {
-      const isLater = pointNumberOf(name) > number;
-      if (head[0] === 'file')
-        await (isLater ? need(placeOf(head[1], -1)) : copies.add(placeOf(head[1], -1), head[1]));
-      if (head[0] !== 'list') continue;
-      for (const place of head[3].map((part) => placeOf(part.path, offsetOf(part))))
-        await (isLater ? need(place) : parts.add(placeOf(head[1], head[2]), place));
+  const inventory: Inventory = { needed, parts, copies, ranges };
+  for (const index of await listNumbered(repository, 'content')) {
+    if (pointNumberOf(index) > number) await keepIndexedContent(repository, index, needed);
+    else await addCandidates(repository, index, inventory);
+  }
+  // If a list is needed, so are its parts.
+  for await (const [, place] of parts.select('in', needed)) await keep(needed, place);
+  const archives = await findSupersededRanges(repository, number, inventory);
+  for await (const [, path] of copies.select('not-in', needed))
+    if (isObjectCopy(copyName(path))) yield copyName(path);
+  yield* archives;
+}
+
+/** The content of a repository by place (`placeOf`), in temporary files. */
+interface Inventory {
+  /** The places whose content must stay. */
+  readonly needed: SpillFile;
+  /** The place of a list, and the place of one of its parts. */
+  readonly parts: SpilledPairs;
+  /** The place of a whole file, and its path. */
+  readonly copies: SpilledPairs;
+  /** The place of a range, and the name of an archive that has it. */
+  readonly ranges: SpilledPairs;
+}
+
+const recordsOf = async (repository: RepositoryAccess, name: string) =>
+  readRecords(repository, await openArchive(repository, name));
+
+function keep(needed: SpillFile, place: string): Promise<void> | undefined {
+  needed.add(place);
+  return needed.flushIfFull();
+}
+
+/** Marks all files and parts in a content index as needed. */
+async function keepIndexedContent(
+  repository: RepositoryAccess,
+  index: string,
+  needed: SpillFile,
+): Promise<void> {
+  for await (const [head] of await recordsOf(repository, index)) {
+    if (head[0] === 'file') {
+      const [, path] = head;
+      await keep(needed, placeOf(path, WHOLE_FILE));
+    } else if (head[0] === 'list') {
+      const [, , , listed] = head;
+      for (const part of listed) await keep(needed, placeOf(part.path, offsetOf(part)));
     }
-  for await (const [, place] of parts.select('in', needed)) await need(place);
+  }
+}
+
+/** Adds the files and parts in a content index to the inventory, as candidates for removal. */
+async function addCandidates(
+  repository: RepositoryAccess,
+  index: string,
+  { copies, parts }: Inventory,
+): Promise<void> {
+  for await (const [head] of await recordsOf(repository, index)) {
+    if (head[0] === 'file') {
+      const [, path] = head;
+      await copies.add(placeOf(path, WHOLE_FILE), path);
+    } else if (head[0] === 'list') {
+      const [, path, offset, listed] = head;
+      for (const part of listed) await parts.add(placeOf(path, offset), placeOf(part.path, offsetOf(part)));
+    }
+  }
+}
+
+/** Returns the archives of ranges before the recovery point `number` in which no range is needed. */
+async function findSupersededRanges(
+  repository: RepositoryAccess,
+  number: number,
+  { ranges, needed }: Inventory,
+): Promise<ReadonlySet<string>> {
   const archives = new Set(
     (await listNumbered(repository, 'ranges')).filter((name) => pointNumberOf(name) < number),
   );
   for (const name of archives)
-    for await (const [head] of await recordsOf(name))
-      if (head[0] === 'range') await ranges.add(placeOf(head[1], head[2]), name);
+    for await (const [head] of await recordsOf(repository, name)) {
+      if (head[0] !== 'range') continue;
+      const [, path, offset] = head;
+      await ranges.add(placeOf(path, offset), name);
+    }
   for await (const [, name] of ranges.select('in', needed)) archives.delete(name);
-  for await (const [, path] of copies.select('not-in', needed))
-    if (isObjectCopy(copyName(path))) yield copyName(path);
-  yield* archives;
+  return archives;
 }
