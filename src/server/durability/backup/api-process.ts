@@ -1,4 +1,4 @@
-/** The parts of the backup that the API process assembles, in the order of its startup. */
+/** The parts of the backup that the API process assembles, grouped by the stages of its startup. */
 
 import type { CallSeal } from '../../../keys/seal/state.ts';
 import type { RowAuthenticator } from '../../platform/database/rows-contract.ts';

@@ -1,5 +1,5 @@
 /**
- * Writes the audit log of a restored server, in the format that restored-log.ts reads: a file of *frames*,
+ * Writes the audit log of a restored server, in the format that `readRestoredLog` reads: a file of *frames*,
  * each with one compressed block of entries. Entries that the backup has lost are replaced by placeholders,
  * so that later entries keep their indexes.
  */

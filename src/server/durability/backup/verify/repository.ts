@@ -80,7 +80,8 @@ class Verification implements AsyncDisposable {
   /** Whether the repository has backups of volumes. */
   #hasCaptures = false;
   /**
-   * Pruning has removed the content that only recovery points before this number need (write/superseded.ts).
+   * Pruning has removed the content that only recovery points before this number need
+   * (../write/superseded.ts).
    */
   #thinned = 0;
 

@@ -1,7 +1,7 @@
 /**
  * Verifies the backed-up volume changes of the newest recovery point, for `lockholm backup verify`. These
- * *differential captures* (changes.ts) have the blocks that differ from a volume's last full copy. No index
- * of the repository lists them, so they are found through their database rows.
+ * *differential captures* (../volumes/changes.ts) have the blocks that differ from a volume's last full copy.
+ * No index of the repository lists them, so they are found through their database rows.
  */
 
 import { decodeRow } from '../../../platform/database/row-content.ts';
