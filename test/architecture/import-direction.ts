@@ -200,9 +200,8 @@ export function forbiddenImport(from: string, specifier: string): string | undef
   const to = posix.join(posix.dirname(from), specifier);
   if (to.startsWith('..')) return `${from} imports ${specifier}, which is outside src/`;
   // The entry point composes the command line and the server.
-  if (from === 'main.ts') return undefined;
   const breach =
-    breachOfFolders(from, to) ??
+    (from === 'main.ts' ? undefined : breachOfFolders(from, to)) ??
     breachOfLayers(from, to) ??
     breachOfTopics(from, to) ??
     breachOfStages(from, to) ??

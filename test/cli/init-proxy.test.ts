@@ -4,8 +4,8 @@ import { chmodSync, mkdirSync, mkdtempDisposableSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { draftRestore } from '../../src/cli/restore/plan.ts';
 import { layoutFor } from '../../src/cli/installation/layout.ts';
+import { draftRestore } from '../../src/cli/restore/plan.ts';
 import { directHosts } from '../../src/cli/setup/proxy.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
 

@@ -13,8 +13,8 @@ import { createServer, rootCertificates } from 'node:tls';
 import { createFetch } from '../../src/base/net/fetch.ts';
 import { NO_PROXIES } from '../../src/base/net/proxy.ts';
 import { redirectFor } from '../../src/cli/client/login-redirect.ts';
-import type { Finding } from '../../src/cli/doctor/check.ts';
 import type { Login } from '../../src/cli/commands/login/state.ts';
+import type { Finding } from '../../src/cli/doctor/check.ts';
 import { startLockholmStore } from '../support/buckets.ts';
 import {
   canCreateNetwork,

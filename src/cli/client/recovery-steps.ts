@@ -2,9 +2,9 @@
 
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { secureWithNewKeyCommands } from '../../server/platform/auth/root-key-steps.ts';
+import { quoteForShell } from '../terminal/output.ts';
 import { fetchCustodians } from './approval-request.ts';
 import { withTarget } from './command-line.ts';
-import { quoteForShell } from '../terminal/output.ts';
 
 /** The server for which the commands are printed. */
 export interface StepsTarget {

@@ -16,9 +16,9 @@ import { parsePostgresUrl } from '../../server/platform/database/postgres/addres
 import { integer, networks, oneOf, path } from '../../server/settings/parsers.ts';
 import { NotAllowed } from '../../server/settings/problems.ts';
 import { machinesRow, type WrittenRow, writtenRows } from '../../server/settings/table.ts';
-import { defaultInstallPaths, layoutFor } from '../installation/layout.ts';
 import { jurisdictionsIn, listOf } from '../declarations/answers.ts';
 import { OURSELVES } from '../declarations/names.ts';
+import { defaultInstallPaths, layoutFor } from '../installation/layout.ts';
 
 /** Valid answers, by the names of their flags. Paths are absolute. */
 export type Answers = Readonly<Record<string, string | undefined>>;

@@ -25,9 +25,9 @@ import { CONSOLE_ADDRESS } from '../../server/settings/console.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { type ApiClient, ApiFailure } from '../client/api-client.ts';
 import { redirectFor } from '../client/login-redirect.ts';
+import { listOf } from '../declarations/answers.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { print } from '../terminal/output.ts';
-import { listOf } from '../declarations/answers.ts';
 import type { Answers } from './questions.ts';
 
 export const FIRST_ROLE = 'administrators';

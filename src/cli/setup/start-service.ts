@@ -5,10 +5,10 @@ import { processUser } from '../../base/processes/process-user.ts';
 import { describeMachine } from '../client/key-host-client.ts';
 import { OperatorFailure } from '../client/operator-client.ts';
 import type { Layout } from '../installation/layout.ts';
-import type { Site } from './plan.ts';
-import { hasSystemd } from './summary.ts';
 import { Failure } from '../terminal/failure.ts';
 import { printNotice, quoteForShell } from '../terminal/output.ts';
+import type { Site } from './plan.ts';
+import { hasSystemd } from './summary.ts';
 
 const START_MS = 60_000;
 const POLL_MS = 100;

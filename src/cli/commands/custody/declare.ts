@@ -19,15 +19,6 @@ import { writtenRows } from '../../../server/settings/table.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
-import { DeclarationsFile } from '../../installation/declarations-file.ts';
-import {
-  asUsageError,
-  DEFAULT_FILE,
-  findSettingsFile,
-  isSameFile,
-} from '../../installation/settings-file.ts';
-import { kindOfFile } from '../../installation/this-machine.ts';
-import { addServerOptions, recordDataFolder } from '../../program/program.ts';
 import {
   type Answers,
   answered,
@@ -39,6 +30,15 @@ import {
   partiesOn,
 } from '../../declarations/answers.ts';
 import { DeclaredNames, OURSELVES, UnknownParty } from '../../declarations/names.ts';
+import { DeclarationsFile } from '../../installation/declarations-file.ts';
+import {
+  asUsageError,
+  DEFAULT_FILE,
+  findSettingsFile,
+  isSameFile,
+} from '../../installation/settings-file.ts';
+import { kindOfFile } from '../../installation/this-machine.ts';
+import { addServerOptions, recordDataFolder } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';

@@ -6,10 +6,10 @@
 
 import { writeRequest } from '../../client/approval-request.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
+import { findStepsTarget } from '../../client/recovery-steps.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { printNotice } from '../../terminal/output.ts';
-import { findStepsTarget } from '../../client/recovery-steps.ts';
 import { describeAccountSteps, setPromotionExitCode } from '../backup/promote.ts';
 import { findRowStep } from './rows.ts';
 import type { Step } from './step.ts';
