@@ -86,8 +86,3 @@ const keptDoubts: Readonly<Record<string, Doubt>> = {
     settle: 'Use a new encrypted volume for new data, because data that was read cannot be taken back.',
   },
 };
-
-/** The warning for a data folder that was created with `--dev`, where request signatures are not checked. */
-export const DEV_FOLDER =
-  'This data folder was created with --dev. In that mode no signature is checked: everybody who could connect to it ' +
-  'could read and change everything. No answer can rule out that somebody did.';

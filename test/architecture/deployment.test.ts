@@ -15,11 +15,11 @@ const QUESTION = new RegExp(
 
 /** Prefixes of paths in src/server/. */
 const MAY_ASK = [
-  'api-process/main.ts',
+  'processes/api-process/main.ts',
   // It refuses combinations of settings before there is a deployment.
   'settings/',
   // It has the root key, so it must not load the API process's code.
-  'supervisor/',
+  'processes/supervisor/',
   // The report states that more machines hold the seal.
   'custody/',
   'operator/custody/',

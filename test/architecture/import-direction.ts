@@ -57,7 +57,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'processes/',
   ],
   'server/durability/': ['backup/', 'recovery/', 'scrub/'],
-  'server/processes/': ['startup/', 'api-process/', 'supervisor/', 'key-host/', 'drill/'],
+  'server/processes/': ['drill-record.ts', 'startup/', 'api-process/', 'supervisor/', 'key-host/', 'drill/'],
   // In the next three, the last layer is the entry files.
   'server/custody/': [
     'sources/',

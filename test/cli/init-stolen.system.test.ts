@@ -47,7 +47,8 @@ import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { rounds } from '../support/random.ts';
 
-// Subjects: src/cli/commands/init src/cli/commands/account src/server/durability/backup/restore/ src/server/rotation/
+// Subjects: src/cli/commands/init src/cli/commands/account src/server/durability/backup/restore/
+// Subjects: src/server/rotation/
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-stolen-')));
 const at = (path: string): string => join(cwd, path);

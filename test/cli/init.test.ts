@@ -39,8 +39,8 @@ import { commandsForNewFolders, unitText } from '../../src/cli/setup/service.ts'
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
 import { ServerSeal } from '../../src/keys/seal/server-seal.ts';
 import { initRepository } from '../../src/server/durability/backup/repository/folder.ts';
-import { recordDrill } from '../../src/server/durability/drill-record.ts';
 import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
+import { recordDrill } from '../../src/server/processes/drill-record.ts';
 import { findStartProblems } from '../../src/server/processes/supervisor/check.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
 import { settingRows } from '../../src/server/settings/table.ts';

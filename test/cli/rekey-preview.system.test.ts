@@ -14,7 +14,7 @@ import { startServer } from '../support/server.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 
 // Subjects: src/server/custody/evaluate/rekey/ src/cli/commands/key/rekey.ts src/cli/commands/key/
-// src/base/aws/rekey.ts src/policy/
+// Subjects: src/base/aws/rekey.ts src/policy/
 await requirePrograms('python-clients', 'bash');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-rekey-preview-'));

@@ -24,8 +24,9 @@ import { startProcess } from '../support/server.ts';
 import { downloadBucket, unpack, uploadBucket } from './fixtures/archive.ts';
 import { prefixUrl, runPostgresClient } from './fixtures/machines.ts';
 
-// Subjects: src/base/files/ src/server/durability/backup/ src/server/platform/database/ src/server/processes/supervisor/
-// Subjects: src/cli/setup/ src/cli/commands/init/ packaging/lockholm-pull.sh test/vectors/development/
+// Subjects: src/base/files/ src/server/durability/backup/ src/server/platform/database/
+// Subjects: src/server/processes/supervisor/ src/cli/setup/ src/cli/commands/init/ packaging/lockholm-pull.sh
+// Subjects: test/vectors/development/
 await fileNeedsOneServer('starts its own servers on the samples');
 await requirePrograms('postgres', 'bash', 'rsync');
 

@@ -40,6 +40,7 @@ const clientTools: readonly Subsystem[] = [
   ['Migration', 'client-tools/migration/', 'Copies an account from AWS'],
   ['AWS report', 'client-tools/aws-report/', 'The custody report for AWS accounts'],
   ['Copier', 'client-tools/copier/', 'Copies objects between S3 endpoints'],
+  ['SDK clients', 'client-tools/', 'Creates and configures the clients of the AWS SDK'],
 ];
 
 /** Most subsystems depend on these, so the table does not repeat them as dependencies. */

@@ -25,7 +25,10 @@ export function finishCallback(): void {
   window.close();
 }
 
-/** The server's list of the roles that an ID token may assume (src/server/processes/api-process/sign-in/documents.ts). */
+/**
+ * The server's list of the roles that an ID token may assume
+ * (src/server/processes/api-process/sign-in/documents.ts).
+ */
 interface Roles {
   readonly person: { readonly name: string };
   readonly roles: readonly { readonly arn: string; readonly name: string }[];

@@ -8,7 +8,10 @@ export const DERIVED_SIZE = 32;
 /** The size in bytes of the counter field and of the length field. */
 const NUMBER_SIZE = 4;
 
-/** The purposes for which keys are derived. Each needs an entry in server/custody/sources/records/inventory.ts. */
+/**
+ * The purposes for which keys are derived. Each needs an entry in
+ * server/custody/sources/records/inventory.ts.
+ */
 export type KdfPurpose =
   | 'admission'
   | 'backup-file'

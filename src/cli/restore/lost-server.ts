@@ -62,7 +62,7 @@ import { progressLine, readableSize } from '../terminal/progress.ts';
 import { connectToRestore } from './data-folder.ts';
 import { draftRestore, planRestore, type RestorePlan } from './plan.ts';
 import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from './promotion.ts';
-import { readProgress } from './stolen/progress.ts';
+import { readProgress } from './stolen-progress.ts';
 
 export interface RestoreOptions {
   readonly isDryRun: boolean;

@@ -28,7 +28,8 @@ export const sealProblems = {
       summary: SEALED_SUMMARY,
       advice:
         '`lockholm seal show` shows what the server is waiting for. Share holders send their shares with `lockholm seal unseal`.',
-      // A sealed server has no API process, so the supervisor reports this (server/processes/supervisor/sealed.ts).
+      // A sealed server has no API process, so the supervisor reports this
+      // (server/processes/supervisor/sealed.ts).
       detect: () => undefined,
     },
     SealSlotFailing: {

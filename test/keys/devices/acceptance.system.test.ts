@@ -14,7 +14,7 @@ import { startTpmToken, tpmPrograms } from '../../support/tpm-token.ts';
 import { keysIn } from './fixture.ts';
 
 // Subjects: src/keys/pkcs11/ src/keys/seal/device-main.ts src/keys/hsm-host/broker/
-// src/cli/commands/hsm/device/
+// Subjects: src/cli/commands/hsm/device/
 await requirePrograms(...tokenPrograms, ...tpmPrograms);
 
 type Token = Pick<TestToken, 'settings' | 'pin' | 'pinFile'>;

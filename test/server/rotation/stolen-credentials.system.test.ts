@@ -17,7 +17,8 @@ import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { startSite } from '../durability/backup/site.ts';
 import { awaitRotation } from './commands.ts';
 
-// Subjects: src/server/services/lockholm/theft/ src/server/services/lockholm/access-review/ src/server/durability/backup/restore/ src/server/durability/backup/operations/
+// Subjects: src/server/services/lockholm/theft/ src/server/services/lockholm/access-review/
+// Subjects: src/server/durability/backup/restore/ src/server/durability/backup/operations/
 
 await fileNeedsOneServer('rotates the seal');
 const site = await startSite(['--listen', await freeAddress()]);

@@ -12,7 +12,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 
 // Subjects: src/server/operator/custodians/ src/cli/commands/custodians src/cli/commands/account
-// src/verify/approvals/
+// Subjects: src/verify/approvals/
 await requirePrograms('bash', 'age', 'ssh-keygen');
 const server = await startServer();
 after(() => server.stop());

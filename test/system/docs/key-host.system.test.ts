@@ -28,7 +28,7 @@ import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { reservePorts } from '../../support/free-address.ts';
 
 // Subjects: src/server/processes/key-host/ src/keys/hosts/ src/keys/seal/ src/cli/commands/machine
-// src/cli/commands/init src/cli/commands/seal Subjects: docs/deployment/key-host.md docs/deployment/hosts.md
+// Subjects: src/cli/commands/init src/cli/commands/seal docs/deployment/key-host.md docs/deployment/hosts.md
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-key-host-page-')));
 const apiPort = await reservePorts();

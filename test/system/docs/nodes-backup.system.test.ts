@@ -26,7 +26,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { endpointOf, startProcess, type TestServer } from '../../support/server.ts';
 
 // Subjects: src/server/durability/backup/ src/cli/commands/backup src/cli/commands/admin/upgrade.ts
-// docs/deployment/high-availability.md Subjects: src/server/durability/recovery/ Subjects: docs/operations/upgrading.md
+// Subjects: docs/deployment/high-availability.md src/server/durability/recovery/ docs/operations/upgrading.md
 await requirePrograms('postgres', 'bash');
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-nodes-backup-'));
 const postgres = await startPostgres();

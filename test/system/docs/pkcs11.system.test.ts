@@ -24,7 +24,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { findModule } from '../../support/tokens.ts';
 
 // Subjects: src/cli/pkcs11-bridge/ src/keys/hsm/ examples/hsm/ docs/kms/cloudhsm-clusters.md
-// docs/kms/custom-key-stores.md
+// Subjects: docs/kms/custom-key-stores.md
 await requirePrograms(
   'bash',
   'curl',

@@ -15,7 +15,7 @@ import * as nodes from './node-events.ts';
 import * as server from './server-events.ts';
 
 // Subjects: src/server/processes/api-process/ src/server/processes/supervisor/ src/server/platform/database/
-// src/server/platform/audit/ Subjects: src/server/platform/jobs/ packaging/haproxy.cfg
+// Subjects: src/server/platform/audit/ src/server/platform/jobs/ packaging/haproxy.cfg
 await requirePrograms('postgres', 'haproxy', 'unshare', 'e2fsck', 'perl');
 const ROUNDS = Number(process.env.EVENT_ROUNDS ?? 1);
 

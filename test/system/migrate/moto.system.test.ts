@@ -12,7 +12,7 @@ import { createAccount, createHome, createLiveBuckets, LIVE_BUCKETS, MIGRATE, s3
 import { ACCOUNT, runStory } from './story.ts';
 
 // Subjects: src/cli/commands/migrate src/server/services/kms/migration/
-// src/server/services/s3/model/migration/
+// Subjects: src/server/services/s3/model/migration/
 await requirePrograms('moto', 'python-clients', 'sops');
 
 const credentials = { accessKeyId: 'testing', secretAccessKey: 'testing' };

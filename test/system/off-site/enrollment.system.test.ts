@@ -11,7 +11,7 @@ import { findProgram, requirePrograms, skipFile } from '../../support/programs.t
 import { machinePath, skipWithoutLightMachines, startLightMachine } from './light-machine.ts';
 
 // Subjects: src/cli/off-site-backup/ src/cli/commands/doctor src/cli/commands/machine/add.ts
-// packaging/lockholm-pull
+// Subjects: packaging/lockholm-pull
 await requirePrograms('bash', 'nsenter', 'rsync', 'script', 'ssh-keygen', 'unshare');
 await skipFile(skipWithoutLightMachines());
 await requirePrograms('sshd');

@@ -15,7 +15,7 @@ import {
 } from '../../client/recovery-steps.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { describeLockedKeyStores } from '../../restore/promotion.ts';
-import { describeUnfinishedRestore } from '../../restore/stolen/progress.ts';
+import { describeUnfinishedRestore } from '../../restore/stolen-progress.ts';
 import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
 import { print, printJson } from '../../terminal/output.ts';
 

@@ -9,7 +9,7 @@ import { callOperator } from '../../client/operator-client.ts';
 import { describeSecuring, findStepsTarget } from '../../client/recovery-steps.ts';
 import { waitForRenewal, waitUntilServing } from '../../client/seal-rotation.ts';
 import { addServerOptions } from '../../program/program.ts';
-import { describeUnfinishedRestore } from '../../restore/stolen/progress.ts';
+import { describeUnfinishedRestore } from '../../restore/stolen-progress.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { permitForServer, withPermitOption } from './permit-option.ts';

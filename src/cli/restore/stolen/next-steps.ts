@@ -12,7 +12,7 @@ import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';
 import type { RestorePlan } from '../plan.ts';
 import { describeLockedKeyStores } from '../promotion.ts';
-import type { Progress } from './progress.ts';
+import type { Progress } from '../stolen-progress.ts';
 import { rootProfileOf } from './recovery-update.ts';
 import type { Completion, Pause } from './secure-server.ts';
 

@@ -14,7 +14,7 @@
  * 4. Only then are new access keys created, because the stolen seal could decrypt keys created earlier.
  *
  * Every step can be repeated, and the same command continues after an interruption
- * (cli/restore/stolen/progress.ts).
+ * (cli/restore/stolen-progress.ts).
  */
 
 import { existsSync } from 'node:fs';
@@ -44,8 +44,8 @@ import {
   restoreData,
 } from '../lost-server.ts';
 import { draftRestore, planRestore, type RestoreDraft, type RestorePlan } from '../plan.ts';
+import { type Progress, readProgress, saveProgress } from '../stolen-progress.ts';
 import { repeatCommand, showCompletion, showPause } from './next-steps.ts';
-import { type Progress, readProgress, saveProgress } from './progress.ts';
 import { describeRecoveryFolder } from './review.ts';
 import { selectSeal } from './seals.ts';
 import { findStolenSecrets } from './secrets.ts';

@@ -1,7 +1,8 @@
 /**
  * The program that checks the init files (lists of resources to create at startup) at the path in its
- * argument, for server/processes/supervisor/init-check.ts. If they are wrong, it writes the problems to standard output
- * and ends with status 1. Otherwise it writes a JSON list of the files that the API process will read.
+ * argument, for server/processes/supervisor/init-check.ts. If they are wrong, it writes the problems to
+ * standard output and ends with status 1. Otherwise it writes a JSON list of the files that the API process
+ * will read.
  */
 import { messageOf } from '../../../base/errors.ts';
 import { assertDefined } from '../../../base/ids.ts';

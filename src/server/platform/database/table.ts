@@ -83,8 +83,9 @@ export type RowSecret = TokenKind | 'domain-state' | 'bucket-key' | 'data-key' |
  */
 interface TableSecret {
   /**
-   * The kind of secret, as the custody report's inventory lists it (server/custody/sources/records/inventory.ts). A
-   * value that is encrypted through KMS has the kind `data-key`.
+   * The kind of secret, as the custody report's inventory lists it
+   * (server/custody/sources/records/inventory.ts). A value that is encrypted through KMS has the kind
+   * `data-key`.
    */
   readonly kind: RowSecret;
   /**

@@ -7,7 +7,6 @@
 import { ServiceError } from '../../../base/errors.ts';
 import { type AccountId, assertDefined, parseKmsArn } from '../../../base/ids.ts';
 import { encodeBinding } from '../../../keys/engine/protocol/binding.ts';
-import type { DrillCounts } from '../../durability/drill-record.ts';
 import { callerOf } from '../../operator/orders/events.ts';
 import { dataKeysOf } from '../../operator/orders/read-item.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
@@ -22,6 +21,7 @@ import {
   LegalOrderKeys,
   materialTable,
 } from '../../services/kms/index.ts';
+import type { DrillCounts } from '../drill-record.ts';
 import type { ServingApiProcess } from './stages.ts';
 
 const REPORT_MS = 200;

@@ -4,9 +4,9 @@ import type { Socket } from 'node:net';
 import type { JsonObject } from '../../../base/text/json.ts';
 import type { Lane } from '../../../keys/engine/protocol/ipc.ts';
 import type { SealRequest } from '../../../keys/seal/state.ts';
-import type { DrillCounts } from '../../durability/drill-record.ts';
 import type { SealAnswer } from '../../rotation/client.ts';
 import type { Reloaded } from '../../settings/live.ts';
+import type { DrillCounts } from '../drill-record.ts';
 import type { Addresses, FromApiProcess, ToApiProcess } from '../startup/ipc.ts';
 
 export interface ApiProcessChannel {

@@ -3,8 +3,8 @@
  * retrieve`). Both work on a temporary restored copy of the server.
  */
 import type { FindShares } from '../../../keys/seal/offline-unseal.ts';
-import type { DrillCounts } from '../../durability/drill-record.ts';
 import type { BucketRow } from '../../services/s3/index.ts';
+import type { DrillCounts } from '../drill-record.ts';
 
 export interface DrillOptions {
   /** The absolute path of the folder in which the copy is made. The default is the data folder. */

@@ -6,8 +6,8 @@
 
 import { captureGraceMs } from '../../durability/backup/index.ts';
 import type { RestoreResult } from '../../durability/backup/restore/index.ts';
-import { type DrillCounts, recordDrill } from '../../durability/drill-record.ts';
 import type { Settings } from '../../settings/settings.ts';
+import { type DrillCounts, recordDrill } from '../drill-record.ts';
 import { DRILL_ARGUMENT } from '../startup/ipc.ts';
 import type { DrillOptions, DrillResult } from './contract.ts';
 import { type Copy, prepareCopy, restoreCopy, startCopy } from './copy.ts';

@@ -3,9 +3,9 @@
 import type { JsonObject } from '../../../base/text/json.ts';
 import { type Lane, lanes } from '../../../keys/engine/protocol/ipc.ts';
 import type { SealRequest } from '../../../keys/seal/state.ts';
-import type { DrillCounts } from '../../durability/drill-record.ts';
 import type { SealAnswer } from '../../rotation/client.ts';
 import type { Reloaded } from '../../settings/live.ts';
+import type { DrillCounts } from '../drill-record.ts';
 
 /**
  * With this argument, the API process runs a restore drill: it accepts no connections, reads all its data,

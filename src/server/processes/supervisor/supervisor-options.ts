@@ -10,8 +10,8 @@ import type { Log } from '../../../base/wire/process-log.ts';
 import type { Lane } from '../../../keys/engine/protocol/ipc.ts';
 import type { HostProcessOptions } from '../../../keys/hsm-host/host-process.ts';
 import type { VolumeProcessOptions } from '../../../keys/volume-host/host-process.ts';
-import type { DrillCounts } from '../../durability/drill-record.ts';
 import type { Reloaded } from '../../settings/live.ts';
+import type { DrillCounts } from '../drill-record.ts';
 import type { Addresses } from '../startup/ipc.ts';
 import type { KeyBackend } from './key-backend.ts';
 

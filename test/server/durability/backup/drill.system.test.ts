@@ -9,8 +9,8 @@ import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { initRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
-import { readLastDrill } from '../../../../src/server/durability/drill-record.ts';
 import { accessKeyTable } from '../../../../src/server/platform/auth/access-keys.ts';
+import { readLastDrill } from '../../../../src/server/processes/drill-record.ts';
 import {
   createScratch,
   removeAbandonedScratch,

@@ -1,5 +1,6 @@
 /**
- * How a node notices that its database has gone back in time. test/server/durability/recovery has whole clusters.
+ * How a node notices that its database has gone back in time. test/server/durability/recovery has whole
+ * clusters.
  */
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';

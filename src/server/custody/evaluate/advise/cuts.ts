@@ -1,7 +1,7 @@
 /** Finds the permissions ("cuts") that the owner can remove to end an actor's access through the API. */
 
 import { ANYBODY, HIDDEN_ACCOUNT, XKS_PROVIDER } from '../../../../custody/names.ts';
-import { type AccessPath, isRemoved, type Permit } from '../../collect/callers/access-path.ts';
+import { type AccessPath, isRemoved, type Permit } from '../../collect/access.ts';
 import { cutRemediation, isCuttable, type Remediation } from './remediations.ts';
 import type { AdviceRequest } from './simulator.ts';
 

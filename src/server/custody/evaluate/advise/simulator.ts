@@ -5,8 +5,8 @@
 
 import type { Level } from '../../../../base/aws/shapes/lockholm/custody.ts';
 import type { Fact } from '../../../../custody/facts.ts';
-import type { RemovedPermits } from '../../collect/callers/access-path.ts';
-import type { FoundSubject } from '../../collect/shared/found-subject.ts';
+import type { RemovedPermits } from '../../collect/access.ts';
+import type { FoundSubject } from '../../collect/subjects.ts';
 import type { CollectedEvidence } from '../evidence/evidence.ts';
 import type { FoundActors } from '../rate/find-actors.ts';
 import { LevelRater, type Standing, withFacts } from '../rate/level-rater.ts';

@@ -6,7 +6,7 @@ import type { Collected } from '../../collect/index.ts';
 import { isInHardware } from '../../collect/state.ts';
 import { declareCommand } from '../model/declare-commands.ts';
 
-export interface Device {
+export interface HoldingDevice {
   readonly name: string;
   readonly host: string | undefined;
   /** Whether the device is declared to be hardware. Otherwise it counts as software. */
@@ -15,7 +15,7 @@ export interface Device {
   readonly declareHardware: string;
 }
 
-export const devicesOf = (collected: Collected): readonly Device[] =>
+export const devicesOf = (collected: Collected): readonly HoldingDevice[] =>
   collected.holdings.flatMap(({ cluster }) => {
     if (cluster.device?.isErased !== false) return [];
     const { name, host } = cluster.device;

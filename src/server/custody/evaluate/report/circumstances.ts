@@ -17,7 +17,7 @@ import {
 } from '../../collect/state.ts';
 import { backupsWith, type FoundSubject, type MaterialHistory } from '../../collect/subjects.ts';
 import { quorumAdvice, type UncountedQuorum, uncountedQuorums } from '../advise/quorum-advice.ts';
-import { type Device, devicesOf } from '../evidence/devices.ts';
+import { devicesOf, type HoldingDevice } from '../evidence/devices.ts';
 import { optionNamed } from '../simulate/encryption-options.ts';
 import { newClusters } from '../simulate/what-if.ts';
 
@@ -33,7 +33,7 @@ export interface Circumstances extends Omit<Collected, 'checkSoleHolders'> {
   readonly earlierCopies: readonly EarlierCopy[];
   /** The HSM clusters that have held the key material, except for simulated ones. */
   readonly realClusters: readonly RealCluster[];
-  readonly devices: readonly Device[];
+  readonly devices: readonly HoldingDevice[];
   /** Whether a key is in a device that is declared to be hardware. */
   readonly hasHardware: boolean;
   /** The distinct sizes of the quorums of HSM administrators that count as protection. */

@@ -1,7 +1,6 @@
 /** The wording of the collector's notes and warnings. */
 
 import { toIsoTime } from '../../../../custody/basis.ts';
-import { DEV_FOLDER } from '../../../../custody/doubts.ts';
 import { factText } from '../../../../custody/facts.ts';
 import { declareKeyHost, SECURE_ACCOUNT } from '../../../../custody/server-vocabulary.ts';
 import type { Note, Warning } from '../../evaluate/results.ts';
@@ -41,7 +40,10 @@ export function warningText(warning: Warning): string {
     case 'theft':
       return `The operator reported on ${toIsoTime(warning.reported)} that the seal and the data were stolen. The thief can act in an account until its owner runs: ${SECURE_ACCOUNT}`;
     case 'dev-folder':
-      return DEV_FOLDER;
+      return (
+        'This data folder was created with --dev. In that mode no signature is checked: everybody who could connect to it ' +
+        'could read and change everything. No answer can rule out that somebody did.'
+      );
     case 'server':
       return warning.message;
     case 'unreadable-audit-log':

@@ -6,8 +6,8 @@
  * commits could then never be restored. So the `head` row records the start time of the PostgreSQL server,
  * and every statement fails if the actual start time differs. A node then *enters* the gate: it locks the
  * head, and opens the gate for its own transaction only. In that transaction it checks for lost commits, and
- * may restore them (server/durability/recovery/reconciler.ts). The result is atomic, so a crash or a second failover
- * leaves the gate closed and nothing changed.
+ * may restore them (server/durability/recovery/reconciler.ts). The result is atomic, so a crash or a second
+ * failover leaves the gate closed and nothing changed.
  */
 import { type Row, StoreError, type TableName } from '../contract.ts';
 import type { PostgresAddress } from './address.ts';
