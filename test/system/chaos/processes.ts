@@ -33,7 +33,8 @@ export function partsOf(supervisor: number): ReadonlyMap<Part, number> {
 
 function partOf(pid: number): Part | undefined {
   const words = (read(`/proc/${pid}/cmdline`) ?? '').split('\0');
-  if (words.some((word) => word.includes('/server/processes/api-process/main.'))) return 'api-process';
+  // Match only the end of the path, because benchmarks also start earlier commits, whose layout differs.
+  if (words.some((word) => word.includes('/api-process/main.'))) return 'api-process';
   const engine = words.findIndex((word) => word.includes('/engine/main.'));
   const lane = engine === -1 ? undefined : words[engine + 1];
   return parts.find((part) => part === lane);
