@@ -19,7 +19,7 @@ import { checkQuorumSize } from './quorum.ts';
 /**
  * The approval rule of one message.
  * - `open`: the message needs no approval.
- * - `export`: the message can export a key, and keys/transfers.ts guards each export.
+ * - `export`: the message can export a key, and transfers.ts guards each export.
  * - A function returns what must be approved, or undefined if this request needs no approval. It is called
  *   only if the cluster has a quorum. It refuses an invalid request at once, before administrators are asked.
  */
