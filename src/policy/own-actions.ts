@@ -61,6 +61,12 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   GetVolumeConnection: 'ordinary',
   RevokeVolumeConnection: 'ordinary',
 
+  // Keys. An acknowledgement hides a loss of data from the account's administrators and from the operator.
+  // ListKeyInventory is authorized by KMS's actions instead of its own.
+  AcknowledgeKeyLoss: 'administrative',
+  ListKeyInventory: 'ordinary',
+  ListKeysAtRisk: 'ordinary',
+
   // The custody report.
   PutAccountJurisdiction: 'administrative',
   AskCustody: 'ordinary',

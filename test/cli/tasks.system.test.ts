@@ -160,7 +160,7 @@ test('imported material can be imported again, but not replaced', async () => {
   await run(shellScript('docs/kms/importing-key-material.md'));
   const { KeyId = '', CiphertextBlob = Buffer.alloc(0) } = await encrypt('alias/brought');
   await api.call(kms, 'DeleteImportedKeyMaterial', { KeyId });
-  assert.match(await run('openssl rand 32 | lockholm key import brought -', 1), /IncorrectKeyMaterial/);
+  assert.match(await run('openssl rand 32 | lockholm key import brought -', 1), /key rotate alias\/brought --material -/);
   await run('lockholm key import brought my-key.bin --json');
   await api.call(kms, 'Decrypt', { CiphertextBlob });
 });
@@ -181,6 +181,7 @@ test('an export to KMS warns first, needs consent, and leaves the HSM once even 
   assert.match(failure, /left behind.*has been exported/s);
   await runWith({}, `${again} --yes --json`, 0);
   await encrypt('alias/second');
+  assert.match(await run('lockholm key list'), /^alias\/second .* CloudHSM export /m);
   const receipts = await run(`${ALICE}lockholm hsm key receipts --filter attr.label=archive`);
   assert.equal(receipts.match(/RSA_AES_KEY_WRAP_SHA_256/g)?.length, 2, receipts);
 });
@@ -212,7 +213,7 @@ lockholm hsm key wrap aes-kw --payload-filter attr.label=archive --wrapping-filt
 
 test('users and administrators get their rights, and the documented policy requires keys in HSMs', async () => {
   const [create = '', , forbid = ''] = shellBlocks('docs/kms/customer-managed-keys.md');
-  assert.match(await run(create), /^alias\/payroll .* Enabled .* key store vault$/m);
+  assert.match(await run(create), /^alias\/payroll .* Enabled .* HSMs: vault /m);
   await run(
     'lockholm key create managed --admin billing --json\nlockholm key create invoices --user billing --json',
   );

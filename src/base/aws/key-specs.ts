@@ -164,3 +164,6 @@ export function keyKind(spec: string, usage: string): KeyKind | undefined {
     ? ({ keySpec: spec, usage } as KeyKind)
     : undefined;
 }
+
+/** How often one key can be rotated on demand. */
+export const MAX_ON_DEMAND_ROTATIONS = 25;

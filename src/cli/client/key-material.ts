@@ -1,14 +1,35 @@
-/** The two calls that import key material into KMS. */
+/** Reads key material, and imports it into KMS. */
 
 import * as kms from '../../base/aws/shapes/kms.ts';
+import { wrapMaterial } from '../../base/crypto/import-wrapping.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { crossesNetworkInPlaintext } from '../../base/net/loopback.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { readInput } from '../terminal/file-arguments.ts';
+import { readableSize } from '../terminal/progress.ts';
 import type { ApiClient } from './api-client.ts';
+import { commandLine } from './command-line.ts';
 import type { Key } from './named-key.ts';
-import { showStep } from './task.ts';
+import { ignoreError, showStep } from './task.ts';
 
 export const WRAPPING = 'RSA_AES_KEY_WRAP_SHA_256';
+const KEY_SIZE = 32;
+
+/** Reads the material of an AES-256 key. Rejects with a Failure if the file has another size. */
+export async function readSymmetricMaterial(file: string): Promise<Buffer> {
+  const material = await readInput(file);
+  if (material.length === KEY_SIZE) return material;
+  throw new Failure(
+    `${file} has ${readableSize(material.length)}, but key material is ${KEY_SIZE} raw bytes. Decode it if it is hexadecimal or base64. For a private key, see docs/kms/importing-key-material.md#import-a-private-key.`,
+    EXIT_USAGE,
+  );
+}
+
+/** Returns the error for a reimport of material that the key never had. */
+export const otherMaterial = ({ target }: ApiClient, name: string, file: string): Failure =>
+  new Failure(
+    `${name} has other key material. Nothing was imported. If you want to rotate the key to this material, run:\n  ${commandLine(target, 'key', 'rotate', name, '--material', file)}`,
+  );
 
 /** Throws a Failure for plain HTTP beyond loopback. Only the connection authenticates a wrapping key. */
 export function requireAuthenticServer({ endpoint }: ApiClient): void {
@@ -53,8 +74,34 @@ export async function importMaterial(
     KeyId,
     ImportToken: token,
     EncryptedKeyMaterial: wrapped,
-    ...(ValidTo > Date.now()
-      ? { ExpirationModel: 'KEY_MATERIAL_EXPIRES', ValidTo }
-      : { ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE' }),
+    ...expiryMembers(ValidTo > Date.now() ? ValidTo : undefined),
   });
+}
+
+const expiryMembers = (
+  ValidTo: number | undefined,
+): Partial<Pick<kms.ImportKeyMaterialRequest, 'ExpirationModel' | 'ValidTo'>> =>
+  ValidTo === undefined
+    ? { ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE' }
+    : { ExpirationModel: 'KEY_MATERIAL_EXPIRES', ValidTo };
+
+/**
+ * Imports prepared material, which does not expire unless `ValidTo` is given. Returns undefined if the
+ * material is not what the request describes. Nothing has changed then, and the function can be called again.
+ */
+export type TryImport = (
+  request: Pick<kms.ImportKeyMaterialRequest, 'ImportType' | 'KeyMaterialId' | 'ValidTo'>,
+) => Promise<kms.ImportKeyMaterialResponse | undefined>;
+
+/** Wraps material for one successful import into a key. */
+export async function prepareImport(api: ApiClient, key: Key, material: Buffer): Promise<TryImport> {
+  requireAuthenticServer(api);
+  const KeyId = key.Arn ?? key.KeyId;
+  const { publicKey, token } = await importParameters(api, { KeyId });
+  const wrapped = { KeyId, ImportToken: token, EncryptedKeyMaterial: wrapMaterial(publicKey, material) };
+  showStep('Importing the key material');
+  return (request) =>
+    api
+      .call(kms, 'ImportKeyMaterial', { ...wrapped, ...request, ...expiryMembers(request.ValidTo) })
+      .catch(ignoreError('IncorrectKeyMaterialException'));
 }

@@ -29,6 +29,10 @@ export interface KeyPlan {
   complete(key: Key, isNew: boolean): Promise<void>;
 }
 
+/** Returns the metadata of the key that an alias, an ID or an ARN names. */
+export const describeKey = async (api: ApiClient, KeyId: string): Promise<Key> =>
+  assertDefined((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata, 'key');
+
 const findKey = async (api: ApiClient, KeyId: string): Promise<Key | undefined> =>
   (await api.call(kms, 'DescribeKey', { KeyId }).catch(ignoreError('NotFoundException')))?.KeyMetadata;
 

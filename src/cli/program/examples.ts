@@ -38,11 +38,16 @@ migrate --from old --profile new --cutover
 
 key create invoices --user billing --rotate-days 365
 key import invoices my-key.bin
+key reimport invoices my-key.bin --expires-in 365
 key list
+key list --unused 90
+key list --at-risk
 key rotate invoices
+key rotate invoices --material new-key.bin
 key disable invoices
 key enable invoices
 key delete invoices --days 30
+key acknowledge invoices
 # Re-encrypt the bucket orders under the key orders-2.
 key rekey orders --key orders-2
 

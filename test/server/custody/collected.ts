@@ -70,6 +70,7 @@ export function sourcesOf({ rows, clock }: TestKms, given: Given = {}): Reporter
     keyOutputs: async () => ({ ciphertexts: 0, dataKeys: new Map(), plaintexts: new Map() }),
     deliveries: async () => [],
     warnings: async () => [],
+    keyWarnings: async () => [],
     checksNoSignatures: () => false,
     hsm: given.hsm ?? noHsms,
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },

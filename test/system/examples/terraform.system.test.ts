@@ -2,23 +2,29 @@
  * Runs examples/terraform with the files that the server writes for clients, and no settings of the provider.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { after, suite, test } from 'node:test';
+import { after, suite, type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
+import { s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { succeeded } from '../../support/any-service.ts';
+import { waitFor } from '../../support/cloudhsm.ts';
+import { lockholm } from '../../support/command-line.ts';
+import { freeAddress } from '../../support/free-address.ts';
 import { findOnPath, requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { clientEnvironment, root } from '../clients/environment.ts';
 
 // Subjects: examples/terraform/ src/server/services/
-await requirePrograms('terraform', 'terraform-provider-aws');
+await requirePrograms('terraform', 'terraform-provider-aws', 'prometheus');
 
-const server = await startServer();
+const admin = await freeAddress();
+const server = await startServer({ args: [`--admin-listen=${admin}`] });
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-terraform-'));
 /** The method and status of each call of S3 Control for tags. */
 const tagCalls = new Set<string>();
@@ -92,4 +98,46 @@ suite('Terraform', { concurrency: true }, () => {
     assert.match(await terraform('plan', '-var=size=20'), /No changes/);
     assert.match(await terraform('destroy', '-auto-approve'), /5 destroyed/);
   });
+});
+
+/** Starts Prometheus with the shipped rules, and returns a function that waits until a query has a result. */
+async function startPrometheus(t: TestContext) {
+  const rules = readFileSync(join(root, 'packaging/prometheus-alerts.yaml'), 'utf8');
+  // test/server/operator/monitoring/rules.system.test.ts tests the delays.
+  writeFileSync(join(folder, 'rules.yaml'), rules.replaceAll(/for: \d+m/g, 'for: 0m'));
+  const configuration = {
+    global: { scrape_interval: '1s', evaluation_interval: '1s' },
+    rule_files: ['rules.yaml'],
+    scrape_configs: [{ job_name: 'lockholm', static_configs: [{ targets: [admin] }] }],
+  };
+  writeFileSync(join(folder, 'prometheus.yml'), JSON.stringify(configuration));
+  const address = await freeAddress();
+  const args = ['--config.file=prometheus.yml', '--storage.tsdb.path=series', `--web.listen-address=${address}`];
+  const child = spawn('prometheus', args, { cwd: folder, stdio: 'ignore' });
+  const exited = once(child, 'exit');
+  t.after(() => child.kill() && exited);
+  return (query: string) =>
+    waitFor(query, async () => {
+      const url = `http://${address}/api/v1/query?query=${encodeURIComponent(query)}`;
+      const reply = await fetch(url).catch(() => undefined);
+      return (await reply?.text())?.includes('"value"');
+    });
+}
+
+test('destroying a key that holds data fires an alert, and cancelling the deletion clears it', async (t) => {
+  const holds = await startPrometheus(t);
+  const alert = 'ALERTS{alertname="LockholmKeyAtRisk",alertstate="firing"}';
+  const isQuiet = `absent(${alert}) and on() lockholm_problem{kind="KeyAtRisk"} == 0`;
+  const terraform = prepare('test/system/examples/lone-key');
+  const [, key = ''] = /key = "(.+)"/.exec(await terraform('apply', '-auto-approve')) ?? [];
+  const s3 = s3Caller(server);
+  const headers = { 'x-amz-server-side-encryption': 'aws:kms', 'x-amz-server-side-encryption-aws-kms-key-id': key };
+  succeeded(await s3('PUT', '/archive'));
+  succeeded(await s3('PUT', '/archive/a', { headers, body: 'text' }));
+  await holds(isQuiet);
+  await terraform('destroy', '-auto-approve');
+  await holds(alert);
+  await lockholm(['key', 'enable', key], { env: clientEnvironment(server) });
+  await holds(isQuiet);
+  assert.equal(succeeded(await s3('GET', '/archive/a')), 'text');
 });

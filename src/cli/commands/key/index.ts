@@ -1,8 +1,11 @@
 import type { Command } from 'commander';
+import { registerAcknowledge } from './at-risk.ts';
 import { registerCreate } from './create.ts';
 import { registerImport } from './import.ts';
 import { registerLifeCycle } from './life-cycle.ts';
 import { registerList } from './list.ts';
+import { registerReimport } from './reimport.ts';
+import { registerRotate } from './rotate.ts';
 
 /**
  * Registers `lockholm key` and most of its subcommands. main.ts registers the others, such as `key rekey`.
@@ -16,6 +19,9 @@ export function registerKey(program: Command): void {
     );
   registerCreate(key);
   registerImport(key);
+  registerReimport(key);
   registerList(key);
+  registerRotate(key);
   registerLifeCycle(key);
+  registerAcknowledge(key);
 }

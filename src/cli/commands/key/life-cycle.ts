@@ -1,5 +1,5 @@
 /**
- * `lockholm key rotate`, `disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is
+ * `lockholm key disable`, `enable` and `delete`. KMS refuses aliases in these calls, so the key is
  * looked up first.
  */
 
@@ -7,11 +7,10 @@ import { type Command, InvalidArgumentError } from 'commander';
 import { dependencyOf, notesOf } from '../../../base/aws/key-dependents.ts';
 import * as kms from '../../../base/aws/shapes/kms.ts';
 import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
-import { assertDefined } from '../../../base/ids.ts';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';
-import type { Key } from '../../client/named-key.ts';
+import { describeKey, type Key } from '../../client/named-key.ts';
 import { addTaskOptions, type TaskOptions } from '../../client/task.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
@@ -36,37 +35,19 @@ export function registerLifeCycle(group: Command): void {
       .argument('<key>', KEY_HELP, parseKeyArgument)
       .action(async (given, options) => {
         const api = await ApiClient.open(options);
-        const key = await describe(api, given);
+        const key = await describeKey(api, given);
         // Use the ARN, because a bare id cannot name another account's key.
         const KeyId = key.Arn ?? key.KeyId;
         const text = await change(api, { ...key, KeyId }, given, options);
-        if (options.json) printJson({ KeyMetadata: await describe(api, KeyId) });
+        if (options.json) printJson({ KeyMetadata: await describeKey(api, KeyId) });
         else print(text);
       });
-  add('rotate', 'Rotate a key now; earlier key material can still decrypt', rotate);
   add('disable', 'Disable a key, so that it cannot be used until you enable it', disable);
   add('enable', 'Enable a key, and cancel its scheduled deletion', enable);
   addDeletionOptions(
     add('delete', 'Disable a key now, and delete it after a waiting period', scheduleDeletion),
   );
 }
-
-const describe = async (api: ApiClient, KeyId: string): Promise<Key> =>
-  assertDefined((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata, 'key');
-
-const rotate: Change = async (api, { KeyId, Origin, CustomKeyStoreId }, name, options) => {
-  if (Origin === 'AWS_CLOUDHSM') {
-    // Ignore a denial, because the advice is useful even without the store's name.
-    const found = await api.call(kms, 'DescribeCustomKeyStores', { CustomKeyStoreId }).catch(() => undefined);
-    const store = found?.CustomKeyStores?.[0]?.CustomKeyStoreName ?? 'STORE';
-    throw new Failure(`${name} is in HSMs, so it cannot be rotated. Create a new key, and move your objects to it:
-  ${commandLine(options, 'key', 'create', 'NEW_KEY', '--key-store', store)}
-  ${commandLine(options, 'key', 'rekey', 's3://BUCKET', '--key', 'NEW_KEY')}
-Keep the old key while volumes or other data still need it.`);
-  }
-  await api.call(kms, 'RotateKeyOnDemand', { KeyId });
-  return `${name} was rotated. Existing data stays under its earlier material.`;
-};
 
 const disable: Change = async (api, { KeyId }, name, options) => {
   await api.call(kms, 'DisableKey', { KeyId });

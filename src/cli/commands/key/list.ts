@@ -1,83 +1,106 @@
-/**
- * `lockholm key list`: lists the account's KMS keys, with their aliases and where their material is stored.
- */
+/** `lockholm key list`: shows the inventory of the account's KMS keys, and warns about keys at risk. */
 
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../../base/aws/shapes/kms.ts';
+import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
+import { counted } from '../../../base/text/counted.ts';
 import { ApiClient } from '../../client/api-client.ts';
-import type { Key } from '../../client/named-key.ts';
 import { addTaskOptions, allPages, ignoreError } from '../../client/task.ts';
-import { print, printJson, printTable } from '../../terminal/output.ts';
-import { progressLine } from '../../terminal/progress.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
+import { print, printJson, printLines, printNotice } from '../../terminal/output.ts';
 import { listStores } from '../key-store/store.ts';
-
-type ListedKey = Key & { readonly Aliases: readonly string[] };
+import { riskParagraphs } from './at-risk.ts';
+import { matchKey } from './inventory-filter.ts';
+import { inventoryTable, type ListedKey } from './inventory-table.ts';
 
 const ignoreDenial = ignoreError('AccessDeniedException');
 
+const defineCommand = (key: Command) =>
+  addTaskOptions(
+    key
+      .command('list')
+      .summary('List keys, and find those that are unused, unrotated or at risk')
+      .description(
+        'List the KMS keys in your account and Region, with their origin, last use, last and next rotation, and deletion or expiry date. See docs/kms/key-inventory.md.',
+      )
+      .option(
+        '--unused <days>',
+        'only keys that were not used for this many days; shows whether stored data depends on them',
+        parseDays,
+      )
+      .option('--unrotated <days>', 'only keys that were not rotated for this many days', parseDays)
+      .addOption(
+        new Option(
+          '--at-risk',
+          'only keys that are still needed, but will be deleted or expire; covers all Regions',
+        ).conflicts(['unused', 'unrotated']),
+      ),
+  );
+
+type Options = OptionsOf<typeof defineCommand>;
+
 export function registerList(key: Command): void {
-  const command = key
-    .command('list')
-    .description('List the KMS keys in your account and Region, and where their material is stored');
-  addTaskOptions(command).action(async (options) => {
+  defineCommand(key).action(async (options) => {
     const api = await ApiClient.open(options);
-    const keys = await listKeys(api);
-    if (options.json) return printJson({ Keys: keys });
-    if (keys.length === 0) return print(`There is no key in ${api.region}.`);
-    const stores = (await listStores(api).catch(ignoreDenial)) ?? [];
-    printTable(
-      ['ALIAS', 'ID', 'STATE', 'SPEC', 'MATERIAL'],
-      keys.map((each) => [
-        each.Aliases.join(', ') || '-',
-        each.KeyId,
-        each.KeyState ?? 'not shown to you',
-        each.KeySpec ?? '-',
-        placeOf(each, stores),
-      ]),
-    );
+    if (options.atRisk) return showKeysAtRisk(api, options);
+    await showInventory(api, options);
+    if (!options.json) await warnOfKeysAtRisk(api, options);
   });
 }
 
-function placeOf(
-  { Origin, CustomKeyStoreId: id }: Key,
-  stores: readonly kms.CustomKeyStoresListEntry[],
-): string {
-  if (Origin === undefined) return '-';
-  if (id === undefined) return Origin === 'EXTERNAL' ? 'KMS, imported' : 'KMS';
-  return `key store ${stores.find((store) => store.CustomKeyStoreId === id)?.CustomKeyStoreName ?? id}`;
+async function showInventory(api: ApiClient, options: Options): Promise<void> {
+  const isOfUnused = options.unused !== undefined;
+  const all = await listKeys(api, isOfUnused);
+  const now = Date.now();
+  const { yes: keys = [], unknown = [] } = Object.groupBy(all, (key) => matchKey(key, options, now));
+  if (options.json) return printJson({ Keys: keys, Undetermined: unknown });
+  if (keys.length === 0) print(`There is no ${all.length === 0 ? '' : 'matching '}key in ${api.region}.`);
+  else {
+    const stores = (await listStores(api).catch(ignoreDenial)) ?? [];
+    printLines(inventoryTable(keys, { stores, isOfUnused, now }));
+    if (isOfUnused)
+      printNotice('\nSTORED DATA cannot include data that applications have encrypted themselves.');
+  }
+  if (unknown.length > 0)
+    printNotice(
+      `The list omits ${counted(unknown.length, 'key', 'keys')} whose last use or rotation is unknown.`,
+    );
+  if (all.some((key) => !(key.Details && key.LastUse && key.LastRotation && key.NextRotation)))
+    printNotice('Some values could not be read. For the permissions, see docs/kms/key-inventory.md.');
 }
 
-/**
- * Returns all keys with their aliases. For a key that the caller may not describe, it returns only the ID and
- * the aliases.
- */
-async function listKeys(api: ApiClient): Promise<readonly ListedKey[]> {
+async function showKeysAtRisk(api: ApiClient, options: Options): Promise<void> {
+  const found = await api.call(lockholm, 'ListKeysAtRisk', {});
+  if (options.json) printJson(found);
+  else print(riskParagraphs(found, options).join('\n\n') || 'No key of this account is at risk.');
+}
+
+async function warnOfKeysAtRisk(api: ApiClient, options: Options): Promise<void> {
+  const found = await api.call(lockholm, 'ListKeysAtRisk', {}).catch(ignoreDenial);
+  if (found === undefined)
+    return printNotice('To be warned of keys at risk, you need the permission lockholm:ListKeysAtRisk.');
+  const Keys = found.Keys.filter(({ IsAcknowledged }) => !IsAcknowledged);
+  for (const paragraph of riskParagraphs({ ...found, Keys }, options)) printNotice(`\n${paragraph}`);
+}
+
+/** Returns all keys with their aliases. */
+async function listKeys(api: ApiClient, IncludeStoredData: boolean): Promise<readonly ListedKey[]> {
   const entries = await allPages(async (Marker) => {
-    const page = await api.call(kms, 'ListKeys', Marker ? { Marker } : {});
+    const page = await api.call(lockholm, 'ListKeyInventory', { IncludeStoredData, Marker });
     return [page.Keys, page.NextMarker];
   });
   const aliases = await allPages(async (Marker) => {
-    const page = await api.call(kms, 'ListAliases', Marker ? { Marker } : {});
+    const page = await api.call(kms, 'ListAliases', { Limit: 100, Marker });
     return [page.Aliases, page.NextMarker];
   });
   const byKey = Map.groupBy(aliases, ({ TargetKeyId }) => TargetKeyId);
-  const keys: ListedKey[] = [];
-  const line = progressLine();
-  try {
-    for (const { KeyId = '' } of entries) {
-      line.show(`${keys.length} of ${entries.length} keys`);
-      const found = await api
-        .call(kms, 'DescribeKey', { KeyId })
-        .catch(ignoreDenial)
-        .catch(ignoreError('NotFoundException'));
-      keys.push({
-        KeyId,
-        ...found?.KeyMetadata,
-        Aliases: (byKey.get(KeyId) ?? []).flatMap(({ AliasName }) => AliasName ?? []),
-      });
-    }
-  } finally {
-    line.end();
-  }
-  return keys;
+  return entries.map((entry) => ({
+    ...entry,
+    Aliases: (byKey.get(entry.KeyId) ?? []).flatMap(({ AliasName }) => AliasName ?? []),
+  }));
+}
+
+function parseDays(given: string): number {
+  if (/^\d{1,5}$/.test(given)) return Number(given);
+  throw new InvalidArgumentError('It takes a number of days, such as 90.');
 }

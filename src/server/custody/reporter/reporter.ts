@@ -149,7 +149,9 @@ export class Reporter {
     if (next !== undefined)
       this.#continued = { cursor: next, reach: collector.callers.reach, until: now() + NEXT_PAGE_MS };
     const lost = next === undefined ? this.#missing(collector) : [];
-    const page = await this.#page(collector, subjects, [...missing, ...omitted, ...lost]);
+    const assembled = await this.#page(collector, subjects, [...missing, ...omitted, ...lost]);
+    const atRisk = cursor === undefined ? await this.#parts.keyWarnings() : [];
+    const page = { ...assembled, warnings: [...atRisk, ...assembled.warnings] };
     if (next !== undefined) return { ...page, next };
     return collector.theft ? { ...page, theft: await theftReport(collector.theft) } : page;
   }

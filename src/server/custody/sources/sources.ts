@@ -197,6 +197,8 @@ export interface Sources {
   readonly suppliedIssuers: () => MaybePromise<readonly SuppliedIssuer[]>;
   /** Returns warnings about the server, which every viewer may read. */
   readonly warnings: () => Promise<readonly string[]>;
+  /** Returns warnings about keys that are still needed but about to be lost, of one account or of all. */
+  readonly keyWarnings: (account?: AccountId) => Promise<readonly string[]>;
   /** Whether rows that were deleted are still to be erased from the database's files. */
   readonly erasurePending: () => Promise<boolean>;
   /** Whether the API process has cached a bucket key. `wrapped` is the wrapped key in base64. */

@@ -67,6 +67,7 @@ export function remoteSources(
     domainKeys: later('domainKeys'),
     suppliedIssuers: later('suppliedIssuers'),
     warnings: later('warnings'),
+    keyWarnings: later('keyWarnings'),
     erasurePending: later('erasurePending'),
     keyOutputs: later('keyOutputs'),
     deliveries: later('deliveries'),

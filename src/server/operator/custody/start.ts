@@ -26,6 +26,7 @@ import type { ServerTree } from '../../log-tree/tree/tree.ts';
 import type { FreshRows } from '../../platform/audit/fresh-rows/fresh-rows.ts';
 import type { Audit } from '../../platform/audit/open-audit.ts';
 import type { Store } from '../../platform/database/contract.ts';
+import { ignoreDamage } from '../../platform/database/damage.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { hasOverdueJob } from '../../platform/jobs/job-record.ts';
 import { kindNames } from '../../platform/machines/names.ts';
@@ -33,7 +34,7 @@ import type { ServiceHost } from '../../platform/service/host.ts';
 import type { Domain } from '../../rotation/domain-keys/domain.ts';
 import { cloudHsmService, ReportReadings, weakenQuorum } from '../../services/cloudhsm/index.ts';
 import { DESTROY, ERASE, EXPIRE, kmsService } from '../../services/kms/index.ts';
-import { lockholmService } from '../../services/lockholm/index.ts';
+import { findKeyWarnings, lockholmService } from '../../services/lockholm/index.ts';
 import { s3Service } from '../../services/s3/index.ts';
 import { widestHost } from '../../settings/console.ts';
 import type { StartContext } from '../../settings/start-context.ts';
@@ -55,6 +56,10 @@ interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {
 
 const CORRUPTION_WARNING =
   'The database is corrupt, so this report may omit objects. Until the server is restored, its backup keeps deleted keys and objects beyond the retention period.';
+
+/** A `catch` handler that keeps damage from stopping the rest of the report. */
+const warnOfDamage = (error: unknown): readonly string[] =>
+  ignoreDamage(error) ?? ['Keys at risk could not be checked, because stored data is damaged.'];
 
 export type ServerCustody = Awaited<ReturnType<typeof startCustody>>;
 
@@ -91,6 +96,7 @@ async function sourcesOf(
   const cloudHsm = await host.use(cloudHsmService);
   const { s3 } = await host.use(s3Service);
   const { materials } = await host.use(kmsService);
+  const lockholm = await host.use(lockholmService);
   const readings = new ReportReadings(cloudHsm);
   const isCorrupt = () => apiProcess.store.damage() !== undefined;
   const backups = () =>
@@ -160,6 +166,7 @@ async function sourcesOf(
       ...replacedWarnings(data),
       ...(await cloudHsm.clusterImages.replacedWarnings()),
     ],
+    keyWarnings: (account) => findKeyWarnings(lockholm, account).catch(warnOfDamage),
     erasurePending: () => erasurePending(rows, clock.now()),
     // On a node, assume that every bucket's key is in memory, because the caches of other nodes are not
     // known.

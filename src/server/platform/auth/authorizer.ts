@@ -4,7 +4,7 @@
  * calls.
  */
 import type { Call, Target } from '../../../base/aws/call.ts';
-import { accessDenied, deniedOrMissing } from '../../../base/errors.ts';
+import { accessDenied, deniedOrMissing, ServiceError } from '../../../base/errors.ts';
 
 /** The service behind the operator's socket. Only callers of type Operator may use it. */
 export const OPERATOR_SERVICE = 'operator';
@@ -14,6 +14,19 @@ export interface Authorizer {
    * Throws or rejects with AccessDeniedException unless the call is allowed to perform the target's action.
    */
   authorize(call: Call<never>, target: Target): void | Promise<void>;
+}
+
+/** Checks a permission that the call can do without. A denial is not recorded as the call's refusal. */
+export async function isAllowed(authorizer: Authorizer, call: Call<never>, target: Target): Promise<boolean> {
+  const { refusal } = call.record;
+  try {
+    await authorizer.authorize(call, target);
+    return true;
+  } catch (error) {
+    if (!(error instanceof ServiceError && error.code === 'AccessDeniedException')) throw error;
+    call.record.refusal = refusal;
+    return false;
+  }
 }
 
 /**

@@ -59,7 +59,7 @@ export interface SharedPlatform {
   readonly authorizer: Authorizer;
   readonly backup: BackupView;
   /** Reads the audit log and the data that is derived from it. */
-  readonly audit: Pick<Audit, 'lastUsage' | 'accessKeyUse' | 'refusals'> & {
+  readonly audit: Pick<Audit, 'lastUsage' | 'lastRefusedUse' | 'accessKeyUse' | 'refusals'> & {
     readonly journal: Pick<ServerJournal, 'read' | 'first'> & AccountLog;
   };
   /** The audit log's Merkle tree. */

@@ -117,6 +117,7 @@ export const kmsService = defineService({
 
 export { aliasesByKey, aliasTable } from './aliases.ts';
 export type { BackendName } from './backend.ts';
+export { putKey } from './change.ts';
 export {
   type Export,
   type ExportedKey,
@@ -130,7 +131,16 @@ export {
 } from './export-receipts.ts';
 export { type ExternalStoreRecord, externalStoreTable } from './external-store.ts';
 export { type GrantRecord, Grants, grantTable } from './grants.ts';
-export { arnOf, currentMaterialIfAny, isToBeDeleted, type KeyRecord, keyRowId, keyTable } from './key.ts';
+export { inventoryPage, targetOnKey } from './inventory.ts';
+export {
+  arnOf,
+  currentMaterialIfAny,
+  isToBeDeleted,
+  type KeyLoss,
+  type KeyRecord,
+  keyRowId,
+  keyTable,
+} from './key.ts';
 export {
   credentialTable,
   holdsCredential,
@@ -170,6 +180,7 @@ export { regionsOf, relatedArns } from './related-keys.ts';
 export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';
 export { grantableOperations } from './rules/grants.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
+export { isAcknowledged, pendingLoss } from './rules/key-loss.ts';
 export { stateOf } from './rules/key-states.ts';
 export { hideDecryptionCause } from './rules/key-use.ts';
 export { hasOnDemandRotationLeft } from './rules/rotation.ts';

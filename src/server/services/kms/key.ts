@@ -46,7 +46,18 @@ export interface ImportedMaterial {
   readonly present: boolean;
   /** When the material expires, in milliseconds since the epoch. Absent if it never expires. */
   readonly validTo?: number;
+  /** The former `validTo` of material that was removed because it had expired. */
+  readonly expired?: number;
   readonly description?: string;
+}
+
+/** The event that makes a key unusable: its deletion, or the expiry of its imported material. */
+export interface KeyLoss {
+  readonly cause: 'deletion' | 'expiry';
+  /** Milliseconds since the epoch. Absent while the deletion of a primary key waits for its replicas. */
+  readonly date?: number;
+  /** The material that expires. */
+  readonly materialId?: MaterialId;
 }
 
 export interface Rotation {
@@ -127,6 +138,8 @@ export interface KeyFacts {
   readonly deletionWindow?: number;
   /** Present once the HSMs may have erased the material. The deletion can then no longer be cancelled. */
   readonly isDeletionFinal?: true;
+  /** The loss that the key's owner has declared as intended (rules/key-loss.ts). */
+  readonly acknowledgedLoss?: KeyLoss;
   /** Oldest first. */
   readonly materials: readonly Material[];
   readonly rotation: Rotation;

@@ -100,12 +100,12 @@ export class Keys {
   get(accountRegion: AccountRegion, id: KeyId): MaybePromise<StoredKey | undefined> {
     const rowId = keyRowId(accountRegion, id);
     const cached = this.#rows.peek(keyTable, rowId);
-    if (cached !== undefined) return this.#withStore(cached);
-    return this.#rows.get(keyTable, rowId).then((stored) => stored && this.#withStore(stored));
+    if (cached !== undefined) return this.withStore(cached);
+    return this.#rows.get(keyTable, rowId).then((stored) => stored && this.withStore(stored));
   }
 
   /** Attaches the key's custom key store, if it has one. */
-  #withStore(stored: StoredKey): MaybePromise<StoredKey> {
+  withStore(stored: StoredKey): MaybePromise<StoredKey> {
     const key = stored.value;
     const id = storeIdOf(key);
     if (id === undefined) return stored;

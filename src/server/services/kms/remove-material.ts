@@ -51,7 +51,7 @@ export async function removeMaterial(
   why: 'deleted' | 'expired',
   when: When,
 ): Promise<{ readonly key: KeyRecord; readonly change: RowsChange }> {
-  const key = withoutMaterial(stored.value, id);
+  const key = withoutMaterial(stored.value, id, why);
   const dropped = await dropMaterial(kms, stored, id, why, when);
   if (hasMaterial(key, id)) return { key, change: joinChanges(replaceKey(stored, key), dropped) };
   // The material was still pending rotation, so the key no longer lists it. Remove it from the replicas too.

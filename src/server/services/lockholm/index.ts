@@ -6,6 +6,7 @@
 
 import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../base/errors.ts';
+import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
 import type { LockholmActionName } from '../../../policy/own-actions.ts';
 import { commonFaults } from '../../platform/api/errors.ts';
 import { ConsoleSessions } from '../../platform/auth/console-sessions.ts';
@@ -26,10 +27,14 @@ import {
 } from '../cloudhsm/index.ts';
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
+import { kmsService } from '../kms/index.ts';
 import { migrationRecordTable } from '../s3/index.ts';
 import { getAccountJurisdiction, putAccountJurisdiction } from './account-jurisdiction.ts';
 import { getAccountUsage } from './account-usage.ts';
 import { countEvents, listEvents } from './events.ts';
+import { findKeyWarnings, type RiskParts } from './keys/at-risk.ts';
+import { acknowledgeKeyLoss, listKeyInventory, listKeysAtRisk } from './keys/operations.ts';
+import { pacedCheck } from './keys/paced-check.ts';
 import { adoptCiphertext, listAdoptedCiphertexts } from './migration/ciphertexts.ts';
 import { listCopyMarks } from './migration/copy-marks.ts';
 import { listMigrationRecords, putMigrationRecord } from './migration/records.ts';
@@ -37,6 +42,7 @@ import { operation, type Parts } from './operation.ts';
 import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
 import { listPeople } from './people/list-people.ts';
 import { removePerson } from './people/remove-person.ts';
+import { lockholmProblems } from './problems.ts';
 import { getCheckpoint, getLogProof, listLogEntries } from './proofs.ts';
 import { type CustodyOperation, Questions } from './questions.ts';
 import { getRootRecipient, putRootRecipient } from './root-recipient.ts';
@@ -45,6 +51,7 @@ import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 
 export { findExternalPermissions } from './access-review/external-permissions.ts';
 export { ownSignIn } from './access-review/own-sign-in.ts';
+export { findKeyWarnings } from './keys/at-risk.ts';
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
 export { findStolenProxyCredentials } from './theft/stolen-credentials.ts';
 export { canRotateStolenMaterial } from './theft/stolen-keys.ts';
@@ -65,6 +72,18 @@ const question = <N extends CustodyOperation>(
     run: (input, { account }, _, { questions }) => questions.answer(account, name, input),
   });
 
+const tooManyScans = () =>
+  new ServiceError(
+    'ThrottlingException',
+    'The account has too many listings of keys in progress. Try again later.',
+  );
+
+const keyParts = (parts: RiskParts) => ({
+  ...parts,
+  keyScans: new FairQueue(4, { open: { max: 3, refusal: tooManyScans } }),
+  allKeyWarnings: pacedCheck(() => findKeyWarnings(parts)),
+});
+
 export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
   name: 'lockholm',
   actionPrefix: 'lockholm',
@@ -84,6 +103,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     tree,
     hasRefusedRows,
   }: Platform) => ({
+    ...keyParts({ rows, clock, kms: await use(kmsService), lastRefusedUse: audit.lastRefusedUse }),
     consoleSessions: new ConsoleSessions({
       rows,
       engine,
@@ -131,6 +151,9 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     getAccountJurisdiction,
     putAccountJurisdiction,
     getAccountUsage,
+    listKeyInventory,
+    listKeysAtRisk,
+    acknowledgeKeyLoss,
     getCustodianRules,
     listOperatorActions,
     listOrders,
@@ -183,6 +206,9 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     GetAccountJurisdiction: 'none',
     PutAccountJurisdiction: 'none',
     GetAccountUsage: 'none',
+    ListKeyInventory: 'none',
+    ListKeysAtRisk: 'none',
+    AcknowledgeKeyLoss: 'none',
     GetCustodianRules: 'none',
     ListOperatorActions: 'none',
     ListOrders: 'none',
@@ -231,6 +257,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     GetVolumeConnection: 'allowed',
     PutRootRecipient: 'overdraft',
     CreateRecoveryKey: 'overdraft',
+    AcknowledgeKeyLoss: 'allowed',
     SecureAccount: 'allowed',
     RemovePerson: 'allowed',
     MarkHsmLost: 'allowed',
@@ -240,6 +267,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
   // yield a new sign-in link, a volume's content or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],
+    ...['ListKeyInventory', 'ListKeysAtRisk', 'AcknowledgeKeyLoss'],
     ...['ListPeople', 'RemovePerson'],
     ...['GetAccountJurisdiction', 'PutAccountJurisdiction', 'GetAccountUsage'],
     ...[
@@ -256,9 +284,9 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
   ],
   // The service has no files outside the database.
   content: 'none',
-  // The service has no section in init files (which declare resources to create), and no monitoring alerts.
+  // The service has no section in init files (which declare resources to create).
   init: 'none',
-  problems: 'none',
+  problems: lockholmProblems,
   jobs: () => ({}),
   operatorOperations: () => [],
 });

@@ -12,6 +12,7 @@
 import type { Operation, Resolution, Target } from '../../../base/aws/call.ts';
 import type { StructureShape } from '../../../base/aws/shape.ts';
 import type { Model } from '../../../base/aws/shapes/operation-model.ts';
+import { isAllowed } from '../../platform/auth/authorizer.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import type { Behaviour, OperationDeclaration } from '../../platform/service/operation.ts';
 import {
@@ -45,7 +46,6 @@ import {
   copySourceTarget,
   createPermissionTest,
   furtherTargets,
-  isAllowed,
   knownMissing,
   listTarget,
   POLICY_ACTIONS,
@@ -176,7 +176,7 @@ async function resolve(
     call.record.resources.push(sourceArn);
     const sourcePolicy = await policyFor(row, from, call.caller, s3);
     const sourceTarget = copySourceTarget(scope, source, sourceArn, from, sourcePolicy);
-    const mayFrom = (wanted: string) => isAllowed(call, { ...sourceTarget, action: wanted }, s3);
+    const mayFrom = (wanted: string) => isAllowed(s3.authorizer, call, { ...sourceTarget, action: wanted });
     return {
       resolved: { s3, bucket, from, choice, may, mayFrom },
       targets: [target, sourceTarget, ...further],

@@ -63,11 +63,12 @@ const requests = [
     action: 'lockholm:StateObjectDate',
     send: (as: S3Options) => s3('PUT', '/migrated/a', { ...as, headers }),
   },
-  // EndConsoleSession needs no permission.
-].filter(({ action }) => action !== 'lockholm:EndConsoleSession');
+  // EndConsoleSession needs no permission, and ListKeyInventory needs those of KMS.
+].filter(({ action }) => !['lockholm:EndConsoleSession', 'lockholm:ListKeyInventory'].includes(action));
 const ALL = [...new Set(requests.map(({ action }) => action))].sort();
 
 const ADMINISTRATIVE = [
+  'lockholm:AcknowledgeKeyLoss',
   'lockholm:AddHsmMachine',
   'lockholm:AdoptCiphertext',
   'lockholm:ChooseKeyId',

@@ -18,6 +18,7 @@ import { root } from '../../../architecture/source.ts';
 /** The functions that ask the authorizer, or make a call to another service on the caller's behalf. */
 const CHECKS: ReadonlySet<string> = new Set([
   'authorize',
+  'isAllowed',
   'may',
   'mayFrom',
   'invoke',

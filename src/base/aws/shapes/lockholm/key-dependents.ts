@@ -6,7 +6,7 @@ import { rating } from './custody.ts';
 
 const dependentKind = oneOf('bucket', 'volume', 'snapshot', 'xks-proxy');
 
-const keyDependent = structure(
+export const keyDependent = structure(
   {
     Kind: doc(dependentKind, 'The type of the resource.'),
     Name: doc(text, 'The name of a bucket, or the id of a volume or snapshot.'),

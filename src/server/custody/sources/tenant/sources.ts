@@ -72,6 +72,7 @@ export async function restrictSources(
       ...(await all.warnings()),
       ...(viewer.isUncertain && declared.length > 0 ? [HIDDEN] : []),
     ],
+    keyWarnings: () => all.keyWarnings(account),
     erasurePending: all.erasurePending,
     isBucketKeyOpen: all.isBucketKeyOpen,
     isMaterialWithheld: all.isMaterialWithheld,

@@ -50,6 +50,21 @@ export const keyUsage: Reducer<KeyUsage> = {
 };
 
 /**
+ * Computes when a use of each key last failed because of the key's state, in ms since the epoch. KMS checks
+ * the state after authorization, so only authorized callers count. Scheduling a deletion resets the value.
+ */
+export const refusedUses: Reducer<number> = {
+  name: 'refused',
+  apply(_, { name, time, errorCode, resources }, put) {
+    if (errorCode === 'KMSInvalidStateException' && isTracked(name))
+      for (const keyArn of resources) put(keyArn, '', time);
+    else if (errorCode === undefined && (name === 'ScheduleKeyDeletion' || name === 'DeleteKey'))
+      for (const keyArn of resources) put(keyArn, '', null);
+  },
+  merge: Math.max,
+};
+
+/**
  * Computes the time since which uses are tracked, in ms since the epoch. That is the time of the log's first
  * entry, or of the last gap (lost entries).
  */

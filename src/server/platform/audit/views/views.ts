@@ -11,7 +11,7 @@ import { type AccessKeyUse, accessKeyUses } from './access-key-uses.ts';
 import { type DeclarationsEntry, declarationsEntriesIn, declarationTimes } from './declarations.ts';
 import { type Delivery, deliveries, UNREADABLE } from './deliveries.ts';
 import { type KeyOutputs, keyOutputsIn, outputCounts } from './key-outputs.ts';
-import { type KeyUsage, keyUsage, trackingStart } from './last-usage.ts';
+import { type KeyUsage, keyUsage, refusedUses, trackingStart } from './last-usage.ts';
 
 /** The name under which the derived values are saved in the database. */
 const VIEWS = 'views';
@@ -29,6 +29,8 @@ interface LastUsage {
  */
 export interface Views {
   readonly lastUsage: (keyArn: string) => Promise<LastUsage>;
+  /** Returns when the key's state last stopped an authorized use, in ms since the epoch. */
+  readonly lastRefusedUse: (keyArn: string) => Promise<number | undefined>;
   /** Returns the counts of ciphertexts, data keys and plaintexts that a key has produced. */
   readonly keyOutputs: (keyArn: string) => Promise<KeyOutputs>;
   /**
@@ -83,7 +85,7 @@ export function createViews(parts: ViewsParts): { readonly views: Views; readonl
   const { clock } = parts;
   const permissions = permissionChanges(clock);
   const reducers = [
-    ...[keyUsage, trackingStart, accessKeyUses, deliveries, outputCounts],
+    ...[keyUsage, refusedUses, trackingStart, accessKeyUses, deliveries, outputCounts],
     ...[declarationTimes, permissions],
   ];
   const follower = new Follower({ ...parts, name: VIEWS, reducers });
@@ -94,6 +96,7 @@ export function createViews(parts: ViewsParts): { readonly views: Views; readonl
       // that start forward.
       return { last, trackingStart: (await follower.read(trackingStart, '')).get('') ?? clock.now() };
     },
+    lastRefusedUse: async (keyArn) => (await follower.read(refusedUses, keyArn)).get(''),
     async keyOutputs(keyArn) {
       const outputs = keyOutputsIn(await follower.read(outputCounts, keyArn));
       return (await follower.read(outputCounts, '')).size > 0 ? { ...outputs, isIncomplete: true } : outputs;

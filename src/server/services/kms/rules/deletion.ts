@@ -21,8 +21,9 @@ export function withScheduledDeletion(key: KeyRecord, deletionWindow: number, ti
   return { ...kept, state: 'PendingDeletion', deletionDate: time + deletionWindow * DAY_MS };
 }
 
-/** Returns the key without deletion date and waiting period. Its state is unchanged. */
-export function withoutDeletion({ deletionDate: _, deletionWindow: __, ...kept }: KeyRecord): KeyRecord {
+/** Returns the key without deletion date, waiting period and acknowledgement. Its state is unchanged. */
+export function withoutDeletion(key: KeyRecord): KeyRecord {
+  const { deletionDate: _date, deletionWindow: _window, acknowledgedLoss: _loss, ...kept } = key;
   return kept;
 }
 

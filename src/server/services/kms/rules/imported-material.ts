@@ -58,18 +58,22 @@ export function withState(key: KeyRecord, state: Exclude<StoredKeyState, 'Pendin
  * Material that was pending rotation is dropped instead, except that a replica lists it as long as its
  * primary key does.
  */
-export function withoutMaterial(key: KeyRecord, id: MaterialId): KeyRecord {
+export function withoutMaterial(key: KeyRecord, id: MaterialId, why: 'deleted' | 'expired'): KeyRecord {
   const materials = key.materials.flatMap((each) => {
     if (each.id !== id) return [each];
-    return isPermanent(each) || isReplica(key) ? [{ ...each, imported: absent(each.imported) }] : [];
+    return isPermanent(each) || isReplica(key) ? [{ ...each, imported: absent(each.imported, why) }] : [];
   });
   const kept = { ...key, materials };
   return key.state === 'PendingImport' ? kept : withState(kept, key.state);
 }
 
-/** The record of a material that was removed: without an expiry, but with its description. */
-const absent = (imported: ImportedMaterial | undefined): ImportedMaterial => ({
+/**
+ * The record of a material that was removed: with its description, and the date of its expiry if that was the
+ * reason.
+ */
+const absent = (imported: ImportedMaterial | undefined, why: 'deleted' | 'expired'): ImportedMaterial => ({
   present: false,
+  ...(why === 'expired' && imported?.validTo !== undefined && { expired: imported.validTo }),
   ...(imported?.description === undefined ? {} : { description: imported.description }),
 });
 

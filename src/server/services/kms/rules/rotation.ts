@@ -3,6 +3,7 @@
  * keys").
  */
 
+import { MAX_ON_DEMAND_ROTATIONS } from '../../../../base/aws/key-specs.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { RowsChange } from '../../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
@@ -16,7 +17,6 @@ import { putReplicated } from '../replica.ts';
 import { isInAllRegions } from './imported-material.ts';
 
 export const DEFAULT_ROTATION_DAYS = 365;
-const MAX_ON_DEMAND_ROTATIONS = 25;
 
 /** Returns the time one period after `from`, in milliseconds since the epoch. */
 export const rotationDue = (from: number, periodInDays: number): number => from + periodInDays * DAY_MS;

@@ -4,6 +4,7 @@
  */
 
 import type { Caller, Target } from '../../../../base/aws/call.ts';
+import { isAllowed } from '../../../platform/auth/authorizer.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { accessDenied } from '../errors.ts';
 import { isBlocked, policyReach } from '../model/buckets/public-access.ts';
@@ -68,7 +69,7 @@ export function createPermissionTest(scope: RequestScope, target: Target): S3Tar
   return (action, object = scope.object) => {
     const resource = object.key === '' ? target.resource : objectArn(scope.bucketName, object.key);
     const conditions = conditionsFor(scope, action, object);
-    return isAllowed(scope.call, { ...target, action, resource, conditions }, scope.s3);
+    return isAllowed(scope.s3.authorizer, scope.call, { ...target, action, resource, conditions });
   };
 }
 
@@ -89,7 +90,7 @@ export async function knownMissing(
     return undefined;
   } catch (error) {
     if (!(error instanceof ServiceError) || error.code !== 'NoSuchKey') throw error;
-    return (await isAllowed(call, await listTarget(key, bucket, call, s3), s3)) ? error : undefined;
+    return (await isAllowed(s3.authorizer, call, await listTarget(key, bucket, call, s3))) ? error : undefined;
   }
 }
 
@@ -177,19 +178,6 @@ export async function refusedObjects(
     }
   }
   return refused;
-}
-
-/** Tests a permission. A denial does not fail the call and is not recorded in its event. */
-export async function isAllowed(call: S3Call, target: Target, { authorizer }: S3): Promise<boolean> {
-  const { refusal } = call.record;
-  try {
-    await authorizer.authorize(call, target);
-    return true;
-  } catch (error) {
-    if (!isRefusal(error)) throw error;
-    call.record.refusal = refusal;
-    return false;
-  }
 }
 
 const isRefusal = (error: unknown): error is ServiceError =>

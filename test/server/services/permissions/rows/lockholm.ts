@@ -72,6 +72,13 @@ export const lockholmRows: readonly Row[] = [
       send: ({ call }) => call('lockholm:GetVolumeConnection', { VolumeId }),
     };
   }),
+  row('lockholm:AcknowledgeKeyLoss', 'like the deletion of the key', async (site) => {
+    const { KeyId, DeletionDate } = await site.json('kms:ScheduleKeyDeletion', { KeyId: await site.newKey() });
+    return {
+      needs: ['lockholm:AcknowledgeKeyLoss', 'kms:ScheduleKeyDeletion'].map((action) => allow(action, KeyId)),
+      send: ({ call }) => call('lockholm:AcknowledgeKeyLoss', { KeyId, Date: DeletionDate }),
+    };
+  }),
   row('lockholm:GetHsmImage', 'like the description of backups', async (site) => {
     const { ClusterId, clusterArn } = await clusterWithBackup(site);
     return {

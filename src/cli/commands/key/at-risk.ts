@@ -1,0 +1,67 @@
+/** Shows the keys at risk for `lockholm key list`, and implements `lockholm key acknowledge`. */
+
+import type { Command } from 'commander';
+import { describeRisk } from '../../../base/aws/keys-at-risk.ts';
+import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
+import { counted } from '../../../base/text/counted.ts';
+import { wrapText } from '../../../base/text/text-layout.ts';
+import { ApiClient } from '../../client/api-client.ts';
+import { type Target, withTarget } from '../../client/command-line.ts';
+import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';
+import { describeKey } from '../../client/named-key.ts';
+import { addTaskOptions } from '../../client/task.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { print, printJson, printNotice } from '../../terminal/output.ts';
+import { ask } from '../../terminal/prompt.ts';
+
+const WIDTH = 100;
+
+/** Returns a paragraph for each key, with its next steps. The commands name the key's own Region. */
+export function riskParagraphs(
+  { Keys, Omitted, Unreadable }: lockholm.ListKeysAtRiskResponse,
+  { region: _, ...target }: Target,
+): readonly string[] {
+  const paragraphs = Keys.map((risk) => {
+    const [, , , region, , , id] = risk.KeyArn.split(/[:/]/);
+    const acknowledge = withTarget(`lockholm key acknowledge ${id} --region ${region}`, target);
+    return [
+      ...wrapText(
+        `${risk.IsAcknowledged ? 'Acknowledged' : 'WARNING'}: ${describeRisk(risk, Date.now())}`,
+        WIDTH,
+      ),
+      `To keep the key:\n  ${withTarget(risk.Command, target)}`,
+      ...(risk.IsAcknowledged ? [] : [`If the loss is intended:\n  ${acknowledge}`]),
+    ].join('\n');
+  });
+  if (Omitted > 0) paragraphs.push(`The list of keys at risk omits ${counted(Omitted, 'key', 'keys')}.`);
+  if (Unreadable > 0)
+    paragraphs.push(
+      `${counted(Unreadable, 'damaged key', 'damaged keys')} could not be checked. Tell the operator.`,
+    );
+  return paragraphs;
+}
+
+export function registerAcknowledge(key: Command): void {
+  const command = key
+    .command('acknowledge')
+    .argument('<key>', KEY_HELP, parseKeyArgument)
+    .summary('End the warning about an intended deletion or expiry')
+    .description(
+      'End the warning about a key whose deletion or expiry is intended. The acknowledgement is recorded in the audit log, and applies only to the current date of the loss.',
+    )
+    .option('--yes', 'do not ask for confirmation');
+  addTaskOptions(command).action(async (name, options) => {
+    const api = await ApiClient.open(options);
+    const { Arn } = await describeKey(api, name);
+    const risk = (await api.call(lockholm, 'ListKeysAtRisk', {})).Keys.find(({ KeyArn }) => KeyArn === Arn);
+    if (risk === undefined)
+      throw new Failure(`${name} is not in the list of keys at risk. Nothing was changed.`);
+    printNotice(wrapText(describeRisk(risk, Date.now()), WIDTH).join('\n'));
+    const warning = 'Nobody will be warned again that the data under this key becomes unreadable.';
+    if (!options.yes && (await ask(`${warning} Type yes: `, `${warning} To confirm, add --yes.`)) !== 'yes')
+      throw new Failure('Nothing was changed.');
+    const result = await api.call(lockholm, 'AcknowledgeKeyLoss', { KeyId: risk.KeyArn, Date: risk.Date });
+    if (options.json) printJson(result);
+    else print(`The ${risk.Cause} of ${name} is acknowledged.`);
+  });
+}

@@ -1,0 +1,58 @@
+/** `lockholm key reimport`: imports a key's existing material again, with a new expiry. */
+
+import { type Command, InvalidArgumentError } from 'commander';
+import { DAY_MS } from '../../../base/clock.ts';
+import { ApiClient } from '../../client/api-client.ts';
+import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';
+import { otherMaterial, prepareImport } from '../../client/key-material.ts';
+import { describeKey } from '../../client/named-key.ts';
+import { addTaskOptions } from '../../client/task.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { readInput } from '../../terminal/file-arguments.ts';
+import { print, printJson } from '../../terminal/output.ts';
+import { parsePath } from '../../terminal/path-argument.ts';
+
+/** KMS accepts at most 365 days by its own clock, which may be behind this machine's. */
+const MAX_VALIDITY_MS = 365 * DAY_MS - 15 * 60_000;
+
+export function registerReimport(group: Command): void {
+  const command = group
+    .command('reimport')
+    .argument('<key>', KEY_HELP, parseKeyArgument)
+    .argument('<file>', 'a file with material that the key has or had, or - for standard input', parsePath)
+    .summary('Extend or restore imported key material')
+    .description(
+      'Import a key’s material again, to change when it expires, or to restore it. If the key has been rotated, repeat this for each material.',
+    )
+    .requiredOption(
+      '--expires-in <days>',
+      'the days until the material expires, from 1 to 365, or never',
+      parseExpiry,
+    );
+  addTaskOptions(command).action(async (name, file, options) => {
+    const material = await readInput(file);
+    const api = await ApiClient.open(options);
+    const key = await describeKey(api, name);
+    if (key.Origin !== 'EXTERNAL') throw new Failure(`${name} does not use imported material.`);
+    const { expiresIn } = options;
+    const ValidTo =
+      expiresIn === 'never' ? undefined : Date.now() + Math.min(expiresIn * DAY_MS, MAX_VALIDITY_MS);
+    const tryImport = await prepareImport(api, key, material);
+    if (!(await tryImport({ ImportType: 'EXISTING_KEY_MATERIAL', ValidTo })))
+      throw otherMaterial(api, name, file);
+    const after = await describeKey(api, key.KeyId);
+    if (options.json) return printJson({ KeyMetadata: after });
+    const expiry =
+      after.ValidTo === undefined ? 'does not expire' : `expires at ${new Date(after.ValidTo).toISOString()}`;
+    print(`The material was imported again. ${name} is ${after.KeyState}, and ${expiry}.`);
+    if (after.KeyState === 'PendingImport' || (after.ValidTo ?? Infinity) < (ValidTo ?? Infinity) - DAY_MS)
+      print('Other material of the key is missing or expires earlier. Reimport that material too.');
+  });
+}
+
+function parseExpiry(given: string): number | 'never' {
+  const days = Number(given);
+  if (given === 'never') return given;
+  if (Number.isInteger(days) && days >= 1 && days <= 365) return days;
+  throw new InvalidArgumentError('It takes a number from 1 to 365, or never.');
+}

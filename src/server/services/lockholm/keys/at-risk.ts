@@ -1,0 +1,123 @@
+/**
+ * Finds the *keys at risk*: KMS keys that are about to be lost, although stored data or callers still need
+ * them. The result is derived from the current state, so a warning ends when its cause does.
+ */
+
+import { describeRisk, hasStoredData } from '../../../../base/aws/keys-at-risk.ts';
+import type { KeyAtRisk, ListKeysAtRiskResponse } from '../../../../base/aws/shapes/lockholm.ts';
+import { DAY_MS } from '../../../../base/clock.ts';
+import type { AccountId } from '../../../../base/ids.ts';
+import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
+import { ignoreDamage } from '../../../platform/database/damage.ts';
+import { scanAllPastDamage } from '../../../platform/database/scan-all.ts';
+import type { Platform } from '../../../platform/service/platform.ts';
+import {
+  arnOf,
+  isAcknowledged,
+  type KeyLoss,
+  type KeyRecord,
+  type Kms,
+  keyTable,
+  pendingLoss,
+} from '../../kms/index.ts';
+import { findStoredData } from './stored-data.ts';
+
+export interface RiskParts extends Pick<Platform, 'rows' | 'clock'> {
+  readonly kms: Kms;
+  readonly lastRefusedUse: Platform['audit']['lastRefusedUse'];
+}
+
+/** For how long a caller's attempt counts as a sign that the key is still needed. */
+const RECENT_MS = 7 * DAY_MS;
+const MAX_LISTED = 1000;
+const MAX_WARNINGS = 10;
+
+/** The facts about a key that the search keeps in memory. They omit its policy, which can be large. */
+interface Candidate extends Pick<KeyRecord, 'account' | 'region' | 'id' | 'created'> {
+  readonly arn: string;
+  readonly loss: KeyLoss;
+  readonly isIntended: boolean;
+}
+
+/** Returns the keys at risk of one account, or of all. Data that cannot be checked counts as present. */
+export async function findKeysAtRisk(parts: RiskParts, account?: AccountId): Promise<ListKeysAtRiskResponse> {
+  const { candidates, Unreadable } = await findCandidates(parts, account === undefined ? '' : `${account}/`);
+  const dataUnder = await findStoredData(
+    parts.rows,
+    candidates.map(({ arn }) => arn),
+  );
+  const Keys: KeyAtRisk[] = [];
+  let Omitted = 0;
+  for (const key of candidates.sort(byUrgency)) {
+    await yieldIfDue();
+    const needs = { StoredData: dataUnder(key.arn), LastAttempt: await recentAttempt(key, parts) };
+    if (hasStoredData(needs.StoredData) === 'no' && needs.LastAttempt === undefined) continue;
+    if (Keys.length === MAX_LISTED) Omitted += 1;
+    else Keys.push({ ...(await describeLoss(key, parts.kms)), ...needs });
+  }
+  return { Keys, Omitted, Unreadable };
+}
+
+/** Returns the warnings about the most urgent keys at risk of one account, or of all. */
+export async function findKeyWarnings(parts: RiskParts, account?: AccountId): Promise<readonly string[]> {
+  const risks = (await findKeysAtRisk(parts, account)).Keys.filter(({ IsAcknowledged }) => !IsAcknowledged);
+  const warnings = risks
+    .slice(0, MAX_WARNINGS)
+    .map((risk) => `${describeRisk(risk, parts.clock.now())} To keep the key: ${risk.Command}`);
+  if (risks.length > MAX_WARNINGS)
+    warnings.push('More keys are at risk. To list those of an account: lockholm key list --at-risk');
+  return warnings;
+}
+
+async function findCandidates({ rows, clock }: RiskParts, prefix: string) {
+  const candidates: Candidate[] = [];
+  let Unreadable = 0;
+  for await (const { value: key } of scanAllPastDamage(rows, keyTable, prefix)) {
+    if (key === undefined) Unreadable += 1;
+    const loss = key && pendingLoss(key, clock.now());
+    if (key === undefined || loss === undefined) continue;
+    const { account, region, id, created } = key;
+    candidates.push({
+      account,
+      region,
+      id,
+      created,
+      arn: arnOf(key),
+      loss,
+      isIntended: isAcknowledged(key, loss),
+    });
+  }
+  return { candidates, Unreadable };
+}
+
+const dueOf = ({ loss }: Candidate): number => loss.date ?? Number.MAX_SAFE_INTEGER;
+const byUrgency = (a: Candidate, b: Candidate): number =>
+  Number(a.isIntended) - Number(b.isIntended) || dueOf(a) - dueOf(b);
+
+/**
+ * Returns when an authorized caller last tried to use the key, if that was recent. Successful uses count
+ * only for an expiry, because those of a key that is pending deletion precede the decision to delete it.
+ */
+async function recentAttempt(
+  { arn, loss, created }: Candidate,
+  parts: RiskParts,
+): Promise<number | undefined> {
+  const used = loss.cause === 'expiry' ? (await parts.kms.lastUsage(arn)).last?.time : undefined;
+  const time = Math.max(used ?? 0, (await parts.lastRefusedUse(arn)) ?? 0);
+  return time >= Math.max(created, parts.clock.now() - RECENT_MS) ? time : undefined;
+}
+
+async function describeLoss(key: Candidate, kms: Kms): Promise<Omit<KeyAtRisk, 'StoredData'>> {
+  const { id, region, loss } = key;
+  const aliases = (await kms.aliases.allOfKey(key, id).catch(ignoreDamage)) ?? [];
+  const remedy = { deletion: `enable ${id}`, expiry: `reimport ${id} FILE --expires-in 365` }[loss.cause];
+  return {
+    KeyArn: key.arn,
+    Aliases: aliases.map(({ value }) => value.name),
+    Cause: loss.cause,
+    Date: loss.date,
+    KeyMaterialId: loss.materialId,
+    Command: `lockholm key ${remedy} --region ${region}`,
+    IsAcknowledged: key.isIntended,
+  };
+}

@@ -1,0 +1,73 @@
+/** ListKeyInventory, ListKeysAtRisk and AcknowledgeKeyLoss. */
+
+import { isoTime } from '../../../../base/aws/operator-shapes.ts';
+import { validationError } from '../../../../base/errors.ts';
+import { keyArn, parseKeyId } from '../../../../base/ids.ts';
+import { isAllowed } from '../../../platform/auth/authorizer.ts';
+import { noResource } from '../../../platform/service/resolvers.ts';
+import { arnOf, inventoryPage, pendingLoss, putKey, targetOnKey } from '../../kms/index.ts';
+import { operation } from '../operation.ts';
+import { findKeysAtRisk } from './at-risk.ts';
+import { findStoredData } from './stored-data.ts';
+
+export const listKeyInventory = operation('ListKeyInventory', {
+  // The inventory is authorized by KMS's actions, so that policies that were written for AWS apply to it.
+  on: (input, call, parts) => noResource(input, call, parts, 'kms:ListKeys'),
+  accepts: 'all',
+  readOnly: true,
+  audit: ['IncludeStoredData', 'Limit', 'Marker'],
+  run: (input, call, _, { kms, rows, authorizer, keyScans }) =>
+    keyScans.run(call.account, async () => {
+      const { items, NextMarker } = await inventoryPage(input, call, kms);
+      const dependents = { action: 'lockholm:ListKeyDependents', resource: '*', account: call.account };
+      if (!input.IncludeStoredData || !(await isAllowed(authorizer, call, dependents)))
+        return { Keys: items, NextMarker };
+      const dataUnder = await findStoredData(
+        rows,
+        items.map(({ KeyArn }) => KeyArn),
+      );
+      return { Keys: items.map((key) => ({ ...key, StoredData: dataUnder(key.KeyArn) })), NextMarker };
+    }),
+});
+
+export const listKeysAtRisk = operation('ListKeysAtRisk', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: true,
+  audit: [],
+  run: (_input, { account }, _, parts) => parts.keyScans.run(account, () => findKeysAtRisk(parts, account)),
+});
+
+/** Whether two dates are the same. Some clients send timestamps in whole seconds. */
+const isSameDate = (a: number | undefined, b: number | undefined): boolean =>
+  a === undefined || b === undefined ? a === b : Math.abs(a - b) < 1000;
+
+export const acknowledgeKeyLoss = operation('AcknowledgeKeyLoss', {
+  async on({ KeyId }, call, { kms }, action) {
+    const id = parseKeyId(KeyId.slice(KeyId.lastIndexOf('/') + 1));
+    const isOwn = id !== undefined && [id, keyArn(call, id)].includes(KeyId);
+    const key = isOwn ? await kms.keys.get(call, id) : undefined;
+    const own = { action, resource: isOwn ? keyArn(call, id) : '*', account: call.account };
+    if (key === undefined) return { resolved: () => key, targets: [own] };
+    // Only a caller who could delete the key may end the warning about its loss.
+    const deletion = targetOnKey(key, 'kms:ScheduleKeyDeletion', call, kms);
+    const { policy: _, policyIsRequired: __, ...withoutKeyPolicy } = deletion;
+    return { resolved: () => key, targets: [{ ...withoutKeyPolicy, action }, deletion], journalled: [own] };
+  },
+  accepts: 'all',
+  readOnly: false,
+  audit: ['KeyId', 'Date'],
+  async run(input, call, key) {
+    if (key === undefined) throw validationError(`Your account has no key ${input.KeyId} in ${call.region}.`);
+    const KeyArn = arnOf(key.value);
+    const loss = pendingLoss(key.value, call.time);
+    if (loss === undefined || !isSameDate(loss.date, input.Date))
+      throw validationError(`${KeyArn} has no deletion or expiry at that date. List the keys at risk again.`);
+    call.record.additionalEventData = {
+      cause: loss.cause,
+      date: loss.date === undefined ? null : isoTime(loss.date),
+    };
+    await call.commit(putKey(key, { acknowledgedLoss: loss }));
+    return { KeyArn };
+  },
+});

@@ -1,0 +1,38 @@
+import { setTimeout as delay } from 'node:timers/promises';
+
+/** A check that takes at most this long runs for every caller. */
+const QUICK_MS = 250;
+/** The result of a slower check is reused for this multiple of its duration, up to `MAX_PAUSE_MS`. */
+const PAUSE_FACTOR = 50;
+const MAX_PAUSE_MS = 5 * 60_000;
+/** After this wait, a caller gets the previous result, unless that is older than `MAX_AGE_MS`. */
+const WAIT_MS = 1000;
+const MAX_AGE_MS = 15 * 60_000;
+
+/**
+ * Returns a function that runs a check whose cost tenants control, such as by creating keys. The monitor
+ * calls it at every scrape of the metrics. Without pacing, one large account would keep the server busy with
+ * the check, and delay the detection of all other problems. `now` is a monotonic clock in milliseconds.
+ */
+export function pacedCheck<T>(check: () => Promise<T>, now = () => performance.now()): () => Promise<T> {
+  let last: { readonly result: T; readonly ended: number; readonly pause: number } | undefined;
+  let running: Promise<T> | undefined;
+
+  async function run(): Promise<T> {
+    const began = now();
+    const result = await check();
+    const duration = now() - began;
+    const pause = duration <= QUICK_MS ? 0 : Math.min(duration * PAUSE_FACTOR, MAX_PAUSE_MS);
+    last = { result, ended: now(), pause };
+    return result;
+  }
+
+  return async () => {
+    if (last !== undefined && now() < last.ended + last.pause) return last.result;
+    running ??= run().finally(() => {
+      running = undefined;
+    });
+    if (last === undefined || now() > last.ended + MAX_AGE_MS) return running;
+    return Promise.race([running, delay(WAIT_MS, last.result, { ref: false })]);
+  };
+}

@@ -1,0 +1,214 @@
+/** Keys at risk, the rotation of imported keys, and the inventory. The tests share a server, and run in order. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { after, test } from 'node:test';
+import { buildClient, KmsKeyringNode } from '@aws-crypto/client-node';
+import { callOperator } from '../../src/cli/client/operator-client.ts';
+import { registerKey } from '../../src/cli/commands/key/index.ts';
+import { type S3Options, s3Caller } from '../server/services/s3/s3-raw.ts';
+import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
+import { inThisProcess } from '../support/command-line.ts';
+import { lockholmFunction, runShell, sectionBlocks, shellScript } from '../support/documents.ts';
+import { waitFor } from '../support/cloudhsm.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { startServer } from '../support/server.ts';
+import { oaep } from '../support/wrapping.ts';
+import { clientEnvironment } from '../system/clients/environment.ts';
+
+// Subjects: src/server/services/lockholm/keys/ src/server/services/kms/inventory.ts
+await requirePrograms('python-clients', 'bash', 'openssl');
+
+const server = await startServer();
+after(() => server.stop());
+const cwd = dirname(server.data);
+const env = { ...clientEnvironment(server), HOME: cwd };
+// The Encryption SDK creates its own clients, from the environment.
+Object.assign(process.env, env);
+
+const call = anyCaller(server);
+const s3 = s3Caller(server);
+const json = async (...request: Parameters<typeof call>) => JSON.parse(succeeded(await call(...request)) || '{}');
+const allow = (...Action: string[]) => ({ Effect: 'Allow', Action, Resource: '*' });
+const createKey = async (input = {}): Promise<string> => (await json('kms:CreateKey', input)).KeyMetadata.Arn;
+const atRisk = async (as?: S3Options) => (await json('lockholm:ListKeysAtRisk', {}, as)).Keys;
+const problem = async () =>
+  (await callOperator(server.data, 'GetStatus', {})).Problems.find(({ Kind }) => Kind === 'KeyAtRisk');
+const reportWarnings = async (as?: S3Options) => (await json('lockholm:ListCustodyFindings', {}, as)).Warnings.join();
+
+async function run(line: string, expected = 0): Promise<string> {
+  const args = line.replace(/^lockholm /, '').split(' ');
+  const { code, stdout, stderr } = await inThisProcess(registerKey, args, { env, cwd });
+  assert.equal(code, expected, `${line}\n${stdout}${stderr}`);
+  return stdout + stderr;
+}
+
+async function runGuide(heading: string): Promise<string> {
+  const script = [lockholmFunction, ...sectionBlocks('docs/kms/rotating-keys.md', heading)].join('\n');
+  const { code, stdout, stderr } = await runShell(script, { env, cwd });
+  assert.equal(code, 0, stderr);
+  return stdout + stderr;
+}
+
+async function createUser(UserName: string, ...statements: object[]) {
+  await call('iam:CreateUser', { UserName });
+  succeeded(await call('iam:PutUserPolicy', { UserName, PolicyName: 'own', PolicyDocument: policyOf(...statements) }));
+  return { credentials: credentialsIn(succeeded(await call('iam:CreateAccessKey', { UserName }))) };
+}
+
+async function store(bucket: string, key: string, as?: S3Options): Promise<void> {
+  const headers = { 'x-amz-server-side-encryption': 'aws:kms', 'x-amz-server-side-encryption-aws-kms-key-id': key };
+  succeeded(await s3('PUT', `/${bucket}`, as));
+  succeeded(await s3('PUT', `/${bucket}/a`, { ...as, headers, body: 'text' }));
+}
+
+function newMaterial(file: string): Buffer {
+  const material = randomBytes(32);
+  writeFileSync(join(cwd, file), material);
+  return material;
+}
+
+async function importInto(KeyId: string, material: Buffer, more: object, as?: S3Options): Promise<void> {
+  const wrapping = { KeyId, WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' };
+  const { ImportToken, PublicKey } = await json('kms:GetParametersForImport', wrapping, as);
+  const wrapped = Buffer.from(oaep()(Buffer.from(PublicKey, 'base64'), material));
+  await json('kms:ImportKeyMaterial', { KeyId, ImportToken, EncryptedKeyMaterial: wrapped.toString('base64'), ...more }, as);
+}
+
+const created = await callOperator(server.data, 'CreateAccount', { Name: 'partner' });
+const partner = { credentials: { accessKeyId: created.AccessKey?.AccessKeyId ?? '', secretAccessKey: created.AccessKey?.SecretAccessKey ?? '' } };
+const Policy = policyOf({ ...allow('kms:*'), Principal: { AWS: ['000000000000', created.AccountId] } });
+const shared = await createKey({ Policy });
+
+test('a deletion is reported to the operator and the owner, until the printed command cancels it', async () => {
+  await store('ledgers', shared);
+  await store('of-partner', shared, partner);
+  succeeded(await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, Encrypted: true, KmsKeyId: shared }));
+  await json('kms:ScheduleKeyDeletion', { KeyId: shared });
+  const { Level, Detail } = await waitFor('the problem', problem);
+  assert.equal(Level, 'warning');
+  for (const text of [Detail, await reportWarnings(), (await run('key list')).replaceAll('\n', ' ')]) {
+    assert.match(text, /will be deleted at 20.*bucket ledgers \(1 object\), volume vol-\w+, data of other accounts/);
+    assert.ok(text.includes(shared) && !text.includes('of-partner'), text);
+  }
+  assert.deepEqual(await atRisk(partner), []);
+  assert.ok(!(await reportWarnings(partner)).includes(shared));
+  await run((await atRisk())[0].Command);
+  await waitFor('the end of the problem', async () => (await problem()) === undefined);
+});
+
+test('an acknowledgement needs both permissions, is audited, and covers one date', async () => {
+  const { DeletionDate } = await json('kms:ScheduleKeyDeletion', { KeyId: shared });
+  const acknowledge = async (as?: S3Options, date = DeletionDate) =>
+    (await call('lockholm:AcknowledgeKeyLoss', { KeyId: shared, Date: date }, as)).text;
+  assert.match(await acknowledge(await createUser('only-own', allow('lockholm:*'))), /perform: kms:ScheduleKeyDeletion/);
+  assert.match(await acknowledge(await createUser('only-kms', allow('kms:*'))), /perform: lockholm:Ack/);
+  assert.match(await acknowledge(partner), /has no key/);
+  assert.match(await acknowledge({}, DeletionDate + 60), /no deletion or expiry at that date/);
+  await run(`key acknowledge ${shared} --yes`);
+  await waitFor('the end of the problem', async () => (await problem()) === undefined);
+  assert.match(await run('key list --at-risk'), /^Acknowledged/);
+  const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'AcknowledgeKeyLoss' }];
+  const [event] = (await json('cloudtrail:LookupEvents', { LookupAttributes })).Events;
+  assert.equal(JSON.parse(event.CloudTrailEvent).additionalEventData.cause, 'deletion');
+  await run(`key enable ${shared}`);
+  await json('kms:ScheduleKeyDeletion', { KeyId: shared });
+  assert.equal((await atRisk())[0].IsAcknowledged, false);
+  await run(`key enable ${shared}`);
+});
+
+test('a key without stored data is at risk once an authorized caller tries to use it', async () => {
+  const KeyId = await createKey({ Policy });
+  const { CiphertextBlob } = await json('kms:Encrypt', { KeyId, Plaintext: 'eA==' });
+  const stranger = await createUser('stranger', allow('s3:*'));
+  for (const as of [{}, partner]) {
+    await json('kms:ScheduleKeyDeletion', { KeyId });
+    await call('kms:Decrypt', { CiphertextBlob }, stranger);
+    assert.deepEqual(await atRisk(), []);
+    await call('kms:Decrypt', { CiphertextBlob }, as);
+    assert.ok((await atRisk())[0].LastAttempt);
+    await json('kms:CancelKeyDeletion', { KeyId });
+  }
+});
+
+test('the printed command extends material that expires in an hour', async () => {
+  const KeyId = await createKey({ Origin: 'EXTERNAL' });
+  await json('kms:CreateAlias', { AliasName: 'alias/brought', TargetKeyId: KeyId });
+  await importInto(KeyId, newMaterial('my-key.bin'), { ValidTo: Date.now() / 1000 + 3600 });
+  await store('archive', KeyId);
+  assert.match(await run('key list --at-risk'), /alias\/brought.*expires.*archive/s);
+  await run((await atRisk())[0].Command.replace('FILE', 'my-key.bin'));
+  assert.deepEqual(await atRisk(), []);
+});
+
+test('an imported key rotates once, and old objects and Encryption SDK messages still open', async () => {
+  const { Arn: KeyId } = (await json('kms:DescribeKey', { KeyId: 'alias/brought' })).KeyMetadata;
+  const { encrypt, decrypt } = buildClient();
+  const keyring = new KmsKeyringNode({ generatorKeyId: KeyId });
+  const { result } = await encrypt(keyring, 'message');
+  assert.match(await run('key rotate brought', 2), /--material FILE/);
+  assert.match(await runGuide('Rotate an imported key'), /was rotated.*still expires.*all earlier material/s);
+  assert.match(await run('key rotate brought --material my-key-2.bin'), /already rotated/);
+  assert.match(await run('key rotate brought --material my-key.bin', 1), /already has this material/);
+  assert.equal((await json('kms:ListKeyRotations', { KeyId })).Rotations.length, 1);
+  assert.equal((await decrypt(keyring, result)).plaintext.toString(), 'message');
+  assert.equal(succeeded(await s3('GET', '/archive/a')), 'text');
+});
+
+test('an interrupted rotation continues only with the same file, and reaches the replicas', async () => {
+  const { KeyId } = (await json('kms:CreateKey', { Origin: 'EXTERNAL', MultiRegion: true })).KeyMetadata;
+  const forever = { ExpirationModel: 'KEY_MATERIAL_DOES_NOT_EXPIRE' };
+  const inReplica = { region: 'eu-west-1' };
+  const first = randomBytes(32);
+  await importInto(KeyId, first, forever);
+  await json('kms:ReplicateKey', { KeyId, ReplicaRegion: inReplica.region });
+  await importInto(KeyId, first, forever, inReplica);
+  await importInto(KeyId, newMaterial('pending.bin'), { ...forever, ImportType: 'NEW_KEY_MATERIAL' });
+  assert.match(await run(`key rotate ${KeyId} --material my-key.bin`, 1), /Other material is pending/);
+  await run(`key rotate ${KeyId} --material pending.bin`);
+  assert.equal((await json('kms:ListKeyRotations', { KeyId }, inReplica)).Rotations.length, 1);
+});
+
+test('a key that cannot rotate in place is replaced as the guide shows', async () => {
+  const signing = await createKey({ KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });
+  const hmac = await createKey({ KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' });
+  for (let i = 0; i < 25; i += 1) await json('kms:RotateKeyOnDemand', { KeyId: shared });
+  for (const key of [signing, hmac, shared])
+    assert.match(await run(`key rotate ${key}`, 1), /Create a new key.*update-alias.*Keep the old key/s);
+  await json('kms:CreateAlias', { AliasName: 'alias/releases', TargetKeyId: signing });
+  const request = { KeyId: 'alias/releases', Message: 'eA==', SigningAlgorithm: 'ECDSA_SHA_256' };
+  const { Signature } = await json('kms:Sign', request);
+  await runGuide('Rotate a key manually');
+  assert.notEqual((await json('kms:Sign', request)).KeyId, signing);
+  await json('kms:Verify', { ...request, KeyId: 'alias/releases-old', Signature });
+});
+
+test('the inventory fits 100 columns, and shows whether data depends on an unused key', async () => {
+  for (const line of shellScript('docs/kms/key-inventory.md').split('\n')) if (line) await run(line);
+  const table = await run('key list --unused 0');
+  assert.match(table, /^alias\/brought +Enabled +Imported +20\S+ +20\S+\n\S+ +expires 20\S+ +\w+ +yes +-$/m);
+  assert.match(table, /KMS +never +never\n\S+ +- +HMAC_256 +no /);
+  assert.ok(table.split('\n').every((line) => line.length <= 100), table);
+  assert.match(await run('key list --unused 1'), /no matching key/);
+});
+
+test('each part of the inventory needs the permission of the call that it replaces', async () => {
+  const list = async (as: S3Options): Promise<{ KeyArn: string }[]> =>
+    (await json('lockholm:ListKeyInventory', { IncludeStoredData: true }, as)).Keys;
+  const administration = { ...allow('kms:PutKeyPolicy'), Principal: { AWS: '000000000000' } };
+  const closed = await createKey({ Policy: policyOf(administration) });
+  for (const [part, action] of Object.entries({
+    Details: 'kms:DescribeKey',
+    LastUse: 'kms:GetKeyLastUsage',
+    LastRotation: 'kms:ListKeyRotations',
+    NextRotation: 'kms:GetKeyRotationStatus',
+    StoredData: 'lockholm:ListKeyDependents',
+  })) {
+    const keys = await list(await createUser(part, allow('kms:ListKeys', action)));
+    const partsOf = (arn: string) => Object.keys(keys.find(({ KeyArn }) => KeyArn === arn) ?? {}).slice(2);
+    assert.deepEqual(partsOf(shared), [part]);
+    assert.deepEqual(partsOf(closed), part === 'StoredData' ? [part] : []);
+  }
+  assert.deepEqual(await list(partner), []);
+});
