@@ -1,4 +1,6 @@
-/** Keys at risk, the rotation of imported keys, and the inventory. The tests share a server, and run in order. */
+/**
+ * Keys at risk, the rotation of imported keys, and the inventory. The tests share a server, and run in order.
+ */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -9,9 +11,9 @@ import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { registerKey } from '../../src/cli/commands/key/index.ts';
 import { type S3Options, s3Caller } from '../server/services/s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
+import { waitFor } from '../support/cloudhsm.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { lockholmFunction, runShell, sectionBlocks, shellScript } from '../support/documents.ts';
-import { waitFor } from '../support/cloudhsm.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
 import { oaep } from '../support/wrapping.ts';
@@ -29,13 +31,15 @@ Object.assign(process.env, env);
 
 const call = anyCaller(server);
 const s3 = s3Caller(server);
-const json = async (...request: Parameters<typeof call>) => JSON.parse(succeeded(await call(...request)) || '{}');
+const json = async (...request: Parameters<typeof call>) =>
+  JSON.parse(succeeded(await call(...request)) || '{}');
 const allow = (...Action: string[]) => ({ Effect: 'Allow', Action, Resource: '*' });
 const createKey = async (input = {}): Promise<string> => (await json('kms:CreateKey', input)).KeyMetadata.Arn;
 const atRisk = async (as?: S3Options) => (await json('lockholm:ListKeysAtRisk', {}, as)).Keys;
 const problem = async () =>
   (await callOperator(server.data, 'GetStatus', {})).Problems.find(({ Kind }) => Kind === 'KeyAtRisk');
-const reportWarnings = async (as?: S3Options) => (await json('lockholm:ListCustodyFindings', {}, as)).Warnings.join();
+const reportWarnings = async (as?: S3Options) =>
+  (await json('lockholm:ListCustodyFindings', {}, as)).Warnings.join();
 
 async function run(line: string, expected = 0): Promise<string> {
   const args = line.replace(/^lockholm /, '').split(' ');
@@ -53,12 +57,17 @@ async function runGuide(heading: string): Promise<string> {
 
 async function createUser(UserName: string, ...statements: object[]) {
   await call('iam:CreateUser', { UserName });
-  succeeded(await call('iam:PutUserPolicy', { UserName, PolicyName: 'own', PolicyDocument: policyOf(...statements) }));
+  succeeded(
+    await call('iam:PutUserPolicy', { UserName, PolicyName: 'own', PolicyDocument: policyOf(...statements) }),
+  );
   return { credentials: credentialsIn(succeeded(await call('iam:CreateAccessKey', { UserName }))) };
 }
 
 async function store(bucket: string, key: string, as?: S3Options): Promise<void> {
-  const headers = { 'x-amz-server-side-encryption': 'aws:kms', 'x-amz-server-side-encryption-aws-kms-key-id': key };
+  const headers = {
+    'x-amz-server-side-encryption': 'aws:kms',
+    'x-amz-server-side-encryption-aws-kms-key-id': key,
+  };
   succeeded(await s3('PUT', `/${bucket}`, as));
   succeeded(await s3('PUT', `/${bucket}/a`, { ...as, headers, body: 'text' }));
 }
@@ -73,23 +82,42 @@ async function importInto(KeyId: string, material: Buffer, more: object, as?: S3
   const wrapping = { KeyId, WrappingAlgorithm: 'RSAES_OAEP_SHA_256', WrappingKeySpec: 'RSA_2048' };
   const { ImportToken, PublicKey } = await json('kms:GetParametersForImport', wrapping, as);
   const wrapped = Buffer.from(oaep()(Buffer.from(PublicKey, 'base64'), material));
-  await json('kms:ImportKeyMaterial', { KeyId, ImportToken, EncryptedKeyMaterial: wrapped.toString('base64'), ...more }, as);
+  await json(
+    'kms:ImportKeyMaterial',
+    { KeyId, ImportToken, EncryptedKeyMaterial: wrapped.toString('base64'), ...more },
+    as,
+  );
 }
 
 const created = await callOperator(server.data, 'CreateAccount', { Name: 'partner' });
-const partner = { credentials: { accessKeyId: created.AccessKey?.AccessKeyId ?? '', secretAccessKey: created.AccessKey?.SecretAccessKey ?? '' } };
+const partner = {
+  credentials: {
+    accessKeyId: created.AccessKey?.AccessKeyId ?? '',
+    secretAccessKey: created.AccessKey?.SecretAccessKey ?? '',
+  },
+};
 const Policy = policyOf({ ...allow('kms:*'), Principal: { AWS: ['000000000000', created.AccountId] } });
 const shared = await createKey({ Policy });
 
 test('a deletion is reported to the operator and the owner, until the printed command cancels it', async () => {
   await store('ledgers', shared);
   await store('of-partner', shared, partner);
-  succeeded(await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, Encrypted: true, KmsKeyId: shared }));
+  succeeded(
+    await call('ec2:CreateVolume', {
+      AvailabilityZone: 'us-east-1a',
+      Size: 1,
+      Encrypted: true,
+      KmsKeyId: shared,
+    }),
+  );
   await json('kms:ScheduleKeyDeletion', { KeyId: shared });
   const { Level, Detail } = await waitFor('the problem', problem);
   assert.equal(Level, 'warning');
-  for (const text of [Detail, await reportWarnings(), (await run('key list')).replaceAll('\n', ' ')]) {
-    assert.match(text, /will be deleted at 20.*bucket ledgers \(1 object\), volume vol-\w+, data of other accounts/);
+  for (const text of [Detail, await reportWarnings(), (await run('key list')).replaceAll(/\s+/g, ' ')]) {
+    assert.match(
+      text,
+      /will be deleted at 20.*bucket ledgers \(1 object\), volume vol-\w+, data of other accounts/,
+    );
     assert.ok(text.includes(shared) && !text.includes('of-partner'), text);
   }
   assert.deepEqual(await atRisk(partner), []);
@@ -102,7 +130,10 @@ test('an acknowledgement needs both permissions, is audited, and covers one date
   const { DeletionDate } = await json('kms:ScheduleKeyDeletion', { KeyId: shared });
   const acknowledge = async (as?: S3Options, date = DeletionDate) =>
     (await call('lockholm:AcknowledgeKeyLoss', { KeyId: shared, Date: date }, as)).text;
-  assert.match(await acknowledge(await createUser('only-own', allow('lockholm:*'))), /perform: kms:ScheduleKeyDeletion/);
+  assert.match(
+    await acknowledge(await createUser('only-own', allow('lockholm:*'))),
+    /perform: kms:ScheduleKeyDeletion/,
+  );
   assert.match(await acknowledge(await createUser('only-kms', allow('kms:*'))), /perform: lockholm:Ack/);
   assert.match(await acknowledge(partner), /has no key/);
   assert.match(await acknowledge({}, DeletionDate + 60), /no deletion or expiry at that date/);
@@ -189,7 +220,10 @@ test('the inventory fits 100 columns, and shows whether data depends on an unuse
   const table = await run('key list --unused 0');
   assert.match(table, /^alias\/brought +Enabled +Imported +20\S+ +20\S+\n\S+ +expires 20\S+ +\w+ +yes +-$/m);
   assert.match(table, /KMS +never +never\n\S+ +- +HMAC_256 +no /);
-  assert.ok(table.split('\n').every((line) => line.length <= 100), table);
+  assert.ok(
+    table.split('\n').every((line) => line.length <= 100),
+    table,
+  );
   assert.match(await run('key list --unused 1'), /no matching key/);
 });
 

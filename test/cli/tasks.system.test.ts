@@ -160,7 +160,10 @@ test('imported material can be imported again, but not replaced', async () => {
   await run(shellScript('docs/kms/importing-key-material.md'));
   const { KeyId = '', CiphertextBlob = Buffer.alloc(0) } = await encrypt('alias/brought');
   await api.call(kms, 'DeleteImportedKeyMaterial', { KeyId });
-  assert.match(await run('openssl rand 32 | lockholm key import brought -', 1), /key rotate alias\/brought --material -/);
+  assert.match(
+    await run('openssl rand 32 | lockholm key import brought -', 1),
+    /key rotate alias\/brought --material -/,
+  );
   await run('lockholm key import brought my-key.bin --json');
   await api.call(kms, 'Decrypt', { CiphertextBlob });
 });

@@ -93,7 +93,7 @@ export type TryImport = (
   request: Pick<kms.ImportKeyMaterialRequest, 'ImportType' | 'KeyMaterialId' | 'ValidTo'>,
 ) => Promise<kms.ImportKeyMaterialResponse | undefined>;
 
-/** Wraps material for one successful import into a key. */
+/** Wraps material for one successful import into a key, and then zeroes `material`. */
 export async function prepareImport(api: ApiClient, key: Key, material: Buffer): Promise<TryImport> {
   requireAuthenticServer(api);
   const KeyId = key.Arn ?? key.KeyId;

@@ -112,7 +112,11 @@ async function startPrometheus(t: TestContext) {
   };
   writeFileSync(join(folder, 'prometheus.yml'), JSON.stringify(configuration));
   const address = await freeAddress();
-  const args = ['--config.file=prometheus.yml', '--storage.tsdb.path=series', `--web.listen-address=${address}`];
+  const args = [
+    '--config.file=prometheus.yml',
+    '--storage.tsdb.path=series',
+    `--web.listen-address=${address}`,
+  ];
   const child = spawn('prometheus', args, { cwd: folder, stdio: 'ignore' });
   const exited = once(child, 'exit');
   t.after(() => child.kill() && exited);
@@ -131,7 +135,10 @@ test('destroying a key that holds data fires an alert, and cancelling the deleti
   const terraform = prepare('test/system/examples/lone-key');
   const [, key = ''] = /key = "(.+)"/.exec(await terraform('apply', '-auto-approve')) ?? [];
   const s3 = s3Caller(server);
-  const headers = { 'x-amz-server-side-encryption': 'aws:kms', 'x-amz-server-side-encryption-aws-kms-key-id': key };
+  const headers = {
+    'x-amz-server-side-encryption': 'aws:kms',
+    'x-amz-server-side-encryption-aws-kms-key-id': key,
+  };
   succeeded(await s3('PUT', '/archive'));
   succeeded(await s3('PUT', '/archive/a', { headers, body: 'text' }));
   await holds(isQuiet);

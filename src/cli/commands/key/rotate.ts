@@ -107,11 +107,13 @@ async function rotate({ api, key, name, options }: Rotation): Promise<string> {
 async function rotateToFile(rotation: Rotation, file: string): Promise<string> {
   const { api, key, name, options } = rotation;
   const material = await readSymmetricMaterial(file);
+  // Each Region wraps a copy, because wrapping zeroes its input.
+  using _ = { [Symbol.dispose]: () => void material.fill(0) };
   const { Rotations: all = [] } = await api.call(kms, 'ListKeyRotations', {
     KeyId: key.KeyId,
     IncludeKeyMaterial: 'ALL_KEY_MATERIAL',
   });
-  const tryImport = await prepareImport(api, key, material);
+  const tryImport = await prepareImport(api, key, Buffer.from(material));
   const current = all.find(({ KeyMaterialState }) => KeyMaterialState === 'CURRENT');
   if (current?.RotationDate !== undefined && (await tryImport(reimportOf(current))))
     return `${name} was already rotated to this material at ${new Date(current.RotationDate).toISOString()}.`;
@@ -123,7 +125,7 @@ async function rotateToFile(rotation: Rotation, file: string): Promise<string> {
   for (const { Arn = '', Region: region = '' } of key.MultiRegionConfiguration?.ReplicaKeys ?? []) {
     const regional = await ApiClient.open({ ...options, region });
     const replica = await describeKey(regional, Arn);
-    const tryInReplica = await prepareImport(regional, replica, material);
+    const tryInReplica = await prepareImport(regional, replica, Buffer.from(material));
     if (!(await tryInReplica(reimportOf({ KeyMaterialId, ValidTo: replica.ValidTo }))))
       throw new Failure(`The pending material of ${Arn} was changed meanwhile.`);
   }

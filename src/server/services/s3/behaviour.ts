@@ -12,8 +12,8 @@
 import type { Operation, Resolution, Target } from '../../../base/aws/call.ts';
 import type { StructureShape } from '../../../base/aws/shape.ts';
 import type { Model } from '../../../base/aws/shapes/operation-model.ts';
-import { isAllowed } from '../../platform/auth/authorizer.ts';
 import { ServiceError } from '../../../base/errors.ts';
+import { isAllowed } from '../../platform/auth/authorizer.ts';
 import type { Behaviour, OperationDeclaration } from '../../platform/service/operation.ts';
 import {
   accessDenied,

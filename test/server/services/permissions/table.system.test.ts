@@ -86,6 +86,8 @@ for (const { operation, when, prepare } of table)
       );
       // A bucket policy cannot name this action, and is left out of its check (`sourceVersionTargets`).
       if (withheld.action === 'lockholm:StateObjectDate') continue;
+      // The key policy is left out of this check, so that whoever can edit it cannot grant the action.
+      if (withheld.action === 'lockholm:AcknowledgeKeyLoss') continue;
       const addStatement = await findResourcePolicy(site, withheld.resource);
       if (addStatement === undefined) continue;
       await using _deny = await addStatement(resourceStatementOf('Deny', request, withheld));

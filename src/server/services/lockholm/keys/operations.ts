@@ -51,6 +51,8 @@ export const acknowledgeKeyLoss = operation('AcknowledgeKeyLoss', {
     if (key === undefined) return { resolved: () => key, targets: [own] };
     // Only a caller who could delete the key may end the warning about its loss.
     const deletion = targetOnKey(key, 'kms:ScheduleKeyDeletion', call, kms);
+    // The operation's own action ignores the key policy, so that only the account's administrators can grant
+    // it.
     const { policy: _, policyIsRequired: __, ...withoutKeyPolicy } = deletion;
     return { resolved: () => key, targets: [{ ...withoutKeyPolicy, action }, deletion], journalled: [own] };
   },

@@ -4,8 +4,8 @@
  */
 
 import type { Caller, Target } from '../../../../base/aws/call.ts';
-import { isAllowed } from '../../../platform/auth/authorizer.ts';
 import { ServiceError } from '../../../../base/errors.ts';
+import { isAllowed } from '../../../platform/auth/authorizer.ts';
 import { accessDenied } from '../errors.ts';
 import { isBlocked, policyReach } from '../model/buckets/public-access.ts';
 import { bucketArn, type ObjectName, objectArn } from '../model/names.ts';
@@ -90,7 +90,9 @@ export async function knownMissing(
     return undefined;
   } catch (error) {
     if (!(error instanceof ServiceError) || error.code !== 'NoSuchKey') throw error;
-    return (await isAllowed(s3.authorizer, call, await listTarget(key, bucket, call, s3))) ? error : undefined;
+    return (await isAllowed(s3.authorizer, call, await listTarget(key, bucket, call, s3)))
+      ? error
+      : undefined;
   }
 }
 

@@ -73,7 +73,9 @@ export const lockholmRows: readonly Row[] = [
     };
   }),
   row('lockholm:AcknowledgeKeyLoss', 'like the deletion of the key', async (site) => {
-    const { KeyId, DeletionDate } = await site.json('kms:ScheduleKeyDeletion', { KeyId: await site.newKey() });
+    const { KeyId, DeletionDate } = await site.json('kms:ScheduleKeyDeletion', {
+      KeyId: await site.newKey(),
+    });
     return {
       needs: ['lockholm:AcknowledgeKeyLoss', 'kms:ScheduleKeyDeletion'].map((action) => allow(action, KeyId)),
       send: ({ call }) => call('lockholm:AcknowledgeKeyLoss', { KeyId, Date: DeletionDate }),
