@@ -436,6 +436,17 @@ groups:
           description: A copy of this server has used the prefix, or the marker in the bucket is gone. Reads and writes are not
             affected. If no other copy will ever run again, run `lockholm recover --claim-bucket` on this server. If it
             has custodians, they must approve.
+      - alert: LockholmKeyAtRisk
+        expr: lockholm_problem{kind="KeyAtRisk"} == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A key that data or callers still need is pending deletion, or its imported material has expired or expires
+            within 30 days.
+          description: Tell the administrators of the key’s account. `lockholm key list --at-risk` shows them the command that
+            cancels the loss. If the loss is intended, they run `lockholm key acknowledge`. See
+            docs/kms/key-inventory.md.
       - alert: LockholmReplicationAsynchronous
         expr: lockholm_problem{kind="ReplicationAsynchronous"} == 1
         for: 30m
