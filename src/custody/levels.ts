@@ -132,7 +132,7 @@ export const failsLimit = (level: Level, limit: Level): boolean =>
 export const assumptions: readonly string[] = [
   'The answers assume that the software you install is not malicious, and that the declared facts are true.',
   'Data that has been read cannot be taken back. No answer covers copies that a client made, or that you gave to others.',
-  'The answers about a government cover legal orders. A government that breaks in counts as an attacker with root.',
+  'The answers about a government cover legal orders, and the seizure of backups and of machines that are switched off. A government that breaks in, or seizes a running server, counts as an attacker with root.',
   'The answers say what is technically possible, not what is lawful.',
 ];
 
@@ -173,7 +173,7 @@ export const terms: readonly (readonly [term: string, meaning: string])[] = [
   ],
   [
     'Government',
-    'An authority that can give legal orders to everyone in its jurisdiction. Anyone with no declared jurisdiction counts as subject to every jurisdiction.',
+    'An authority that can give legal orders to everyone in its jurisdiction, and seize their machines and backups. Anyone with no declared jurisdiction counts as subject to every jurisdiction.',
   ],
   ['Attacker with root', 'Someone who gains full administrative control of the running server.'],
   ['Stolen server', 'Someone who takes the server while it is switched off, with its disks and backups.'],

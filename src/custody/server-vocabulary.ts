@@ -26,6 +26,12 @@ export type SubjectKind = (typeof subjectKinds)[number];
 /** The party that stands for an attacker with a stolen server. */
 export const DISK_ATTACKER = 'attacker-with-disk';
 
+/** The party that stands for an attacker with a stolen backup. */
+export const BACKUP_ATTACKER = 'attacker-with-backup';
+
+/** The party that stands for those who seize machines and backups for a government. */
+export const SEIZING_PARTY = 'an officer with a search warrant';
+
 /** Two kinds of place that a machine's administrators can read, but that are not stolen with the machine. */
 export const KEPT_COPY = 'kept copy';
 

@@ -97,8 +97,8 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
 
   await choose(page, 'On whose machine?', 'Our own');
   await page.getByText('This is a preview').waitFor();
-  await page.getByText('No provider or government can read new data without your cooperation').waitFor();
-  await answer(page, /^What if: Attacker with root/);
+  await page.getByText('The German government can seize your server and read the data').waitFor();
+  await answer(page, /^What if: German government/);
   await checkPage(page, 'home-what-if');
   await page.getByRole('button', { name: 'Reset' }).click();
   await page.getByRole('link', { name: 'Ask about others' }).click();

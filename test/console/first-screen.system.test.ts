@@ -37,7 +37,7 @@ test('the first screen asks, and only the command on the server keeps the answer
   await choose('Who runs this server?', 'We do');
   await choose('On whose machine?', 'Our own');
   await choose('Your jurisdiction', 'German law');
-  await page.getByText('Move the seal to a key host').waitFor();
+  await page.getByText('require two people to unseal the server').waitFor();
   assert.deepEqual(await declared(), before);
 
   const shown = await page.locator('.code-block').innerText();
@@ -47,6 +47,6 @@ test('the first screen asks, and only the command on the server keeps the answer
   assert.equal(code, 0, stderr);
   await page.getByRole('button', { name: 'I have run the command' }).click();
   await page.getByText('This is a preview').waitFor({ state: 'detached' });
-  await page.getByText('No provider or government can read new data without your cooperation').waitFor();
+  await page.getByText('The German government can seize your server and read the data').waitFor();
   await page.getByRole('button', { name: /Who runs this server\?.*We do/ }).waitFor();
 });

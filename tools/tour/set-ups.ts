@@ -73,3 +73,9 @@ export async function startOwnServer(folder: string, provider: Server): Promise<
   };
   return serve(await withSettings(folder, 'own', facts, settings));
 }
+
+/** Starts a server of the customer that keeps everything on its own disk, or starts it again. */
+export const startServerOnPremises = async (folder: string): Promise<Server> =>
+  serve(
+    await withSettings(folder, 'on-premises', [...common, { fact: 'selfhosted', account: FIRST_ACCOUNT }]),
+  );

@@ -10,6 +10,7 @@ import { askBucket } from './order/ask-bucket.ts';
 import { Order } from './order/order.ts';
 import { searchFolder } from './order/search-folder.ts';
 import { followWarrant } from './order/warrant.ts';
+import { demonstrateSeizure } from './seizure.ts';
 import { startOwnServer, startProvider, startProviderWithOwnHsms } from './set-ups.ts';
 import { storeAtProvider, storeInOwnHsms, storeOnOwnServer, type Tenant } from './tenant/tenant.ts';
 import { levelContradictions, type Result, resultOf } from './verdict/check.ts';
@@ -60,12 +61,19 @@ export async function tour({ folder, pages, hasConsole }: TourOptions) {
     'Who can read the file without your cooperation? These are the answers of `lockholm custody compare`:',
   );
   showComparison(options);
+  paragraph('A search warrant needs no cooperation. German police seize a server on your own premises:');
+  const ofSeizure = await demonstrateSeizure(folder, file);
+  line();
   const page = join(pages, 'custody.html');
   await writePage(server.data, page);
   line(`The full report, for a browser: ${page}`);
   return {
     server,
-    problems: [...orders.problems, ...orders.results.flatMap(({ contradictions }) => contradictions)],
+    problems: [
+      ...ofSeizure,
+      ...orders.problems,
+      ...orders.results.flatMap(({ contradictions }) => contradictions),
+    ],
   };
 }
 

@@ -30,6 +30,8 @@ const hex = (digits: number): string => randomBytes(digits).toString('hex').slic
 /** The site's company is in Germany. Each change takes a minute of the test's clock. */
 export class Site {
   backups: readonly KnownBackup[] = [];
+  /** When the sessions were last revoked. By default, the operator revokes them after each change. */
+  sessionsRevoked: number | undefined;
   readonly #kms: TestKms;
   readonly #imports: ReturnType<typeof importing>;
   readonly #operator = new Operator(0);
@@ -71,6 +73,15 @@ export class Site {
     const keyHosts = { since, all: [...earlier, { host, isLocal: false, admitted: now }] };
     this.#machine = { ...this.#machine, keyHosts, seal: { ...machine.seal, isOnKeyHost: true } };
     return this.declare(host, provider);
+  }
+
+  /** Leaves a quorum as the only way to unseal the server. */
+  requireQuorum(): void {
+    const slots = ['quorum-1'];
+    this.#machine = {
+      ...this.#machine,
+      seal: { ...machine.seal, slots, heldSlots: slots, needsQuorum: true },
+    };
   }
 
   createBackup(more: Partial<KnownBackup> = {}): void {
@@ -206,7 +217,6 @@ export class Site {
     };
   }
 
-  /** The operator is assumed to have revoked all sessions after each change. */
   get sources() {
     const { rows, clock } = this.#kms;
     const hsm = new Clusters({
@@ -221,7 +231,7 @@ export class Site {
       recordExports: async () => true,
       copied: async () => new Set(),
     });
-    const sources = { sessionKeysSince: () => clock.now() };
+    const sources = { sessionKeysSince: () => this.sessionsRevoked ?? clock.now() };
     const given = { machine: this.#machine, backups: this.backups, hsm, sources };
     return sourcesOf(this.#kms, this.#operator.given(given));
   }

@@ -65,7 +65,7 @@ test('a foreign government and external principals get "No", without a warning',
     const { Answer, Warnings, Caveats, Assumed, Steps } = await ask(who);
     assert.deepEqual([Answer, Warnings, Caveats, Assumed, Steps], ['No', [], [], undefined, []], who);
   }
-  assert.equal((await ask('German government')).Answer, 'Only through you');
+  assert.match((await ask('German government')).Because, /can seize the server/);
   assert.doesNotMatch(await custody('report', Subject), /Shared|disclos/);
 });
 

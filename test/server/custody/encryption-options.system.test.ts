@@ -34,7 +34,7 @@ function row(text: string): readonly string[] {
 }
 
 const PROVIDER = row('ever ever now you No');
-const HOME = row('you you you you you');
+const HOME = row('you you you you ever');
 const NEVER = row('No No No No No');
 const always = {
   'Attacker with root': row('ever ever now you ever'),
@@ -58,7 +58,7 @@ const cases: readonly Case[] = [
     name: 'nothing is declared',
     declare: [],
     setUp: { RunBy: 'provider', Machine: 'undeclared', ...noJurisdictions },
-    columns: { 'The provider': PROVIDER, 'A government': row('ever ever now you you') },
+    columns: { 'The provider': PROVIDER, 'A government': row('ever ever now you ever') },
   },
   {
     name: 'a US provider has a German tenant',
@@ -89,7 +89,7 @@ const cases: readonly Case[] = [
     name: 'you run the server on your own hardware in Germany',
     declare: [...SELF_HOSTED, '--provider', 'nobody'],
     setUp: { RunBy: 'you', Machine: 'own', ...noJurisdictions, YourJurisdictions: ['DE'] },
-    columns: { 'German government': HOME, 'Any other government': NEVER },
+    columns: { 'German government': always['Stolen server'], 'Any other government': NEVER },
     others: { 'US government': NEVER },
   },
 ];
@@ -147,6 +147,9 @@ for (const [position, { name, declare, columns, others }] of cases.entries())
         const text = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer).join(' ');
         assert.equal(Answer, expected[index], `${Who}, ${id}: ${text}`);
         // The tour checks the cells against real keys, and so the promise of a move to another way.
+        const isSeized = /can seize|against seizure/.test(text);
+        if (isSeized && /^Yes/.test(Answer)) assert.equal(After?.Answer, words.you, text);
+        if (isSeized) continue;
         if (Option) assert.equal(After?.Answer, expected[optionIdValues.indexOf(Option)], text);
         // The first screen shows this step below its conclusion, which names the same way.
         if (/^Yes/.test(Answer) && !(Who in always)) assert.equal(Option, 'own-server', text);

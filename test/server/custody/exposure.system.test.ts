@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import type { Answers } from '../../../src/cli/declarations/answers.ts';
-import { isSafe } from '../../../src/custody/levels.ts';
+import { compareLevels, isSafe } from '../../../src/custody/levels.ts';
 import { Collector } from '../../../src/server/custody/collect/collector.ts';
 import { findWithHistory } from '../../../src/server/custody/collect/subjects/subjects.ts';
 import { collectEvidence } from '../../../src/server/custody/evaluate/evidence/evidence.ts';
@@ -157,6 +157,7 @@ test('taking over a server does not undo the access of its earlier operator', as
     const key = await site.createKey();
     assert.deepEqual(await site.levels(key, GERMANY), ['permanently']);
     site.declare(SERVER, { selfHosted: ACCOUNT });
+    site.requireQuorum();
     if (first === undefined) assert.deepEqual(await site.levels(key, GERMANY), ['only-through']);
     else assert.deepEqual(await site.levels(key, GERMANY, 'provider', US), ['not-known', 'not-known', 'no']);
     assert.deepEqual(await site.levels(await site.createKey(), GERMANY, US), ['only-through', 'no']);
@@ -316,8 +317,64 @@ test('a company on its own hardware gets "No" without a warning after every sequ
   for (let round = 0; round < rounds(7); round++)
     await runSequence(round, [OWN], random, async (site, subjects, history) => {
       for (const subject of subjects) {
-        const levels = await site.levels(subject, US, 'external-principals', GERMANY);
-        assert.deepEqual(levels, ['no', 'no', 'only-through'], `${subject} after:\n${history}`);
+        const [home = 'no', thief = 'no', ...others] = await site.levels(
+          subject,
+          GERMANY,
+          'stolen-server',
+          US,
+          'external-principals',
+        );
+        const context = `${subject} after:\n${history}`;
+        assert.deepEqual(others, ['no', 'no'], context);
+        assert.ok(home !== 'no' && compareLevels(home, thief) <= 0, `${home} for ${context}`);
       }
     });
+});
+
+test('a government that could once copy a session key counts for new keys, until the sessions are revoked', async () => {
+  const random = seeded('kept secrets');
+  const countries = ['US', 'JP', 'DE'];
+  for (let round = 0; round < rounds(4); round++) {
+    const site = siteWith();
+    site.sessionsRevoked = kms.clock.time;
+    const couldCopy = new Set<string>();
+    const history: Answers[] = [];
+    for (let step = 0; step < 4; step++) {
+      const [ofProvider, ofOperator] = [random.pick(countries), random.pick(countries)];
+      const [isRented, isHosted] = [random.below(3) > 0, random.below(2) > 0];
+      const answers = {
+        ...(isRented ? { ...ACME, providerJurisdiction: ofProvider } : OWN),
+        selfHosted: isHosted ? 'no' : ACCOUNT,
+        jurisdiction: [isHosted ? ofOperator : 'DE', 'owner=DE'],
+      };
+      history.push(answers);
+      if (isRented) couldCopy.add(`${ofProvider} government`);
+      if (isHosted) couldCopy.add(`${ofOperator} government`);
+      const key = await site.declare(SERVER, answers).createKey();
+      const [control, ...levels] = await site.levels(key, CONTROL, ...couldCopy);
+      assert.deepEqual([control, levels.filter(isSafe)], ['no', []], JSON.stringify(history));
+    }
+    site.declareAll().sessionsRevoked = kms.clock.time;
+    assert.deepEqual(await site.levels(await site.createKey(), US, JAPAN), ['no', 'no']);
+  }
+});
+
+test('a government keeps the seal of a holder who has left its jurisdiction', async () => {
+  const site = siteWith().declare(SERVER, { role: 'Store=backup-provider', jurisdiction: 'Store=US' });
+  site.declare(SERVER, { holder: 'seal=Kim', jurisdiction: 'Kim=US' });
+  const key = await site.declare(SERVER, { jurisdiction: 'Kim=Germany' }).createKey();
+  site.createBackup({ where: 'bucket' });
+  assert.deepEqual(await site.levels(key, US, CONTROL), ['permanently', 'no']);
+});
+
+test('a government seizes only the machines whose holder is in its jurisdiction', async () => {
+  const own = siteWith();
+  assert.deepEqual(await own.levels(await own.createKey(), GERMANY, US), ['permanently', 'no']);
+  const rented = siteWith({ [SERVER]: ACME });
+  assert.deepEqual(await rented.levels(await rented.createKey(), GERMANY), ['only-through']);
+  const inHsms = await rented.createKeyInStore(await rented.createCluster(false, { start: 'automatic' }));
+  assert.match((await rented.ask(GERMANY, inHsms)).because, /can seize the HSM host/);
+  const key = await own.useKeyHost('vault.example', OWN).createKey();
+  assert.deepEqual(await own.levels(key, GERMANY, 'stolen-server'), ['permanently', 'until-revoked']);
+  assert.match((await own.ask(GERMANY, key)).next, /two people to unseal/);
 });

@@ -77,7 +77,7 @@ test('a report has a finding on migrated data, and concludes that only new data 
   assert.match(stdout, /^ +\d\. Migrated: AWS may have kept [^.]*s3:\/\/moved/m);
   assert.doesNotMatch((await server.custody('report', 's3://moved/new')).stdout, /Migrated/);
   const { Conclusion } = await call('lockholm:CompareEncryption');
-  assert.match(Conclusion, /^No provider or government can read new data/);
+  assert.match(Conclusion, /^No provider can read new data/);
 });
 
 test('the paths behind a "No" say whose help they need, and none is repeated', async () => {

@@ -105,6 +105,14 @@ const fixed: readonly Partial<SetUp>[] = [
   { credentials: 'data folder', key: 'own HSMs, disconnected', tenantsMachine: 'own' },
   { seal: 'quorum', credentials: 'taken away', backup: 'none', key: 'KMS' },
   {
+    seal: 'data folder',
+    backup: 'none',
+    key: 'KMS',
+    machine: 'own',
+    isSelfHosted: true,
+    jurisdictions: allGerman,
+  },
+  {
     key: 'own HSMs',
     tenantsMachine: 'rented, undeclared',
     machine: 'own',
@@ -239,6 +247,11 @@ function partiesOf(setUp: SetUp, world: World): ReadonlyMap<string, Loot> {
       : []),
     ...(backup === 'bucket' ? [{ loot: { folders: [], hasBucket: true }, ...jurisdictions.Vault }] : []),
   ];
+  // A government seizes the machine that the company holds itself, switched off.
+  const seized =
+    isSelfHosted && machine === 'own'
+      ? [{ loot: { folders: world.machine }, ...jurisdictions.operator }]
+      : [];
   const together = (all: readonly { readonly loot: Loot }[]): Loot => ({
     folders: [...new Set(all.flatMap(({ loot }) => loot.folders))],
     hasSocket: all.some(({ loot }) => loot.hasSocket),
@@ -251,7 +264,7 @@ function partiesOf(setUp: SetUp, world: World): ReadonlyMap<string, Loot> {
       (jurisdiction) =>
         [
           `${jurisdiction} government`,
-          together(suppliers.filter(({ reachedBy }) => reachedBy.includes(jurisdiction))),
+          together([...suppliers, ...seized].filter(({ reachedBy }) => reachedBy.includes(jurisdiction))),
         ] as const,
     ),
     ['root-attacker', inside],
@@ -279,7 +292,7 @@ function hasOpenJurisdiction({
   const isOpenMachine = (whose: SetUp['machine'], company: ReturnType<typeof drawJurisdiction>) =>
     whose === 'rented, undeclared' || (whose === 'rented' && isOpen(company));
   return (
-    (!isSelfHosted && isOpen(jurisdictions.operator)) ||
+    ((!isSelfHosted || machine === 'own') && isOpen(jurisdictions.operator)) ||
     isOpenMachine(machine, jurisdictions.Acme) ||
     (key.startsWith('own') && isOpenMachine(tenantsMachine, jurisdictions.Rack)) ||
     (backup === 'bucket' && isOpen(jurisdictions.Vault))

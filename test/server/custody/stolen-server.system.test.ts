@@ -55,15 +55,26 @@ test('the steps against a thief give the promised levels, and let no government 
     /in force/,
   );
   const ask = (Who: string) => callOperator(data, 'AskCustody', { Who, Subject });
+  const seizure = await ask('German government');
+  assert.deepEqual([seizure.Level, seizure.After?.Answer], ['permanently', 'Only through you']);
+  assert.match(seizure.Because, /^The German government can seize the server\./);
+  assert.match(seizure.Noticed, /only if you hold the machine yourself/);
+  const commandsIn = (steps: readonly string[]) => steps.filter((step) => /^[a-z]/.test(step));
+  const followed = [];
   const seen = [];
   let answer = await ask('stolen-server');
   while (answer.After !== undefined) {
     const { Level, Next, After, Steps } = answer;
     seen.push([Level, Next]);
-    await shell(...Steps.filter((step) => /^[a-z]/.test(step)));
+    followed.push(...commandsIn(Steps));
+    await shell(...commandsIn(Steps));
     answer = await ask('stolen-server');
     assert.equal(answer.Level, After.Level, Next);
   }
+  assert.deepEqual(commandsIn(seizure.Steps).toSorted(), followed.toSorted());
+  const { Answer, Caveats } = await ask('German government');
+  assert.equal(Answer, 'Only through you');
+  assert.match(Caveats[0] ?? '', /seized while it is running still reveals its keys/);
   assert.deepEqual(seen, [
     ['permanently', 'Require two people to unseal the server.'],
     ['until-revoked', 'Move the credentials file off the machine.'],
@@ -94,7 +105,7 @@ test('init declares like the command, and offers a seal that needs people', asyn
     [(await ask('stolen-server')).Level, (await ask('US government')).Level],
     ['permanently', 'no'],
   );
-  assert.doesNotMatch((await ask('German government')).Next, /not declared/);
+  assert.equal((await ask('German government')).After?.Answer, 'Only through you');
   const commands = printed
     .split('\n')
     .filter((line) => /^ {2}(?:lockholm (?:seal|backup|custody) |mv )/.test(line));
@@ -105,6 +116,7 @@ test('init declares like the command, and offers a seal that needs people', asyn
     1,
   );
   renameSync(join(home, 'safe'), join(home, 'stick/safe'));
+  assert.equal((await ask('German government')).Answer, 'Only through you');
   assert.deepEqual(
     [(await ask('stolen-server')).Level, (await ask('US government')).Level],
     ['only-through', 'no'],

@@ -52,6 +52,7 @@ test('the tour gives the documented results, and leaves only an HTML page', {
     stdout,
     /The HSM refuses until.*tries alone and is refused.*4 reads in CloudTrail.*check of the log fails.*Only option 8/s,
   );
+  assert.match(stdout, /can seize the server.*READ THE FILE.*Only through you.*cannot read the file/s);
   assert.doesNotMatch(stdout, /Exception|Error/);
 
   const [left = '', ...more] = (await readdir(folder)).filter((name) => name.startsWith('lockholm-'));

@@ -8,6 +8,7 @@
 import { recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import { partiesIn } from '../../../../custody/defaults.ts';
 import {
+  distinctFacts,
   type Fact,
   type FactOf,
   type FactWithoutBasis,
@@ -78,7 +79,8 @@ export function formerFacts(
 /**
  * Returns facts about parties whose jurisdiction has changed since an exposure. The earlier government may
  * have obtained the secret at the time, but cannot compel the party now. So the exposure is repeated for a
- * separate party that has the earlier jurisdiction and no other access.
+ * separate party that has the earlier jurisdiction and no other access. So are the secrets and shares that
+ * the party was declared to hold at the time.
  *
  * `facts` MUST have the current jurisdictions of all parties, including inherited ones.
  */
@@ -91,9 +93,9 @@ export function earlierJurisdictionFacts(
   const [selfHosted] = factsOfKind(facts, 'selfhosted');
   return factsOfKind(facts, 'party').flatMap((described) => {
     const jurisdictions = presentJurisdictions.get(described.party);
-    const exposed = exposures.get(described.party);
+    const exposed = exposures.get(described.party) ?? [];
     // A party without a jurisdiction is already subject to every jurisdiction.
-    if (jurisdictions === undefined || exposed === undefined || described.kind === TENANT) return [];
+    if (jurisdictions === undefined || described.kind === TENANT) return [];
     // The first declaration of a jurisdiction also applies to the periods before it.
     const declared = fillFromNext(
       accessPeriods.map(({ people }) => {
@@ -114,7 +116,12 @@ export function earlierJurisdictionFacts(
     return [...distinctJurisdictions].flatMap(([key, jurisdiction]) => {
       const applies = (_: AccessPeriod, index: number) =>
         ended[index]?.map(jurisdictionKey).includes(key) === true;
-      return underEarlierJurisdiction(described, jurisdiction, during(accessPeriods, applies, exposed));
+      const held = accessPeriods
+        .filter(applies)
+        .flatMap(({ people, holdersAtWorst }) => [...secretHolders(people), ...holdersAtWorst])
+        .filter(({ party }) => party === described.party);
+      const kept = [...during(accessPeriods, applies, exposed), ...held];
+      return distinctFacts(underEarlierJurisdiction(described, jurisdiction, kept));
     });
   });
 }
@@ -197,9 +204,9 @@ function clip(exposure: FactOf<'ever'>, from: number, to: number): readonly Fact
 function underEarlierJurisdiction(
   { kind }: FactOf<'party'>,
   jurisdiction: FactOf<'jurisdiction'>,
-  exposures: readonly FactOf<'ever'>[],
+  kept: readonly (FactOf<'ever'> | FactOf<'holder'> | FactOf<'share'>)[],
 ): readonly Fact[] {
-  if (exposures.length === 0) return [];
+  if (kept.length === 0) return [];
   const isOperator = jurisdiction.party === OPERATOR;
   const party = `${isOperator ? 'the operator' : jurisdiction.party} (formerly under ${jurisdiction.jurisdiction} law)`;
   return [
@@ -209,6 +216,6 @@ function underEarlierJurisdiction(
       kind: formerKind(kind),
       owner: isOperator ? OPERATOR : party,
     }),
-    ...[jurisdiction, ...exposures].map((fact) => ({ ...fact, party })),
+    ...[jurisdiction, ...kept].map((fact) => ({ ...fact, party })),
   ];
 }

@@ -84,22 +84,25 @@ export function secretFacts(
   { machine, people, domainKeys, accessPeriods }: Context,
   secrets: readonly StoredSecret[],
 ): readonly Fact[] {
-  const present = accessPeriods.at(-1)?.partiesWithAccess ?? [];
-  const isFormer = (party: string) => !present.includes(party);
-  const former = ({ partiesWithAccess }: AccessPeriod) => partiesWithAccess.filter(isFormer);
+  // Parties that still have access count too, because their jurisdiction or their employer may have changed.
+  const withAccess = ({ partiesWithAccess }: AccessPeriod) => partiesWithAccess;
   // After the root key moved to key hosts, people with access only to the server could no longer get a seal.
+  // ../machines/key-hosts.ts covers what those who are still on the server may have kept.
   const leftServer = (hasEnginesElsewhere(machine, people) ? machine.keyHosts?.since : undefined) ?? Infinity;
-  const formerWithSeal = (period: AccessPeriod, index: number) =>
-    (index === 0 ? 0 : period.from) < leftServer
-      ? former(period)
-      : former(period).filter((party) => period.keyHosts.values().some(({ disks }) => disks.includes(party)));
+  const stillOnServer = leftServer === Infinity ? [] : (accessPeriods.at(-1)?.server.disks ?? []);
+  const withSeal = ({ from, partiesWithAccess, keyHosts }: AccessPeriod, index: number) =>
+    partiesWithAccess.filter(
+      (party) =>
+        keyHosts.values().some(({ disks }) => disks.includes(party)) ||
+        ((index === 0 ? 0 : from) < leftServer && !stillOnServer.includes(party)),
+    );
   const factsOf = (secret: StoredSecret): readonly Fact[] => {
     const process = trackedSecrets[secret.kind].inMemoryOf;
     const host = process === ENGINE ? engineHostOf(machine) : machine.host;
     return [
       ...withBasis(recorded('store'), ...storedIn(DATA_FOLDER, domainKeys, secret)),
       ...withBasis(enforced(`the ${process}`, host), { fact: 'mem', process, secret: secret.name }),
-      ...exposures(secret.name, secret.periods, accessPeriods, former).map((fact) => ({
+      ...exposures(secret.name, secret.periods, accessPeriods, withAccess).map((fact) => ({
         ...fact,
         basis: recorded('store'),
       })),
@@ -107,7 +110,7 @@ export function secretFacts(
   };
   return [
     ...secrets.filter(({ kind }) => kind !== 'key-material').flatMap(factsOf),
-    ...exposures(SEAL, since(0), accessPeriods, formerWithSeal).map((fact) => ({
+    ...exposures(SEAL, since(0), accessPeriods, withSeal).map((fact) => ({
       ...fact,
       basis: recorded('store'),
     })),

@@ -25,6 +25,7 @@ import { cutPaths } from './cuts.ts';
 import {
   type MoveOption,
   moveTo,
+  protectNewServer,
   type Remediation,
   remediationsInPlace,
   requireQuorum,
@@ -79,15 +80,22 @@ export async function advise(request: AdviceRequest): Promise<Advice | undefined
 
   const inPlace = isYours ? againstExtraction(request) : await againstOthers(request);
   const withoutMove: Attempt = { above: level, option: undefined };
-  const attempts = isYours ? [withoutMove] : [withoutMove, ...attemptsToMove(request)];
+  // A seizure yields the seal and the stored credentials at once, so one step should remove both.
+  const againstSeizure = isBySeizure(request) ? [{ ...withoutMove, above: 'not-known' } as const] : [];
+  const attempts = isYours ? [withoutMove] : [...againstSeizure, withoutMove, ...attemptsToMove(request)];
   const simulator = new Simulator(request);
   for (const { above, option } of attempts) {
     const move = option ? [moveTo(option, request)] : [];
-    const plan = await findSmallestPlan(simulator, above, inPlace, move);
+    const afterMove =
+      option === 'own-server' && actors.some(({ kind }) => kind === 'authority') ? [protectNewServer] : [];
+    const plan = await findSmallestPlan(simulator, above, [...inPlace, ...move, ...afterMove], move);
     if (plan !== undefined) return adviceOf(plan, option, request, simulator);
   }
   return undefined;
 }
+
+const isBySeizure = ({ level, levelRater, actors }: AdviceRequest): boolean =>
+  isYes(level) && levelRater.placeWorst(actors).standing.seized !== undefined;
 
 /**
  * Returns the remediations that only limit who can extract the key: a quorum of HSM administrators, and a key
@@ -102,7 +110,7 @@ function againstExtraction(request: AdviceRequest): readonly Remediation[] {
 /** Returns all remediations that keep the present keys, for an actor who does not work for the owner. */
 async function againstOthers(request: AdviceRequest): Promise<readonly Remediation[]> {
   const cuts = await cutPaths(request);
-  return [...againstExtraction(request), ...remediationsInPlace(request), ...cuts];
+  return [...againstExtraction(request), ...remediationsInPlace(request, isBySeizure(request)), ...cuts];
 }
 
 /** Returns the attempts that move the data to a new key, in the order in which they are tried. */
@@ -163,13 +171,13 @@ function levelsToExceed({ level, actors, levelRater }: AdviceRequest): readonly 
 }
 
 /**
- * Returns `required` with a minimal subset of `optional` that raises the level beyond `above`. Returns
- * undefined if even all of them together do not.
+ * Returns a minimal subset of `candidates` that includes `required`, and raises the level beyond `above`.
+ * Returns undefined if even all of them together do not.
  */
 async function findSmallestPlan(
   simulator: Simulator,
   above: Level,
-  optional: readonly Remediation[],
+  candidates: readonly Remediation[],
   required: readonly Remediation[],
 ): Promise<Plan | undefined> {
   const tryPlan = async (remediations: readonly Remediation[]): Promise<Plan | undefined> => {
@@ -177,9 +185,9 @@ async function findSmallestPlan(
     const standing = await simulator.standingAfter(remediations);
     return compareLevels(standing.level, above) > 0 ? { remediations, after: ratingOf(standing) } : undefined;
   };
-  let plan = await tryPlan([...optional, ...required]);
+  let plan = await tryPlan(candidates);
   if (plan === undefined) return undefined;
-  for (const dropped of optional)
+  for (const dropped of candidates.filter((each) => !required.includes(each)))
     plan = (await tryPlan(plan.remediations.filter((other) => other !== dropped))) ?? plan;
   return plan;
 }

@@ -23,6 +23,7 @@ import {
   KEY_HOST_KEY,
   SECRETS_FOLDER,
   SESSION_KEY,
+  SLOT_HOLDERS,
 } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import { MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../../../../custody/seal-steps.ts';
@@ -38,7 +39,12 @@ import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../simulate/what
 import { backupSteps } from './backup-steps.ts';
 import { keyHostRemediation } from './key-host-remediation.ts';
 import { quorumAdvice } from './quorum-advice.ts';
-import { sealRemediation, separateFiles } from './seal-remediation.ts';
+import {
+  keyHostSealRemediation,
+  sealRemediation,
+  separateFiles,
+  withoutStoredSeal,
+} from './seal-remediation.ts';
 
 export interface Remediation {
   readonly what: string;
@@ -115,7 +121,7 @@ const deactivate = (id: string): string => sh`lockholm account access-key deacti
  * Returns the remediations that keep the present keys. The costliest comes first, because advice.ts tries to
  * drop them in this order.
  */
-export function remediationsInPlace(situation: Situation): readonly Remediation[] {
+export function remediationsInPlace(situation: Situation, isAgainstSeizure: boolean): readonly Remediation[] {
   const { found, collected, credentials, machine, people } = situation;
   const { facts } = collected.facts;
   const ifExposed = (secret: string, what: string, steps: readonly string[]): readonly Remediation[] => {
@@ -123,8 +129,11 @@ export function remediationsInPlace(situation: Situation): readonly Remediation[
     return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
   };
   // No change to how the server is unsealed stops an attacker who has stolen the pre-shared key of a key
-  // host.
-  const seal = machine.seal.isOnKeyHost ? [] : [sealRemediation(machine, people, facts)];
+  // host. But a government can seize the key host too.
+  const onKeyHost = isAgainstSeizure ? [keyHostSealRemediation] : [];
+  const seal = machine.seal.isOnKeyHost
+    ? onKeyHost
+    : [sealRemediation(machine, people, facts, isAgainstSeizure)];
   const byOperator = [moveCredentials(situation), ...seal, ...separateFiles(facts), ...turnOnTls(facts)];
   return [
     ...removeCopies(situation),
@@ -150,16 +159,31 @@ const leaveToOperator = (remedy: Remediation): Remediation => ({
   ),
 });
 
+const withoutStoredCredentials = without(
+  (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),
+);
+
 const moveCredentials = ({ machine }: Situation): Remediation => ({
   what: 'move the credentials file off the machine',
   steps: [
     ...(machine.accessKeysInFolder.length > 0 ? MOVE_CREDENTIALS : []),
     ...(machine.hasRecoveryKey ? [TAKE_RECOVERY_FOLDER] : []),
   ],
-  changeFacts: without(
-    (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),
-  ),
+  changeFacts: withoutStoredCredentials,
 });
+
+/** The remediation that follows a move to the owner's own server, which a government could seize. */
+export const protectNewServer: Remediation = {
+  what: 'protect that server against seizure',
+  steps: [
+    'Set up the new server with lockholm init --seal-needs people, follow the steps that it prints, and keep no access key on that machine.',
+  ],
+  // Those who can unseal the present server have no share of the new seal.
+  changeFacts: (facts) =>
+    withoutStoredCredentials(withoutStoredSeal(facts)).filter(
+      (fact) => !(fact.fact === 'holder' && fact.party === SLOT_HOLDERS),
+    ),
+};
 
 function turnOnTls(facts: readonly Fact[]): readonly Remediation[] {
   if (factsOfKind(facts, 'tls').some(({ process }) => process === API_PROCESS)) return [];

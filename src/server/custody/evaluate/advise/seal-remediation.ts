@@ -7,7 +7,14 @@
  */
 import { basename } from 'node:path';
 import { quoteForShell } from '../../../../base/text/printable.ts';
-import { CLEAR, type Fact, factsOfKind, OPERATOR } from '../../../../custody/facts.ts';
+import {
+  CLEAR,
+  type Fact,
+  factsOfKind,
+  OPERATOR,
+  TENANT,
+  withNewParties,
+} from '../../../../custody/facts.ts';
 import { DATA_FOLDER, SEAL, SLOT_HOLDERS } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../../../../custody/seal-steps.ts';
@@ -22,11 +29,32 @@ const CONSIDER_COST = `Consider the cost first. ${COST_OF_QUORUM}`;
 const OR_ANOTHER_MACHINE =
   'To need another machine instead: docs/deployment/seal-and-auto-unseal.md#auto-unseal-with-aws-kms-or-another-kms.';
 
-/** Returns the remediation after which no machine of the server can unseal by itself. */
-export function sealRemediation(machine: Machine, people: People, facts: readonly Fact[]) {
+export const withoutStoredSeal = (facts: readonly Fact[]): readonly Fact[] =>
+  facts.filter((fact) => !(fact.fact === 'stored' && fact.secret === SEAL && fact.under === CLEAR));
+
+/** The remediation after which no key host can unseal by itself. */
+export const keyHostSealRemediation = {
+  what: 'require two people to unseal the key host',
+  steps: [
+    'Make a quorum the only slot of the seal on every key host, rotate the seal, and take the earlier seal off those machines: docs/deployment/key-host.md#change-the-seal.',
+  ],
+  changeFacts: withoutStoredSeal,
+};
+
+/**
+ * Returns the remediation after which no machine of the server can unseal by itself. Unsealing through
+ * another machine stops a thief, but not a government that can seize that machine too.
+ */
+export function sealRemediation(
+  machine: Machine,
+  people: People,
+  facts: readonly Fact[],
+  isAgainstSeizure: boolean,
+) {
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const slots = [...new Set(seals.flatMap(({ slots: own = ['file'] }) => own))];
   const isRemote =
+    !isAgainstSeizure &&
     factsOfKind(facts, 'remote').some(({ secret }) => secret === SEAL) &&
     slots.filter((slot) => slot !== 'file' && !isQuorum(slot)).length === 1;
   // The slots with which a machine can unseal by itself.
@@ -38,7 +66,9 @@ export function sealRemediation(machine: Machine, people: People, facts: readonl
   const retired = `${inDataFolder ? 'DATA_FOLDER' : 'SEAL_FOLDER'}/${quoteForShell(basename(path))}.generation-*`;
   const isRotating = open.length > 0 || earlier.includes(ROTATE_SEAL);
   const steps = [
-    ...(isAdding ? [`${CONSIDER_COST} ${OR_ANOTHER_MACHINE}`, ...ADD_QUORUM] : []),
+    ...(isAdding
+      ? [isAgainstSeizure ? CONSIDER_COST : `${CONSIDER_COST} ${OR_ANOTHER_MACHINE}`, ...ADD_QUORUM]
+      : []),
     ...open.map((slot) => `lockholm seal remove ${slot}`),
     ...new Set([...earlier, ...(isRotating ? [ROTATE_SEAL, moveOffMachine(retired), TAKE_DISK] : [])]),
     ...(isAdding ? declareHolders(people) : []),
@@ -49,11 +79,15 @@ export function sealRemediation(machine: Machine, people: People, facts: readonl
       ? 'require two people to unseal the server'
       : 'remove everything from the machine that can unseal the server',
     steps,
-    changeFacts: (before: readonly Fact[]) => [
-      ...before.filter((fact) => !(fact.fact === 'stored' && fact.secret === SEAL && fact.under === CLEAR)),
-      ...slotHolderFacts(),
-    ],
+    changeFacts: (before: readonly Fact[]) =>
+      withNewParties(withoutStoredSeal(before), shareHolderFacts(before)),
   };
+}
+
+/** Returns the facts about those who get the shares. They work for the owner if the owner runs the server. */
+function shareHolderFacts(facts: readonly Fact[]): readonly Fact[] {
+  const owner = factsOfKind(facts, 'selfhosted').length > 0 ? TENANT : OPERATOR;
+  return slotHolderFacts().map((fact) => (fact.fact === 'party' ? { ...fact, owner } : fact));
 }
 
 /**

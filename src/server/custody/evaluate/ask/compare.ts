@@ -5,14 +5,17 @@
 
 import { type OptionId, optionIdValues, partyGroupValues } from '../../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
+import type { Actor } from '../../../../custody/actors.ts';
 import { isSafe, isYes, type Level } from '../../../../custody/levels.ts';
 import type { Collector } from '../../collect/index.ts';
 import { collectEvidence } from '../evidence/evidence.ts';
+import { nameOfActor } from '../model/actor-names.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
 import type { ReporterParts } from '../parts.ts';
 import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties, sameActorIn } from '../rate/main-parties.ts';
 import { rateParty, ratingOf } from '../rate/rating.ts';
+import { findSeizable } from '../rate/seizure.ts';
 import {
   type Audience,
   audienceOf,
@@ -24,6 +27,10 @@ import { optionName, optionSubject, options } from '../simulate/encryption-optio
 /** One party's answers for all encryption options, in the order of the table's rows (`optionIdValues`). */
 interface Column extends RatedParty {
   readonly ratings: readonly Rating[];
+  /** The party's name within a sentence. */
+  readonly called: string;
+  /** The levels if nothing is seized from the owner. The seal decides about that, and not the option. */
+  readonly levelsWithoutSeizure: readonly Level[];
 }
 
 /** One encryption option, with an answer for each of the comparison's parties. */
@@ -41,8 +48,13 @@ export interface Comparison {
   readonly parties: readonly RatedParty[];
   /** The options, the easiest first. */
   readonly rows: readonly OptionRow[];
-  /** The easiest option that keeps out the provider and all governments while the data is in use. */
+  /**
+   * The easiest option that keeps out the provider and all governments while the data is in use, unless they
+   * seize the owner's machines.
+   */
   readonly safe: OptionRow | undefined;
+  /** The governments that can read data under that option by such a seizure. */
+  readonly seizing: readonly string[];
   /** The easiest option under which they cannot obtain the key. */
   readonly keepsKey: OptionRow | undefined;
 }
@@ -69,13 +81,17 @@ export async function evaluateOptions(sources: ReporterParts, collector: Collect
     rows.find(
       ({ id }, row) =>
         id !== 'own-hsms-disconnected' &&
-        keptOut.every(({ ratings }) => holds(ratings[row]?.level ?? 'not-known')),
+        keptOut.every(({ levelsWithoutSeizure }) => holds(levelsWithoutSeizure[row] ?? 'not-known')),
     );
+  const safe = firstOption(isSafe);
+  const canSeize = ({ ratings }: Column) =>
+    safe && !isSafe(ratings[rows.indexOf(safe)]?.level ?? 'not-known');
   return {
     audience,
     parties: columns,
     rows,
-    safe: firstOption(isSafe),
+    safe,
+    seizing: keptOut.filter(canSeize).map(({ called }) => called),
     keepsKey: firstOption((level) => level === 'until-revoked' || isSafe(level)),
   };
 }
@@ -98,11 +114,23 @@ function columnsOf(raters: readonly LevelRater[]): readonly Column[] {
           rating.level === 'until-revoked' ? `on your own machine, ${rating.how}` : 'on your own machine';
         return isMoved && isYes(rating.level) ? { ...rating, how } : rating;
       });
-      columns.set(actor.id, { ...rateParty(levelRater, actor, true), ratings });
+      columns.set(actor.id, {
+        ...rateParty(levelRater, actor, true),
+        ratings,
+        called: nameOfActor(levelRater.evaluation, actor),
+        levelsWithoutSeizure: raters.map((each) =>
+          levelWithoutSeizure(each, sameActorIn(each.evaluation, actor)),
+        ),
+      });
     }
   return [...columns.values()]
     .filter(
       ({ group, ratings }) => group !== 'external-principals' || ratings.some(({ level }) => level !== 'no'),
     )
     .sort((a, b) => partyGroupValues.indexOf(a.group) - partyGroupValues.indexOf(b.group));
+}
+
+function levelWithoutSeizure(levelRater: LevelRater, actor: Actor): Level {
+  const ofOthers = findSeizable(levelRater.evaluation, actor).filter(({ isYours }) => !isYours);
+  return levelRater.withSeizure(levelRater.withoutYours(actor), ofOthers).level;
 }

@@ -9,6 +9,7 @@ import { type Atom, type Clause, withoutOpening } from '../../../../custody/clau
 import type { EvaluatedFacts } from '../../../../custody/evaluate-facts.ts';
 import { prove, type Step } from '../../../../custody/explain.ts';
 import { type Question, questions } from '../../../../custody/questions.ts';
+import { SEIZING_PARTY } from '../../../../custody/server-vocabulary.ts';
 import { type AccessPath, type AccessStep, isRemoved } from '../../collect/access.ts';
 import type { Change } from '../advise/advice.ts';
 import type { Rating } from '../model/report.ts';
@@ -51,18 +52,21 @@ export function annotatedProofs(request: ProofRequest): readonly AnnotatedProof[
   const actor = levelRater.withoutYours(request.actor);
   const others = questions
     .filter((question) => question !== standing.by)
-    .map((question) => levelRater.own(actor, question))
+    .map((question) => levelRater.withoutYou(request.actor, question))
     .filter(({ level }) => level !== 'no' && level !== 'not-known');
-  return [standing, ...others].map((each) => annotate({ ...request, actor, standing: each }));
+  return [standing, ...others].map((each) =>
+    annotate({ ...request, actor: isBySeizure(each) ? each.actor : actor, standing: each }),
+  );
 }
 
-function annotate({
-  levelRater: { evaluation },
-  actor,
-  standing,
-  calls,
-  changes,
-}: ProofRequest): AnnotatedProof {
+const isBySeizure = ({ seized, through }: Standing): boolean => seized !== undefined && through === undefined;
+
+/** Whether the step is the seizure itself, which no change prevents. */
+const isSeizure = ({ because }: Step): boolean =>
+  because.some(({ members }) => members.includes(SEIZING_PARTY));
+
+function annotate({ levelRater, actor, standing, calls, changes }: ProofRequest): AnnotatedProof {
+  const { evaluation } = isBySeizure(standing) ? standing : levelRater;
   const proveAlone = prove(evaluation[standing.from].clauses, actor.parties);
   // "Not known" gets no proof, because another party's path would not explain that answer.
   const proof = standing.level === 'not-known' ? undefined : pathOf(standing)?.step;
@@ -72,7 +76,7 @@ function annotate({
   const blockedBy = ({ cuts, after }: Change): readonly (Step | AccessStep)[] =>
     cuts.length > 0
       ? callSteps.filter(({ permits }) => permits.some((permit) => isRemoved(cuts, permit)))
-      : steps.filter((step) => !isAllowedBy(after[standing.from].clauses, step));
+      : steps.filter((step) => !isSeizure(step) && !isAllowedBy(after[standing.from].clauses, step));
   return {
     question: standing.by,
     rating: ratingOf(standing),

@@ -10,6 +10,7 @@
  *   you would give the same "Yes" for every encryption option. A government that must serve an order on you
  *   gets "Only through you". If a government cannot compel you, your staff in its jurisdiction still count,
  *   because it can compel them without you.
+ *   A government also has whatever it can seize (seizure.ts), even from you.
  * - A "No" must hold while the data is in use. A disconnected key store keeps all parties out, but only until
  *   you need the data again. If reconnecting the key store or reimporting the key would change a "No", the
  *   answer becomes "Only through you".
@@ -32,9 +33,11 @@ import {
   levelOfVerdict,
 } from '../../../../custody/levels.ts';
 import { type Question, questions } from '../../../../custody/questions.ts';
+import { SEIZING_PARTY } from '../../../../custody/server-vocabulary.ts';
 import { verdictsOf } from '../../../../custody/table.ts';
 import type { RowReport } from '../model/report.ts';
 import { sameActorIn } from './main-parties.ts';
+import { findSeizable, type Seized, seizedIn, seizureFacts } from './seizure.ts';
 
 /** The facts about a subject, from which the custody rules derive who has access. */
 export interface Evidence {
@@ -79,21 +82,27 @@ export interface Standing {
   readonly ways: readonly Way[];
   /** Whether the actor also has access through the owner, by one of the two rules in the header. */
   readonly isAlsoThroughYou?: boolean;
+  /** What a government seizes, if legal orders alone would give it less access. */
+  readonly seized?: readonly Seized[];
 }
 
 /** Evaluates the facts about one subject, and returns the standing of any actor. */
 export class LevelRater {
   readonly evaluation: Evaluation;
   readonly #verdicts: ReturnType<typeof verdictsOf>;
+  readonly #facts: Facts;
   readonly #factsInUse: Facts | undefined;
   readonly #resumedBy: Resumption;
   readonly #cells = new Map<string, RowReport['cells']>();
+  /** The raters whose facts include a seizure, by what is seized. */
+  readonly #afterSeizure = new Map<string, LevelRater>();
   #inUse: LevelRater | undefined;
 
   /** Evaluates the facts. Throws TooManyWays if they are too complex, and so may `place`. */
   constructor({ facts, factsInUse, resumedBy = 'reconnect' }: Evidence, subject: Subject) {
     this.evaluation = evaluateFacts(facts, subject);
     this.#verdicts = verdictsOf(this.evaluation);
+    this.#facts = facts;
     this.#factsInUse = factsInUse;
     this.#resumedBy = resumedBy;
   }
@@ -103,9 +112,9 @@ export class LevelRater {
    * one of the three questions.
    */
   place(actor: Actor, only?: Question): Standing {
-    const own = this.own(this.withoutYours(actor), only);
+    const own = this.withoutYou(actor, only);
     if (!isSafe(own.level)) return own;
-    const ordered = own.actor === actor ? undefined : this.own(actor, only);
+    const ordered = this.withoutYours(actor) === actor ? undefined : this.own(actor, only);
     if (own.level === 'only-through') {
       const isAlsoThroughYou =
         isYes(ordered?.level ?? 'no') || isYes(this.#placeInUse(actor, only)?.level ?? 'no');
@@ -119,6 +128,24 @@ export class LevelRater {
     return inUse && inUse.level !== 'no'
       ? { ...inUse, level: 'only-through', through: this.#resumedBy }
       : own;
+  }
+
+  /** Returns the standing of an actor that gives no order to the owner, while the key stays as it is. */
+  withoutYou(actor: Actor, only?: Question): Standing {
+    return this.withSeizure(this.withoutYours(actor), findSeizable(this.evaluation, actor), only);
+  }
+
+  /** Like `own`, but the actor also seizes these places if that gives it more access. */
+  withSeizure(actor: Actor, seizable: readonly Seized[], only?: Question): Standing {
+    const own = this.own(actor, only);
+    if (own.level === 'permanently' || seizable.length === 0) return own;
+    const rater = this.#afterSeizure.getOrInsertComputed(JSON.stringify(seizable), () => {
+      const facts = [...this.#facts.facts, ...seizureFacts(this.evaluation, seizable)];
+      return new LevelRater({ facts: { ...this.#facts, facts } }, this.evaluation.subject);
+    });
+    const seizing = rater.own({ ...actor, parties: [...actor.parties, SEIZING_PARTY] }, only);
+    if (compareLevels(seizing.level, own.level) >= 0 || needsOwner(seizing)) return own;
+    return { ...seizing, seized: seizedIn(pathOf(seizing)?.step, seizable) };
   }
 
   /** Returns the actor with the most access, and its standing. `actors` MUST NOT be empty. */
@@ -179,6 +206,10 @@ export class LevelRater {
     return this.#inUse.place(sameActorIn(this.#inUse.evaluation, actor), only);
   }
 }
+
+/** Whether the actor has no access without the help of the data's owner, whom the letter T marks. */
+const needsOwner = ({ level, ways }: Standing): boolean =>
+  isSafe(level) && ways.every(({ needs }) => needs.some(({ letter }) => letter === 'T'));
 
 /**
  * Returns the access path that explains a standing. For "No", it is the path of other parties, and there may

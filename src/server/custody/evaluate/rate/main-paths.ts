@@ -20,7 +20,7 @@ export interface MainPath extends Path {
 export function findMainPaths(subject: SubjectReport, at: string): readonly MainPath[] {
   const levelRater = new LevelRater({ facts: { at, facts: subject.facts } }, subject.evaluated);
   return mainParties(levelRater.evaluation).flatMap((actor) => {
-    const standing = levelRater.own(levelRater.withoutYours(actor));
+    const standing = levelRater.withoutYou(actor);
     const { level } = standing;
     const path = level === 'no' || level === 'not-known' ? undefined : pathOf(standing);
     return path ? [{ ...path, actor, name: nameOfActor(levelRater.evaluation, actor), level }] : [];

@@ -16,6 +16,7 @@ import { groupOfActor } from '../model/groups.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
 import type { LevelRater, Standing } from './level-rater.ts';
 import { mainParties } from './main-parties.ts';
+import { seizedText } from './seizure.ts';
 
 export const ratingOf = (standing: Standing): Rating => ({
   level: standing.level,
@@ -60,6 +61,7 @@ function howText(standing: Standing): string {
     if (actor.kind === 'authority') return 'can order no one who can read it';
     return hasCiphertext(standing) ? 'has only encrypted data' : 'has no access to the key';
   }
+  if (standing.seized) return `can seize ${seizedText(standing.seized)}`;
   if (evaluation.materials.includes(UNENCRYPTED)) return 'needs no key';
   const how = { M: 'can obtain the key', U: 'can use the key', P: 'sees the data in transit' }[by];
   if (isThroughKeyHost(standing)) return `${how}, and keeps what it has read or decrypted`;

@@ -24,6 +24,7 @@ import type { ArrangementName, LineageReport, SubjectReport } from '../model/rep
 import { type Group, withExposures } from '../model/subject-group.ts';
 import { type Evidence, LevelRater } from '../rate/level-rater.ts';
 import { rateEverybody } from '../rate/rating.ts';
+import { findSeizable } from '../rate/seizure.ts';
 import { type Circumstances, circumstancesOf } from './circumstances.ts';
 import { diskState } from './disk-state.ts';
 
@@ -90,7 +91,7 @@ function evaluatedGroup(evidence: Evidence, evaluated: Subject): Group {
   const levelRater = new LevelRater(evidence, evaluated);
   const rows = actorsOf(levelRater.evaluation).map((actor) => ({
     actor: { id: actor.id, kind: actor.kind, parties: actor.parties },
-    cells: levelRater.cellsOf(actor),
+    cells: levelRater.withSeizure(actor, findSeizable(levelRater.evaluation, actor)).cells,
     ...(actor.id === `authority:${UNDECLARED_JURISDICTION}` && actor.parties.some(canHaveJurisdiction)
       ? { hint: jurisdictionHint(actor) }
       : {}),

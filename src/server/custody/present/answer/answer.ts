@@ -18,7 +18,7 @@ import {
   type QuestionOptions,
   type Safeguards,
 } from '../../evaluate/results.ts';
-import { caveatsOf, keyHostCaveats, stolenServerCaveats } from '../notes/caveats.ts';
+import { caveatsOf, keyHostCaveats, seizureCaveats, stolenServerCaveats } from '../notes/caveats.ts';
 import { noteText } from '../notes/collector-notes.ts';
 import { custodianNotes } from '../notes/custodian-notes.ts';
 import { diskNotes } from '../notes/disk-notes.ts';
@@ -76,6 +76,7 @@ export function describeAnswer(
     assumed: describeAssumed(answer.assumed),
     supposed: supposedSentences(options, found, circumstances),
     caveats: [
+      ...seizureCaveats(outcome, actor),
       ...keyHostCaveats(outcome.isThroughKeyHost),
       ...(isWhatIf ? [] : aboutStolenServer),
       ...caveatsOf(level, found, circumstances, custodians),

@@ -4,10 +4,12 @@ import {
   type CompareEncryptionResponse,
   optionIdValues,
 } from '../../../../base/aws/shapes/lockholm/custody.ts';
+import { capitalize, joinWords } from '../../../../custody/party-names.ts';
 import { prices } from '../../../../custody/prices.ts';
 import { HARDWARE_ASSUMPTION } from '../../../../custody/server-vocabulary.ts';
 import { isUndeclared } from '../../../../custody/set-up-text.ts';
 import { type Comparison, EXPORT_HOURS, toApiRating } from '../../evaluate/results.ts';
+import { SEIZED_WHILE_RUNNING } from '../notes/caveats.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 
 const SIMULATED = [
@@ -49,17 +51,20 @@ export function comparisonTable(comparison: Comparison): Omit<CompareEncryptionR
  * Returns the conclusion, which names the easiest option that keeps out the provider and all governments
  * while the data is in use.
  */
-function conclusionOf({ audience, safe, keepsKey }: Comparison): string {
+function conclusionOf({ audience, safe, seizing, keepsKey }: Comparison): string {
   if (isUndeclared(audience.setUp))
     return 'You have not yet declared who runs this server, so the answers assume the worst case: a provider runs it, and every government can order that provider.';
   if (safe === undefined)
     return 'In this deployment, no encryption option is known to prevent access by the provider and governments.';
+  const seizure = `${capitalize(joinWords(seizing))} can seize your server and read the data, unless the server needs people to unseal it and stores no credentials.`;
+  if (safe.id === optionIdValues[0] && seizing.length > 0)
+    return `No provider can read new data without your cooperation, even with default encryption. ${seizure} For existing data, see the answer for each key and bucket.`;
   if (safe.id === optionIdValues[0])
-    return 'No provider or government can read new data without your cooperation, even with default encryption. The remaining risks are an attacker with root and a stolen server. For existing data, see the answer for each key and bucket.';
+    return `No provider or government can read new data without your cooperation, even with default encryption. The remaining risks are an attacker with root and a stolen server. ${SEIZED_WHILE_RUNNING} For existing data, see the answer for each key and bucket.`;
   const guard = safe.id === 'own-server' ? ', and secure that machine' : '';
   const partly =
     keepsKey && keepsKey !== safe
       ? ` A smaller step, “${keepsKey.name}”, stops them from obtaining the key, but not from reading the data.`
       : '';
-  return `To prevent the provider and governments from reading your data without your cooperation, choose “${safe.name}”${guard}.${partly}`;
+  return `To prevent the provider and governments from reading your data without your cooperation, choose “${safe.name}”${guard}.${partly}${seizing.length > 0 ? ` ${seizure}` : ''}`;
 }

@@ -14,6 +14,7 @@ import { isYes, levelOf } from '../../../../custody/levels.ts';
 import { ANYBODY, HIDDEN_ACCOUNT } from '../../../../custody/names.ts';
 import { capitalize, namesOf, partyText, UNDECLARED_AUTHORITY } from '../../../../custody/party-names.ts';
 import { canHaveJurisdiction } from '../../../../custody/placeholders.ts';
+import { SEIZING_PARTY } from '../../../../custody/server-vocabulary.ts';
 import {
   type AccessPath,
   groupOfActor,
@@ -21,6 +22,7 @@ import {
   memberName,
   nameOfActor,
   type Outcome,
+  seizedText,
 } from '../../evaluate/results.ts';
 import {
   allSteps,
@@ -52,7 +54,7 @@ export function pathSentence(outcome: Outcome, calls: readonly AccessPath[]): st
     return `${name} would have to serve an order on you. No one else in its jurisdiction can read the data.`;
   if (proof === undefined || (through !== undefined && !isYes(levelOf(cells))))
     return `${name} cannot read it now, but that may change when you ${through ?? 'reconnect'} the key.`;
-  const agent = agentText(evaluation, actor, proof);
+  const agent = agentText(outcome, proof);
   const can = `${agent} ${pathPhrase(evaluation, proof, calls)}`;
   const canUseIt = `${agent} ${pathPhrase(evaluation, proof, calls, 'it')}`;
   if (through !== undefined) return `Once you ${through} the key, ${canUseIt}.`;
@@ -71,11 +73,15 @@ export function pathSentence(outcome: Outcome, calls: readonly AccessPath[]): st
 }
 
 /** Returns the start of the sentence, such as `the provider can` or `the US government can order Acme to`. */
-function agentText(evaluation: EvaluatedFacts, actor: Actor, proof: Step): string {
+function agentText({ evaluation, actor, seized }: Outcome, proof: Step): string {
   const members = allSteps(proof)
     .flatMap((step) => step.members)
-    .filter((party) => actor.parties.includes(party));
+    .filter((party) => party !== SEIZING_PARTY && actor.parties.includes(party));
   const name = nameOfActor(evaluation, actor);
+  if (seized) {
+    const orders = members.length > 0 ? ` and order ${memberText(evaluation, members)} to help` : '';
+    return `${name} can seize ${seizedText(seized)}${orders}. It can then`;
+  }
   if (members.length === 0) return `${actor.kind === 'external-principals' ? ANYBODY : name} can`;
   if (actor.kind === 'authority')
     return `${name} can order ${memberText(evaluation, members)}${assumedJurisdictionText(evaluation, actor, members)} to`;
@@ -121,7 +127,7 @@ function reasonForDoubt({ evaluation, actor, doubt }: Outcome, calls: readonly A
     return `Your policies grant access to ${hidden}. Only the operator’s report can say whether that includes ${partyText(actor.id)}.`;
   const { party = ANYBODY, because = 'may have the key' } = doubt ?? {};
   const name = nameOfActor(evaluation, actor);
-  if (party === ANYBODY) return `${capitalize(name)} ${because}.`;
+  if (party === ANYBODY || party === SEIZING_PARTY) return `${capitalize(name)} ${because}.`;
   const member = memberText(evaluation, [party]);
   return actor.kind === 'authority'
     ? `${capitalize(name)} can order ${member}, who ${because}.`
@@ -158,6 +164,7 @@ export function noticeOf(outcome: Outcome, calls: readonly AccessPath[]): Notice
     return {
       noticed: `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`,
     };
+  if (outcome.seized) return { noticed: 'You would notice only if you hold the machine yourself.' };
   // Use of a key host counts as unnoticed, because its logs are read only once an intrusion is suspected.
   if (outcome.isThroughKeyHost && outcome.isUnseen) return { noticed: 'You would not notice.' };
   // A log shows the credential that was used, and not who used it.

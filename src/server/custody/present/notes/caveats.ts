@@ -14,7 +14,13 @@ import { joinWords } from '../../../../custody/party-names.ts';
 import { DISK_ATTACKER, HARDWARE_ASSUMPTION } from '../../../../custody/server-vocabulary.ts';
 import type { Rules } from '../../../../verify/approvals/rules.ts';
 import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
-import type { Circumstances, FoundSubject, KeyHistory } from '../../evaluate/results.ts';
+import {
+  type Circumstances,
+  type FoundSubject,
+  findSeizable,
+  type KeyHistory,
+  type Outcome,
+} from '../../evaluate/results.ts';
 import { ASSUMES } from '../report/text.ts';
 import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host.ts';
 import { noteText } from './collector-notes.ts';
@@ -63,6 +69,18 @@ export const stolenServerCaveats = (level: Level, { kind }: Actor): readonly str
     ? [
         `${ASSUMES} the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an attacker with root.`,
       ]
+    : [];
+
+export const SEIZED_WHILE_RUNNING = 'A server that is seized while it is running still reveals its keys.';
+
+/**
+ * Returns the caveat of an answer about a government that can seize one of the owner's machines. The answer
+ * already counts the memory of any other machine, because the government can order its holder.
+ */
+export const seizureCaveats = ({ level, evaluation }: Outcome, actor: Actor): readonly string[] =>
+  level !== 'permanently' &&
+  findSeizable(evaluation, actor).some(({ isMachine, isYours }) => isMachine && isYours)
+    ? [SEIZED_WHILE_RUNNING]
     : [];
 
 /** Returns the caveats of an answer that is "Yes, until revoked" only because of a key host. */

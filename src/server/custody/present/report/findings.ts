@@ -17,7 +17,11 @@ import {
   unlockName,
 } from '../../../../custody/names.ts';
 import { joinWords, namesOf, partyText } from '../../../../custody/party-names.ts';
-import { DISK_ATTACKER, isFromColocatedFiles } from '../../../../custody/server-vocabulary.ts';
+import {
+  BACKUP_ATTACKER,
+  DISK_ATTACKER,
+  isFromColocatedFiles,
+} from '../../../../custody/server-vocabulary.ts';
 import { type AccessPath, diskStates, type SubjectReport } from '../../evaluate/results.ts';
 import { shortName } from './text.ts';
 
@@ -53,8 +57,6 @@ const outsider = ({ rows }: SubjectReport, start: string): string =>
     .map(({ actor }) => actor.id)
     .filter((id) => start.startsWith(partyText(id)))
     .reduce((a, b) => (b.length > a.length ? b : a), '') || ANYBODY;
-
-const BACKUP_ATTACKER = 'attacker-with-backup';
 
 /**
  * Returns two checks for a secret that is in plaintext on a stolen server. The title is `inData` if the
