@@ -3,15 +3,16 @@
  * the file from a copy of the stopped server, makes the changes that the report advises, and tries again.
  */
 
+import { GetObjectCommand } from '@aws-sdk/client-s3';
 import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
-import type { Arrangement } from './common/arrangement.ts';
+import { type Arrangement, BUCKET } from './common/arrangement.ts';
 import { step } from './common/screen.ts';
-import { lockholm, type Server } from './common/server.ts';
+import { lockholm, type Server, serve, staysSealed } from './common/server.ts';
 import { assertSameFile, type TourFile } from './common/tour-file.ts';
-import { SealedError, SeizedFolder } from './order/seized-folder.ts';
+import { copyFolder } from './order/copy-folder.ts';
 import { startServerOnPremises } from './set-ups.ts';
 import { createBucket, underDefaultKey } from './tenant/arrangements.ts';
 import { clientsOf } from './tenant/clients.ts';
@@ -42,18 +43,26 @@ async function seize(server: Server, { subject, object }: Arrangement, file: Tou
   const { Level, Answer, Because, Caveats } = await callOperator(server.data, 'AskCustody', question);
   step([`the report answers: ${Answer}.`, Because, ...Caveats].join(' '));
   await server.stop();
-  try {
-    const copy = await SeizedFolder.take(server.data, copyTo);
-    const material = copy.material(object);
-    if (material === undefined) throw new Error(`the copy has no key for ${object}`);
-    assertSameFile(await copy.read(object, material.dataKey), file);
-    step('the police copy the stopped server, and READ THE FILE');
-    return { level: Level, isRead: true };
-  } catch (error) {
-    if (!(error instanceof SealedError)) throw error;
-    step('the police copy the stopped server, and cannot read the file: the seal needs the shares');
-    return { level: Level, isRead: false };
-  }
+  await copyFolder(server.data, copyTo);
+  const isRead = await readFromCopy(copyTo, object, file);
+  step(
+    isRead
+      ? 'the police start a copy of the stopped server, and READ THE FILE'
+      : 'the police start a copy of the stopped server, but cannot read the file: the copy stays sealed',
+  );
+  return { level: Level, isRead };
+}
+
+/** Starts a server on the copy, and downloads the file with the credentials there. Returns false if it is sealed. */
+async function readFromCopy(data: string, Key: string, file: TourFile): Promise<boolean> {
+  if (await staysSealed(data)) return false;
+  const server = await serve({ data });
+  const clients = clientsOf(server);
+  const { Body } = await clients.s3.send(new GetObjectCommand({ Bucket: BUCKET, Key }));
+  assertSameFile((await Body?.transformToByteArray()) ?? new Uint8Array(), file);
+  clients.close();
+  await server.stop();
+  return true;
 }
 
 /**

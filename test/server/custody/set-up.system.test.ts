@@ -60,7 +60,7 @@ test('a machine counts as rented until it is declared, also for those who run th
   assert.equal(await level('US government', shop), 'permanently');
   await declareSetUp({ provider: 'nobody' });
   assert.equal(await level('US government', shop), 'no');
-  assert.equal(await level('German government', shop), 'only-through');
+  assert.equal(await level('German government', shop), 'permanently');
 });
 
 test('a declaration in a file that the server does not read is reported as not in force', async () => {

@@ -53,11 +53,6 @@ export interface InHsm {
   readonly context: Buffer;
 }
 
-/** The folder's seal does not contain the root key, so nothing in the folder can be decrypted. */
-export class SealedError extends Error {
-  override readonly name = 'SealedError';
-}
-
 export class SeizedFolder {
   readonly path: string;
   readonly #rows = new Map<string, unknown>();
@@ -88,8 +83,8 @@ export class SeizedFolder {
 
   #open(row: Row | undefined): DomainState {
     const seal = parseSeal(readFileSync(join(this.path, 'seal')));
-    if (!('rootKey' in seal)) throw new SealedError('the seal does not contain the root key');
-    if (row === undefined) throw new Error('the folder has no domain state');
+    if (!('rootKey' in seal) || row === undefined)
+      throw new Error('the folder has no seal or no domain state');
     const state = openDomainState(createSecretKey(seal.rootKey), decodeState(row).blob);
     if (state === undefined) throw new Error('the domain state does not open under the seal beside it');
     return state;

@@ -91,16 +91,16 @@ export function earlierJurisdictionFacts(
   const presentJurisdictions = Map.groupBy(factsOfKind(facts, 'jurisdiction'), ({ party }) => party);
   const exposures = Map.groupBy(factsOfKind(facts, 'ever'), ({ party }) => party);
   const [selfHosted] = factsOfKind(facts, 'selfhosted');
-  return factsOfKind(facts, 'party').flatMap((described) => {
-    const jurisdictions = presentJurisdictions.get(described.party);
-    const exposed = exposures.get(described.party) ?? [];
-    // A party without a jurisdiction is already subject to every jurisdiction.
-    if (jurisdictions === undefined || described.kind === TENANT) return [];
+  const kinds = new Map(factsOfKind(facts, 'party').map(({ party, kind }) => [party, kind]));
+  // A party without a jurisdiction is already subject to every jurisdiction.
+  return [...presentJurisdictions].flatMap(([name, jurisdictions]) => {
+    const exposed = exposures.get(name) ?? [];
+    if (kinds.get(name) === TENANT) return [];
     // The first declaration of a jurisdiction also applies to the periods before it.
     const declared = fillFromNext(
       accessPeriods.map(({ people }) => {
         const wasYours = people.each('selfhosted').some(({ account }) => account === selfHosted?.account);
-        return jurisdictionsOf(people, described.party).map((fact) => ({ fact, wasYours }));
+        return jurisdictionsOf(people, name).map((fact) => ({ fact, wasYours }));
       }),
     );
     const ended = declared.map((each = []) =>
@@ -119,9 +119,9 @@ export function earlierJurisdictionFacts(
       const held = accessPeriods
         .filter(applies)
         .flatMap(({ people, holdersAtWorst }) => [...secretHolders(people), ...holdersAtWorst])
-        .filter(({ party }) => party === described.party);
+        .filter(({ party }) => party === name);
       const kept = [...during(accessPeriods, applies, exposed), ...held];
-      return distinctFacts(underEarlierJurisdiction(described, jurisdiction, kept));
+      return distinctFacts(underEarlierJurisdiction(kinds.get(name), jurisdiction, kept));
     });
   });
 }
@@ -202,7 +202,7 @@ function clip(exposure: FactOf<'ever'>, from: number, to: number): readonly Fact
 }
 
 function underEarlierJurisdiction(
-  { kind }: FactOf<'party'>,
+  kind: string | undefined,
   jurisdiction: FactOf<'jurisdiction'>,
   kept: readonly (FactOf<'ever'> | FactOf<'holder'> | FactOf<'share'>)[],
 ): readonly Fact[] {
