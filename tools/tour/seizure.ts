@@ -3,9 +3,9 @@
  * the file from a copy of the stopped server, makes the changes that the report advises, and tries again.
  */
 
-import { GetObjectCommand } from '@aws-sdk/client-s3';
 import { mkdir, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { GetObjectCommand } from '@aws-sdk/client-s3';
 import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { type Arrangement, BUCKET } from './common/arrangement.ts';
@@ -53,7 +53,10 @@ async function seize(server: Server, { subject, object }: Arrangement, file: Tou
   return { level: Level, isRead };
 }
 
-/** Starts a server on the copy, and downloads the file with the credentials there. Returns false if it is sealed. */
+/**
+ * Starts a server on the copy, and downloads the file with the credentials there. Returns false if it is
+ * sealed.
+ */
 async function readFromCopy(data: string, Key: string, file: TourFile): Promise<boolean> {
   if (await staysSealed(data)) return false;
   const server = await serve({ data });

@@ -160,7 +160,9 @@ test('taking over a server does not undo the access of its earlier operator', as
     site.requireQuorum();
     if (first === undefined) assert.deepEqual(await site.levels(key, GERMANY), ['only-through']);
     else assert.deepEqual(await site.levels(key, GERMANY, 'provider', US), ['not-known', 'not-known', 'no']);
-    assert.deepEqual(await site.levels(await site.createKey(), GERMANY, US), ['only-through', 'no']);
+    // The earlier operator may have kept the seal, which opens a seized server.
+    const forNewKey = first === undefined ? 'only-through' : 'not-known';
+    assert.deepEqual(await site.levels(await site.createKey(), GERMANY, US), [forNewKey, 'no']);
   }
 });
 

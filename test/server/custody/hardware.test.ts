@@ -198,8 +198,11 @@ test('the README’s tables have the answers and prices of the report', async ()
     for (const who of ['provider', 'authority:US']) {
       const column = report.Parties.findIndex(({ Actor }) => Actor === who);
       for (const { Ratings } of waysOf(option, report)) {
-        const { Level } = Ratings[column] ?? assert.fail(who);
-        assert.deepEqual(shown, canObtainAndUse[Level], `${option}: ${who} gets ${Level}`);
+        const { Level, How } = Ratings[column] ?? assert.fail(who);
+        // The README states this exception above its table.
+        if (report === withHardware && who !== 'provider')
+          assert.deepEqual([Level, How], ['permanently', 'can seize the server']);
+        else assert.deepEqual(shown, canObtainAndUse[Level], `${option}: ${who} gets ${Level}`);
       }
     }
   }

@@ -1,10 +1,12 @@
 /** `lockholm serve` and other commands of this clone, as processes. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { cloneProgram, compileCacheOf } from '../../bootstrap/program.mjs';
 
 const HEALTHY_WITHIN_MS = 60_000;
@@ -96,6 +98,22 @@ export async function serve({ data, config, hasConsole, env = {} }: ServerOption
   } catch (error) {
     await stop(child);
     throw error;
+  }
+}
+
+/** Starts a server, returns whether it waits to be unsealed, and stops it. */
+export async function staysSealed(data: string): Promise<boolean> {
+  const child = await start(['serve', '--data', data, '--listen', '127.0.0.1:0']);
+  const deadline = Date.now() + HEALTHY_WITHIN_MS;
+  try {
+    while (child.exitCode === null && Date.now() < deadline) {
+      const state = await callOperator(data, 'DescribeSeal', {}).catch(() => undefined);
+      if (state !== undefined) return state.Sealed;
+      await wait(POLL_MS);
+    }
+    throw new Error(`the server on ${data} did not answer`);
+  } finally {
+    await stop(child);
   }
 }
 

@@ -96,6 +96,11 @@ function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owner
   });
 }
 
+/** Whether the party approves the operator's actions, or stands only for people who hold shares of the seal. */
+const isCustodian = ({ party, kind }: Pick<FactOf<'party'>, 'party' | 'kind'>, machine: Machine): boolean =>
+  kind === 'approver' ||
+  (party === SLOT_HOLDERS && machinesOf(machine).every(({ seal }) => (seal.heldSlots ?? []).every(isQuorum)));
+
 /**
  * Applies the declaration "we run this server". The operator's people then belong to the owner, and the owner
  * is root on the machines. The holders of a hardware HSM's backups count as the owner's people too. The
@@ -125,7 +130,7 @@ function runByOwner(
     .map((party): FactWithoutBasis => ({ fact: 'party', party, kind: UNKNOWN_ROLE, owner: TENANT }));
   const isOwn = (fact: FactOf<'party'>) =>
     fact.owner === OPERATOR &&
-    (fact.kind === 'approver' || people.worksForOperator(fact.party)) &&
+    (isCustodian(fact, machine) || people.worksForOperator(fact.party)) &&
     !isAbroad(fact);
   const roots = machinesOf(machine).flatMap(({ host }) =>
     tenants.map((party): FactWithoutBasis => ({ fact: 'root', party, host })),
@@ -204,7 +209,6 @@ function withInheritedJurisdictions(
   { people, machine }: Context,
   owners: Owners,
 ): readonly Fact[] {
-  const hasOnlyQuorums = machinesOf(machine).every(({ seal }) => (seal.heldSlots ?? []).every(isQuorum));
   const jurisdictions = Map.groupBy(factsOfKind(facts, 'jurisdiction'), ({ party }) => party);
   const ofGroup = (name: string) => jurisdictions.get(name) ?? [];
   // Owners who run the server themselves are its operator, so one declaration is enough for both.
@@ -220,9 +224,8 @@ function withInheritedJurisdictions(
   const inheritedBy = ({ party, kind, owner }: FactOf<'party'>) => {
     if (owners.tenants.includes(party)) return yours;
     if (jurisdictions.has(party) || kind === UNKNOWN_ROLE || people.isUnnamed(party)) return [];
-    const isCustodian = kind === 'approver' || (party === SLOT_HOLDERS && hasOnlyQuorums);
     const isOperators =
-      (isCustodian || people.worksForOperator(party)) && (owner === OPERATOR || owner === TENANT);
+      (isCustodian({ party, kind }, machine) || people.worksForOperator(party)) && (owner === OPERATOR || owner === TENANT);
     return [...(isOperators ? ofGroup(OPERATOR) : []), ...(owner === TENANT ? ofTenants : [])];
   };
   return [
