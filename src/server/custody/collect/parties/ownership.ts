@@ -96,7 +96,9 @@ function withOwnerAsTenant(facts: readonly Fact[], people: People, owners: Owner
   });
 }
 
-/** Whether the party approves the operator's actions, or stands only for people who hold shares of the seal. */
+/**
+ * Whether the party approves the operator's actions, or stands only for people who hold shares of the seal.
+ */
 const isCustodian = ({ party, kind }: Pick<FactOf<'party'>, 'party' | 'kind'>, machine: Machine): boolean =>
   kind === 'approver' ||
   (party === SLOT_HOLDERS && machinesOf(machine).every(({ seal }) => (seal.heldSlots ?? []).every(isQuorum)));
@@ -225,7 +227,8 @@ function withInheritedJurisdictions(
     if (owners.tenants.includes(party)) return yours;
     if (jurisdictions.has(party) || kind === UNKNOWN_ROLE || people.isUnnamed(party)) return [];
     const isOperators =
-      (isCustodian({ party, kind }, machine) || people.worksForOperator(party)) && (owner === OPERATOR || owner === TENANT);
+      (isCustodian({ party, kind }, machine) || people.worksForOperator(party)) &&
+      (owner === OPERATOR || owner === TENANT);
     return [...(isOperators ? ofGroup(OPERATOR) : []), ...(owner === TENANT ? ofTenants : [])];
   };
   return [

@@ -132,7 +132,7 @@ function adviceOf(
   const isProvidersDataLeft =
     option && collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.cause === XKS_CAUSE);
   return {
-    change: joinWords([...new Set(remediations.map(({ what }) => what))]),
+    change: changeText(remediations),
     after,
     steps: isProvidersDataLeft ? [...steps, MOVE_PROVIDERS_DATA] : steps,
     option,
@@ -143,6 +143,13 @@ function adviceOf(
         after: (await simulator.raterAfter([remediation])).evaluation,
       })),
   };
+}
+
+/** Joins the changes into one instruction. What must follow a move gets a sentence of its own. */
+function changeText(remediations: readonly Remediation[]): string {
+  const first = remediations.filter((each) => each !== protectNewServer);
+  const text = joinWords([...new Set(first.map(({ what }) => what))]);
+  return first.length < remediations.length ? `${text}. Also ${protectNewServer.what}` : text;
 }
 
 /**
