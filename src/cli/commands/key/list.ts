@@ -101,6 +101,7 @@ async function listKeys(api: ApiClient, IncludeStoredData: boolean): Promise<rea
 }
 
 function parseDays(given: string): number {
-  if (/^\d{1,5}$/.test(given)) return Number(given);
+  const days = Number(given);
+  if (given !== '' && Number.isInteger(days) && days >= 0) return days;
   throw new InvalidArgumentError('It takes a number of days, such as 90.');
 }
