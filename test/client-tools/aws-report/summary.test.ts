@@ -45,3 +45,21 @@ test('a migration is offered before any move, and only if there is a bucket or a
   assert.match(awsSummary({ ...demo, resources: [] }, 80).join(), command);
   assert.doesNotMatch(awsSummary({ ...demo, resources: [], keys: [] }, 80).join(), command);
 });
+
+test('a key in CloudHSM and an exported key differ in whether AWS can obtain them', async () => {
+  const demo = await reportWith({});
+  const summary = awsSummary(demo, 120).join('\n');
+  assert.match(summary, /alias\/payroll +Possibly exported from CloudHSM +Yes +Yes$/m);
+  assert.match(summary, /alias\/ledger +CloudHSM key store +No +Yes$/m);
+  assert.match(summary, /restore\s+a\s+backup/);
+  const rows = awsPage(demo).split('<tr>');
+  const answersFor = (name: string) => {
+    const row = rows.find((each) => each.startsWith(`<th scope="row">${name}<`)) ?? assert.fail(name);
+    return [...row.matchAll(/"Can AWS (?:obtain|use) the key\?">(\w+)/g)].map(([, answer]) => answer);
+  };
+  for (const name of ['alias/payroll', 'Key exported from CloudHSM'])
+    assert.deepEqual(answersFor(name), ['Yes', 'Yes']);
+  for (const name of ['alias/ledger', 'CloudHSM key store'])
+    assert.deepEqual(answersFor(name), ['No', 'Yes']);
+  assert.equal(demo.keys.find(({ name }) => name === 'alias/ledger')?.possible, 'permanently');
+});

@@ -59,7 +59,7 @@ test('a destroyed key has no recorded reader once the last backup is gone and th
   assert.deepEqual([lineage[0]?.inBackups, lineage[0]?.outlivedByBackup], [[kept.id], true]);
   assert.match(
     reportText(await reporterOf(kms).about(arn), 400, true),
-    /^ {2}could have taken a copy: service-account, root \S+Z to \S+Z$/m,
+    /^ {2}could have taken a copy: the server’s user account, the machine’s administrator \S+Z to \S+Z$/m,
   );
   assert.deepEqual(await cells(arn), afterDeletion('nobody on record'));
   const deleted = { time: kms.clock.time, how: 'removed', entry: 'e' } as const;

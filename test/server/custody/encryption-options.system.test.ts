@@ -38,7 +38,7 @@ const HOME = row('you you you you you');
 const NEVER = row('No No No No No');
 const always = {
   'Attacker with root': row('ever ever now you ever'),
-  'Stolen server': row('ever now now you ever'),
+  'Stolen server': row('ever ever now you ever'),
 };
 const SELF_HOSTED = ['--self-hosted', '000000000000', '--jurisdiction', 'owner=Germany'];
 const noJurisdictions = { OperatorJurisdictions: [], HostJurisdictions: [], YourJurisdictions: [] };
@@ -204,6 +204,14 @@ test('the steps to a server on your own machine give the promised level', async 
   await s3.putObject({ Bucket: 'payroll', Key: 'a', Body });
   const { Level, Because } = await callOperator(own.data, 'AskCustody', { Who, Subject: 's3://payroll' });
   assert.deepEqual([After?.Level, Level], ['no', 'no'], Because);
+  for (const party of ['German government', ...Object.keys(always)]) {
+    const simulated = await callOperator(provider.data, 'AskCustody', {
+      Who: party,
+      Subject: 'option:own-server',
+    });
+    const real = await callOperator(own.data, 'AskCustody', { Who: party, Subject: 's3://payroll' });
+    assert.equal(simulated.Answer, real.Answer, party);
+  }
   assert.deepEqual(await searchBucket(store, bucket, [Body]), []);
 });
 

@@ -17,6 +17,8 @@ import { factsSchema, parseFacts } from '../../../src/custody/facts-file.ts';
 import { packReport, unpackReport } from '../../../src/server/custody/format/packed.ts';
 import { reportSchema } from '../../../src/server/custody/format/schema.ts';
 import { reportPage } from '../../../src/server/custody/report-analysis.ts';
+import { policyOf, succeeded } from '../../support/any-service.ts';
+import { s3Caller } from '../services/s3/s3-raw.ts';
 import { type RunningServer, startRunning } from './running.ts';
 
 let server: RunningServer;
@@ -99,19 +101,20 @@ test('on request the report shows the details behind its verdicts', async () => 
   const { stdout, code } = await server.custody('report', 'alias/payroll', '--details');
   assert.equal(code, 0);
   for (const wanted of [
-    /^ {2}operator-as-one +Yes, permanently +Yes, until revoked +Yes, until revoked$/m,
-    /^ {2}could have taken a copy: .* since 20/m,
-    /^ {2}release +Yes, permanently /m,
-    /^ {2}authority:EU /m,
-    /two HSMs for a year/,
+    /^ {2}Whoever runs this server +Yes, permanently +Yes +Yes +Yes$/m,
+    /^ {2}could have taken a copy: .* since\s+20/m,
+    /^ {2}Release .* Yes, permanently /m,
+    /Seal stored with the data/,
     /arn:aws:iam::000000000000:root: 1 plaintext data keys, 0 plaintexts/,
-    /jurisdiction\(staff, EU\), by <b>A<\/b>, 2026-11-24/,
-    /^To get a more exact answer, declare$/m,
-    /who the hosting provider is: .*\. Assumed: .*\.\s+lockholm custody declare --machine \S+ --provider NAME/,
-    /Valid at 20.* audit log: \d+ entries, head/,
+    /By <b>A<\/b>, 2026-11-24: .*staff\s+is\s+under\s/s,
+    /Who the hosting provider is .*\s+lockholm custody declare --machine \S+ --provider NAME/,
+    /^As of 20/m,
   ])
     assert.match(stdout, wanted);
-  assert.ok(stdout.split('\n').every((line) => line.length <= 120));
+  const lines = stdout.split('\n');
+  assert.ok(lines.length <= 66 && lines.every((line) => line.length <= 120), stdout);
+  const prose = lines.filter((line) => !line.includes('lockholm custody')).join('\n');
+  assert.doesNotMatch(prose, /\$\d|\w\(|authority:|attacker-|-as-one|service-account|api-process/);
 });
 
 test('the HTML page is complete, escapes every name, and loads no external resources', async () => {
@@ -313,7 +316,7 @@ test('the answer is available as JSON, including for a machine assumed to be off
 test('an unknown actor or subject is refused with the valid choices', async () => {
   for (const [who, what, said] of [
     ['hostng provider', 'payroll', /called "hostng provider"\. Did you mean "hosting provider"\?/],
-    ['Zoe', 'payroll', /called "Zoe"\. Ask about .*the operator’s staff.* such as "US government"/],
+    ['Zoe', 'payroll', /called "Zoe"\. Ask about provider, .* such as "US government"\. .* --details/],
     ['staff', 'payrol', /no key and no bucket payrol\. Did you mean alias\/payroll\?/],
     ['staff', 'salaries', /no key and no bucket salaries\. There is alias\/payroll\./],
   ] as const) {
@@ -338,4 +341,22 @@ test('a missing subject is reported, and reading a report is journalled', async 
   const { stdout } = await server.command('audit', 'tail', '--json');
   assert.match(stdout, /ReportCustody/);
   assert.match(stdout, /AskCustody/);
+});
+
+test('the report on one bucket says that the bucket is public', async () => {
+  const s3 = async (method: string, path: string, options = {}) =>
+    succeeded(await s3Caller(server)(method, path, options));
+  await s3('PUT', '/website');
+  await s3('PUT', '/website/index.html', { body: 'x' });
+  await s3('DELETE', '/website?publicAccessBlock');
+  const body = policyOf({
+    Effect: 'Allow',
+    Principal: '*',
+    Action: 's3:GetObject',
+    Resource: 'arn:aws:s3:::website/*',
+  });
+  await s3('PUT', '/website?policy', { body });
+  const report = await server.report('s3://website');
+  assert.match(reportText(report, 80), /Public: anybody can read s3:\/\/website/);
+  assert.match(reportPage(report), /Public<.*: anybody can read s3:\/\/website/);
 });

@@ -245,7 +245,7 @@ test('the overview opens with ranked findings, and has the parties, their jurisd
     stdout,
     /^FINDINGS\n {2}1\. Public: anybody can read [^\n]*s3:\/\/website.*Shared with another jurisdiction: rival, under BR law.*Seal stored with the data/s,
   );
-  assert.match(stdout, /would\s+cost\s+\$8\.00/);
+  assert.doesNotMatch(stdout, /\$\d/);
   const report = await server.report();
   const { columns } = overviewOf(report.subjects);
   for (const column of ['The provider', 'US government', 'External principals'])

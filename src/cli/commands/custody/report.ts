@@ -44,7 +44,7 @@ const defineCommand = (custody: Command) =>
       .description('Report whether the hosting provider, governments and others can read your data')
       .option(
         '--details',
-        'also show all other people and organizations, each question separately, history, cost and declarations',
+        'also show all other people and organizations, each question separately, history, declarations and assumptions',
       )
       .option('--html <file>', 'write the report as a self-contained HTML page')
       .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')

@@ -171,6 +171,8 @@ export interface ProtectionText {
   readonly name: string;
   /** Who has the key material? */
   readonly material: string;
+  /** Can AWS technically obtain the key material? */
+  readonly obtain: 'Yes' | 'No' | 'Not known' | 'There is no key';
   /** Can AWS use the key? */
   readonly use: string;
   /** Would you see that? */
@@ -180,6 +182,7 @@ export interface ProtectionText {
 }
 
 const inKms = {
+  obtain: 'Yes',
   use: 'Yes',
   seen: 'Only if AWS records the use in CloudTrail',
   revocation: 'Only by asking AWS to disable or delete the key',
@@ -195,6 +198,7 @@ export const protectionText: Readonly<Record<Protection, ProtectionText>> = {
   none: {
     name: 'Not encrypted',
     material: 'There is no key',
+    obtain: 'There is no key',
     use: 'No key is needed',
     seen: 'No',
     revocation: 'No',
@@ -202,6 +206,7 @@ export const protectionText: Readonly<Record<Protection, ProtectionText>> = {
   'aws-owned': {
     name: 'AWS owned key',
     material: 'AWS, in its own account',
+    obtain: 'Yes',
     use: 'Yes',
     seen: 'No',
     revocation: BY_DELETING,
@@ -216,6 +221,7 @@ export const protectionText: Readonly<Record<Protection, ProtectionText>> = {
   unknown: {
     name: 'Not known',
     material: 'Not known',
+    obtain: 'Not known',
     use: 'Not known',
     seen: 'Not known',
     revocation: 'Not known',
@@ -223,16 +229,19 @@ export const protectionText: Readonly<Record<Protection, ProtectionText>> = {
   cloudhsm: {
     name: 'CloudHSM key store',
     material: 'Your HSMs, which AWS hosts, and their encrypted backups, which AWS stores',
-    use: 'Yes, even if the store is disconnected: KMS keeps the password',
+    obtain: 'No',
+    use: 'Yes',
     seen: 'Only in logs that pass through AWS',
     revocation:
-      'Only if AWS cooperates. A new password locks KMS out, but AWS can restore a backup that has the old password',
+      'Only if AWS cooperates. KMS keeps the password of a disconnected store. A new password locks KMS out, but AWS can restore a backup that has the old password',
   },
   external: {
     name: 'External key store (XKS)',
     material: 'Your external key manager. If it runs on AWS, the answer is worse than shown',
-    use: 'Yes, even if the store is disconnected: KMS keeps the credential',
+    obtain: 'No',
+    use: 'Yes',
     seen: "Your XKS proxy sees each call, but cannot distinguish AWS's calls from yours",
-    revocation: 'Yes, at your XKS proxy, except for data keys that AWS already holds. You lose access too',
+    revocation:
+      'Yes, at your XKS proxy, except for data keys that AWS already holds. You lose access too. Disconnecting the store is not enough, because KMS keeps the credential',
   },
 };

@@ -29,6 +29,14 @@ export const awsStatements: readonly DatedFact[] = [
     dated: READ,
   },
   {
+    about: 'KMS and CloudHSM under a legal order',
+    says: "AWS's own access to KMS keys needs a quorum and is audited, and AWS discloses customer content under a binding order. AWS has no access to keys in CloudHSM, so it could not hand them over.",
+    source:
+      'An AWS employee in the AWS discussion forum, as reported by Intrinsec Security, "Encryption fundamentals with AWS KMS and CloudHSM"',
+    url: 'https://intrinsecsecurity.com/blog/cloud-security/encryption-fundamentals-with-aws-kms-and-cloudhsm/',
+    dated: 'an older statement; the original was not read',
+  },
+  {
     about: 'Operators',
     says: 'KMS, EC2 on Nitro, Lambda and EKS give AWS operators no technical means of accessing customer data. In other services, access is limited and logged. The list names neither S3, RDS nor DynamoDB.',
     source: 'AWS Trust Center, "Operator access"',

@@ -11,6 +11,7 @@ import {
 } from '../evaluate/encryption-setups.ts';
 import type { EvaluatedResource } from '../evaluate/inventory.ts';
 import type { AwsReport } from '../evaluate/report.ts';
+import { findExportedKeys } from './keys.ts';
 
 /**
  * One encryption option. Its answers to "can AWS read it?" apply to the key itself, and not to the data in a
@@ -27,10 +28,9 @@ export interface ComparedOption extends ProtectionText, TwoLevels {
 const PER_KEY = `$${prices.key.usd} a month for each key`;
 
 /** Returns the options, ordered from the most access for AWS to the least. */
-export function compareOptions({ resources, findings, remedies }: AwsReport): readonly ComparedOption[] {
-  const exportedKeys = new Set(
-    findings.filter(({ kind }) => kind === 'exported-from-cloudhsm').map(({ arn }) => arn),
-  );
+export function compareOptions(report: AwsReport): readonly ComparedOption[] {
+  const { resources, remedies } = report;
+  const exportedKeys = findExportedKeys(report);
   const optionOf = ({ protection, keys }: EvaluatedResource) => {
     if (protection === 'imported' && keys.some((key) => exportedKeys.has(key))) return 'exported';
     return protection === 'aws-managed' ? 'aws-owned' : protection;

@@ -15,6 +15,7 @@ import { type AwsRemediation, priceNote } from '../evaluate/remediations.ts';
 import type { AwsReport } from '../evaluate/report.ts';
 import { type DatedFact, legalNote } from '../evaluate/sources.ts';
 import { type ComparedOption, compareOptions } from './encryption-options.ts';
+import { describeKeys, keyCaveats } from './keys.ts';
 import {
   changesTitle,
   changeText,
@@ -47,6 +48,8 @@ const MOST_FINDINGS = 10;
 const MOST_CHANGES = 25;
 const MOST_ROWS = 500;
 const POSSIBLE = 'Technically possible';
+const OBTAIN = 'Can AWS obtain the key?';
+const USE = 'Can AWS use the key?';
 const STATED = "If AWS's statements are true";
 
 /** The answers whose meaning on this page differs from their meaning in the report on a Lockholm server. */
@@ -82,7 +85,8 @@ ${gapsSection(report)}
 <h2>What AWS states</h2><p class="soft">This report cannot verify these statements.</p>${datedFacts(report.statements)}
 <h2 id="data-keys">How long AWS holds a data key</h2><p class="soft">AWS services encrypt data with a data key, which is in turn encrypted under your KMS key. If one data key decrypts a whole resource and stays in memory, AWS can copy that data key, whichever KMS key you choose.</p>${datedFacts(report.dataKeys)}
 <h2 id="law">What the law says</h2><p class="soft">${legalNote} The answers say what is possible, not what is lawful or likely.</p>${datedFacts(report.law)}
-<h2>Every resource and key</h2>${lists(report)}
+<h2>Every resource and key</h2>${resourceList(report)}
+${keyList(report)}
 </main></body></html>
 `.toString();
 
@@ -155,18 +159,20 @@ function usageText({ resources, isInferred }: ComparedOption): string {
 function comparison(report: AwsReport): Html {
   const head = [
     'Encryption option',
+    OBTAIN,
+    USE,
     'Can AWS technically read the data?',
     "Can AWS staff use the key, if AWS's statements are true?",
-    'Who has the key material?',
     'Could you detect that AWS uses the key?',
     "Can you revoke AWS's access?",
     'Price',
   ];
   const rows = compareOptions(report).map((option) => [
     html`${option.name}<small>${usageText(option)}</small>`,
+    html`${option.obtain}<small>Held by: ${option.material}</small>`,
+    option.use,
     chip(option.possible),
     statedChip(option.ifStatementsHold),
-    option.material,
     option.seen,
     option.revocation,
     option.price,
@@ -178,6 +184,7 @@ function comparison(report: AwsReport): Html {
   return html`<h2 id="options">The six encryption options on AWS</h2>
 <p>With all six options, AWS's software uses the key and sees the plaintext. Only an external key store lets you revoke that access without AWS's cooperation. Even that does not apply to volumes and databases, <a href="#data-keys">whose data keys AWS holds</a>.</p>
 ${table(head, rows)}${others.length > 0 ? html`<p>The table does not include these resources. ${others.join(' ')}</p>` : ''}
+<p>${keyCaveats(['cloudhsm'])}</p>
 <p class="soft">For imported and exported keys, it is not known whether AWS staff can use the key. KMS protects them like any other key, but their key material has also been outside KMS, and this report cannot tell who has a copy.</p>
 <p class="soft">The data is often less protected than its key. AWS's statement about its operators names KMS, Lambda, EKS and Nitro instances,
 so even if the statement is true, the answer for data in S3 is "${levelText('until-revoked')}" at best, and for RDS "${levelText('permanently')}".
@@ -283,28 +290,43 @@ const datedFacts = (facts: readonly DatedFact[]): Html =>
     ]),
   );
 
-function lists({ resources, keys, protections }: AwsReport): Html {
-  const list = <T extends (typeof resources | typeof keys)[number]>(
-    noun: string,
-    all: readonly T[],
-    note: string,
-    detail: (each: T) => string,
-  ) => {
-    const rows = all
-      .slice(0, MOST_ROWS)
-      .map((each) => [
-        html`${each.name}<small>${each.account}, ${each.region}</small>`,
-        html`${protections[each.protection].name}<small>${detail(each)}</small>`,
-        chip(each.possible),
-        statedChip(each.ifStatementsHold),
-        externalPrincipalsText(each.access),
-      ]);
-    const cut =
-      all.length > MOST_ROWS
-        ? ` Only the ${MOST_ROWS} least protected are shown. The CSV report (--csv) lists all of them.`
-        : '';
-    return html`<details class="list"><summary>${count(all.length, noun)}</summary><p class="soft">${note}${cut}</p>${table(['Name', 'Encryption', POSSIBLE, STATED, 'External access'], rows)}</details>`;
-  };
-  return html`${list('resource', resources, 'The least protected resources come first.', ({ kind, covers }) => (covers ? `${kind}: ${covers}` : kind))}
-${list('key', keys, 'These answers are about the key alone. A service that uses it still sees the plaintext.', ({ store = '' }) => store)}`;
+/** Renders a collapsed table of the first items. */
+function foldedTable<Item>(
+  { noun, note, head }: { readonly noun: string; readonly note: string; readonly head: readonly string[] },
+  all: readonly Item[],
+  cellsOf: (item: Item) => readonly (string | Html)[],
+): Html {
+  const cut =
+    all.length > MOST_ROWS
+      ? ` Only the ${MOST_ROWS} least protected are shown. The CSV report (--csv) lists all of them.`
+      : '';
+  return html`<details class="list"><summary>${count(all.length, noun)}</summary><p class="soft">${note}${cut}</p>${table(head, all.slice(0, MOST_ROWS).map(cellsOf))}</details>`;
+}
+
+function resourceList({ resources, protections }: AwsReport): Html {
+  const note = 'The least protected resources come first.';
+  const head = ['Name', 'Encryption', POSSIBLE, STATED, 'External access'];
+  return foldedTable({ noun: 'resource', note, head }, resources, (each) => [
+    html`${each.name}<small>${each.account}, ${each.region}</small>`,
+    html`${protections[each.protection].name}<small>${each.covers ? `${each.kind}: ${each.covers}` : each.kind}</small>`,
+    chip(each.possible),
+    statedChip(each.ifStatementsHold),
+    externalPrincipalsText(each.access),
+  ]);
+}
+
+function keyList(report: AwsReport): Html {
+  const note = [
+    'These answers are about the key alone. A service that uses it still sees the plaintext.',
+    ...keyCaveats(report.keys.map(({ protection }) => protection)),
+  ].join(' ');
+  const head = ['Name', 'Encryption', OBTAIN, USE, STATED, 'External access'];
+  return foldedTable({ noun: 'key', note, head }, describeKeys(report), (each) => [
+    html`${each.name}<small>${each.account}, ${each.region}</small>`,
+    html`${each.option}<small>${each.store ?? ''}</small>`,
+    each.obtain,
+    each.use,
+    statedChip(each.ifStatementsHold),
+    externalPrincipalsText(each.access),
+  ]);
 }

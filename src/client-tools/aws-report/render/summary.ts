@@ -3,6 +3,7 @@
 import { type Level, levels } from '../../../custody/levels.ts';
 import { findingKinds, findingRows } from '../evaluate/findings.ts';
 import type { AwsReport } from '../evaluate/report.ts';
+import { describeKeys, keyCaveats } from './keys.ts';
 import { changesTitle, changeText, costText, groupMoves, migrationText, unmovedTexts } from './plan.ts';
 import {
   answerReason,
@@ -20,10 +21,15 @@ import {
 
 const MOST_CHANGES = 3;
 const MOST_NAMES = 3;
+const MOST_KEYS_PER_OPTION = 10;
 
-/** Some paragraphs, or a list with a title. The texts are neither wrapped nor escaped. */
+/**
+ * Some paragraphs, a list with a title, or a table whose first row is its header. The texts are neither
+ * wrapped nor escaped.
+ */
 export type SummarySection =
   | { readonly paragraphs: readonly string[] }
+  | { readonly table: readonly (readonly string[])[] }
   | { readonly title: string; readonly items: readonly string[] };
 
 /** Returns the sections of the summary. `page` is the file to which the whole report was written. */
@@ -33,11 +39,31 @@ export function summarySections(report: AwsReport, page?: string): readonly Summ
     { paragraphs: [...notAwsNotes(report), scopeText(report), ...selectionNotes(report)] },
     { paragraphs: [QUESTION, `${answerText(report)}. ${answerReason(report)}`] },
     ...(report.resources.length > 0 ? [{ paragraphs: [statedText(report)] }] : []),
+    ...keySections(report),
     { title: 'Findings', items: findingTexts(report) },
     ...changesOrRecommendations(report),
     { paragraphs: [`Next: ${nextStep(report)}`] },
     { paragraphs: [gapsText(report)] },
     { paragraphs: [`For all steps, the evidence and what was not examined, ${whereToFindMore}.`] },
+  ];
+}
+
+/** Returns the table of keys, with a row for each encryption option in use, and its caveats. */
+function keySections(report: AwsReport): readonly SummarySection[] {
+  const keys = describeKeys(report).filter(({ isDeleted }) => !isDeleted);
+  if (keys.length === 0) return [];
+  const rows = [...Map.groupBy(keys, ({ option }) => option).values()].flatMap((same) => {
+    const names = some(
+      same.map(({ name }) => name),
+      MOST_KEYS_PER_OPTION,
+    );
+    return same.slice(0, 1).map(({ option, obtain, use }) => [names, option, obtain, use]);
+  });
+  const caveats = keyCaveats(keys.map(({ protection }) => protection));
+  return [
+    { paragraphs: ['What can AWS technically do with each key?'] },
+    { table: [['KEY', 'TYPE', 'OBTAIN IT', 'USE IT'], ...rows] },
+    ...(caveats.length > 0 ? [{ paragraphs: caveats }] : []),
   ];
 }
 

@@ -13,7 +13,7 @@ export {
   isHostingAssumed,
   mergedAssumptions,
 } from './model/assumptions.ts';
-export { EXPORT_HOURS, type Figure } from './model/cost.ts';
+export { EXPORT_HOURS } from './model/cost.ts';
 export {
   type ArrangementName,
   arrangements,

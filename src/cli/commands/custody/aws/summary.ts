@@ -1,5 +1,5 @@
 /** Lays out the summary of the report on AWS accounts for the terminal. */
-import { paragraph, wrapText } from '../../../../base/text/text-layout.ts';
+import { paragraph, textTable, wrapText } from '../../../../base/text/text-layout.ts';
 import type { AwsReport } from '../../../../client-tools/aws-report/examine.ts';
 import { type SummarySection, summarySections } from '../../../../client-tools/aws-report/formats.ts';
 
@@ -16,5 +16,6 @@ export function awsSummary(report: AwsReport, columns: number, page?: string): r
 
 function sectionLines(section: SummarySection, width: number): readonly string[] {
   if ('paragraphs' in section) return section.paragraphs.flatMap((text) => paragraph(text, width));
+  if ('table' in section) return textTable(section.table, width);
   return [section.title, ...section.items.flatMap((item) => wrapText(`- ${item}`, width))];
 }

@@ -1,6 +1,6 @@
 /**
- * Computes what keys and HSMs would cost on AWS at list price. The custody report shows these figures,
- * because cost is a common reason to choose weaker protection.
+ * Computes what keys and HSMs would cost on AWS at list price. The comparison of encryption options and the
+ * JSON report have these figures, because cost is a common reason to choose weaker protection.
  */
 
 import { HOURS_PER_YEAR, type Price, prices } from '../../../../custody/prices.ts';

@@ -24,13 +24,7 @@ import {
 } from '../../../../custody/facts.ts';
 import { parseJurisdiction, unknownJurisdiction } from '../../../../custody/jurisdictions.ts';
 import { ANYBODY } from '../../../../custody/names.ts';
-import {
-  actorText,
-  joinWords,
-  OPERATOR_AS_ONE,
-  partyNames,
-  partyText,
-} from '../../../../custody/party-names.ts';
+import { actorText, OPERATOR_AS_ONE, partyNames, partyText } from '../../../../custody/party-names.ts';
 import { SubjectError } from '../../../../custody/subject-name.ts';
 import { jointGroups } from '../model/groups.ts';
 import { type Evidence, LevelRater, withFacts } from './level-rater.ts';
@@ -258,6 +252,6 @@ function unknownActor(who: string, all: readonly Actor[]): SubjectError {
       `nobody here is called ${JSON.stringify(who)}. Did you mean ${JSON.stringify(best)}?`,
     );
   return new SubjectError(
-    `nobody here is called ${JSON.stringify(who)}. Ask about ${joinWords(names, 'or')}; or about a government, such as "US government"`,
+    `nobody here is called ${JSON.stringify(who)}. Ask about ${jointGroups.join(', ')}, or a government such as "US government". For all other names, run lockholm custody report --details`,
   );
 }

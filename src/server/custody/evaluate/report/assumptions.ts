@@ -51,7 +51,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: ABOUT_JURISDICTIONS,
-    assumed: 'subject to every jurisdiction, so any government can order them',
+    assumed: 'all of them, so any government can give orders',
     names: (facts) => {
       const known = new Set(factsOfKind(facts, 'jurisdiction').map(({ party }) => party));
       return factsOfKind(facts, 'party').flatMap(({ party }) =>
@@ -81,7 +81,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'who the people are',
-    assumed: 'one of the operator’s people or yours for each role, in no other jurisdiction',
+    assumed: 'the operator’s people or yours, in no other jurisdiction',
     names: (facts) =>
       assumedOf(facts, 'party').flatMap(({ party, kind }) =>
         // The hosting company is declared with its machine.
@@ -96,7 +96,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'whether staff are confined to the lockholm command',
-    assumed: 'no: anyone who can open the operator’s socket is the server’s user, and can read the seal',
+    assumed: 'no, so they can read the seal',
     names: (facts) => {
       const accounts = new Set(factsOfKind(facts, 'account').map(({ party }) => party));
       return factsOfKind(facts, 'party').flatMap(({ party, kind }) =>
@@ -130,7 +130,7 @@ const topics: readonly Topic[] = [
   },
   {
     about: 'whether calls are encrypted in transit',
-    assumed: 'no: whoever is on the network sees them',
+    assumed: 'no, so whoever is on the network sees them',
     names: (facts) =>
       assumedOf(facts, 'proc').flatMap(({ process, role, state }) =>
         role === 'network' && state === 'run' ? [process.replace(/^network before /, '')] : [],

@@ -6,6 +6,7 @@
  * that data, with the real policies, people and history of the key or bucket in question (the "subject").
  */
 
+import { secretsTagCommand } from '../../../../base/aws/secrets-tag.ts';
 import type { WhatIf } from '../../../../base/aws/shapes/lockholm.ts';
 import { type AccountId, HOME_REGION } from '../../../../base/ids.ts';
 import { assumed, withBasis } from '../../../../custody/basis.ts';
@@ -70,7 +71,13 @@ export const simulateQuorum = (hsms: HsmFacts): HsmFacts => ({
     ),
 });
 
-/** Returns a simulated cluster: unlocked, with one backup, behind a connected key store. */
+/**
+ * Returns a simulated cluster: unlocked, with one backup, behind a connected key store.
+ *
+ * The cluster is in the state in which the steps of encryption-option-text.ts leave a real one. `key-store
+ * create` saves the cluster's secrets on the machine where it runs, which in the worst case is the server.
+ * Only the steps for the owner's own HSMs move those secrets away.
+ */
 function newCluster(id: NewCluster, now: number): HsmCluster {
   const isOwn = id === newClusters.own;
   const host = isOwn ? OWN_MACHINE : undefined;
@@ -80,6 +87,9 @@ function newCluster(id: NewCluster, now: number): HsmCluster {
     isOnOwnMachine: isOwn,
     members: [{ id, host, user: isOwn ? 'of your HSMs' : undefined, isUnlocked: true }],
     backups: [{ id, until: undefined, host, sealOpens: false }],
+    savedSecrets: isOwn
+      ? []
+      : [{ host, from: now, to: undefined, removal: secretsTagCommand('CLUSTER_ID', 'elsewhere') }],
     open: undefined,
     extractable: false,
     store: {

@@ -12,7 +12,7 @@ import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 
 const SIMULATED = [
   'The comparison assumes that each key is new, and that only your own account may use it. It assumes that you have the only other copy of an imported key.',
-  'It assumes that HSMs are unlocked, and that their secrets were never saved on the machine of the server or of the HSMs.',
+  'It assumes that HSMs are unlocked. HSMs on the server have their secrets saved there, as after lockholm key-store create on that machine. The secrets of your own HSMs are on neither machine.',
   'Anyone with no declared jurisdiction is subject to every jurisdiction.',
   `Lockholm charges nothing. The prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests, storage and your own hardware. An export also costs $${(EXPORT_HOURS * prices.hsm.usd).toFixed(2)} once.`,
 ];

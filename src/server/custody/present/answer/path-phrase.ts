@@ -20,7 +20,7 @@ import {
   SECRETS_FOLDER,
   UNENCRYPTED,
 } from '../../../../custody/names.ts';
-import { deviceWith } from '../../../../custody/server-vocabulary.ts';
+import { DISK_ATTACKER, deviceWith } from '../../../../custody/server-vocabulary.ts';
 import type { AccessPath, AccessStep } from '../../evaluate/results.ts';
 
 /** Returns the first fact of this kind that the step relies on. */
@@ -83,14 +83,9 @@ export function pathPhrase(
     case rules.lockedCopyRevealsSecret:
       return `take the key from ${placeText(place)}, and decrypt it with ${secretText(evaluation, wrapping, place)}`;
     case rules.wrappingRevealsMaterial:
-      return `export the key through ${where}, with ${secretText(evaluation, credential)}`;
-    case rules.credentialAllowsUse: {
-      // A credential is named only if it was found in a file, because the user can then block this access by
-      // moving the file.
-      if (credential && factOf(credential, 'stored'))
-        return `use ${used} through ${where}, with ${secretText(evaluation, credential)}`;
-      return `use ${used} through ${entryPoint(evaluation, step).words}`;
-    }
+      return `export the key through ${where}, with ${secretText(evaluation, credential)}${restartText(evaluation, step)}`;
+    case rules.credentialAllowsUse:
+      return usePhrase(evaluation, step, used);
     case rules.processAllowsUse:
       return `use ${used} inside ${where}`;
     case rules.processSeesPlaintext:
@@ -102,6 +97,28 @@ export function pathPhrase(
     default:
       return 'use a copy of the key that is outside this server';
   }
+}
+
+/**
+ * Describes the use of a key with a credential. The credential is named only if it was found in a file,
+ * because the user can then block this access by moving the file.
+ */
+function usePhrase(evaluation: EvaluatedFacts, step: Step, used: string): string {
+  const [credential] = step.because.map(firstSecret);
+  const how =
+    credential && factOf(credential, 'stored') ? `, with ${secretText(evaluation, credential)}` : '';
+  return `use ${used} through ${entryPoint(evaluation, step).words}${how}${restartText(evaluation, step)}`;
+}
+
+/**
+ * Returns the condition for calling the server with a credential from its own disks. The machine was switched
+ * off when it was taken, so the call succeeds only after someone has started or restored the server.
+ */
+function restartText(evaluation: EvaluatedFacts, step: Step): string {
+  const isTaken = allSteps(step).some(({ members }) => members.includes(DISK_ATTACKER));
+  return isTaken && entryPoint(evaluation, step).isOnServer
+    ? ', once the server or its replacement is running'
+    : '';
 }
 
 /** Locates the process through which a step uses a credential. */

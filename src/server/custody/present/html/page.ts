@@ -27,7 +27,7 @@ import { declarationText, nameText } from '../words/declarations.ts';
 import { comparison, overview } from './overview.ts';
 import { type PathsBySubject, pathPictures } from './picture.ts';
 import { style } from './style.ts';
-import { figureList, folded, list, subjectSection } from './subject.ts';
+import { folded, list, subjectSection } from './subject.ts';
 
 /** The parts of a page that are not in the report itself. */
 export interface PageExtras {
@@ -54,7 +54,7 @@ export function renderPage(
   paths: PathsBySubject,
   { encryptionOptions, answer }: PageExtras,
 ): string {
-  const { subjects, omitted, declared, cost, host, validAt } = report;
+  const { subjects, omitted, declared, host, validAt } = report;
   const [only, ...others] = subjects;
   const what = only === undefined || others.length > 0 || encryptionOptions ? 'your data' : shortName(only);
   const title = `Who can read ${what} without your cooperation${report.stopped ? ', once the server is stopped' : ''}?`;
@@ -84,20 +84,11 @@ ${list(
 <section class="rest">
 ${folded('Common claims, and what applies here', crosswalkTable(report))}
 ${folded(
-  'Prices',
-  html`${figureList('Typical costs on AWS', cost.figures)}${list(
-    'AWS’s list prices',
-    cost.prices.map(
-      ({ what, usd, per, read, source }) => `$${usd} a ${per}: ${what}; read ${read}, ${source}`,
-    ),
-  )}`,
-)}
-${folded(
   'Declared facts and assumptions',
   html`${list(
     'Declared',
     declared.map(({ fact, by, at }) => `${declarationText(fact)}, by ${by}, ${at}`),
-  )}${list('Former declarations', formerDeclarationLines(report, declarationText))}${undeclaredTable(report)}`,
+  )}${list('Former declarations', formerDeclarationLines(report))}${undeclaredTable(report)}`,
 )}
 ${receivers(report).length === 0 ? html`` : folded('Who received plaintext or data keys', list('Principals', receivers(report)))}
 </section></main><footer>

@@ -5,20 +5,20 @@
 
 import { type Html, html } from '../../../../custody/html.ts';
 import { levelOfVerdict } from '../../../../custody/levels.ts';
-import { actorText, capitalize, namesOf, partyText } from '../../../../custody/party-names.ts';
+import { actorText, capitalize, namesOf } from '../../../../custody/party-names.ts';
 import { questions } from '../../../../custody/questions.ts';
-import type {
-  Figure,
-  LineageReport,
-  RatedParty,
-  Rating,
-  RowReport,
-  SubjectReport,
-} from '../../evaluate/results.ts';
+import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
-import { askHint, COST_TITLE, shownAnswers } from '../report/overview.ts';
-import { aboutText, exposureLines, origins, received, shortName, verdictText } from '../report/text.ts';
-import { thingText } from '../words/proof-steps.ts';
+import { askHint, shownAnswers } from '../report/overview.ts';
+import {
+  aboutText,
+  exposureLines,
+  materialText,
+  origins,
+  received,
+  shortName,
+  verdictText,
+} from '../report/text.ts';
 import { type PathsBySubject, pathPictures } from './picture.ts';
 
 interface SectionOptions {
@@ -55,9 +55,9 @@ ${more.map((line) => html`<p>${line}</p>\n`)}
 ${folded('All parties', answersTable(subject.answers.filter(({ isMain, group }) => !isMain && group !== 'yours')))}
 ${pictures.length === 0 ? '' : folded('The other paths', html`${pictures}`)}
 ${folded('Each question separately', questionsTable(subject))}
-${alike.map((each) => folded(`History and cost of ${shortName(each)}`, history(each)))}`;
+${alike.map((each) => folded(`History of ${shortName(each)}`, history(each)))}`;
   return isOnly
-    ? html`<section>${about}${body}</section>`
+    ? html`<section id="${id}">${about}${body}</section>`
     : html`<details class="subject"><summary><b>${names}</b> <span class="soft">${[...tags].join(' · ')}</span></summary><div id="${id}">${body}</div></details>\n`;
 }
 
@@ -87,19 +87,11 @@ function questionsRow({ actor, cells }: RowReport): Html {
 }
 
 function history(subject: SubjectReport): Html {
-  const { name, account, aliases, lineage, cost, handedOut } = subject;
+  const { name, account, aliases, lineage, handedOut } = subject;
   return html`<p class="soft">${[name, `account ${account}`, ...aliases].join(' · ')}</p>
-${lineage.map((each) => material(each, exposureLines(subject, each.material, partyText)))}
-${figureList(COST_TITLE, cost)}
+${lineage.map((each) => material(each, exposureLines(subject, each.material)))}
 ${handedOut === undefined ? html`` : list('Handed out', [`${handedOut.ciphertexts} ciphertexts`, ...handedOut.received.map(received)])}`;
 }
-
-/**
- * Returns a material's display name. Only the IDs of KMS materials are shown, because other IDs are internal
- * to the report.
- */
-const materialText = (id: string): Html | string =>
-  /^[0-9a-f]{64}$/.test(id) ? html`Key material <code>${id}</code>` : capitalize(thingText(id));
 
 const holderNames: Readonly<Record<string, string>> = {
   engine: 'the server’s process that holds the keys (unencrypted)',
@@ -112,7 +104,7 @@ const holderText = ({ place }: { readonly place: string }): string =>
 
 function material(lineage: LineageReport, exposed: readonly string[]): Html {
   const { material: id, events, inBackups, outlivedByBackup, sameAs, objects } = lineage;
-  return html`<h3>${materialText(id)}</h3><ul>
+  return html`<h3>${capitalize(materialText(id))}</h3><ul>
 ${events.map(({ event, time, entry, holders }) => html`<li>${event} ${time}, audit log entry <code>${entry}</code>; held by ${holders.map(holderText).join(', ') || 'nobody on record'}</li>\n`)}
 ${origins(lineage).map((origin) => html`<li>${origin}</li>\n`)}
 ${exposed.map((those) => html`<li>Could have taken a copy: ${those}</li>\n`)}
@@ -120,13 +112,6 @@ ${inBackups.length === 0 ? html`` : html`<li>In backups ${inBackups.join(', ')}$
 ${sameAs.length === 0 ? html`` : html`<li>The same material: ${sameAs.join(', ')}</li>`}
 ${objects === undefined ? html`` : html`<li>Objects stored under it: ${objects}</li>`}</ul>`;
 }
-
-/** Renders costs in US dollars, each with its calculation. */
-export const figureList = (title: string, figures: readonly Figure[]): Html =>
-  list(
-    title,
-    figures.map(({ what, usd, how }) => `$${usd.toFixed(2)}: ${what} (${how})`),
-  );
 
 /** Renders a list with a heading, or nothing if it has no items. */
 export const list = (title: string, items: readonly string[]): Html =>

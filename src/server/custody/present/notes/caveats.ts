@@ -61,7 +61,7 @@ export const caveatsOf = (
 export const stolenServerCaveats = (level: Level, { kind }: Actor): readonly string[] =>
   level !== 'permanently' && (kind === 'stolen-server' || kind === DISK_ATTACKER)
     ? [
-        `${ASSUMES} the machine is off, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an attacker with root.`,
+        `${ASSUMES} the machine is off when it is taken, and that you saved no secrets on it, such as in ~/.aws. If it is running or asleep, ask about an attacker with root.`,
       ]
     : [];
 

@@ -1,8 +1,15 @@
 /** Names the topics of the custody report's assumptions, and the options that would replace them. */
 
+import { factsOfKind } from '../../../../custody/facts.ts';
 import { tenantKinds } from '../../../../custody/party-names.ts';
 import { SERVER_ROLES } from '../../../../custody/placeholders.ts';
-import { ABOUT_HOSTING, ABOUT_JURISDICTIONS, type Assumption } from '../../evaluate/results.ts';
+import {
+  ABOUT_HOSTING,
+  ABOUT_JURISDICTIONS,
+  type Assumption,
+  type Report,
+  type SubjectReport,
+} from '../../evaluate/results.ts';
 
 export type DeclareOption = '--jurisdiction COUNTRY' | '--provider NAME' | '--jurisdiction owner=COUNTRY';
 
@@ -31,4 +38,23 @@ export function missingOptions(all: readonly Assumption[]): readonly DeclareOpti
   return options.flatMap(([option, parties]) =>
     parties.some((party) => withoutJurisdiction.includes(party)) ? option : [],
   );
+}
+
+/**
+ * Returns the assumptions on which an answer may depend. A party whose answer is "No" contributes to no
+ * access path, so an assumption is left out if it concerns only such parties, or the secrets that only they
+ * hold.
+ */
+export const relevantAssumptions = ({ unknown, subjects }: Report): readonly Assumption[] => {
+  const distinct = [...new Map(subjects.map((subject) => [subject.group, subject])).values()];
+  return unknown.filter(({ names }) =>
+    names.some((name) => distinct.some((each) => mayGiveAccess(each, name))),
+  );
+};
+
+/** Whether a party or a secret may give access to the subject. Any other name, such as a machine's, may. */
+function mayGiveAccess({ answers, facts }: SubjectReport, name: string): boolean {
+  const holders = factsOfKind(facts, 'holder').flatMap(({ party, secret }) => (secret === name ? party : []));
+  const parties = holders.length > 0 ? holders : [name];
+  return parties.some((party) => answers.find(({ actor }) => actor === party)?.level !== 'no');
 }

@@ -1,7 +1,6 @@
 /** Converts parts of the custody report to the shapes that the console shows to a tenant. */
 
 import type { CustodySubject } from '../../../../base/aws/shapes/lockholm/custody.ts';
-import { partyText } from '../../../../custody/party-names.ts';
 import { type Report, type SubjectReport, toReader } from '../../evaluate/results.ts';
 import { declarationText } from '../words/declarations.ts';
 import { findingsOf } from './findings.ts';
@@ -24,9 +23,7 @@ export const subjectDetails = (report: Report, subject: SubjectReport) => ({
   Warnings: report.warnings,
   Notes: [...subject.notes, ...report.custodians, ...assumedText(report, true)],
   Declared: report.declared.map(({ fact, by, at }) => `${declarationText(fact)}, declared by ${by} on ${at}`),
-  Exposures: [
-    ...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material, partyText))),
-  ],
+  Exposures: [...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material)))],
 });
 
 /** Returns the findings about the subjects, the most serious first. */

@@ -1,4 +1,4 @@
-/** The legend and closing notices of the custody report, shared by its HTML and terminal forms. */
+/** The legend and closing notices of the custody report. */
 import { assumptions, levelStyles, levels, levelText, terms } from '../../../../custody/levels.ts';
 import type { Report } from '../../evaluate/results.ts';
 import { received } from './text.ts';

@@ -10,16 +10,12 @@ import { compareLevels, isSafe, worstLevel } from '../../../../custody/levels.ts
 import type { RatedParty, Report, SubjectReport } from '../../evaluate/results.ts';
 import { arrangementText } from './text.ts';
 
-export const COST_HEAD = 'Monthly cost on AWS';
-export const COST_TITLE = 'What AWS would charge (Lockholm charges nothing)';
-
 export interface OverviewRow {
   readonly subjects: readonly SubjectReport[];
   /** The name of the encryption option. */
   readonly arrangement: string;
   /** The answers in the order of the columns. An item is undefined if the subject has no such party. */
   readonly answers: readonly (RatedParty | undefined)[];
-  readonly cost: string;
 }
 
 export interface Overview {
@@ -41,7 +37,7 @@ export function overviewOf(subjects: readonly SubjectReport[]): Overview {
   });
   const alike = Map.groupBy(subjects, (subject) => JSON.stringify(shared(subject)));
   const rows = [...alike.values()].flatMap((same) =>
-    same.slice(0, 1).map((first) => ({ subjects: same, ...shared(first), cost: monthlyCost(same) })),
+    same.slice(0, 1).map((first) => ({ subjects: same, ...shared(first) })),
   );
   return { columns: [...columns.values()], rows };
 }
@@ -97,18 +93,6 @@ export function askHint(subject: SubjectReport): readonly string[] {
 export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] => [
   ...new Set(subjects.flatMap(({ assumptions }) => assumptions)),
 ];
-
-/** Returns the total monthly cost. A key or HSM that several subjects use counts once. */
-function monthlyCost(subjects: readonly SubjectReport[]): string {
-  const items = new Map(subjects.flatMap(({ monthlyUsd }) => Object.entries(monthlyUsd)));
-  return `$${items
-    .values()
-    .reduce((sum, usd) => sum + usd, 0)
-    .toFixed(2)}`;
-}
-
-export const costSentence = (subjects: readonly SubjectReport[]): string =>
-  `On AWS these keys and HSMs would cost ${monthlyCost(subjects)} a month, without requests and storage.`;
 
 /** Groups subjects that differ only in name and history, so that 10,000 keys need only a few sections. */
 export const groupIdentical = (subjects: readonly SubjectReport[]): readonly (readonly SubjectReport[])[] => [

@@ -4,7 +4,7 @@
  */
 
 import { levelOfVerdict, levelText } from '../../../../custody/levels.ts';
-import { namesOf } from '../../../../custody/party-names.ts';
+import { namesOf, partyText } from '../../../../custody/party-names.ts';
 import type { Question } from '../../../../custody/questions.ts';
 import type { SubjectKind } from '../../../../custody/server-vocabulary.ts';
 import {
@@ -15,6 +15,8 @@ import {
   type RowReport,
   type SubjectReport,
 } from '../../evaluate/results.ts';
+import { declarationText } from '../words/declarations.ts';
+import { thingText } from '../words/proof-steps.ts';
 import { type DeclareOption, missingOptions, topicText } from './assumptions.ts';
 
 /**
@@ -101,24 +103,20 @@ export const received = ({
  * Returns lines that list who could once have copied a material, and when. Parties with the same period share
  * a line.
  */
-export function exposureLines(
-  { exposed }: Pick<SubjectReport, 'exposed'>,
-  id: string,
-  nameOf = (party: string) => party,
-): readonly string[] {
+export function exposureLines({ exposed }: Pick<SubjectReport, 'exposed'>, id: string): readonly string[] {
   const spans = exposed.filter(({ material }) => material === id);
   const together = Map.groupBy(spans, (span) => exposedText([span], true));
   return [...together].map(
-    ([when, those]) => `${those.map(({ party }) => nameOf(party)).join(', ')} ${when}`,
+    ([when, those]) => `${those.map(({ party }) => partyText(party)).join(', ')} ${when}`,
   );
 }
 
-/** Describes each assumption, followed by the command that replaces it. */
-export const undeclared = ({ unknown }: Pick<Report, 'unknown'>): readonly string[] =>
-  unknown.flatMap(({ about, assumed, names, declare }) => [
-    `${topicText(about)}: ${namesOf(names)}. Assumed: ${assumed}.`,
-    `  ${declare}`,
-  ]);
+/**
+ * Returns a material's display name. Only the IDs of KMS materials are shown, because other IDs are internal
+ * to the report.
+ */
+export const materialText = (id: string): string =>
+  /^[0-9a-f]{64}$/.test(id) ? `key material ${id}` : thingText(id);
 
 /**
  * Returns the hint on how to replace more assumptions with declarations. It names options, because `custody
@@ -164,12 +162,11 @@ export const HOW_TO_DECLARE =
   'The operator runs these commands, with real names in place of NAME and COUNTRY.';
 
 /** Describes each earlier set of declarations, with the period in which it applied. */
-export const formerDeclarationLines = (
-  { declaredBefore }: Pick<Report, 'declaredBefore'>,
-  wordsOf = (fact: string) => fact,
-): readonly string[] =>
+export const formerDeclarationLines = ({
+  declaredBefore,
+}: Pick<Report, 'declaredBefore'>): readonly string[] =>
   declaredBefore.map(
-    ({ from, to, facts }) => `${from} to ${to}: ${facts.map(wordsOf).join('; ') || 'nothing'}`,
+    ({ from, to, facts }) => `${from} to ${to}: ${facts.map(declarationText).join('; ') || 'nothing'}`,
   );
 
 /** The words that begin every assumption. */

@@ -1,60 +1,87 @@
 /**
- * Formats `lockholm custody report --details` for one subject, such as a key or bucket: the answer to each
- * question (who can obtain the key, use the key, or see data in transit), the history of its key material
- * (its lineage), and its cost.
+ * Formats what `lockholm custody report --details` adds: each party's answers, the history of the key
+ * material (its lineage), and the declarations and assumptions behind the answers.
  */
-import { printable } from '../../../../base/text/printable.ts';
-import { textTable, wrapText } from '../../../../base/text/text-layout.ts';
+import { paragraph, section, textTable, wrapText } from '../../../../base/text/text-layout.ts';
+import { type Level, levelOfVerdict } from '../../../../custody/levels.ts';
+import { capitalize, namesOf } from '../../../../custody/party-names.ts';
 import { questions } from '../../../../custody/questions.ts';
-import type { LineageReport, SubjectReport } from '../../evaluate/results.ts';
-import { exposureLines, origins, verdictText } from '../report/text.ts';
-import { answersText } from './subject.ts';
+import type { LineageReport, Report, SubjectReport } from '../../evaluate/results.ts';
+import { relevantAssumptions, topicText } from '../report/assumptions.ts';
+import { receivers } from '../report/footer.ts';
+import { groupIdentical } from '../report/overview.ts';
+import { exposureLines, materialText, origins, shortName } from '../report/text.ts';
+import { declarationText, nameText } from '../words/declarations.ts';
+import type { Client } from './client.ts';
+import { subjectText } from './subject.ts';
 
-const HEAD = ['NAME IN COMMANDS', 'CAN OBTAIN THE KEY', 'CAN USE THE KEY', 'SEES DATA IN TRANSIT'];
+const HEAD = ['WHO, IN DETAIL', 'CAN READ IT', 'OBTAIN THE KEY', 'USE THE KEY', 'SEE DATA IN TRANSIT'];
 
-export const formatMoney = (usd: number): string => `$${usd.toFixed(2)}`;
+const abilities: Readonly<Record<Level, string>> = {
+  permanently: 'Yes',
+  'until-revoked': 'Yes',
+  'not-known': 'Not known',
+  'only-through': 'With help',
+  no: 'No',
+};
 
-/**
- * Returns the answers for the people and organizations that the short report omits, and a table with a row
- * for each actor and a column for each question.
- */
-export const questionsText = ({ rows, answers }: SubjectReport, width: number): readonly string[] => [
-  ...answersText(
-    answers.filter(({ isMain }) => !isMain),
-    width,
-  ),
-  '',
-  ...textTable(
-    [
-      HEAD,
-      ...rows.map(({ actor, cells }) => [actor.id, ...questions.map((each) => verdictText(each, cells))]),
-    ],
-    width,
-  ),
-  ...rows.flatMap(({ actor, hint }) =>
-    hint === undefined ? [] : wrapText(`${actor.id} ${hint}`, width, '  '),
-  ),
-  '',
+const ALWAYS_ASSUMED =
+  'All answers assume that the software is not malicious, declarations are true, and there are no unrecorded copies.';
+
+/** Returns the lines that follow the answers of a report. */
+export const detailsText = (report: Report, width: number, client: Client): readonly string[] => [
+  ...groupIdentical(report.subjects).flatMap((same) => {
+    const [first] = same;
+    if (first === undefined) return [];
+    // The overview of several subjects has already stated their assumptions.
+    const notes = first.notes.filter((note) => !first.assumptions.includes(note));
+    const names = namesOf(same.map(shortName));
+    return [
+      ...(report.subjects.length > 1 ? subjectText({ ...first, notes }, width, client, names) : []),
+      ...partiesText(first, width),
+      ...same.flatMap((each) => historyText(each, width)),
+    ];
+  }),
+  ...section('Received plaintext or data keys', receivers(report), width),
+  ...section('Declarations', [...declarationLines(report), ...withdrawnLines(report)], width),
+  ...section('Assumptions, and the operator’s commands that replace them', assumptionLines(report), width),
+  ...paragraph(ALWAYS_ASSUMED, width),
 ];
 
-/** Returns the lines that show a subject's names, lineage and cost. */
-export function historyText(subject: SubjectReport, width: number): readonly string[] {
-  const { name, aliases, cost, handedOut, lineage } = subject;
-  const more = (line: string) => wrapText(line, width, '  ');
+/** Returns a table of the parties that the short report groups or omits, with a column for each question. */
+function partiesText({ rows, answers }: SubjectReport, width: number): readonly string[] {
+  const body = answers
+    .filter(({ isMain }) => !isMain)
+    .map(({ actor, name, answer }) => {
+      const cells = rows.find((row) => row.actor.id === actor)?.cells;
+      return [
+        name,
+        answer,
+        ...questions.map((each) => (cells ? abilities[levelOfVerdict(each, cells[each])] : '-')),
+      ];
+    });
+  return [...textTable([HEAD, ...body], width), ''];
+}
+
+/** Returns the lines that show a subject's names and lineage. */
+function historyText(subject: SubjectReport, width: number): readonly string[] {
+  const { name, aliases, handedOut, lineage } = subject;
+  const lines = [
+    ...lineage.flatMap((material) => lineageLines(material, exposureLines(subject, material.material))),
+    ...(handedOut?.ciphertexts ? [`ciphertexts handed out: ${handedOut.ciphertexts}`] : []),
+  ];
   return [
-    ...more([name, ...aliases].map(printable).join(', ')),
-    ...lineage.flatMap((material) => lineageText(material, exposureLines(subject, material.material), width)),
-    ...(handedOut === undefined ? [] : more(`ciphertexts handed out: ${handedOut.ciphertexts}`)),
-    ...cost.flatMap(({ what, usd, how }) => more(`${formatMoney(usd)} on AWS: ${what} (${how})`)),
+    ...wrapText(`History of ${[name, ...aliases].join(', ')}`, width),
+    ...lines.flatMap((line) => wrapText(line, width, '  ')),
     '',
   ];
 }
 
-function lineageText(lineage: LineageReport, exposed: readonly string[], width: number): readonly string[] {
+function lineageLines(lineage: LineageReport, exposed: readonly string[]): readonly string[] {
   const { material, events, inBackups, outlivedByBackup, sameAs, objects } = lineage;
   const past = events.map(({ event, time }) => `${event} ${time}`).join(', ');
-  const lines = [
-    `material ${material}${past === '' ? '' : `: ${past}`}`,
+  return [
+    `${materialText(material)}${past === '' ? '' : `: ${past}`}`,
     ...origins(lineage),
     ...exposed.map((those) => `could have taken a copy: ${those}`),
     ...(inBackups.length === 0
@@ -63,5 +90,28 @@ function lineageText(lineage: LineageReport, exposed: readonly string[], width: 
     ...(sameAs.length === 0 ? [] : [`the same material: ${sameAs.join(', ')}`]),
     ...(objects === undefined ? [] : [`objects stored under it: ${objects}`]),
   ];
-  return lines.flatMap((line) => wrapText(line, width, '  '));
 }
+
+const sentencesOf = (facts: readonly string[]): string =>
+  facts.map((fact) => `${declarationText(fact)}.`).join(' ');
+
+/** Returns one paragraph for the declarations that one person made at one time. */
+const declarationLines = ({ declared }: Report): readonly string[] =>
+  [...Map.groupBy(declared, ({ by, at }) => `By ${by}, ${at}`)].map(
+    ([source, all]) => `${source}: ${sentencesOf(all.map(({ fact }) => fact))}`,
+  );
+
+/** Lists each declaration that no longer applies once, under the time at which it last applied. */
+function withdrawnLines({ declared, declaredBefore }: Report): readonly string[] {
+  const ends = new Map(declaredBefore.flatMap(({ to, facts }) => facts.map((fact) => [fact, to] as const)));
+  for (const { fact } of declared) ends.delete(fact);
+  return [...Map.groupBy(ends.keys(), (fact) => ends.get(fact))].map(
+    ([to, facts]) => `Until ${to}: ${sentencesOf(facts)}`,
+  );
+}
+
+const assumptionLines = (report: Report): readonly string[] =>
+  relevantAssumptions(report).flatMap(({ about, assumed, names, declare }) => [
+    `${capitalize(topicText(about))} (${namesOf(names.map(nameText), 1)}): ${assumed}.`,
+    `  ${declare}`,
+  ]);

@@ -3,31 +3,28 @@
 import { paragraph, section, splitTable, textTable } from '../../../../base/text/text-layout.ts';
 import { namesOf } from '../../../../custody/party-names.ts';
 import type { SubjectReport } from '../../evaluate/results.ts';
-import { findingsOf } from '../report/findings.ts';
-import { assumptionNotes, COST_HEAD, costSentence, overviewOf } from '../report/overview.ts';
+import { type Finding, findingsOf } from '../report/findings.ts';
+import { assumptionNotes, overviewOf } from '../report/overview.ts';
 import { shortName } from '../report/text.ts';
 
 const SSE_S3_NOTE = 'sse-s3:ACCOUNT is the key that S3 uses for that account’s default encryption (SSE-S3).';
+
+export const findingsText = (findings: readonly Finding[], width: number): readonly string[] =>
+  section(
+    'FINDINGS',
+    findings.map(({ title, text }, i) => `${i + 1}. ${title}: ${text}`),
+    width,
+  );
 
 /** Returns the findings and a table of who has access. A table that is too wide is split into several. */
 export function overviewText(subjects: readonly SubjectReport[], width: number): readonly string[] {
   const { columns, rows } = overviewOf(subjects);
   const cells = [
-    ['', ...columns, COST_HEAD],
-    ...rows.map(({ answers, cost }, i) => [
-      `[${i + 1}]`,
-      ...answers.map((answer) => answer?.answer ?? '-'),
-      cost,
-    ]),
+    ['', ...columns],
+    ...rows.map(({ answers }, i) => [`[${i + 1}]`, ...answers.map((answer) => answer?.answer ?? '-')]),
   ];
   return [
-    ...section(
-      'FINDINGS',
-      findingsOf(subjects).map(({ title, text }, i) => `${i + 1}. ${title}: ${text}`),
-      width,
-    ),
-    ...paragraph(costSentence(subjects), width),
-    '',
+    ...findingsText(findingsOf(subjects), width),
     ...section(
       'WHO CAN READ IT WITHOUT YOUR COOPERATION?',
       rows.map((row, i) => `[${i + 1}] ${namesOf(row.subjects.map(shortName))} (${row.arrangement})`),

@@ -1,25 +1,14 @@
 /** Formats the custody report for a terminal. */
 
-import { paragraph, section, wrapText } from '../../../../base/text/text-layout.ts';
-import { namesOf } from '../../../../custody/party-names.ts';
-import type { Report } from '../../evaluate/results.ts';
-import { crosswalk } from '../report/common-claims.ts';
-import { legend, notices, receivers, validity } from '../report/footer.ts';
-import { COST_TITLE, groupIdentical } from '../report/overview.ts';
-import {
-  arrangementLabel,
-  assumedText,
-  formerDeclarationLines,
-  HOW_TO_DECLARE,
-  shortName,
-  simulation,
-  UNDECLARED,
-  undeclared,
-} from '../report/text.ts';
+import { paragraph, section } from '../../../../base/text/text-layout.ts';
+import { DISK_ATTACKER } from '../../../../custody/server-vocabulary.ts';
+import type { Report, SubjectReport } from '../../evaluate/results.ts';
+import { findingsOf } from '../report/findings.ts';
+import { assumedText, simulation } from '../report/text.ts';
 import { witnessSentence } from '../report/witnesses.ts';
 import type { Client } from './client.ts';
-import { formatMoney, historyText, questionsText } from './details.ts';
-import { overviewText } from './overview.ts';
+import { detailsText } from './details.ts';
+import { findingsText, overviewText } from './overview.ts';
 import { subjectText } from './subject.ts';
 
 const MIN_WIDTH = 40;
@@ -30,16 +19,19 @@ const MIN_WIDTH = 40;
  */
 export function formatReport(report: Report, columns: number, withDetails: boolean, client: Client): string {
   const width = Math.max(MIN_WIDTH, columns);
+  const ending = withDetails
+    ? validityLines(report)
+    : [...assumedText(report, client.isTenant), ...validityLines(report), detailsHint(report)];
   return [
-    ...answerLines(report, width, client),
+    ...answerLines(report, width, withDetails, client),
     ...report.custodians.flatMap((line) => paragraph(line, width)),
-    ...(withDetails ? ['', ...details(report, width, client)] : ending(report, width, client)),
+    ...(withDetails ? ['', ...detailsText(report, width, client)] : []),
+    ...ending.flatMap((line) => paragraph(line, width)),
   ].join('\n');
 }
 
 /** Returns the first part of a report: its warnings, its answers, and what could not be evaluated. */
-function answerLines(report: Report, columns: number, client: Client): readonly string[] {
-  const width = Math.max(MIN_WIDTH, columns);
+function answerLines(report: Report, width: number, withDetails: boolean, client: Client): readonly string[] {
   const { subjects, omitted } = report;
   const [only, ...others] = subjects;
   return [
@@ -50,7 +42,9 @@ function answerLines(report: Report, columns: number, client: Client): readonly 
     ...(report.theft ? client.formatTheft(report.theft, width) : []),
     ...(only === undefined ? ['There is no key, no bucket and no HSM cluster yet.', ''] : []),
     ...(others.length > 0 ? overviewText(subjects, width) : []),
-    ...(only !== undefined && others.length === 0 ? subjectText(only, width, client) : []),
+    ...(only !== undefined && others.length === 0
+      ? [...subjectText(only, width, client), ...findingsText(findingsAbout(only, withDetails), width)]
+      : []),
     ...section(
       'Not evaluated',
       omitted.map(({ name, reason }) => `${name}: ${reason}`),
@@ -59,57 +53,19 @@ function answerLines(report: Report, columns: number, client: Client): readonly 
   ];
 }
 
-const ending = (report: Report, width: number, client: Client): readonly string[] =>
-  [
-    ...assumedText(report, client.isTenant),
-    ...(report.validAt.checkpoint?.witnesses.length ? [witnessSentence(report.validAt)] : []),
-    `As of ${report.validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
-    report.subjects.length > 1
-      ? 'For one key or bucket, run lockholm custody report NAME. For the full report, add --details.'
-      : 'For the full report, add --details to lockholm custody report.',
-  ].flatMap((line) => paragraph(line, width));
+/**
+ * Returns the findings for a report on one subject. Those about a stolen server only explain a row of the
+ * table of answers, so they count as details.
+ */
+const findingsAbout = (subject: SubjectReport, withDetails: boolean) =>
+  findingsOf([subject]).filter(({ actor }) => withDetails || actor !== DISK_ATTACKER);
 
-function details(report: Report, width: number, client: Client): readonly string[] {
-  const { subjects, declared, unknown, cost } = report;
-  const also = (title: string, lines: readonly string[]) => section(title, lines, width);
-  return [
-    ...groupIdentical(subjects).flatMap((same) => {
-      const [first] = same;
-      if (first === undefined) return [];
-      const answers =
-        subjects.length > 1 ? subjectText(first, width, client, namesOf(same.map(shortName))) : [];
-      return [
-        ...answers,
-        ...questionsText(first, width),
-        ...same.flatMap((each) => historyText(each, width)),
-      ];
-    }),
-    ...also(
-      'Definitions',
-      legend.map(([sign, meaning]) => `${sign}: ${meaning}`),
-    ),
-    ...also(
-      'Common claims, and what applies here',
-      crosswalk.flatMap((row) => [
-        arrangementLabel(row.arrangement),
-        `  Claim:    ${row.commonlySaid}`,
-        `  AWS:      ${row.awsStates}`,
-        `  Lockholm: ${row.here}`,
-        `  Reason:   ${row.why}`,
-      ]),
-    ),
-    ...also(
-      COST_TITLE,
-      cost.figures.map(({ what, usd, how }) => `${formatMoney(usd)}  ${what} (${how})`),
-    ),
-    ...also(
-      'Declared',
-      declared.map(({ fact, by, at }) => `${fact}, by ${by}, ${at}`),
-    ),
-    ...also('Former declarations', formerDeclarationLines(report)),
-    ...also(UNDECLARED, unknown.length === 0 ? [] : [...undeclared(report), HOW_TO_DECLARE]),
-    ...also('Received plaintext or data keys', receivers(report)),
-    ...wrapText(validity(report), width),
-    ...notices.flatMap((notice) => paragraph(notice, width)),
-  ];
-}
+const validityLines = ({ validAt }: Report): readonly string[] => [
+  ...(validAt.checkpoint?.witnesses.length ? [witnessSentence(validAt)] : []),
+  `As of ${validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
+];
+
+const detailsHint = ({ subjects }: Report): string =>
+  subjects.length > 1
+    ? 'For one key or bucket, run lockholm custody report NAME. For the full report, add --details.'
+    : 'For the full report, add --details to lockholm custody report.';

@@ -10,7 +10,7 @@ import { askHint, shownAnswers } from '../report/overview.ts';
 import { aboutText, shortName } from '../report/text.ts';
 import type { Client } from './client.ts';
 
-export const answersText = (answers: readonly RatedParty[], width: number): readonly string[] =>
+const answersText = (answers: readonly RatedParty[], width: number): readonly string[] =>
   textTable(
     [['WHO', 'CAN READ IT', 'HOW'], ...answers.map(({ name, answer, how }) => [name, answer, how])],
     width,
