@@ -7,23 +7,24 @@ import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import type { Command } from 'commander';
 import { SECRETS_TAG } from '../../../src/base/aws/secrets-tag.ts';
 import type { CompareEncryptionResponse, OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
-import { registerHsm } from '../../../src/cli/commands/hsm/index.ts';
-import { registerKey } from '../../../src/cli/commands/key/index.ts';
-import { registerKeyStore } from '../../../src/cli/commands/key-store/index.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
-import { inThisProcess } from '../../support/command-line.ts';
+import { lockholm } from '../../support/command-line.ts';
 import { startHsmMachine } from '../../support/hsm-machine.ts';
 import { s3Caller } from '../services/s3/s3-raw.ts';
 import { startRunning } from './running.ts';
 
+const OWN_HOST = '127.0.0.2';
 const declared = [
   { fact: 'jurisdiction', party: 'operator', jurisdiction: 'US' },
   { fact: 'jurisdiction', party: 'owner', jurisdiction: 'DE' },
   { fact: 'provider', party: 'root', host: 'this' },
+  // The report does not accept a tenant's claim to a loopback address, so the operator declares that machine.
+  { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant' },
+  { fact: 'root', party: 'Example', host: OWN_HOST },
+  { fact: 'provider', party: 'Example', host: OWN_HOST },
 ].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
 
 const closing = new AsyncDisposableStack();
@@ -39,13 +40,9 @@ const env = {
 const call = async (action: string, input = {}) =>
   JSON.parse(succeeded(await anyCaller(server)(action, input)));
 
-function registerCommands(program: Command): void {
-  for (const register of [registerKey, registerKeyStore, registerHsm]) register(program);
-}
-
 async function run(command: string, variables = {}): Promise<string> {
   const options = { env: { ...env, ...variables }, cwd: server.folder };
-  const { code, stdout, stderr } = await inThisProcess(registerCommands, command.split(' '), options);
+  const { code, stdout, stderr } = await lockholm(command.split(' '), options);
   assert.equal(code, 0, `${command}: ${stderr}`);
   return stdout;
 }
@@ -82,10 +79,9 @@ const guides: Readonly<Record<Exclude<OptionId, 'own-server'>, () => Promise<str
     return 'alias/archive';
   },
   async 'own-hsms'() {
-    const machine = await startHsmMachine(join(server.folder, 'own'), '127.0.0.2:0', {
+    const machine = await startHsmMachine(join(server.folder, 'own'), `${OWN_HOST}:0`, {
       profile: 'default',
       env,
-      args: [],
     });
     closing.defer(async () => void (await machine.stop()));
     await waitFor(

@@ -58,6 +58,9 @@ export function levelContradictions(
 ): readonly string[] {
   const { answers } = subjectIn(report, subject);
   return Parties.flatMap(({ Actor }, index) => {
+    // The comparison assumes that the secrets of HSMs on the server are saved there, where a thief finds
+    // them. The tour's customer works from another machine.
+    if (option === 'custom-key-store' && Actor === 'stolen-server') return [];
     const supposed = Options.find(({ Id }) => Id === option)?.Ratings[index]?.Level;
     const real = answers.find(({ actor }) => actor === Actor)?.level;
     return real === supposed

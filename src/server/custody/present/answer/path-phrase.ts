@@ -115,7 +115,9 @@ function usePhrase(evaluation: EvaluatedFacts, step: Step, used: string): string
  * off when it was taken, so the call succeeds only after someone has started or restored the server.
  */
 function restartText(evaluation: EvaluatedFacts, step: Step): string {
-  const isTaken = allSteps(step).some(({ members }) => members.includes(DISK_ATTACKER));
+  const isTaken = allSteps(step)
+    .flatMap(({ members }) => members)
+    .some((party) => evaluation.parties.kind(party) === DISK_ATTACKER);
   return isTaken && entryPoint(evaluation, step).isOnServer
     ? ', once the server or its replacement is running'
     : '';

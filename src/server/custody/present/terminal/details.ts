@@ -28,6 +28,14 @@ const abilities: Readonly<Record<Level, string>> = {
 const ALWAYS_ASSUMED =
   'All answers assume that the software is not malicious, declarations are true, and there are no unrecorded copies.';
 
+const NO_ATTACK_BY_GOVERNMENT =
+  'A government that breaks in, or seizes a running server, has the access of an attacker with root.';
+
+const isAnyGovernmentLimited = ({ subjects }: Report): boolean =>
+  subjects.some(({ answers }) =>
+    answers.some(({ group, level }) => group === 'government' && level !== 'permanently'),
+  );
+
 /** Returns the lines that follow the answers of a report. */
 export const detailsText = (report: Report, width: number, client: Client): readonly string[] => [
   ...groupIdentical(report.subjects).flatMap((same) => {
@@ -46,6 +54,7 @@ export const detailsText = (report: Report, width: number, client: Client): read
   ...section('Declarations', [...declarationLines(report), ...withdrawnLines(report)], width),
   ...section('Assumptions, and the operator’s commands that replace them', assumptionLines(report), width),
   ...paragraph(ALWAYS_ASSUMED, width),
+  ...(isAnyGovernmentLimited(report) ? paragraph(NO_ATTACK_BY_GOVERNMENT, width) : []),
 ];
 
 /** Returns a table of the parties that the short report groups or omits, with a column for each question. */
