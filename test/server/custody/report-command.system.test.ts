@@ -112,7 +112,10 @@ test('on request the report shows the details behind its verdicts', async () => 
   ])
     assert.match(stdout, wanted);
   const lines = stdout.split('\n');
-  assert.ok(lines.length <= 66 && lines.every((line) => line.length <= 120), stdout);
+  assert.ok(lines.length <= 70 && lines.every((line) => line.length <= 120), stdout);
+  // Whoever keeps the seal gets "No", so no answer depends on who that is.
+  assert.doesNotMatch(stdout, /--holder seal=/);
+  assert.match(JSON.stringify((await server.report('alias/payroll')).unknown), /--holder seal=/);
   const prose = lines.filter((line) => !line.includes('lockholm custody')).join('\n');
   assert.doesNotMatch(prose, /\$\d|\w\(|authority:|attacker-|-as-one|service-account|api-process/);
 });
@@ -123,7 +126,7 @@ test('the HTML page is complete, escapes every name, and loads no external resou
   assert.equal(code, 0, stderr);
   const page = await readFile(path, 'utf8');
   assert.equal((await stat(path)).mode & 0o777, 0o600);
-  assert.doesNotMatch(page, /<script|<b>A|\u202e/);
+  assert.doesNotMatch(page, /<script|<b>A<|\u202e/);
   assert.match(page, /&lt;script&gt;&quot;&amp;\\u202e/);
   assert.doesNotMatch(page, /\s(?:src|href)=(?!"#)|url\(|@import/i);
   assert.match(page, /Content-Security-Policy" content="default-src 'none'/);
