@@ -100,11 +100,11 @@ const guides: Readonly<Record<Exclude<OptionId, 'own-server'>, () => Promise<str
   },
 };
 
-const { Parties, Options }: CompareEncryptionResponse = await call('lockholm:CompareEncryption');
-
 for (const [id, setUp] of Object.entries(guides))
   test(`the option ${id} has the answers of a real key`, async () => {
     const { answers } = (await server.report(await setUp())).subjects[0] ?? assert.fail();
+    // Compare after the setup: until OWN_HOST exists, its declarations apply to the server's machine.
+    const { Parties, Options }: CompareEncryptionResponse = await call('lockholm:CompareEncryption');
     const { Ratings } = Options.find(({ Id }) => Id === id) ?? assert.fail();
     assert.deepEqual(
       Parties.map(({ Actor }, column) => [Actor, Ratings[column]?.Answer]),
