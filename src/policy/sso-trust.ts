@@ -58,13 +58,12 @@ function coversAction({ action: { not, values } }: Statement): boolean {
   return not !== values.some((value) => matches(compileWildcards(lowerCase(value)), ACTION, budget));
 }
 
-/** A condition that admits only certain people, or certain groups. */
+/** A condition that admits only certain people, groups or domains. */
 export interface PeopleLimit {
   /** The name of the claim, in lower case. */
   readonly claim: string;
   readonly values: readonly string[];
-  /** A domain counts as a group. */
-  readonly isGroup: boolean;
+  readonly kind: 'person' | 'group' | 'domain';
 }
 
 /** Returns the conditions of a statement that limit it to certain people or groups. */
@@ -75,8 +74,12 @@ export function peopleLimitsOf({ conditions }: Statement, claims: SignInClaims):
     const claim = key.slice(prefix.length);
     if (!key.startsWith(prefix) || !isIdentifying(claim, claims.nameClaim) || !limitsValues(condition))
       return [];
-    const isGroup = claim === 'hd' || MEMBERSHIPS.some((name) => claim.endsWith(name));
-    return { claim, values: condition.values, isGroup };
+    const isGroup = MEMBERSHIPS.some((name) => claim.endsWith(name));
+    return {
+      claim,
+      values: condition.values,
+      kind: claim === 'hd' ? 'domain' : isGroup ? 'group' : 'person',
+    };
   });
 }
 

@@ -148,17 +148,21 @@ test('every summary and description begins with a capital letter', () => {
   );
 });
 
-test('the help of init groups its options by task', () => {
-  const headings = commands
-    .get('init')
-    ?.helpInformation()
-    .match(/^\w.*:$/gm);
-  assert.deepEqual(headings, ['Options:', ...INIT_HEADINGS, FOR_PROVIDERS]);
+test('the help of init lists the options of a single server, and the others on request', () => {
+  const init = commands.get('init') ?? assert.fail();
+  const headings = () => init.helpInformation().match(/^\w.*:$/gm);
+  assert.match(helpOf(init), /--help-all/);
+  assert.deepEqual(headings(), [
+    'Options:',
+    ...INIT_HEADINGS.slice(0, INIT_HEADINGS.indexOf('High availability:')),
+  ]);
+  assert.throws(() => init.parseOptions(['--help-all']), { code: 'commander.help' });
+  assert.deepEqual(headings(), ['Options:', ...INIT_HEADINGS, FOR_PROVIDERS]);
 });
 
 test('what concerns only providers is the last list of a help', () => {
   const withHeading = [...commands].filter(([, command]) => helpOf(command).includes(FOR_PROVIDERS));
-  for (const name of ['init', 'account', 'account create']) assert.ok(new Map(withHeading).has(name), name);
+  for (const name of ['account', 'account create']) assert.ok(new Map(withHeading).has(name), name);
   for (const [name, command] of withHeading)
     assert.equal(
       command

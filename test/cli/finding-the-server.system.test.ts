@@ -1,7 +1,15 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -180,6 +188,26 @@ test('a command with invalid input does not reload the configuration', async () 
   await run(1, 'admin', 'reload', '--config', 'other.yaml');
   assert.equal(await run(0, 'admin', 'reload'), 'In force now: key-quota.\n');
   assert.match((await declare('--jurisdiction', 'DE')).stdout, /They are in force/);
+});
+
+test('with LOCKHOLM_DATA, commands in another folder use the configuration file of that server', async () => {
+  const { home, runIn } = newUser();
+  const env = { LOCKHOLM_DATA: join(cwd, 'here') };
+  const file = join(cwd, 'lockholm.yaml');
+  await runIn(home, 0, 'admin set key-quota=9', env);
+  assert.match(await runIn(home, 0, 'admin reload', env), /In force now: key-quota/);
+
+  // A file that does not name the data folder is found through the running server.
+  const settings = readFileSync(file, 'utf8');
+  writeFileSync(file, '');
+  assert.ok((await runIn(home, 0, 'admin set key-quota=9', env)).includes(file));
+  writeFileSync(file, settings);
+
+  const stopped = { LOCKHOLM_DATA: join(cwd, 'stopped') };
+  assert.match(await runIn(home, 2, 'admin set key-quota=9', stopped), /Name it with --config/);
+  assert.equal(existsSync(join(home, 'lockholm.yaml')), false);
+  write(home, { 'lockholm.yaml': '' });
+  assert.ok((await runIn(home, 0, 'serve --check', env)).includes(file));
 });
 
 test('a command with invalid input creates nothing', async () => {

@@ -2,7 +2,10 @@
 import assert from 'node:assert/strict';
 import { PassThrough } from 'node:stream';
 import { test } from 'node:test';
-import { ask, askHidden } from '../../src/cli/terminal/prompt.ts';
+import { askForIdentity } from '../../src/cli/hsm-client/ask-identity.ts';
+import { newPassword } from '../../src/cli/hsm-client/new-password.ts';
+import { ask, askHidden, askYesOrNo, terminal as processTerminal } from '../../src/cli/terminal/prompt.ts';
+import { typing } from '../support/typing.ts';
 
 function terminal(isTTY = true) {
   const output = new PassThrough();
@@ -17,7 +20,7 @@ function terminal(isTTY = true) {
 
 test('a password prompt hides the input and handles backspace', async () => {
   const { input, output, shown } = terminal();
-  const asked = askHidden('Password: ', 'unused', { input, output });
+  const asked = askHidden('Password: ', 'unused', String, { input, output });
   input.write('secrex\u007ft\r');
   assert.equal(await asked, 'secret');
   assert.equal(await shown(), 'Password: \n');
@@ -26,7 +29,7 @@ test('a password prompt hides the input and handles backspace', async () => {
 test('an interrupted prompt does nothing', async () => {
   for (const given of ['\u0003', '\u0004']) {
     const { input, output } = terminal();
-    const asked = askHidden('Password: ', 'unused', { input, output });
+    const asked = askHidden('Password: ', 'unused', String, { input, output });
     input.write(given);
     await assert.rejects(asked, { exitCode: 130, message: /nothing was done/ });
   }
@@ -34,7 +37,7 @@ test('an interrupted prompt does nothing', async () => {
 
 test('without a terminal, the error names an alternative to the prompt', async () => {
   const { input, output, shown } = terminal(false);
-  await assert.rejects(askHidden('Password: ', 'Use --password-file.', { input, output }), {
+  await assert.rejects(askHidden('Password: ', 'Use --password-file.', String, { input, output }), {
     exitCode: 2,
     message: 'Use --password-file.',
   });
@@ -43,8 +46,27 @@ test('without a terminal, the error names an alternative to the prompt', async (
 
 test('an ordinary prompt shows the question and returns the answer', async () => {
   const { input, output, shown } = terminal();
-  const asked = ask('Approve it? ', 'unused', { input, output });
+  const asked = ask('Approve it? ', 'unused', String, { input, output });
   input.write('yes\n');
   assert.equal(await asked, 'yes');
   assert.equal(await shown(), 'Approve it? ');
 });
+
+const IDENTITY = 'a'.repeat(64);
+for (const [name, prompt, typed, expected] of [
+  ['a confirmation', () => askYesOrNo('Type yes: ', ''), ['y', 'yse', 'yes'], true],
+  ['a refusal', () => askYesOrNo('Type yes: ', ''), ['y', 'no'], false],
+  ['an identity', askForIdentity, ['abc', IDENTITY], IDENTITY],
+  [
+    'a new password',
+    () => newPassword({}, 'ann'),
+    ['', 'short', 'password', 'passwrod', 'password2', 'password2'],
+    'password2',
+  ],
+] as const)
+  test(`${name} is asked for again after an invalid answer`, async (t) => {
+    const before = { ...processTerminal };
+    t.after(() => void Object.assign(processTerminal, before));
+    Object.assign(processTerminal, typing(typed));
+    assert.equal(await prompt(), expected);
+  });

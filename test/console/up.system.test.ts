@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
@@ -42,11 +43,13 @@ function serve(t: TestContext, command: readonly string[], hasTerminal: boolean)
     else child.kill();
     await closed;
   });
-  return outputUntil(child, /#sign-in=\S+\s|lockholm console/);
+  return outputUntil(child, /#sign-in=.*LOCKHOLM_DATA=\S+\s|lockholm console/s);
 }
 
 test('on a terminal, npm run up prints a link that signs in, and a line after which lockholm runs anywhere', async (t) => {
   const output = await serve(t, up, true);
+  assert.match(output, /(?:\n {2}export .*\r){3}\n?$/);
+  assert.doesNotMatch(output, /"level":"info"/);
   const [, endpoint = '', accessKeyId = '', secretAccessKey = ''] =
     /(http:[^ ]+)\/us-east-1\/#sign-in=(\w+)\.(\S+)/.exec(output) ?? assert.fail(output);
   const link = { accessKeyId, secretAccessKey, sessionToken: 'console' };
@@ -68,7 +71,8 @@ for (const [name, command, hasTerminal] of [
     assert.doesNotMatch(output, /#sign-in/);
   });
 
-test('the console is installed after the server has started, and a failed build does not stop that', async (t) => {
+/** Returns a clone whose server asks for a console that is not built yet. */
+function cloneWithConsole(t: TestContext): Clone {
   const clone = new Clone();
   t.after(() => clone.remove());
   for (const folder of ['console/src', 'console/node_modules', 'src/base', 'src/custody'])
@@ -79,9 +83,34 @@ test('the console is installed after the server has started, and a failed build 
     'src/main.ts',
     "process.on('SIGTERM', () => process.exit(7)).on('disconnect', process.exit).send({});",
   );
+  return clone;
+}
+
+test('the console is installed after the server has started, and a failed build does not stop that', async (t) => {
+  const clone = cloneWithConsole(t);
   const child = clone.up();
   assert.match(await outputUntil(child, /The API works without the console/), /could not be built/);
   assert.match(clone.npmCalls()[1] ?? '', /^ci --prefix .*console --include=dev --ignore-scripts/);
   child.kill();
   assert.deepEqual(await once(child, 'close'), [7, null]);
 });
+
+for (const signal of ['SIGINT', 'SIGKILL'] as const)
+  test(`${signal} also stops the installation of the console`, async (t) => {
+    const clone = cloneWithConsole(t);
+    const watcher = createServer().listen(join(data, signal));
+    t.after(() => void watcher.close());
+    // This npm catches SIGTERM, as the real one does, and runs for as long as its connection is open.
+    appendFileSync(
+      join(clone.path, 'npm.mjs'),
+      `if (process.argv.includes('--prefix')) {
+        process.on('SIGTERM', () => {});
+        (await import('node:net')).connect(${JSON.stringify(watcher.address())}).resume();
+      }`,
+    );
+    const child = clone.up();
+    const [npm] = await once(watcher, 'connection');
+    t.after(() => void npm.destroy());
+    child.kill(signal);
+    await once(npm.resume(), 'close');
+  });

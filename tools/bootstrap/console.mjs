@@ -68,25 +68,34 @@ export async function ensureConsoleBuilt() {
 export function buildConsoleWhenServed(program) {
   program.once('message', () => {
     if (isConsoleBuilt()) return;
-    console.log('The API is ready. The console opens once it is built, in about a minute ...');
+    // On a terminal, the server's instructions mention the build, and must stay the last lines.
+    const showsProgress = !process.stdout.isTTY;
+    if (showsProgress)
+      console.log('The API is ready. The console opens once it is built, in about a minute ...');
     const build = spawn(pinnedNode, [inRoot('tools/bootstrap/console.mjs')], {
-      stdio: ['ignore', 'inherit', 'inherit'],
+      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       detached: true,
     });
-    const stop = () => build.pid !== undefined && process.kill(-build.pid);
-    process.on('exit', stop);
     build.on('exit', (code) => {
-      process.off('exit', stop);
-      console.log(
-        code === 0
-          ? 'The console is built.'
-          : 'The API works without the console. To try again: npm run console',
-      );
+      if (code !== 0) console.log('The API works without the console. To try again: npm run console');
+      else if (showsProgress) console.log('The console is built.');
     });
   });
 }
 
+/**
+ * Kills the process group of a background build when its parent has ended, for whatever reason. SIGTERM would
+ * not do, because npm catches that signal. An unfinished installation has no stamp, and is repeated.
+ */
+function stopWithParent() {
+  const stop = () => process.kill(-process.pid, 'SIGKILL');
+  if (!process.connected) stop();
+  process.on('disconnect', stop);
+  process.channel?.unref();
+}
+
 if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
+  if (process.send !== undefined) stopWithParent();
   await main(async () => {
     if (!existsSync(pinnedNode)) await ensureProgramInstalled();
     await ensureConsoleBuilt();

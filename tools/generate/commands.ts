@@ -145,6 +145,8 @@ This page lists every \`lockholm\` command with its arguments and options. **A c
 Unless its entry says otherwise, a command exits with 0 if it succeeds, 1 if it fails, and 2 if its arguments are invalid.
 With \`LOCKHOLM_DEBUG=1\`, a command that fails also prints a stack trace.
 
+Where commas separate the items of a list, put an item that contains a comma in double quotes, and protect those from the shell: \`--root '"Doe, Jane",Ben'\`. Within double quotes, \`""\` is one double quote.
+
 ${body}
 `,
 );

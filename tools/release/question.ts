@@ -5,6 +5,6 @@ import { Failure } from '../bootstrap/project.mjs';
 export async function requireWord(question: string, word: string, otherwise: string): Promise<void> {
   if (!terminal.input.isTTY) askOnControllingTerminal();
   if (!terminal.input.isTTY) throw new Failure(`${question}\nThe answer needs a terminal. ${otherwise}`);
-  const answer = await ask(`\n${question} Type ${word}: `, otherwise).catch(() => '');
-  if (answer.trim() !== word) throw new Failure(otherwise);
+  const answer = await ask(`\n${question} Type ${word}: `, otherwise, String).catch(() => '');
+  if (answer !== word) throw new Failure(otherwise);
 }

@@ -10,7 +10,7 @@ import { accountProblem } from '../../verify/approvals/approved-operations.ts';
 import { type SignedFile, signedText } from '../../verify/approvals/signed-file.ts';
 import { Failure } from '../terminal/failure.ts';
 import { printNotice } from '../terminal/output.ts';
-import { ask } from '../terminal/prompt.ts';
+import { askYesOrNo } from '../terminal/prompt.ts';
 import { showFile } from './approval-request.ts';
 
 /**
@@ -30,7 +30,7 @@ export async function signFile(file: SignedFile, key: string, yes = false): Prom
   if (problem) throw new Failure(`${problem} Ask for a new one.`);
   showFile(file);
   for (const earlier of signers) printNotice(`Signed by ${sshFingerprint(earlier)}`);
-  if (!yes && (await ask('Sign it? Type yes: ', 'To sign it, add --yes.')) !== 'yes')
+  if (!yes && !(await askYesOrNo('Sign it? Type yes: ', 'To sign it, add --yes.')))
     throw new Failure('Nothing was signed.');
   const signature = runSshKeygen(key, namespace, message);
   const signer = findSshSigner(signature, namespace, message);

@@ -60,10 +60,7 @@ export function registerServe(program: Command, { flags, start, findMachine, che
     const runMachine = findMachine(given);
     if (runMachine !== undefined) return runMachine();
     const served = await start(given);
-    void served.ready.then(async (summary) => {
-      showReady(summary);
-      await showConsole(summary);
-    });
+    void served.ready.then(showReady);
     const { exitCode, refusal } = await served.stopped;
     if (refusal !== undefined) throw new Failure(refusal);
     process.exitCode = exitCode;
@@ -115,13 +112,26 @@ function addSettingFlags(command: Command, flags: readonly ServeFlag[]): void {
 export const howToEnroll = (data: string): string =>
   `To enroll this host on a server: lockholm machine code --data ${quoteForShell(data)}`;
 
-function showReady(served: ServerSummary): void {
-  const { version, endpoint, data, seal, sealBesideData, dev, caBundle } = served;
-  const use = dev ? howToUseDev(endpoint) : howToUse(served);
-  const lines = [`Lockholm ${version} serves ${endpoint} (data: ${data}).`, '', ...use];
+/**
+ * Prints how to use the server, and sends the console's address to the parent process if there is an IPC
+ * channel. `npm run up` waits for that message before it builds the console.
+ */
+async function showReady(served: ServerSummary): Promise<void> {
+  const { version, endpoint, data, dev, consoleUrl } = served;
+  const use = [...(dev ? howToUseDev(endpoint) : howToUse(served))];
   const exports = gitCloneShellSetup(data);
-  if (exports !== undefined) lines.push('For the lockholm command, also paste this one:', `  ${exports}`);
-  lines.push(OLD_CLIENTS);
+  if (exports !== undefined) use.push(`  ${exports}`);
+  // Only `npm run up` on a terminal is known to have a reader. The output of a service or container may be
+  // stored as a log, even if it is a terminal, so it must have no sign-in link.
+  const isWatched = process.send !== undefined && process.stdout.isTTY;
+  const notes = [...noticesOf(served), ...(await consoleLines(served, isWatched))];
+  const lines = isWatched ? [...notes, '', ...use] : [...use, ...notes];
+  print([`Lockholm ${version} serves ${endpoint} (data: ${data}).`, '', ...lines].join('\n'));
+  if (consoleUrl !== undefined) process.send?.({ consoleUrl }, undefined, undefined, () => undefined);
+}
+
+function noticesOf({ seal, sealBesideData, dev, caBundle }: ServerSummary): readonly string[] {
+  const lines = [OLD_CLIENTS];
   if (caBundle !== undefined) {
     lines.push(
       '',
@@ -140,7 +150,7 @@ function showReady(served: ServerSummary): void {
     );
   }
   if (dev) lines.push('', ...ignoredHooks(), LOCALSTACK_READY);
-  print(lines.join('\n'));
+  return lines;
 }
 
 /** Scripts and Testcontainers modules for LocalStack wait for this line. */
@@ -153,24 +163,16 @@ const ignoredHooks = (): readonly string[] =>
     (folder) => `The scripts in ${folder} are not run. See docs/getting-started/testing.md#what-to-change`,
   );
 
-/**
- * Prints the console's address, and sends it to the parent process if there is an IPC channel. `npm run up`
- * waits for that message before it builds the console.
- */
-async function showConsole(served: ServerSummary): Promise<void> {
-  const { consoleUrl } = served;
-  if (consoleUrl === undefined) return;
-  // Print a sign-in link only under `npm run up`. The output of a service or container may be stored as a
-  // log, even if it is a terminal.
-  const isWatched = process.send !== undefined && process.stdout.isTTY;
-  const link = isWatched ? await signInLink(served).catch(() => undefined) : undefined;
-  print(`\nThe console is at ${consoleUrl}`);
-  print(
+async function consoleLines(served: ServerSummary, hasLink: boolean): Promise<readonly string[]> {
+  if (served.consoleUrl === undefined) return [];
+  const link = hasLink ? await signInLink(served).catch(() => undefined) : undefined;
+  return [
+    '',
+    `The console is at ${served.consoleUrl}`,
     link
-      ? `This link signs in once, within five minutes:\n  ${link}`
+      ? `Its first build takes about a minute. This link signs in once, within five minutes:\n  ${link}`
       : 'For a link that signs you in: lockholm console',
-  );
-  process.send?.({ consoleUrl }, undefined, undefined, () => undefined);
+  ];
 }
 
 /**
@@ -181,11 +183,10 @@ async function showConsole(served: ServerSummary): Promise<void> {
 async function signInLink({ data, endpoint }: ServerSummary): Promise<string> {
   const env = {
     ...childEnvironment(),
-    LOCKHOLM_DATA: data,
     AWS_SHARED_CREDENTIALS_FILE: join(data, 'credentials'),
     AWS_CONFIG_FILE: join(data, 'config'),
   };
-  const args = [programFile('main'), 'console', '--endpoint-url', endpoint];
+  const args = [programFile('main'), 'console', '--data', data, '--endpoint-url', endpoint];
   // Run in `/`, so that no lockholm.yaml is picked up. A file in the current folder may be valid only with
   // the server's flags, and the API process could write such a file into the data folder.
   const { stdout } = await promisify(execFile)(process.execPath, hardened(args), { env, cwd: '/' });
@@ -219,7 +220,7 @@ function howToUse({ data, seal, endpoint, login }: ServerSummary): readonly stri
     ];
   }
   return [
-    'To use it, paste these two lines into a shell, then for example: aws kms create-key',
+    'To use it, paste these lines into a shell, then for example: aws kms create-key',
     `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(credentials)}`,
     `  export AWS_CONFIG_FILE=${quoteForShell(config)}`,
   ];

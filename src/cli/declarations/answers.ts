@@ -11,6 +11,7 @@
  */
 import { hostname } from 'node:os';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
+import { listOf } from '../../base/text/comma-list.ts';
 import { isAttacker, OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
 import {
   type Jurisdiction,
@@ -29,15 +30,15 @@ import {
   SEAL_FILE,
   THIS,
 } from '../../custody/names.ts';
-import type {
+import {
   DeclarationsFile,
-  DeclaredBy,
-  DeclaredItem,
-  Replacement,
+  type DeclaredBy,
+  type DeclaredItem,
+  type Replacement,
 } from '../installation/declarations-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { companyBehind } from './hosted-identity-providers.ts';
-import { type DeclaredNames, issuerNamed, OURSELVES } from './names.ts';
+import { DeclaredNames, issuerNamed, OURSELVES } from './names.ts';
 import { offSiteBackup, offSiteSince } from './off-site-backup.ts';
 
 /** The answer to `--seal` which means that the seal file stays in the server's machine. */
@@ -69,12 +70,18 @@ export function declareAnswers(
       if (answer.trim() !== '') file.replace(topic(answer.trim(), { ...about, facts: file.facts }), about);
 }
 
+/** Throws Failure if the answers are invalid for a new server. It declares nothing. */
+export const tryDeclaring = (answers: Answers): void =>
+  declareAnswers(new DeclarationsFile('', undefined), answers, {
+    host: THIS,
+    known: new DeclaredNames(),
+    by: '',
+    at: '',
+  });
+
 const usage = (text: string): Failure => new Failure(text, EXIT_USAGE);
 /** Returns the fact that declares a party, its role (`kind`), and the organization that it belongs to. */
 const party = (name: string, kind: string, owner: string) => ({ fact: 'party', party: name, kind, owner });
-
-/** Splits a list that is separated by commas. */
-export const listOf = (text = ''): readonly string[] => text.split(',').flatMap((item) => item.trim() || []);
 
 /** Parses a comma-separated list of jurisdictions. Throws Failure for an unknown one. */
 export const jurisdictionsIn = (text: string | undefined): readonly Jurisdiction[] => [
@@ -89,7 +96,8 @@ export const jurisdictionsIn = (text: string | undefined): readonly Jurisdiction
 
 /** Splits `LEFT=RIGHT`. `form` is the expected form, for the error message. */
 function pairOf(text: string, form: string): readonly [string, string] {
-  const at = text.lastIndexOf('=');
+  // The right side may be a list, whose quoted items can contain an equals sign.
+  const at = text.replace(/"[^"]*"/g, (quoted) => ' '.repeat(quoted.length)).lastIndexOf('=');
   const left = text.slice(0, Math.max(at, 0)).trim();
   const right = text.slice(at + 1).trim();
   if (left === '' || right === '') throw usage(`${JSON.stringify(text)} is not of the form ${form}.`);

@@ -3,6 +3,8 @@
  * for the custody report) about the off-site backup: who holds it, and how old its data is.
  * server/custody/sources/records/off-site-backup.ts reads those facts.
  */
+
+import { joinList, listOf } from '../../base/text/comma-list.ts';
 import { OPERATOR, TENANT } from '../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { backupName, OFF_SITE_BACKUP } from '../../custody/names.ts';
@@ -41,7 +43,7 @@ export function offSiteBackup(answer: string, { known, facts, at }: Context): Re
     if (known.isTenant(name, facts)) return { party: name, kind: TENANT, owner: TENANT };
     return { party: name, kind: KIND, owner: name };
   };
-  const holders = answer.split(',').flatMap((name) => (name.trim() === '' ? [] : partyOf(name.trim())));
+  const holders = listOf(answer).map(partyOf);
   return {
     instead,
     facts: holders.flatMap((holder) => [
@@ -58,7 +60,7 @@ export function offSiteBackup(answer: string, { known, facts, at }: Context): Re
  */
 export const addedCopy = (names: readonly string[], context: Context): Replacement => ({
   instead: ['place', 'pruned'].map((fact) => ({ fact, place })),
-  facts: offSiteBackup(names.join(), context).facts,
+  facts: offSiteBackup(joinList(names), context).facts,
 });
 
 /** Declares the time of the oldest data in the off-site backup. */

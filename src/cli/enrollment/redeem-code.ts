@@ -35,16 +35,16 @@ export interface MachineCode {
 }
 
 /**
- * Returns the argument, or the text on standard input if the argument is `-`. Standard input is safer: any
+ * Parses the argument, or the text on standard input if the argument is `-`. Standard input is safer: any
  * process can read another process's arguments, so a compromised API process could redeem the code first.
  */
-export async function readCodes(argument: string): Promise<string> {
-  if (argument !== '-') return argument;
-  if (terminal.input.isTTY) return (await askHidden('Code: ', '')).trim();
+export async function readCodes<T>(argument: string, parse: (text: string) => T): Promise<T> {
+  if (argument !== '-') return parse(argument);
+  if (terminal.input.isTTY) return askHidden('Code: ', '', (text) => parse(text.trim()));
   const text = await readText('-', 'a code');
   askOnControllingTerminal();
   if (text.trim() === '') throw refusal('Standard input has no code.');
-  return text.trim();
+  return parse(text.trim());
 }
 
 /**

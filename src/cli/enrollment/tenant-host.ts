@@ -11,6 +11,7 @@ import * as model from '../../base/aws/shapes/lockholm.ts';
 import { messageOf } from '../../base/errors.ts';
 import { assertDefined, parseAccountId } from '../../base/ids.ts';
 import { addressText } from '../../base/net/address.ts';
+import { splitList } from '../../base/text/comma-list.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { isOwnAddress } from '../../keys/hsm-host/own-address.ts';
 import { tenantMachineId } from '../../keys/hsm-host/tenant-machine-id.ts';
@@ -144,7 +145,7 @@ export async function registerMachine(
       Port,
       HostId: host.hostId,
       Key: host.key.toString('hex'),
-      ...(zones !== undefined && { Zones: zones.split(',') }),
+      ...(zones !== undefined && { Zones: splitList(zones) }),
     });
   if (replacement !== undefined) {
     // Try the registration first, so that an error such as a refused address appears before the old host is

@@ -6,6 +6,7 @@
 import { DEVICE_TAG } from '../../base/aws/device-tag.ts';
 import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
 import type { TcpAddress } from '../../base/net/address.ts';
+import { splitList } from '../../base/text/comma-list.ts';
 import { userRoles } from '../../keys/hsm/protocol/values.ts';
 import { isOwnAddress } from '../../keys/hsm-host/own-address.ts';
 import type { ApiClient } from '../client/api-client.ts';
@@ -72,7 +73,7 @@ export function trustedAddress({ EniIp = '' }: cloudhsm.Hsm, host: string | unde
  * Applies `--hsms-on`. A single host replaces the reported one, and a comma-separated list must contain it.
  */
 function onNamedHost(reported: TcpAddress, named: string): TcpAddress {
-  const hosts = named.split(',');
+  const hosts = splitList(named);
   if (hosts.length === 1) return { ...reported, host: named };
   if (hosts.includes(reported.host)) return reported;
   throw new Failure(`The server reports an HSM on ${reported.host}, which is not one of ${named}.`);

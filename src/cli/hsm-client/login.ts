@@ -5,7 +5,7 @@
 
 import { Option } from 'commander';
 import type { HsmConnection } from '../../keys/hsm/client/index.ts';
-import { proveUnlockCode } from '../../keys/hsm/client/unlock.ts';
+import { checkUnlockCode, proveUnlockCode } from '../../keys/hsm/client/unlock.ts';
 import { HsmError } from '../../keys/hsm/protocol/errors.ts';
 import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '../../server/settings/hsm-variables.ts';
@@ -84,6 +84,7 @@ export async function credentials(options: LoginOptions): Promise<Credentials> {
     option: '--with-unlock-code',
     file: codeFile,
     variable: HSM_UNLOCK_CODE,
+    check: checkUnlockCode,
     question: 'Unlock code',
     twice: false,
   });

@@ -1,5 +1,6 @@
 /** Reads the new password of an HSM user. */
 
+import { PASSWORD } from '../../keys/hsm/protocol/values.ts';
 import { HSM_NEW_PASSWORD } from '../../server/settings/hsm-variables.ts';
 import { type OptionsOf, optionGroup } from '../terminal/options.ts';
 import { passwordOption, readSecret } from '../terminal/secret-input.ts';
@@ -16,6 +17,11 @@ export const addNewPasswordOptions = optionGroup((command) =>
 
 export type NewPasswordOptions = OptionsOf<typeof addNewPasswordOptions>;
 
+/** Throws if an HSM would refuse this as a new password. */
+export function checkNewPassword(password: string): void {
+  if (!PASSWORD.test(password)) throw new Error('A password must have 7 to 32 printable ASCII characters.');
+}
+
 /** Reads the new password from a file or the environment, or else prompts for it twice. */
 export const newPassword = (
   { newPasswordFile: file, password: argument }: NewPasswordOptions,
@@ -29,4 +35,5 @@ export const newPassword = (
     variable: HSM_NEW_PASSWORD,
     question: `New password for ${user} (7 to 32 characters)`,
     twice: true,
+    check: checkNewPassword,
   });

@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { TcpAddress } from '../../base/net/address.ts';
+import { splitList } from '../../base/text/comma-list.ts';
 import { CLOUDHSM_PORT } from '../../keys/hsm/protocol/values.ts';
 import {
   HSM_ADDRESSES,
@@ -94,7 +95,7 @@ export const trustAnchorOption = () =>
 
 /** Collects the values of `--hsm`. The environment variable separates addresses with commas. */
 function addAddress(given: string, before: readonly TcpAddress[] = []): readonly TcpAddress[] {
-  return [...before, ...given.split(',').map(parseAddress)];
+  return [...before, ...splitList(given).map(parseAddress)];
 }
 
 /** Parses a host or a bracketed IPv6 address, with an optional port. Throws InvalidArgumentError. */

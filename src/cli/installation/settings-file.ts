@@ -49,17 +49,30 @@ export function isInstalledFolder(data: string): boolean {
   return installedPlaces()
     .map(realPathOf)
     .filter(isOwnFile)
-    .some((file) => {
-      try {
-        const settings = parse(readFileSync(file, 'utf8'), { logLevel: 'error' });
-        const folder = resolve(dirname(file), settings?.data ?? 'data');
-        // `data` is compared as it is, because a stranger could redirect a link after this check.
-        return data === folder || data === realPathOf(folder);
-      } catch {
-        // This user cannot read the file, or the file is invalid.
-        return false;
-      }
-    });
+    .some((file) => hasDataFolder(file, data));
+}
+
+/** Whether the absolute path `data` is the data folder of this configuration file. */
+export function hasDataFolder(file: string, data: string): boolean {
+  try {
+    const settings = parse(readFileSync(file, 'utf8'), { logLevel: 'error' });
+    const folder = resolve(dirname(file), settings?.data ?? 'data');
+    // `data` is compared as it is, because a stranger could redirect a link after this check.
+    return data === folder || data === realPathOf(folder);
+  } catch {
+    // This user cannot read the file, or the file is invalid.
+    return false;
+  }
+}
+
+/**
+ * Returns the lockholm.yaml next to the folder `data`, if that is its data folder. The file must pass the
+ * same checks as one in the current folder.
+ */
+export function findFileBeside(data: string, env = process.env): string | undefined {
+  const file = join(dirname(data), DEFAULT_FILE);
+  if (!isOwnFile(file) || !hasDataFolder(file, data)) return undefined;
+  return isInFolderOfApiProcess(realPathOf(dirname(file)), env) ? undefined : file;
 }
 
 /**
@@ -70,7 +83,7 @@ export function isInstalledFolder(data: string): boolean {
 export function findSettingsFile(flag: string | undefined, env = process.env): string | undefined {
   const named = flag ?? env.LOCKHOLM_CONFIG;
   if (named !== undefined || !isOwnFile(DEFAULT_FILE)) return named;
-  if (!isInFolderOfApiProcess(env)) return DEFAULT_FILE;
+  if (!isInFolderOfApiProcess(process.cwd(), env)) return DEFAULT_FILE;
   throw new Failure(
     `${resolve(DEFAULT_FILE)} is in a folder that the server writes to, so an attacker could have put it there. ` +
       'Run this command in another folder. If you wrote that file, move it elsewhere and name it with --config.',
@@ -79,18 +92,17 @@ export function findSettingsFile(flag: string | undefined, env = process.env): s
 }
 
 /**
- * Whether the current folder is inside a server's `data`, `backup` or `on-demand-backups` folder, which the
+ * Whether the folder `here` is inside a server's `data`, `backup` or `on-demand-backups` folder, which the
  * API process can write. A marker file in those folders would not help, because that process could remove it.
  * So the folders are taken from sources that it cannot write: the environment, the files of `lockholm init`,
  * and configuration files in parent folders.
  */
-function isInFolderOfApiProcess(env: NodeJS.ProcessEnv): boolean {
-  const here = process.cwd();
+export function isInFolderOfApiProcess(here: string, env: NodeJS.ProcessEnv): boolean {
   const files = [...installedPlaces()];
   for (let folder = here; folder !== dirname(folder); folder = dirname(folder))
     files.push(join(dirname(folder), DEFAULT_FILE));
   const variables = Object.fromEntries(writtenRows.map((row) => [row.key, env[row.env]]));
-  const ofEnvironment = apiProcessFolders(here, variables);
+  const ofEnvironment = apiProcessFolders(process.cwd(), variables);
   const ofFiles = files.map(realPathOf).filter((file) => dirname(file) !== here && isOwnFile(file));
   return [...ofEnvironment, ...ofFiles.flatMap(apiProcessFoldersOfFile)].some((folder) =>
     isWithin(here, folder),

@@ -6,11 +6,12 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { processUser } from '../../base/processes/process-user.ts';
+import { joinList, listOf } from '../../base/text/comma-list.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { backupName, OFF_SITE_BACKUP } from '../../custody/names.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { callOperator, OperatorFailure } from '../client/operator-client.ts';
-import { jurisdictionsIn, listOf } from '../declarations/answers.ts';
+import { jurisdictionsIn } from '../declarations/answers.ts';
 import { DeclaredNames, OURSELVES } from '../declarations/names.ts';
 import { addedCopy } from '../declarations/off-site-backup.ts';
 import {
@@ -32,7 +33,7 @@ const companiesIn = (answer: string | undefined): readonly string[] =>
 function namesIn(answer: string): string {
   const names = listOf(answer);
   if (names.length === 0 || names.includes(OWN_HARDWARE)) throw new Error(`give "${OURSELVES}" or a name`);
-  return names.join();
+  return joinList(names);
 }
 
 const jurisdictionQuestion = (key: string): Question => ({

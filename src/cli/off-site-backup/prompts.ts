@@ -14,13 +14,15 @@ import { type CodeIssuer, parseEnrollmentCode } from './code.ts';
  */
 export async function askForKey(issuer: CodeIssuer): Promise<string> {
   const machine = issuer === 'server' ? 'server' : 'backup machine';
-  const isTyped = terminal.input.isTTY === true;
-  const text = isTyped ? await askHidden(`Code from the ${machine}: `, '') : await readText('-', 'a code');
-  if (!isTyped) askOnControllingTerminal();
-  const key = parseEnrollmentCode(issuer, text.trim());
-  if (key === undefined)
+  const parse = (text: string): string => {
+    const key = parseEnrollmentCode(issuer, text.trim());
+    if (key !== undefined) return key;
     throw refusal(`That is not a code from the ${machine}. Its code is "${issuer}:" and 43 more characters.`);
-  return key;
+  };
+  if (terminal.input.isTTY) return askHidden(`Code from the ${machine}: `, '', parse);
+  const text = await readText('-', 'a code');
+  askOnControllingTerminal();
+  return parse(text);
 }
 
 /** Validates the answers in `flags`, and prompts for the missing ones. Rejects with Failure. */

@@ -8,7 +8,12 @@ import { dirname, resolve } from 'node:path';
 import { Command, CommanderError, type CommandUnknownOpts } from 'commander';
 import { refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
 import { findInstalledFile } from '../installation/layout.ts';
-import { findSettingsFile, isInstalledFolder } from '../installation/settings-file.ts';
+import {
+  findFileBeside,
+  findSettingsFile,
+  hasDataFolder,
+  isInstalledFolder,
+} from '../installation/settings-file.ts';
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from '../terminal/failure.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
 
@@ -64,7 +69,7 @@ export function resolveDataFolders(program: Command, find: FindData): void {
   program.hook('preAction', (_, command) => {
     // Skip `init`. It creates a new server, whose folder must not come from another server's configuration.
     if (command.name() === 'init' && command.parent === program) return;
-    useInstalledSettings(command, find);
+    useServerSettings(command, find);
     if (!hasOption(command, 'data')) return;
     // `custody declare` creates the configuration file if it is missing, and so finds the data folder itself.
     if (command.name() === 'declare') return;
@@ -87,17 +92,35 @@ const hasOption = (command: CommandUnknownOpts, name: string): boolean =>
   command.options.some((option) => option.attributeName() === name);
 
 /**
- * Defaults `--config` to the file that `lockholm init` installed, unless the command names another data
- * folder. `serve` is exempt, because a server that is started for a test would
- * otherwise use the production server's seal and backup.
+ * Defaults `--config` to the file of the server that the command is for. `serve` is exempt, because a server
+ * that is started for a test would otherwise use the production server's seal and backup.
  */
-function useInstalledSettings(command: CommandUnknownOpts, find: FindData): void {
+function useServerSettings(command: CommandUnknownOpts, find: FindData): void {
   const flags = givenFlags(command);
   const isStart = command.name() === 'serve' && flags.check === undefined;
-  if (isStart || !hasOption(command, 'config') || findSettingsFile(flags.config) !== undefined) return;
-  const config = process.env.LOCKHOLM_DATA ? undefined : findInstalledFile();
-  if (config !== undefined && (flags.data === undefined || resolve(flags.data) === find({ config })))
-    command.setOptionValueWithSource('config', config, 'cli');
+  const isNamed = (flags.config ?? process.env.LOCKHOLM_CONFIG) !== undefined;
+  if (isStart || isNamed || !hasOption(command, 'config')) return;
+  const config = findServerFile(flags, find);
+  if (config !== undefined) command.setOptionValueWithSource('config', config, 'cli');
+}
+
+/**
+ * Returns the file that belongs to LOCKHOLM_DATA, which takes precedence over ./lockholm.yaml. Without that
+ * variable, returns the file that `lockholm init` installed, unless ./lockholm.yaml exists. Neither applies
+ * if `--data` names another folder.
+ */
+function findServerFile(flags: Flags, find: FindData): string | undefined {
+  const { LOCKHOLM_DATA } = process.env;
+  const installed = findInstalledFile();
+  if (LOCKHOLM_DATA) {
+    const data = resolve(LOCKHOLM_DATA);
+    if (resolve(flags.data ?? data) !== data) return undefined;
+    return installed !== undefined && hasDataFolder(installed, data) ? installed : findFileBeside(data);
+  }
+  if (findSettingsFile(undefined) !== undefined || installed === undefined) return undefined;
+  return flags.data === undefined || resolve(flags.data) === find({ config: installed })
+    ? installed
+    : undefined;
 }
 
 /**

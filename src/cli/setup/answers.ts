@@ -1,6 +1,7 @@
 /** Collects the answers of `lockholm init` from flags, a file and the terminal. */
 import { homedir } from 'node:os';
 import { messageOf } from '../../base/errors.ts';
+import { joinList } from '../../base/text/comma-list.ts';
 import { readYaml, type SettingInput, settingInput } from '../../server/settings/sources.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
@@ -64,8 +65,10 @@ export async function completeAnswers(
   const instead = `There is no terminal to ask on, so give these too:${flags}`;
   for (const question of asked) {
     if (!isOpen(question)) continue;
-    const fallback = question.fallback?.(answers);
-    const answer = missing.length > 0 ? await askUntilValid(question, fallback, instead, terminal) : fallback;
+    const answer =
+      missing.length > 0
+        ? await askQuestion(question, answers, instead, terminal)
+        : question.fallback?.(answers);
     if (answer) answers[question.key] = answer;
   }
   for (const [key, need] of Object.entries(NEEDS))
@@ -74,24 +77,19 @@ export async function completeAnswers(
   return answers;
 }
 
-async function askUntilValid(
-  question: Question,
-  fallback: string | undefined,
-  instead: string,
-  on: Terminal,
-) {
+function askQuestion(question: Question, earlier: Answers, instead: string, on: Terminal): Promise<string> {
   const { text } = question;
+  const fallback = question.fallback?.(earlier);
   const prompt = `${text.charAt(0).toUpperCase()}${text.slice(1)}${fallback === undefined ? '' : ` [${fallback || 'none'}]`}: `;
-  for (;;) {
+  const parse = (line: string): string => {
     // Expand tildes, because typed answers do not pass through a shell.
-    const typed = (await ask(prompt, instead, on)).trim().replace(/(?<=^|[,= ])~(?=\/)/g, homedir);
-    try {
-      const answer = parseAnswer(question, settingInput(typed, 'That answer', process.cwd())) || fallback;
-      if (answer !== undefined) return answer;
-    } catch (error) {
-      on.output.write(`${messageOf(error)}\n`);
-    }
-  }
+    const typed = line.replace(/(?<=^|[,= "])~(?=\/)/g, homedir);
+    const answer = parseAnswer(question, settingInput(typed, 'That answer', process.cwd())) || fallback;
+    if (answer === undefined) throw new Error('This question needs an answer.');
+    if (answer !== '') question.check?.(answer, earlier);
+    return answer;
+  };
+  return ask(prompt, instead, parse, on);
 }
 
 function parseAnswer({ parse }: Question, { raw, folder, place }: SettingInput): string {
@@ -113,5 +111,6 @@ function parseAnswer({ parse }: Question, { raw, folder, place }: SettingInput):
 function textOf(raw: unknown): string {
   if (typeof raw === 'boolean') return raw ? 'yes' : 'no';
   const items = [raw ?? ''].flat();
-  return items.some((item) => typeof item === 'object') ? JSON.stringify(raw) : items.join();
+  if (items.some((item) => typeof item === 'object')) return JSON.stringify(raw);
+  return Array.isArray(raw) ? joinList(raw.map(String)) : String(raw ?? '');
 }

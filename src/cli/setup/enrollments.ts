@@ -6,8 +6,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isWithin } from '../../base/files/disks.ts';
+import { listOf } from '../../base/text/comma-list.ts';
 import { type HostEntry, hostsIn } from '../../server/settings/machine-entries.ts';
-import { listOf } from '../declarations/answers.ts';
 import {
   entryFor,
   fetchKey,
@@ -41,7 +41,7 @@ export interface HostEnrollment {
  * Parses `--machine` and `--key-file`. For `-`, it reads the codes from standard input. Rejects with Failure.
  */
 export async function givenCodes(text: string | undefined, keyFile: string | undefined): Promise<Codes> {
-  const codes = listOf(text && (await readCodes(text))).map(parseCode);
+  const codes = text ? await readCodes(text, (list) => listOf(list).map(parseCode)) : [];
   if (keyFile !== undefined && codes.length !== 1)
     throw new Failure('--key-file needs --machine with one code.', EXIT_USAGE);
   return { codes, keyFile };

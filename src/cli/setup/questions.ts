@@ -3,22 +3,25 @@
  * file.
  */
 import { X509Certificate } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
+import { accessSync, constants, readFileSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { parseDocument } from 'yaml';
 import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
 import { OPERATOR_ACCOUNT, parseAccountId } from '../../base/ids.ts';
 import { processUser } from '../../base/processes/process-user.ts';
+import { joinList, listOf } from '../../base/text/comma-list.ts';
 import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
+import { isIdentifying } from '../../policy/sso-trust.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { parsePostgresUrl } from '../../server/platform/database/postgres/address.ts';
 import { integer, networks, oneOf, path } from '../../server/settings/parsers.ts';
 import { NotAllowed } from '../../server/settings/problems.ts';
 import { machinesRow, type WrittenRow, writtenRows } from '../../server/settings/table.ts';
-import { jurisdictionsIn, listOf } from '../declarations/answers.ts';
+import { jurisdictionsIn, tryDeclaring } from '../declarations/answers.ts';
 import { OURSELVES } from '../declarations/names.ts';
 import { defaultInstallPaths, layoutFor } from '../installation/layout.ts';
+import { parseAdministrators } from './administrators.ts';
 
 /** Valid answers, by the names of their flags. Paths are absolute. */
 export type Answers = Readonly<Record<string, string | undefined>>;
@@ -37,6 +40,8 @@ export interface Question {
   readonly isForProviders?: true;
   /** Validates an answer, and resolves its paths against `folder`. Throws if it is invalid. */
   readonly parse: (answer: string, folder: string) => string;
+  /** Throws if the plan would refuse a typed answer, so that the question is repeated at once. */
+  readonly check?: (answer: string, earlier: Answers) => void;
   /** Returns whether the question applies, given the earlier answers. By default it does. */
   readonly applies?: (earlier: Answers) => boolean;
   /**
@@ -68,7 +73,7 @@ const keyFiles = (least: number) => ({
     const people = peopleIn(answer, folder);
     if (people.length < least)
       throw new NotAllowed(`name at least ${least} people, so that a lost key can be replaced`);
-    return people.map(({ name, file }) => `${name}=${file}`).join();
+    return joinList(people.map(({ name, file }) => `${name}=${file}`));
   },
 });
 const jurisdictions = { takes: '<jurisdictions>', parse: (answer: string) => jurisdictionsIn(answer).join() };
@@ -79,6 +84,9 @@ const count = (min: number, max: number) => ({
   fallback: () => String(min),
 });
 
+/** Matches the settings that name a file which must exist before the setup. */
+const INPUT_FILES = /^tls-(?:cert|key)$|-(?:credentials|password-file)$/;
+
 /** Converts the definition of a server setting to a question. */
 function questionFor({ key, takes = '', description, parse }: WrittenRow): Question {
   const isPath = takes === '<file>' || takes.startsWith('<folder');
@@ -86,6 +94,7 @@ function questionFor({ key, takes = '', description, parse }: WrittenRow): Quest
     key,
     takes,
     text: description,
+    ...(INPUT_FILES.test(key) && { check: (file: string) => accessSync(file, constants.R_OK) }),
     parse(answer, folder) {
       parse(answer, folder);
       if (key === 'store' && parsePostgresUrl(answer).password() !== '')
@@ -196,8 +205,11 @@ export const signInQuestions: readonly Question[] = [
   {
     key: 'administrators',
     takes: '<names>',
-    text: 'the groups and users that administer the account, separated by commas; a name with @ is a user, unless written as group:NAME',
-    parse: (answer) => listOf(answer).join(),
+    text: 'the groups and users that administer the account, separated by commas; a name with @ is a user, unless written as group:NAME; put a name that contains a comma in double quotes',
+    parse(answer) {
+      parseAdministrators(answer);
+      return joinList(listOf(answer));
+    },
     applies: hasSignIn,
   },
   {
@@ -212,6 +224,10 @@ export const signInQuestions: readonly Question[] = [
     text: 'the token claim that lists a user’s groups; for Entra ID, use roles',
     parse: String,
     applies: hasSignIn,
+    check(claim, { 'sign-in-claim': nameClaim = 'email' }) {
+      if (!isIdentifying(claim, nameClaim))
+        throw new Error('Give a claim whose name ends in groups or roles.');
+    },
     fallback: () => 'groups',
   },
   {
@@ -219,6 +235,7 @@ export const signInQuestions: readonly Question[] = [
     takes: '<name>',
     text: `who operates the identity provider and could therefore sign in as any user, such as Microsoft, or "${OURSELVES}"`,
     parse: String,
+    check: (name, earlier) => tryDeclaring({ issuer: `${earlier['sign-in']}=${name}` }),
     applies: hasSignIn,
   },
   {
@@ -305,7 +322,8 @@ export const questions: readonly Question[] = [
     key: 'root',
     takes: '<names>',
     text: 'the people with root access to this machine, separated by commas',
-    parse: (answer) => listOf(answer).join(),
+    parse: (answer) => joinList(listOf(answer)),
+    check: (root) => tryDeclaring({ root }),
     fallback: () => process.env.SUDO_USER ?? processUser(),
   },
   { key: 'jurisdiction', ...jurisdictions, text: 'your jurisdiction, such as DE, or US,DE' },
@@ -353,6 +371,11 @@ export const questions: readonly Question[] = [
     isForProviders: true,
     ...count(1, 22),
     text: 'how many custodians must approve a request, in addition to the requester',
+    check(approvals, { custodians }) {
+      const most = listOf(custodians).length - 2;
+      if (Number(approvals) > most)
+        throw new Error(`Give at most ${most}, so that a lost key can be replaced.`);
+    },
     applies: hasCustodians,
   },
   {

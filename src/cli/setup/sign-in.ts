@@ -25,9 +25,9 @@ import { CONSOLE_ADDRESS } from '../../server/settings/console.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { type ApiClient, ApiFailure } from '../client/api-client.ts';
 import { redirectFor } from '../client/login-redirect.ts';
-import { listOf } from '../declarations/answers.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { print } from '../terminal/output.ts';
+import { type AdministratorEntry, parseAdministrators } from './administrators.ts';
 import type { Answers } from './questions.ts';
 
 export const FIRST_ROLE = 'administrators';
@@ -41,9 +41,7 @@ export interface SignInPlan extends SignInProvider {
 }
 
 /** An entry of `--administrators`. It matches a user whose ID token has `name` in the claim `claim`. */
-interface Administrator {
-  readonly kind: 'group' | 'user';
-  readonly name: string;
+interface Administrator extends AdministratorEntry {
   readonly claim: string;
 }
 
@@ -77,7 +75,10 @@ export function planSignIn(settings: Settings, answers: Answers): SignInPlan | u
       EXIT_USAGE,
     );
   try {
-    const administrators = listOf(answers.administrators).map((entry) => parseAdministrator(entry, claims));
+    const administrators = parseAdministrators(answers.administrators).map((entry) => ({
+      ...entry,
+      claim: claims[entry.kind],
+    }));
     const matches = (['group', 'user'] as const).map((kind) => ({
       claim: claims[kind],
       values: administrators.filter((each) => each.kind === kind).map(({ name }) => name),
@@ -87,18 +88,6 @@ export function planSignIn(settings: Settings, answers: Answers): SignInPlan | u
   } catch (error) {
     throw new Failure(`${messageOf(error)} Check --administrators.`, EXIT_USAGE, error);
   }
-}
-
-/**
- * Parses an entry of `--administrators`. Without the prefix `group:` or `user:`, an entry with an @ is a
- * user. Throws Error for an empty name.
- */
-function parseAdministrator(entry: string, claims: Record<Administrator['kind'], string>): Administrator {
-  const given = (['group', 'user'] as const).find((kind) => entry.startsWith(`${kind}:`));
-  const kind = given ?? (entry.includes('@') ? 'user' : 'group');
-  const name = given === undefined ? entry : entry.slice(`${given}:`.length).trim();
-  if (name === '') throw new Error(`The entry ${entry} has no name.`);
-  return { kind, name, claim: claims[kind] };
 }
 
 /** Prints how each entry of `--administrators` was interpreted, and how to override that. */

@@ -1,6 +1,6 @@
 import { Failure } from './failure.ts';
 import { printNotice } from './output.ts';
-import { ask } from './prompt.ts';
+import { askYesOrNo } from './prompt.ts';
 
 /**
  * Prints the effects of an action, and asks for confirmation unless `--yes` was given.
@@ -15,8 +15,5 @@ export async function confirm(
 ): Promise<void> {
   printNotice(effects.join('\n'));
   if (yes) return;
-  const answer = await ask(`${question} Type yes: `, instead);
-  if (answer.trim() === 'yes') return;
-  const hint = /^\s*y/i.test(answer) ? 'To agree, type the whole word yes, in lower case. ' : '';
-  throw new Failure(`${hint}Nothing was changed.`);
+  if (!(await askYesOrNo(`${question} Type yes: `, instead))) throw new Failure('Nothing was changed.');
 }

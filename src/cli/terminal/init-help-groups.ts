@@ -1,8 +1,8 @@
 /** Groups the options of `lockholm init` by task in its help. */
-import type { Option } from 'commander';
+import { type CommandUnknownOpts, Help, type Option } from 'commander';
 
-/** The names of the options under each heading, in the order of the help. */
-const GROUPS = {
+/** The options of a single server under each heading, in the order of the help. */
+const ORDINARY = {
   'General:': ['answers', 'dry-run', 'folder'],
   'Network and TLS:': ['public-url', 'tls-cert', 'tls-key'],
   'Data and seal:': ['data', 'seal', 'seal-needs', 'seal-command', 'recovery-folder'],
@@ -20,6 +20,11 @@ const GROUPS = {
     'sign-in-jurisdiction',
     'profile',
   ],
+};
+
+/** All groups, including those that only `--help-all` lists. */
+const GROUPS = {
+  ...ORDINARY,
   'High availability:': [
     'store',
     'store-password-file',
@@ -50,4 +55,20 @@ export const INIT_HEADINGS = Object.keys(GROUPS);
 export function groupOptions(options: readonly Option[]): void {
   for (const [heading, names] of Object.entries(GROUPS))
     for (const option of options) if (names.includes(option.name())) option.helpGroup(heading);
+}
+
+/** Limits `--help` to the options of a single server, and adds `--help-all` for the others. */
+export function shortenHelp(command: CommandUnknownOpts): void {
+  const complete = command.configureHelp();
+  const isOrdinary = ({ helpGroupHeading: heading }: Option) => heading === undefined || heading in ORDINARY;
+  command.configureHelp({
+    ...complete,
+    visibleOptions: (self) => new Help().visibleOptions(self).filter(isOrdinary),
+  });
+  command
+    .option(
+      '--help-all',
+      'also list the options for high availability, hosts, restores and multi-party approval',
+    )
+    .on('option:help-all', () => command.configureHelp(complete).help());
 }

@@ -3,6 +3,8 @@ import { openSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { ReadStream } from 'node:tty';
+import { messageOf } from '../../base/errors.ts';
+import { printableLines } from '../../base/text/printable.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 
 export interface Terminal {
@@ -32,27 +34,63 @@ export function askOnControllingTerminal(): void {
   Object.assign(terminal, { input });
 }
 
-/** Like `ask`, but does not echo the input. */
-export async function askHidden(
+/** Converts an answer. If the answer is invalid, it throws an error whose message is shown to the user. */
+type ParseAnswer<T> = (answer: string) => T;
+
+/**
+ * Prompts for a line until `parse` accepts it. Spaces around the line are removed. Rejects with Failure if
+ * the user cancels, or with the message `instead` if there is no terminal.
+ */
+export const ask = <T>(question: string, instead: string, parse: ParseAnswer<T>, on = terminal): Promise<T> =>
+  askUntilValid(readVisible, question, instead, parse, on);
+
+/** Like `ask`, but does not echo the input, and keeps its spaces. Errors MUST NOT quote the answer. */
+export const askHidden = <T>(
   question: string,
   instead: string,
-  { input, output }: Terminal = terminal,
-): Promise<string> {
-  requireTerminal(input, instead);
-  output.write(question);
+  parse: ParseAnswer<T>,
+  on = terminal,
+): Promise<T> => askUntilValid(readHidden, question, instead, parse, on);
+
+/** Asks for consent, which takes the whole word `yes`. An empty answer means no. Rejects like `ask`. */
+export const askYesOrNo = (question: string, instead: string, on = terminal): Promise<boolean> =>
+  ask(question, instead, parseConsent, on);
+
+function parseConsent(answer: string): boolean {
+  if (answer === 'yes') return true;
+  if (['', 'n', 'no'].includes(answer.toLowerCase())) return false;
+  throw new Error('Type the whole word yes, in lower case, or no.');
+}
+
+async function askUntilValid<T>(
+  read: (on: Terminal) => Promise<string>,
+  question: string,
+  instead: string,
+  parse: ParseAnswer<T>,
+  on: Terminal,
+): Promise<T> {
+  requireTerminal(on.input, instead);
+  for (;;) {
+    on.output.write(question);
+    const answer = await read(on);
+    try {
+      return parse(answer);
+    } catch (error) {
+      on.output.write(`${printableLines(messageOf(error))}\n`);
+    }
+  }
+}
+
+const readVisible = async ({ input, output }: Terminal): Promise<string> =>
+  (await readAnswer(createInterface({ input, output, terminal: false }))).trim();
+
+async function readHidden({ input, output }: Terminal): Promise<string> {
   const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
   try {
     return await readAnswer(createInterface({ input, output: nowhere, terminal: true, historySize: 0 }));
   } finally {
     output.write('\n');
   }
-}
-
-/** Prompts for a line. Without a terminal, it rejects with a Failure whose message is `instead`. */
-export async function ask(question: string, instead: string, { input, output }: Terminal = terminal) {
-  requireTerminal(input, instead);
-  output.write(question);
-  return readAnswer(createInterface({ input, output, terminal: false }));
 }
 
 export function requireTerminal(input: Terminal['input'], instead: string): void {

@@ -25,6 +25,8 @@ export interface Secret {
   readonly question: string;
   /** Asks twice, because the input is not shown. */
   readonly twice: boolean;
+  /** Throws if a typed secret is malformed, so that the prompt is repeated. */
+  readonly check?: (typed: string) => void;
 }
 
 export const STDIN = '-';
@@ -95,12 +97,18 @@ export async function nextLine(): Promise<string | undefined> {
   return done ? undefined : value;
 }
 
-async function promptForSecret({ question, name, option, variable, twice }: Secret): Promise<string> {
+async function promptForSecret({ question, name, option, variable, twice, check }: Secret): Promise<string> {
   const instead =
     `Give the ${name} with ${option} FILE (- for standard input) or in ${variable}: ` +
     'there is no terminal to prompt on.';
-  const first = await askHidden(`${question}: `, instead);
-  if (twice && (await askHidden(`${question}, again: `, instead)) !== first)
-    throw new Failure(`The entries do not match; nothing was done.`, EXIT_USAGE);
-  return first;
+  const parse = (typed: string): string => {
+    if (typed === '') throw new Error(`The ${name} cannot be empty.`);
+    check?.(typed);
+    return typed;
+  };
+  for (;;) {
+    const first = await askHidden(`${question}: `, instead, parse);
+    if (!twice || (await askHidden(`${question}, again: `, instead, String)) === first) return first;
+    printNotice('The entries do not match.');
+  }
 }

@@ -9,6 +9,7 @@ import { messageOf } from '../../base/errors.ts';
 import { parseAccountId, parseRegion, type Region } from '../../base/ids.ts';
 import { isLoopback } from '../../base/net/loopback.ts';
 import { isNetwork } from '../../base/net/trusted-proxies.ts';
+import { splitList } from '../../base/text/comma-list.ts';
 import { didYouMean } from '../../base/text/did-you-mean.ts';
 import { type Device, readDevices } from '../../keys/hsm-host/devices.ts';
 import { NotAllowed } from './problems.ts';
@@ -146,9 +147,13 @@ export const loopbackNetwork: Parser<string> = (raw) => {
 /** Parses a YAML list, or a text with items separated by commas. */
 export function list(raw: unknown, allowed: string): readonly string[] {
   if (raw === '') return [];
-  const items = typeof raw === 'string' ? raw.split(',').map((item) => item.trim()) : raw;
-  if (!Array.isArray(items)) throw new NotAllowed(allowed);
-  return items.map(String);
+  if (Array.isArray(raw)) return raw.map(String);
+  if (typeof raw !== 'string') throw new NotAllowed(allowed);
+  try {
+    return splitList(raw);
+  } catch {
+    throw new NotAllowed(`${allowed}, with every double quote closed`);
+  }
 }
 
 /** Parses one member of a record. */

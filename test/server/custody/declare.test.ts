@@ -7,6 +7,7 @@ import { after, test } from 'node:test';
 import { declare } from '../../../src/cli/commands/custody/declare.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
+import { typing } from '../../support/typing.ts';
 
 const folder = await temporaryFolder();
 after(() => folder.remove());
@@ -20,20 +21,9 @@ const factsIn = (config: string) =>
     ...Object.values(about),
   ]);
 
-/** Answers each question as it comes. */
-function terminal(answers: readonly string[]) {
-  const input = Object.assign(new PassThrough(), { isTTY: true });
-  const output = new PassThrough();
-  const left = [...answers];
-  output.setEncoding('utf8').on('data', (text: string) => {
-    if (text.endsWith(': ')) setImmediate(() => input.write(`${left.shift() ?? ''}\n`));
-  });
-  return { input, output };
-}
-
 test('asks whose server it is, for the jurisdiction, the hosting company and the administrators', async () => {
   const config = join(folder.path, 'asked.yaml');
-  await declare({ ...none, config }, {}, terminal(['yes', 'EU, Switzerland', 'Acme', 'USA', 'Bob, Cem']));
+  await declare({ ...none, config }, {}, typing(['yes', 'EU, Switzerland', 'Acme', 'USA', 'Bob, Cem']));
   const facts = factsIn(config);
   for (const wanted of [
     ['party', 'Acme', 'host-provider', 'Acme'],
@@ -54,8 +44,32 @@ test('asks whose server it is, for the jurisdiction, the hosting company and the
     'Enter declares nothing',
   );
   // Asked again, Enter keeps everything.
-  await declare({ ...none, config }, {}, terminal([]));
+  await declare({ ...none, config }, {}, typing([]));
   assert.deepEqual(factsIn(config), facts);
+});
+
+test('repeats a question after an invalid answer, and keeps the other answers', async () => {
+  const config = join(folder.path, 'repeated.yaml');
+  const typed = ['yse', 'yes', 'Germny', 'DE', 'Acme', 'Atlantis', 'US', 'tenant', 'Bob'];
+  await declare({ ...none, config }, {}, typing(typed));
+  const facts = factsIn(config).map((fact) => fact.join(' '));
+  for (const fact of [
+    'selfhosted 000000000000',
+    'jurisdiction operator DE',
+    'jurisdiction Acme US',
+    'root Bob box',
+  ])
+    assert.ok(facts.includes(fact), fact);
+});
+
+test('a quoted name is one item of a list', async () => {
+  const config = join(folder.path, 'quoted.yaml');
+  const name = '"CN=Doe, Jane"';
+  await declare(
+    { ...none, config, root: name, releases: name, offSiteBackup: name, holder: [`seal=${name}`] },
+    {},
+  );
+  assert.deepEqual(new Set(factsIn(config).map(([, party]) => party)), new Set(['CN=Doe, Jane']));
 });
 
 test('replaces the earlier answer to the same question, and nothing else', async () => {
@@ -69,7 +83,7 @@ test('replaces the earlier answer to the same question, and nothing else', async
   ];
   const before = `${kept[0]}\nfacts:\n${kept[1]}\n${kept[2]}\n  - {fact: provider, party: Old, host: box, ${by}}\n${kept[3]}\n`;
   await writeFile(config, before, { mode: 0o640 });
-  await declare({ ...none, config, provider: 'New', jurisdiction: ['operator=EU'] }, {}, terminal([]));
+  await declare({ ...none, config, provider: 'New', jurisdiction: ['operator=EU'] }, {}, typing([]));
   const plain = (text: string) => text.replaceAll(/(?<=\{) | (?=\})/g, '');
   const text = plain(await readFile(config, 'utf8'));
   for (const line of kept) assert.ok(text.includes(line), `${line}\n${text}`);

@@ -5,6 +5,7 @@
 
 import { type Command, Option } from 'commander';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
+import { listOf } from '../../../base/text/comma-list.ts';
 import { didYouMean } from '../../../base/text/did-you-mean.ts';
 import { asWord, printable, unpadded } from '../../../base/text/printable.ts';
 import { isSameName } from '../../../server/platform/auth/person-search.ts';
@@ -17,6 +18,7 @@ import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { printJson, printLines, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
+import { refusal } from '../../terminal/refusal.ts';
 
 /** The exit code if the result may be incomplete because database rows are damaged. */
 const EXIT_UNFINISHED = 3;
@@ -61,7 +63,7 @@ export function registerRemovePerson(account: Command): void {
       const result = await api.call(model, 'RemovePerson', { Id, Undo: true });
       return options.json ? printJson(result) : printLines([`${name} can sign in again.`]);
     }
-    const Keep = (options.keep ?? '').split(',').flatMap((id) => id.trim() || []);
+    const Keep = listOf(options.keep);
     const preview = await api.call(model, 'RemovePerson', { Id, Keep, DryRun: true });
     await confirm(effectsOf(preview).map(printable), `Remove ${printable(name)}?`, options.yes);
     const result = await removeAll(api, { Id, Keep });
@@ -80,7 +82,9 @@ async function findPerson(api: ApiClient, name: string, subject?: string): Promi
   // Match only by the subject (the user's ID at the identity provider), if it is given. The user may have
   // been renamed since the audit log recorded the name.
   const found = people.filter((each) =>
-    subject === undefined ? isSameName(each.Name, name) : each.Subject === subject,
+    subject === undefined
+      ? [each.Name, ...(each.FormerNames ?? [])].some((known) => isSameName(known, name))
+      : each.Subject === subject,
   );
   const [person] = found;
   if (person === undefined)
@@ -90,8 +94,16 @@ async function findPerson(api: ApiClient, name: string, subject?: string): Promi
     printNotice(DAMAGED);
     process.exitCode = EXIT_UNFINISHED;
   }
-  if (found.length === 1) return person;
-  const choices = found.map((each) => `  ${asWord(each.Subject)}, last signed in ${dayOf(each.LastSignIn)}`);
+  if (found.length === 1) {
+    if (subject !== undefined || isSameName(person.Name, name)) return person;
+    // A former name is not enough, because it may now belong to a colleague who has never signed in.
+    throw refusal(
+      `The person who was called ${name} now signs in as ${asWord(person.Name)}. Repeat the command with that name.`,
+    );
+  }
+  const choices = found.map(
+    (each) => `  ${asWord(each.Subject)}, last signed in ${dayOf(each.LastSignIn)} as ${asWord(each.Name)}`,
+  );
   throw new Failure(
     [`Several people had that name. Choose one with --subject:`, ...choices].join('\n'),
     EXIT_USAGE,

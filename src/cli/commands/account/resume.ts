@@ -16,7 +16,7 @@ import { describeSecuring, findStepsTarget } from '../../client/recovery-steps.t
 import { addServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
-import { ask } from '../../terminal/prompt.ts';
+import { askYesOrNo } from '../../terminal/prompt.ts';
 import { describeLaterCalls } from './later-calls.ts';
 
 export function registerResume(account: Command): void {
@@ -35,7 +35,7 @@ export function registerResume(account: Command): void {
     for (const line of facts.Overdue) show(`  ${line}`);
     // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'ResumeAccount', { AccountId }, options)) return;
-    if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
+    if (!yes && !(await askYesOrNo('Resume it? Type yes: ', 'To resume it, add --yes.')))
       throw new Failure('The account stays suspended.');
     await callOperator(data, 'ResumeAccount', { AccountId });
     if (json) return printJson(facts);

@@ -70,7 +70,11 @@ async function showResults(options: Options): Promise<void> {
   else show(scrub, report);
   const problems = await findProblems(scrub, options);
   if (problems.length > 0) throw new Failure(problems.join('\n'));
-  if (!json) print(scrub.IsRunning ? 'No damage remains so far.' : 'No damage remains.');
+  if (scrub.SkipsBackup) printNotice('The backup was not checked, because this server is not promoted.');
+  if (!json)
+    print(
+      `No damage remains${scrub.SkipsBackup ? ' on the server' : ''}${scrub.IsRunning ? ' so far' : ''}.`,
+    );
 }
 
 async function acknowledge({ data, json }: Options): Promise<void> {

@@ -1,15 +1,16 @@
 /** `lockholm admin set`: validates changes to settings, and writes them to the configuration file. */
 
-import { dirname, resolve } from 'node:path';
+import { dirname } from 'node:path';
 import type { Command } from 'commander';
 import { didYouMean } from '../../../base/text/did-you-mean.ts';
 import { loadSettings, type Settings } from '../../../server/settings/settings.ts';
 import { writtenRows } from '../../../server/settings/table.ts';
+import { findFileToChange } from '../../client/file-to-change.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { filesBeside } from '../../installation/layout.ts';
 import { setMachines } from '../../installation/machine-settings.ts';
 import { findHarm, readAsRestored } from '../../installation/outdated-copy.ts';
-import { asUsageError, DEFAULT_FILE, findSettingsFile } from '../../installation/settings-file.ts';
+import { asUsageError } from '../../installation/settings-file.ts';
 import { requirePrivateFile } from '../../setup/proxy.ts';
 import { commandsForNewFolders } from '../../setup/service.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
@@ -29,13 +30,13 @@ export function registerSet(admin: Command): void {
     )
     .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
     .action(async (pairs, { config }) => {
-      const path = resolve(findSettingsFile(config) ?? DEFAULT_FILE);
+      const path = await findFileToChange({ config }, process.env);
       const file = await DeclarationsFile.open(path);
       const changes = pairs.map(parseChange);
       const settings = validateChanges(path, file.isNew, changes);
       const before = file.isNew ? undefined : readAsRestored(path, path);
       await writeChanges(file, changes, settings);
-      showHowToApply(path, changes, settings);
+      showHowToApply(file, changes, settings);
       if (before?.recoveryFolder) warnIfRecoveryFolderOutdated(before, settings);
     });
 }
@@ -69,12 +70,18 @@ async function writeChanges(
 }
 
 /** Prints whether the changes need a reload or a restart, and the commands that prepare new folders. */
-function showHowToApply(path: string, changes: readonly Change[], settings: Settings): void {
+function showHowToApply(
+  { path, isNew }: DeclarationsFile,
+  changes: readonly Change[],
+  settings: Settings,
+): void {
   const isMove = changes.some(({ paths }) => paths.isWritten);
   const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
   // systemd sets up its sandbox when the service starts, so a reload cannot grant access to a new folder.
   const canReload = commands.length === 0 && changes.every(({ reloads }) => reloads);
-  print(`Changed ${path}. To apply it, ${canReload ? 'run lockholm admin reload' : 'restart the server'}.`);
+  print(
+    `${isNew ? 'Created' : 'Changed'} ${path}. To apply it, ${canReload ? 'run lockholm admin reload' : 'restart the server'}.`,
+  );
   if (commands.length > 0) print(`Before that, let the service write there:\n  ${commands.join('\n  ')}`);
 }
 

@@ -30,11 +30,9 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
   const provider = providerIn(options);
   const machine = provider && (await findMachine(api, options.machine));
   const isAsking = answered(options).length === 0 && on.input.isTTY && !options.json;
-  const Jurisdictions = jurisdictionsIn(
-    isAsking
-      ? await ask('Which jurisdiction are you subject to? For example DE, or US,DE: ', '', on)
-      : jurisdictions,
-  );
+  const Jurisdictions = isAsking
+    ? await ask('Which jurisdiction are you subject to? For example DE, or US,DE: ', '', jurisdictionsIn, on)
+    : jurisdictionsIn(jurisdictions);
   const account =
     Jurisdictions.length > 0
       ? await api.call(model, 'PutAccountJurisdiction', { Jurisdictions })

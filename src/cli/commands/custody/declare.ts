@@ -4,20 +4,19 @@
  * written to the configuration file, and a tenant's answers are sent to the API.
  */
 
-import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { basename, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import { parse } from 'yaml';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { processUser } from '../../../base/processes/process-user.ts';
+import { listOf } from '../../../base/text/comma-list.ts';
 import { OPERATOR } from '../../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { loadSettings } from '../../../server/settings/settings.ts';
-import { writtenRows } from '../../../server/settings/table.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';
+import { findFileToChange } from '../../client/file-to-change.ts';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import {
   type Answers,
@@ -26,17 +25,11 @@ import {
   declareAnswers,
   IN_MACHINE,
   jurisdictionsOf,
-  listOf,
   partiesOn,
 } from '../../declarations/answers.ts';
 import { DeclaredNames, OURSELVES, UnknownParty } from '../../declarations/names.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
-import {
-  asUsageError,
-  DEFAULT_FILE,
-  findSettingsFile,
-  isSameFile,
-} from '../../installation/settings-file.ts';
+import { asUsageError, findFileBeside, findSettingsFile, isSameFile } from '../../installation/settings-file.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
 import { addServerOptions, recordDataFolder } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
@@ -146,9 +139,10 @@ export async function declare(
   const flags = { config: file?.isNew ? undefined : named, data: options.data };
   const { data } = asUsageError(() => loadSettings({ flags, env: others, cwd: process.cwd() }));
   recordDataFolder(data, { config, data: options.data });
-  // With `--config`, act as the operator even without a data folder, because the server may not have started
-  // yet.
-  const isForNewServer = config !== undefined && !options.profile && !options.endpointUrl;
+// With `--config`, act as the operator even without a data folder, because the server may not have started
+// yet. That does not apply to the option's default, the file next to LOCKHOLM_DATA.
+const isDefault = config === (env.LOCKHOLM_DATA && findFileBeside(data, env));
+const isForNewServer = config !== undefined && !isDefault && !options.profile && !options.endpointUrl;
   if (!isForNewServer && (await actsAsTenant({ ...options, data })))
     return declareAsTenant({ ...options, data, machine: options.machine }, on);
   if (env.LOCKHOLM_FACTS !== undefined)
@@ -156,7 +150,7 @@ export async function declare(
       'LOCKHOLM_FACTS is set, and overrides the configuration file: unset it first.',
       EXIT_USAGE,
     );
-  const target = file ?? (await DeclarationsFile.open(await settingsFileOf(data)));
+  const target = await DeclarationsFile.open(await findFileToChange({ config, data: options.data }, env));
   await declareAsOperator({ ...options, data, machine: options.machine ?? hostname() }, target, on);
 }
 
@@ -167,9 +161,11 @@ async function declareAsOperator(
   on: Terminal,
 ): Promise<void> {
   const { data, machine: host, by } = options;
-  const answers = answered(options).length > 0 ? options : await promptForAnswers(file, host, on);
   const known = await DeclaredNames.open(data);
   const about = { host, known, by, at: new Date().toISOString().slice(0, 10) };
+  const validate = (typed: Answers) =>
+    declareAnswers(new DeclarationsFile(file.path, file.isNew ? undefined : file.text), typed, about);
+  const answers = answered(options).length > 0 ? options : await promptForAnswers(file, host, validate, on);
   try {
     declareAnswers(file, answers, about);
   } catch (error) {
@@ -198,35 +194,6 @@ const ownAccounts = ({ facts }: Pick<DeclarationsFile, 'facts'>): readonly strin
   facts.flatMap(({ fact, account }) => (fact === 'selfhosted' ? (account ?? []) : []));
 
 /**
- * Returns the configuration file that the server on `data` reads, or would read if the file existed. The
- * server's working directory may differ from this command's.
- */
-async function settingsFileOf(data: string): Promise<string> {
-  const running = await callOperatorIfRunning(data, 'GetStatus', {});
-  if (running === undefined) return resolve(DEFAULT_FILE);
-  if (basename(running.SettingsFile) === DEFAULT_FILE || isSettingsFile(running.SettingsFile))
-    return running.SettingsFile;
-  throw new Failure(
-    `The server reports that it reads ${running.SettingsFile}. If that is its configuration file, name it with --config.`,
-    EXIT_USAGE,
-  );
-}
-
-/**
- * Whether a file looks like a Lockholm configuration. The check is needed because the API process supplies
- * the path. If that process is compromised, it must not be able to make root rewrite another program's file.
- */
-function isSettingsFile(config: string): boolean {
-  if (!/\.ya?ml$/.test(config)) return false;
-  try {
-    const keys = Object.keys(parse(readFileSync(config, 'utf8')) ?? {});
-    return keys.every((key) => writtenRows.some((row) => row.key === key));
-  } catch {
-    return false;
-  }
-}
-
-/**
  * Reloads the settings of the server on `data`. Returns a message if the declarations in `path` may not be in
  * force, and otherwise undefined.
  */
@@ -246,37 +213,59 @@ async function applyToServer(path: string, data: string): Promise<string | undef
 
 /**
  * Prompts for the declarations that affect the custody report most. An empty answer keeps the current
- * declaration.
+ * declaration. `validate` gets the answers so far, and throws to have the last question repeated.
  */
-async function promptForAnswers({ facts }: DeclarationsFile, host: string, on: Terminal): Promise<Answers> {
+async function promptForAnswers(
+  { facts }: DeclarationsFile,
+  host: string,
+  validate: (answers: Answers) => void,
+  on: Terminal,
+): Promise<Answers> {
   const instead = 'There is no terminal to prompt on: give the answers as options (--help).';
-  const question = async (text: string, now: readonly string[]) =>
-    (await ask(`${text}${now.length === 0 ? '' : ` [${now.join(', ')}]`}: `, instead, on)).trim();
+  const answers: Partial<Record<keyof Answers, string>> = {};
+  async function question(name: keyof Answers, text: string, now: readonly string[]): Promise<void> {
+    const parse = (answer: string): string => {
+      validate({ ...answers, [name]: answer });
+      return answer;
+    };
+    answers[name] = await ask(
+      `${text}${now.length === 0 ? '' : ` [${now.join(', ')}]`}: `,
+      instead,
+      parse,
+      on,
+    );
+  }
   requireTerminal(on.input, instead);
   on.output.write('Press Enter to keep the current answer.\n');
   const own = ownAccounts({ facts });
-  const selfHosted = await question(
+  await question(
+    'selfHosted',
     `Account ${FIRST_ACCOUNT} was created with the server. Is it for your own data, and not a customer’s? yes or no`,
     own.join() === FIRST_ACCOUNT ? ['yes'] : own,
   );
-  const jurisdiction = await question(
+  await question(
+    'jurisdiction',
     'Which jurisdiction are you subject to? For example DE, or US,DE',
     jurisdictionsOf(OPERATOR, facts),
   );
   const companies = companiesOn({ facts, host });
   const isOwn = companies.length === 0 && partiesOn('provider', { facts, host }).length > 0;
-  const provider = await question(
+  await question(
+    'provider',
     `Who is the hosting provider of this machine, ${host}? A name, or ${OWN_HARDWARE} if it is your own`,
     isOwn ? [OWN_HARDWARE] : companies,
   );
-  const company = provider || companies[0] || OWN_HARDWARE;
-  const providerJurisdiction =
-    company === OWN_HARDWARE
-      ? ''
-      : await question(`Which jurisdiction is ${company} subject to?`, jurisdictionsOf(company, facts));
-  const root = await question(
+  const company = answers.provider || companies[0] || OWN_HARDWARE;
+  if (company !== OWN_HARDWARE)
+    await question(
+      'providerJurisdiction',
+      `Which jurisdiction is ${company} subject to?`,
+      jurisdictionsOf(company, facts),
+    );
+  await question(
+    'root',
     'Who administers the machine? Names, separated by commas',
     partiesOn('root', { facts, host }),
   );
-  return { selfHosted, jurisdiction, provider, providerJurisdiction, root };
+  return answers;
 }

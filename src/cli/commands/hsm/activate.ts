@@ -12,6 +12,7 @@ import { type Answer, setAnswerAction } from '../../hsm-client/answer.ts';
 import { savePin } from '../../hsm-client/cluster-key-pins.ts';
 import { updateClusterProfile } from '../../hsm-client/cluster-profile.ts';
 import { withAnyHsm } from '../../hsm-client/connect.ts';
+import { checkNewPassword } from '../../hsm-client/new-password.ts';
 import { addHsmOptions } from '../../hsm-client/selection.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { writeNewFile } from '../../terminal/file-arguments.ts';
@@ -66,6 +67,7 @@ async function activate(options: Options): Promise<Answer> {
     variable: HSM_PASSWORD,
     question: `Password for ${user} (7 to 32 characters)`,
     twice: true,
+    check: checkNewPassword,
   });
   const run = () =>
     withAnyHsm(options, async ({ connection, where }): Promise<Activation> => {

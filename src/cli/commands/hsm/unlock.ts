@@ -1,7 +1,7 @@
 /** `lockholm hsm unlock`: unlocks a cluster's HSMs with the unlock code after a restart or a restore. */
 
 import type { Command } from 'commander';
-import { unlock } from '../../../keys/hsm/client/unlock.ts';
+import { checkUnlockCode, unlock } from '../../../keys/hsm/client/unlock.ts';
 import { HsmError, type HsmErrorCode } from '../../../keys/hsm/protocol/errors.ts';
 import { hsmStates } from '../../../keys/hsm/protocol/values.ts';
 import { HSM_UNLOCK_CODE } from '../../../server/settings/hsm-variables.ts';
@@ -54,6 +54,7 @@ async function unlockAll(options: Options): Promise<Answer> {
     option: '--unlock-code-file',
     file: options.unlockCodeFile,
     variable: HSM_UNLOCK_CODE,
+    check: checkUnlockCode,
     question: 'Unlock code',
     twice: false,
   });

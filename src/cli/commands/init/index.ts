@@ -26,7 +26,7 @@ import { addNode } from '../../setup/server/add-node.ts';
 import { createServer } from '../../setup/server/create.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { FOR_PROVIDERS } from '../../terminal/help-layout.ts';
-import { groupOptions } from '../../terminal/init-help-groups.ts';
+import { groupOptions, shortenHelp } from '../../terminal/init-help-groups.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { refusal } from '../../terminal/refusal.ts';
@@ -79,6 +79,7 @@ function defineCommand(program: Command) {
   }
   for (const { key, takes } of unaskedSettings) command.addOption(new Option(`--${key} ${takes}`).hideHelp());
   groupOptions(command.options);
+  shortenHelp(command);
   suggestHiddenOptions(command);
   return command;
 }

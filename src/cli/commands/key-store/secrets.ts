@@ -6,6 +6,7 @@ import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { developmentDataMessage } from '../../../base/development-data.ts';
 import { readFileIfExists } from '../../../base/files/durable-file.ts';
+import { checkUnlockCode } from '../../../keys/hsm/client/unlock.ts';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../../server/settings/hsm-variables.ts';
 import { ADMIN, anchorPath } from '../../hsm-client/cluster-profile.ts';
 import { type RecoveryKey, readRecoveryKey, recoveryKeysIn } from '../../hsm-client/recovery-key.ts';
@@ -83,7 +84,15 @@ export async function readClusterSecrets(
   const own = kept.recoveryKey === undefined ? [] : [await readRecoveryKey(file)];
   const recoveryKeys = [...own, ...(await recoveryKeysIn(dirname(file)))];
   const read = (name: string, file: string | undefined, variable: string, question: string) =>
-    readSecret({ name, option: '--secrets', file, variable, question, twice: false });
+    readSecret({
+      name,
+      option: '--secrets',
+      file,
+      variable,
+      question,
+      twice: false,
+      ...(variable === HSM_UNLOCK_CODE && { check: checkUnlockCode }),
+    });
   let unlockCode: Promise<string> | undefined;
   let password: Promise<string> | undefined;
   return {

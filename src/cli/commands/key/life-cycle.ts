@@ -17,7 +17,7 @@ import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
-import { ask } from '../../terminal/prompt.ts';
+import { askYesOrNo } from '../../terminal/prompt.ts';
 
 const addDeletionOptions = optionGroup((command) =>
   command
@@ -112,7 +112,7 @@ async function dependentLines(
 const scheduleDeletion: Change = async (api, { KeyId }, name, options) => {
   printNotice((await dependentLines(api, KeyId, name, options)).join('\n'));
   const warning = `${name} stops working now. After ${options.days} days, all data under it is lost.`;
-  if (!options.yes && (await ask(`${warning} Type yes: `, `${warning} To confirm, add --yes.`)) !== 'yes')
+  if (!options.yes && !(await askYesOrNo(`${warning} Type yes: `, `${warning} To confirm, add --yes.`)))
     throw new Failure('The key was not changed.');
   const { DeletionDate } = await api.call(kms, 'ScheduleKeyDeletion', {
     KeyId,

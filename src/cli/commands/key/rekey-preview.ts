@@ -10,7 +10,7 @@ import { commandLine, withTarget } from '../../client/command-line.ts';
 import type { TaskOptions } from '../../client/task.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printJson, printNotice } from '../../terminal/output.ts';
-import { ask } from '../../terminal/prompt.ts';
+import { askYesOrNo } from '../../terminal/prompt.ts';
 
 type Preview = lockholm.PreviewRekeyResponse;
 type Options = TaskOptions & { readonly yes?: true | undefined };
@@ -28,7 +28,7 @@ export async function confirmRekey(name: string, KeyId: string, options: Options
   if (options.yes) return preview;
   if (options.json && process.stdin.isTTY !== true) printJson({ Preview: preview });
   const instead = 'Nothing was changed. To move the data as things are, add --yes.';
-  if ((await ask('To move the data as things are, type yes: ', instead)) !== 'yes')
+  if (!(await askYesOrNo('To move the data as things are, type yes: ', instead)))
     throw new Failure('Nothing was changed.');
   return preview;
 }

@@ -15,6 +15,7 @@ import { stringify } from 'yaml';
 import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { findOtherOwner } from '../../../base/files/folder-owner.ts';
 import { addressText } from '../../../base/net/address.ts';
+import { splitList } from '../../../base/text/comma-list.ts';
 import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { hostsIn } from '../../../server/settings/machine-entries.ts';
@@ -96,10 +97,10 @@ export function registerAdd(machine: Command): void {
         const { addBackupMachine } = await import('../../off-site-backup/add-backup-machine.ts');
         return addBackupMachine(findSettingsFile(flag), holders);
       }
-      const code = parseCode(await readCodes(text));
+      const code = await readCodes(text, parseCode);
       const given = {
         ...(keyFile !== undefined && { key: resolve(keyFile) }),
-        ...(zones !== undefined && { zones: zones.split(',') }),
+        ...(zones !== undefined && { zones: splitList(zones) }),
         ...(account !== undefined && { account }),
       };
       const config = findSettingsFile(flag);

@@ -19,7 +19,7 @@ import { askMfaCode } from '../../terminal/mfa-prompt.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { progressLine } from '../../terminal/progress.ts';
-import { ask } from '../../terminal/prompt.ts';
+import { askYesOrNo } from '../../terminal/prompt.ts';
 import type { MigrateOptions } from './options.ts';
 import { decisionLines, planLines, progressText, resultLines } from './text.ts';
 
@@ -119,7 +119,7 @@ async function decide(
   for (const decision of decisions.filter(({ id }) => !accept.includes(id))) {
     if (canAsk) printNotice(decisionLines(decision).join('\n'));
     else show(decisionLines(decision));
-    if (!canAsk || (await ask('Accept this? Type yes or no: ', '')).trim() !== 'yes') open.push(decision);
+    if (!canAsk || !(await askYesOrNo('Accept this? Type yes or no: ', ''))) open.push(decision);
   }
   return open;
 }

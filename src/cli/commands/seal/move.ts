@@ -72,7 +72,7 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
       'confirm that the local seal is to be erased; without this option, the key host is only checked',
     );
   addShareOption(command).action(async ({ machine, keyFile, config: flag, yes }, self) => {
-    const code = machine === undefined ? undefined : parseCode(await readCodes(machine));
+    const code = machine === undefined ? undefined : await readCodes(machine, parseCode);
     if (code?.kind !== 'key-host') throw refusal('Give the code of a key host with --machine.');
     const keyHost = addressText(code.address);
     const config = findSettingsFile(flag);

@@ -14,6 +14,7 @@ import { listIfExists } from '../../../base/files/missing-files.ts';
 import { Validity } from '../../../base/files/trust/validity.ts';
 import { isLoopback } from '../../../base/net/loopback.ts';
 import { programFolder } from '../../../base/program-file.ts';
+import { joinList } from '../../../base/text/comma-list.ts';
 import { OPERATOR } from '../../../custody/facts.ts';
 import { authorityPath } from '../../../server/operator/tls/authority-files.ts';
 import { hostNameOf } from '../../../server/platform/api/bucket-host.ts';
@@ -91,7 +92,7 @@ const signIn: Check = (doctorContext) => {
     others.length < webIdentityIssuers.length &&
       note(
         `Through other clients of ${issuer}, colleagues can get sessions that name no person and last 12 hours. Unless applications need those clients:`,
-        set(`web-identity-issuers=${others.join(',')}`),
+        set(`web-identity-issuers=${joinList(others)}`),
       ),
   );
 };

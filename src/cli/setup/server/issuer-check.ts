@@ -10,7 +10,7 @@ import { printable } from '../../../base/text/printable.ts';
 import { discoveryUrlOf, ISSUER_LIMITS, issuerRoute } from '../../../server/platform/service/issuer-route.ts';
 import type { Settings } from '../../../server/settings/settings.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { ask, type Terminal } from '../../terminal/prompt.ts';
+import { askYesOrNo, type Terminal } from '../../terminal/prompt.ts';
 
 /**
  * The limits for the provider's response. The server's size limit applies, but its timeouts do not, because a
@@ -106,7 +106,8 @@ async function offerCa(ca: X509Certificate, issuer: string, terminal: Terminal):
   ].join('\n');
   const instead = `${explanation}\nTo trust this CA for SSO, repeat the command with:\n  --sign-in-ca ${value}`;
   if (terminal.input.isTTY !== true) throw refusal(instead);
-  const answer = await ask(`${explanation}\nTrust this CA for SSO, as sign-in-ca? [no]: `, instead, terminal);
-  if (!['y', 'yes'].includes(answer.trim().toLowerCase())) throw refusal('The CA was not accepted.');
+  terminal.output.write(`${explanation}\n`);
+  if (!(await askYesOrNo('Trust this CA for SSO, as sign-in-ca? [no]: ', instead, terminal)))
+    throw refusal('The CA was not accepted.');
   return value;
 }

@@ -135,3 +135,8 @@ function keyOf(code: string): KeyObject {
   raw.fill(0);
   return key;
 }
+
+/** Checks the length and the check byte of an unlock code, without an HSM. Throws `wrong-credential`. */
+export function checkUnlockCode(code: string): void {
+  parseCode(code).fill(0);
+}

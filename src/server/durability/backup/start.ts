@@ -51,7 +51,7 @@ import type { ContinuousParts } from './write/continuous-parts.ts';
 import { snapshotInstant } from './write/log-copy.ts';
 import { OnDemandBackups } from './write/on-demand-backups.ts';
 import type { SessionParts } from './write/rollback-check.ts';
-import { requireCurrentHead } from './write/rollback-check.ts';
+import { requireCurrentHead, requireOwnRepository } from './write/rollback-check.ts';
 import type { BackupSource } from './write/source.ts';
 
 /** How long the leader's published progress counts as recent. It allows for clock skew between nodes. */
@@ -183,6 +183,7 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
         open: inOwnProcess(place),
         authenticator: source.authenticator,
         backup: continuous,
+        requireOwn: (repository) => requireOwnRepository(repository, source, continuous.state.id),
         scratch: data,
         onFinding: (listener) => void listeners.push(listener),
       }),

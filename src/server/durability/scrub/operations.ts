@@ -76,6 +76,8 @@ const description = structure(
     /** Why garbage collection has stopped on this node, with the next step. */
     Inconsistency: text,
     HasBackup: flag,
+    /** Whether the server has a repository that it does not use, and so does not check. */
+    SkipsBackup: flag,
   },
   ['Inconsistency', 'Requested'],
 );
@@ -87,6 +89,7 @@ export interface ScrubApiParts extends CorruptionParts {
   readonly deletionGuard: Pick<DeletionGuard, 'findInconsistency'>;
   readonly repairer: Pick<Repairer, 'waiting'>;
   readonly hasBackup: boolean;
+  readonly isBackupActive: () => boolean;
   /** Notifies the scrub job of a new request, if the job runs in this process. */
   readonly wake: () => void;
 }
@@ -154,6 +157,7 @@ export const describeScrub = ({ records, deletionGuard, repairer, hasBackup, ...
         Waiting: waiting,
         Repairs: (await records.repairs()).map(describeItem),
         HasBackup: hasBackup,
+        SkipsBackup: hasBackup && !parts.isBackupActive(),
       };
     },
   });

@@ -117,6 +117,7 @@ export async function openScrub(apiProcess: ScrubStart): Promise<Scrub> {
     repairer,
     wake: () => leading.job?.wake(),
     hasBackup: copies !== undefined,
+    isBackupActive: apiProcess.isBackupActive,
     // Report nothing while the backup is about to retry an incomplete snapshot. A row or an object that stays
     // damaged has a finding (a record of unrepaired damage), which raises the alert anyway.
     pruningStopped: () => (copies?.awaitsRetry ? undefined : copies?.pruningStopped),

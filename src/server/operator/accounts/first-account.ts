@@ -113,7 +113,7 @@ async function commit(
   );
   const section = credentialsSection('default', { accessKeyId, secretAccessKey: secret });
   await replaceFileDurably(credentialsPath(data), section, 0o600);
-  log.info('made a root access key', { account: FIRST_ACCOUNT, accessKeyId, file: credentialsPath(data) });
+  log.debug('made a root access key', { account: FIRST_ACCOUNT, accessKeyId, file: credentialsPath(data) });
 }
 
 /** Renames an existing credentials file, so that it is not overwritten. */

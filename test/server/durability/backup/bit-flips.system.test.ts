@@ -104,6 +104,7 @@ test('a file that is pruned while the scrub pauses in it is no damage, and does 
         return assert.fail();
       },
     },
+    requireOwn: async () => undefined,
     scratch: server.source.data,
     onFinding: () => assert.fail(),
   });

@@ -7,7 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { makePair } from '../../../../src/base/processes/socket-pair.ts';
+import { findFileToChange } from '../../../../src/cli/client/file-to-change.ts';
 import { declare } from '../../../../src/cli/commands/custody/declare.ts';
+import { findFileBeside } from '../../../../src/cli/installation/settings-file.ts';
 import { HostClient } from '../../../../src/keys/hsm-host/client.ts';
 import { Host } from '../../../../src/keys/hsm-host/host.ts';
 import { runSlotProgram } from '../../../../src/keys/seal/program.ts';
@@ -58,6 +60,17 @@ test('custody declare does not edit the file of another program that the API pro
   await once(apiProcess.listen(join(data, 'operator.sock')), 'listening');
   await assert.rejects(declare({ data, by: 'a' }, {}), /name it with --config/);
   assert.equal(readFileSync(other, 'utf8'), 'network: {}\n');
+});
+
+test('a configuration file that the API process has planted in the data folder is not used', async () => {
+  const planted = join(data, 'lockholm.yaml');
+  writeFileSync(planted, '');
+  const env = { LOCKHOLM_DATA: data, LOCKHOLM_SEAL: '/elsewhere/seal' };
+  assert.equal(findFileBeside(join(data, 'data'), {}), planted);
+  assert.equal(findFileBeside(join(data, 'data'), env), undefined);
+  await using apiProcess = createServer((_, reply) => reply.end(JSON.stringify({ SettingsFile: planted })));
+  await once(apiProcess.listen(join(data, 'operator.sock')), 'listening');
+  await assert.rejects(findFileToChange({}, env), /name it with --config/);
 });
 
 test('the API process cannot give a running HSM another device, which would get its PIN', async (t) => {

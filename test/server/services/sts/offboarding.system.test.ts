@@ -33,7 +33,7 @@ const works = async (credentials: Credentials) =>
   (await send('sts:GetCallerIdentity', {}, { credentials })).status === 200;
 
 /** Runs a command as a tenant, or without credentials as the operator, and returns its output. */
-async function run(credentials: Credentials | undefined, line: string): Promise<string> {
+async function run(credentials: Credentials | undefined, line: string, expected = 0): Promise<string> {
   const target = credentials ? ['--endpoint-url', server.endpoint] : ['--data', data];
   const env = credentials && {
     AWS_ACCESS_KEY_ID: credentials.accessKeyId,
@@ -41,8 +41,8 @@ async function run(credentials: Credentials | undefined, line: string): Promise<
     AWS_REGION: 'us-east-1',
   };
   const { code, stdout, stderr } = await lockholm([...line.split(' '), ...target], { env: { ...env } });
-  assert.equal(code, 0, stderr);
-  return stdout;
+  assert.equal(code, expected, stderr);
+  return expected === 0 ? stdout : stderr;
 }
 
 const allowing = (Action: readonly string[]) => ({
@@ -139,6 +139,24 @@ test('a search by any address of a person finds the calls under all of them', as
       [key.accessKeyId, renamed.accessKeyId].sort(),
     );
   }
+});
+
+test('a removal by a former address names the current one, even if a colleague has the former one', async () => {
+  const line = 'account remove-person Kim@example.com --yes';
+  assert.match(await run(undefined, line, 2), /now signs in as kim\.lee@example\.com/);
+  const colleague = await signIn('new-kim', { email: 'kim@example.com' });
+  assert.match(await run(undefined, line, 2), /--subject.* as kim\.lee@example\.com/s);
+  assert.ok(await works(colleague));
+});
+
+test('a removal lists a role that trusts a whole domain, unless it also requires a group', async () => {
+  const inDomain = { StringEquals: { [`${NAME}:hd`]: 'mia.example' } };
+  await createRole('whole-domain', [trustOf(inDomain)]);
+  await createRole('group-in-domain', [trustOf({ ...inDomain, ...inStaff.Condition })]);
+  await signIn('mia');
+  const output = await run(undefined, 'account remove-person mia@example.com --yes');
+  assert.match(output, /get-role .*--role-name whole-domain/);
+  assert.doesNotMatch(output, /group-in-domain/);
 });
 
 test('trust policies match email addresses regardless of ASCII case, but match no look-alikes', async () => {

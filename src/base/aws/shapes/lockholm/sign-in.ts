@@ -17,11 +17,12 @@ const personSummary = structure(
     ),
     Subject: doc(text, 'The claim sub, which identifies the person.'),
     Name: doc(text, 'The name at the last sign-in.'),
+    FormerNames: doc(listOf(text), 'The most recent earlier names, oldest first. Absent if there are none.'),
     FirstSignIn: doc(timestamp, 'When the person first got a session.'),
     LastSignIn: doc(timestamp, 'When the person last got a session, to within a day.'),
     Removed: doc(timestamp, 'Present while the person is refused.'),
   },
-  ['Removed'],
+  ['FormerNames', 'Removed'],
 );
 export type PersonSummary = ValueOf<typeof personSummary>;
 

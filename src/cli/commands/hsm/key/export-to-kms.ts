@@ -6,7 +6,7 @@ import type { Command } from 'commander';
 import { parseAlias } from '../../../client/key-alias.ts';
 import { Failure } from '../../../terminal/failure.ts';
 import { printNotice } from '../../../terminal/output.ts';
-import { ask } from '../../../terminal/prompt.ts';
+import { askYesOrNo } from '../../../terminal/prompt.ts';
 import { addExportOptions } from './export-options.ts';
 import { exportWarning } from './export-warning.ts';
 
@@ -20,10 +20,9 @@ export function registerExportToKms(key: Command): void {
     );
   addExportOptions(command).action(async (alias, options) => {
     printNotice(exportWarning());
-    const answer = options.yes
-      ? 'yes'
-      : await ask('Export the key? (yes or no) ', 'Nothing was exported. To accept this, add --yes.');
-    if (answer.trim() !== 'yes') throw new Failure('Nothing was exported.');
+    const instead = 'Nothing was exported. To accept this, add --yes.';
+    if (!options.yes && !(await askYesOrNo('Export the key? (yes or no) ', instead)))
+      throw new Failure('Nothing was exported.');
     // Import the KMS client only now, because it is slow to load and the other `hsm` commands do not need it.
     await (await import('./kms-export.ts')).exportToKms(alias, options);
   });

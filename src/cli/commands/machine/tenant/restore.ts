@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import * as model from '../../../../base/aws/shapes/lockholm.ts';
 import { replaceFileDurably } from '../../../../base/files/durable-file.ts';
+import { splitList } from '../../../../base/text/comma-list.ts';
 import { hsmBackupsPath } from '../../../../keys/hsm-host/files.ts';
 import { isOwnAddress } from '../../../../keys/hsm-host/own-address.ts';
 import type { HostFolder } from '../../../../server/processes/supervisor/served-hsms.ts';
@@ -53,7 +54,7 @@ export async function planMachineRestore(
   if (readSecretsFile(options.restore) !== undefined)
     throw new Failure(`Give --restore the folder that has ${options.restore}.`, EXIT_USAGE);
   const api = await ApiClient.open(options);
-  const zones = options.zones?.split(',');
+  const zones = options.zones === undefined ? undefined : splitList(options.zones);
   const { own, replaced } = await findMachines(api, hostId, zones);
   const { plans, skipped } = await planClusters(api, options, own, replaced);
   const lost = replaced.filter(({ MarkedLost }) => MarkedLost === undefined);

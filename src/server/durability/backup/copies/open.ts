@@ -79,6 +79,8 @@ export interface CopiesParts extends Pick<BackupCopies, 'onFinding'> {
   readonly open: OpenRepository;
   readonly authenticator: RowAuthenticator;
   readonly backup: RepairingWriter;
+  /** Rejects with BackupError if the repository is not this server's. */
+  readonly requireOwn: (repository: Repository) => Promise<void>;
   /** The folder for temporary files. */
   readonly scratch: string;
 }
@@ -87,13 +89,21 @@ export function openBackupCopies({
   open,
   authenticator,
   backup,
+  requireOwn,
   scratch,
   onFinding,
 }: CopiesParts): BackupCopies {
+  // Check the owner again at the end, because a disk may be exchanged during a walk that takes days.
+  const walk = <T>(work: (repository: Repository) => AsyncIterable<T>) =>
+    stream(open, async function* (repository) {
+      await requireOwn(repository);
+      yield* work(repository);
+      await requireOwn(repository);
+    });
   return {
     ...openGoodCopies(open, authenticator),
-    findMissing: (pace) => stream(open, (repository) => findMissing(paced(repository, pace), scratch)),
-    checkFiles: (cursor, pace) => stream(open, (repository) => checkFiles(paced(repository, pace), cursor)),
+    findMissing: (pace) => walk((repository) => findMissing(paced(repository, pace), scratch)),
+    checkFiles: (cursor, pace) => walk((repository) => checkFiles(paced(repository, pace), cursor)),
     repair: (names) => backup.repair(names),
     onFinding,
     get pruningStopped() {

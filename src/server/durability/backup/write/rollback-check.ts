@@ -29,7 +29,7 @@ import { readIdentity } from '../repository/identity.ts';
 import { findNewestRecoveryPoint } from '../repository/newest.ts';
 import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { Repository } from '../repository/repository.ts';
-import { pointNumberOf } from '../repository/repository.ts';
+import { pointNumberOf, requireRepository } from '../repository/repository.ts';
 import { unnumberedIn } from '../repository/unnumbered.ts';
 import { refuseCopiedFolder } from './copied-folder.ts';
 import type { BackupSource } from './source.ts';
@@ -116,6 +116,29 @@ export async function readHead(repository: Repository, source: BackupSource) {
     throw error;
   });
   return { id: head.summary.repository, head, damaged };
+}
+
+/**
+ * Rejects with BackupError unless this server backs up to the repository. Another server's repository is
+ * consistent in itself, so a check of its files would find no damage.
+ *
+ * @param writtenId The id of the repository that the writer has opened, if it has opened one.
+ */
+export async function requireOwnRepository(
+  repository: Repository,
+  source: BackupSource,
+  writtenId: string | undefined,
+): Promise<void> {
+  await requireRepository(repository);
+  const { head, isNew } = await findNewestRecoveryPoint(repository);
+  if (isNew && writtenId === undefined) return;
+  const id = head?.summary.repository ?? (await readIdentity(repository)).id;
+  const isOwn = writtenId === undefined ? (await getBackup(source.rows, id)) !== undefined : id === writtenId;
+  if (!isOwn)
+    throw new BackupError(
+      'target',
+      'the repository is not the one that this server backs up to: mount its own, or correct the setting backup',
+    );
 }
 
 /** Returns the newest recovery point. Rejects if that is damaged, because it may contain a revocation. */

@@ -20,7 +20,7 @@ type SignInNames = Pick<SignInSettings, 'signIn' | 'signInClient' | 'signInClaim
 /**
  * Returns a classifier for the statements of trust policies, or undefined if SSO is not configured. A
  * statement is `group` if it allows only a group of colleagues, `none` if no colleague signs in through it,
- * and `review` otherwise. `leaver` is the person being offboarded, and is omitted after a theft of the
+ * and `review` otherwise. `offboarded` is the person being offboarded, and is omitted after a theft of the
  * server. An attacker may have added any group, so statements for groups then need review too.
  */
 export function ownSignIn(
@@ -44,9 +44,11 @@ export function ownSignIn(
     // STS gives no session for a statement that allows all users of the provider.
     if (limits.length === 0) return 'none';
     if (offboarded === undefined) return 'review';
-    const names = limits.filter(({ isGroup }) => !isGroup);
+    const names = limits.filter(({ kind }) => kind === 'person');
     if (names.some(({ claim, values }) => values.every((value) => isOffboarded(claim, value)))) return 'none';
-    return names.length === 0 && !isOwn.includes(false) ? 'group' : 'review';
+    // A domain is not a group of colleagues: the person may own it, or have another identity in it.
+    const hasGroup = limits.some(({ kind }) => kind === 'group');
+    return hasGroup && names.length === 0 && !isOwn.includes(false) ? 'group' : 'review';
   }
   return { arn, clientId, usesOf: (trust) => parsePolicy(trust, 'trust').statements.map(useOf) };
 }

@@ -62,6 +62,7 @@ export const summaryOf = (Id: string, row: PersonRow): model.PersonSummary => ({
   Issuer: row.issuer,
   Subject: row.subject,
   Name: row.name,
+  ...(row.formerNames && { FormerNames: row.formerNames }),
   FirstSignIn: row.firstSignIn,
   LastSignIn: row.lastSignIn,
   ...(row.removed !== undefined && { Removed: row.removed }),

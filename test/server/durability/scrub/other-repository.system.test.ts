@@ -1,0 +1,42 @@
+/** A scrub with the wrong disk mounted at the path of the backup repository. */
+import assert from 'node:assert/strict';
+import { renameSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { newBackupId } from '../../../../src/server/durability/backup/repository/backup-id.ts';
+import { initRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
+import { startServer } from '../../../support/server.ts';
+import { temporaryFolder } from '../../../support/temporary-folder.ts';
+import { scrub } from './estate.ts';
+
+const folder = await temporaryFolder();
+after(() => folder.remove());
+const path = (name: string) => join(folder.path, name);
+const start = (name: string) => startServer({ data: path(`${name}-data`), args: ['--backup', path(name)] });
+
+function exchangeDisks(): void {
+  renameSync(path('own'), path('away'));
+  renameSync(path('other'), path('own'));
+  renameSync(path('away'), path('other'));
+}
+
+async function assertScrubFails(): Promise<void> {
+  const { code, stderr } = await scrub(path('own-data'));
+  assert.equal(code, 1);
+  assert.match(stderr, /not the one that this server backs up to/);
+}
+
+test('a scrub fails while the repository is another server’s', async (t) => {
+  for (const name of ['own', 'other']) {
+    await initRepository(path(name), newBackupId(Date.now()));
+    await (await start(name)).stop();
+  }
+  exchangeDisks();
+  const server = await start('own');
+  t.after(() => server.stop());
+  await assertScrubFails();
+  exchangeDisks();
+  assert.equal((await scrub(server.data)).code, 0);
+  exchangeDisks();
+  await assertScrubFails().finally(exchangeDisks);
+});
