@@ -29,7 +29,12 @@ import {
 } from '../../declarations/answers.ts';
 import { DeclaredNames, OURSELVES, UnknownParty } from '../../declarations/names.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
-import { asUsageError, findFileBeside, findSettingsFile, isSameFile } from '../../installation/settings-file.ts';
+import {
+  asUsageError,
+  findFileBeside,
+  findSettingsFile,
+  isSameFile,
+} from '../../installation/settings-file.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
 import { addServerOptions, recordDataFolder } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
@@ -139,10 +144,10 @@ export async function declare(
   const flags = { config: file?.isNew ? undefined : named, data: options.data };
   const { data } = asUsageError(() => loadSettings({ flags, env: others, cwd: process.cwd() }));
   recordDataFolder(data, { config, data: options.data });
-// With `--config`, act as the operator even without a data folder, because the server may not have started
-// yet. That does not apply to the option's default, the file next to LOCKHOLM_DATA.
-const isDefault = config === (env.LOCKHOLM_DATA && findFileBeside(data, env));
-const isForNewServer = config !== undefined && !isDefault && !options.profile && !options.endpointUrl;
+  // With `--config`, act as the operator even without a data folder, because the server may not have started
+  // yet. That does not apply to the option's default, the file next to LOCKHOLM_DATA.
+  const isDefault = config === (env.LOCKHOLM_DATA && findFileBeside(data, env));
+  const isForNewServer = config !== undefined && !isDefault && !options.profile && !options.endpointUrl;
   if (!isForNewServer && (await actsAsTenant({ ...options, data })))
     return declareAsTenant({ ...options, data, machine: options.machine }, on);
   if (env.LOCKHOLM_FACTS !== undefined)

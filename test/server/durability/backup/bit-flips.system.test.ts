@@ -8,13 +8,14 @@ import { DAY_MS } from '../../../../src/base/clock.ts';
 import { openBackupCopies } from '../../../../src/server/durability/backup/copies/open.ts';
 import { checkFiles } from '../../../../src/server/durability/backup/copies/walk.ts';
 import { ArchiveWriter } from '../../../../src/server/durability/backup/repository/archive.ts';
-import { IDENTITY_FILE } from '../../../../src/server/durability/backup/repository/identity.ts';
+import { IDENTITY_FILE, readIdentity } from '../../../../src/server/durability/backup/repository/identity.ts';
 import {
   copyName,
   listCopies,
   pointName,
 } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { verifyRestored } from '../../../../src/server/durability/backup/restore/pending-restore.ts';
+import { requireOwnRepository } from '../../../../src/server/durability/backup/write/rollback-check.ts';
 import { readRestoredLog } from '../../../../src/server/platform/audit/journal/restored-log.ts';
 import type { Row } from '../../../../src/server/platform/database/contract.ts';
 import { RULES_ROW, rulesTable } from '../../../../src/server/platform/service/custodians/rules.ts';
@@ -90,6 +91,14 @@ for (const place of ['folder', 'bucket']) {
     assert.equal(server.pruningStopped(), undefined);
   });
 }
+
+test('the scrub refuses a repository other than the one that the writer has opened', async (t) => {
+  const server = await openServer(t, 'folder');
+  await server.save();
+  const { files, source } = server;
+  for (const id of [(await readIdentity(files)).id, undefined]) await requireOwnRepository(files, source, id);
+  await assert.rejects(requireOwnRepository(files, source, 'another'), { code: 'target' });
+});
 
 test('a file that is pruned while the scrub pauses in it is no damage, and does not end the check', async (t) => {
   const server = await openServer(t, 'folder');

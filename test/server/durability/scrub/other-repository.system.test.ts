@@ -14,29 +14,18 @@ after(() => folder.remove());
 const path = (name: string) => join(folder.path, name);
 const start = (name: string) => startServer({ data: path(`${name}-data`), args: ['--backup', path(name)] });
 
-function exchangeDisks(): void {
-  renameSync(path('own'), path('away'));
-  renameSync(path('other'), path('own'));
-  renameSync(path('away'), path('other'));
-}
-
-async function assertScrubFails(): Promise<void> {
-  const { code, stderr } = await scrub(path('own-data'));
-  assert.equal(code, 1);
-  assert.match(stderr, /not the one that this server backs up to/);
-}
-
-test('a scrub fails while the repository is another server’s', async (t) => {
+test('a scrub fails if the repository is another server’s', async (t) => {
   for (const name of ['own', 'other']) {
     await initRepository(path(name), newBackupId(Date.now()));
-    await (await start(name)).stop();
+    const server = await start(name);
+    const { code, stderr } = await scrub(server.data).finally(() => server.stop());
+    assert.equal(code, 0, stderr);
   }
-  exchangeDisks();
+  renameSync(path('own'), path('away'));
+  renameSync(path('other'), path('own'));
   const server = await start('own');
   t.after(() => server.stop());
-  await assertScrubFails();
-  exchangeDisks();
-  assert.equal((await scrub(server.data)).code, 0);
-  exchangeDisks();
-  await assertScrubFails().finally(exchangeDisks);
+  const { code, stderr } = await scrub(server.data);
+  assert.equal(code, 1);
+  assert.match(stderr, /not the one that this server backs up to/);
 });
