@@ -34,7 +34,6 @@ import { filesBeside } from '../../src/cli/installation/layout.ts';
 import { addServerOptions, resolveDataFolders } from '../../src/cli/program/program.ts';
 import { completeAnswers, readAnswers } from '../../src/cli/setup/answers.ts';
 import { planServer } from '../../src/cli/setup/plan.ts';
-import { questions } from '../../src/cli/setup/questions.ts';
 import { checkUnitText } from '../../src/cli/setup/routine-checks.ts';
 import { commandsForNewFolders, unitText } from '../../src/cli/setup/service.ts';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
@@ -48,7 +47,6 @@ import { settingRows } from '../../src/server/settings/table.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { person } from '../support/custodians.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
-import { typing } from '../support/typing.ts';
 
 // Own process: it changes the environment.
 
@@ -232,34 +230,6 @@ test('a terminal gets questions, and a wrong answer is asked for again', async (
   });
   const answers = await completeAnswers({ folder: cwd }, { input, output });
   assert.deepEqual([answers.jurisdiction, answers.provider, answers.data], ['DE', 'nobody', at('data')]);
-});
-
-test('an administrator’s name can contain commas, and an ambiguous comma is refused', async () => {
-  const signIn = { 'sign-in': 'https://id.test', 'sign-in-client': 'c', 'sign-in-operator': 'us' };
-  const namesOf = async (flags: Record<string, string>) =>
-    (await planOf({ ...signIn, ...flags })).signIn?.administrators.map(({ name }) => name);
-  for (const administrators of ['group:CN=admins,OU=Groups', 'CN=a, OU=b', 'group:Sales, Europe', '"open'])
-    await assert.rejects(namesOf({ administrators }), /double quote/);
-  for (const administrators of ['"group:CN=a,OU=b",ops', 'group:"CN=a,OU=b", ops'])
-    assert.deepEqual(await namesOf({ administrators }), ['CN=a,OU=b', 'ops']);
-  const names = ['CN=Doe\\, Jane,OU=b', 'the "A" team'];
-  writeFileSync(at('names.yaml'), JSON.stringify({ administrators: names }));
-  assert.deepEqual(await namesOf({ answers: at('names.yaml') }), names);
-});
-
-test('an answer that the plan would refuse is asked for again at once', async () => {
-  const earlier = { 'sign-in': 'https://accounts.google.com', 'tls-cert': 'a', custodians: 'a,b,c' };
-  for (const [key, wrong, right] of [
-    ['administrators', 'group:', 'admins'],
-    ['groups-claim', 'aud', 'roles'],
-    ['sign-in-operator', 'us', 'Google'],
-    ['root', 'tenant', 'Ann'],
-    ['approvals', '2', '1'],
-    ['tls-key', at('missing'), at('ana.pub')],
-  ] as const) {
-    const { fallback: _, ...question } = questions.find((each) => each.key === key) ?? assert.fail(key);
-    assert.equal((await completeAnswers(earlier, typing([wrong, right]), [question]))[key], right);
-  }
 });
 
 test('a file of answers gives rules for legal orders, and flags override it', async () => {

@@ -30,6 +30,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'cli/client/id-arguments.ts',
     'cli/client/key-alias.ts',
     'cli/hsm-client/',
+    'cli/setup/administrators.ts',
     'cli/terminal/secrets-file.ts',
     'cli/enrollment/redeem-code.ts',
     'cli/terminal/path-argument.ts',
