@@ -47,6 +47,20 @@ export type CallLockholm = <N extends NameIn<typeof model>>(
   input: InputOf<typeof model, N>,
 ) => Promise<OutputOf<typeof model, N>>;
 
+/**
+ * Returns whether the destination's key `keyArn` corresponds to a source version's KMS key. `sourceKey` is
+ * undefined if the source names no key, which means the AWS managed key.
+ */
+export type IsSameKey = (sourceKey: string | undefined, keyArn: string) => boolean;
+
+/** Selects among the properties of a version that listings do not show. */
+export interface Details {
+  readonly tags: boolean;
+  readonly locks: boolean;
+  readonly acls: boolean;
+  readonly encryption: false | { readonly isSameKey: IsSameKey };
+}
+
 /** The parameters and callbacks for copying one bucket. */
 export interface CopyJob {
   /** The source and the destination. Each endpoint has the Region of its bucket. */
@@ -79,7 +93,7 @@ export interface CopyJob {
   /**
    * The details to compare and update on versions that were copied earlier. Each costs requests per version.
    */
-  readonly details?: { readonly tags: boolean; readonly locks: boolean; readonly acls: boolean };
+  readonly details?: Details;
   /** Whether the destination's bucket existed before the migration, and so may have objects of its own. */
   readonly isSharedBucket?: boolean;
   /**
@@ -87,7 +101,10 @@ export interface CopyJob {
    * details are then reported, and not updated.
    */
   readonly isCutOver?: boolean;
-  /** Called after the tags, the legal hold or the retention period of an earlier copy are updated. */
+  /**
+   * Called after the encryption, the tags, the legal hold or the retention period of an earlier copy are
+   * updated.
+   */
   onUpdated?(): void;
   /** Called and awaited before a version is written under this customer managed key of the destination. */
   onKeyUsed?(keyArn: string): Promise<unknown>;

@@ -14,7 +14,7 @@ export interface MigrationOptions {
   readonly region?: readonly string[] | undefined;
   /** Whether to open the keys and buckets to applications if both sides match. */
   readonly cutover?: boolean | undefined;
-  /** Whether to compare the tags, ACLs and locks of every copied version. */
+  /** Whether to compare the encryption, tags, ACLs and locks of every copied version. */
   readonly compareDetails?: boolean | undefined;
   /** The IDs of the decisions that the user has accepted in advance. */
   readonly accept?: readonly string[] | undefined;
@@ -76,7 +76,7 @@ export interface Outcome {
   readonly copied: Totals;
   /** The number of versions and delete markers that were deleted. */
   readonly deleted: number;
-  /** The number of updates to the tags and locks of versions that earlier runs copied. */
+  /** The number of updates to the encryption, tags and locks of versions that earlier runs copied. */
   readonly updated: number;
   /** The ARNs of the keys and buckets that this run has cut over. */
   readonly opened: readonly string[];

@@ -4,17 +4,18 @@
  *
  * Until its *cutover*, a bucket is a mirror of the source that applications cannot use. A *decision* is a
  * question that the user must accept explicitly, by its ID. *Records* are the migration's state, which the
- * destination stores. The *details* of a version are its tags, locks and ACL.
+ * destination stores. The *details* of a version are its encryption, tags, locks and ACL.
  */
 
 import { closeSync, openSync, writeFileSync } from 'node:fs';
-import type { CopyJob, Report, Totals } from '../copier/contract.ts';
+import type { CopyJob, Details, IsSameKey, Report, Totals } from '../copier/contract.ts';
 import { checkAfterCutover, compareBucket, copyBucket, type Survey, surveyBucket } from '../copier/mirror.ts';
 import { Adopter } from './ciphertexts/adopter.ts';
 import type { MigrationListener, MigrationOptions } from './contract.ts';
 import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
 import { findSourceKey } from './desired-state.ts';
 import { type Item, lastPartOf, ofKind } from './items.ts';
+import { rename } from './permissions/names.ts';
 import type { Plan } from './plan.ts';
 import { problemOf } from './problems.ts';
 import type { Sides } from './sides.ts';
@@ -39,21 +40,21 @@ const skipDecisionOf = ({ arn }: Item): Decision =>
     false,
   );
 
-/** Returns how many copies a run may delete without a decision. */
-const routineDeletions = ({ copies }: Survey): number => Math.floor(copies / 2);
-
 /**
- * Returns the decision whether to mirror a large deletion. Its id depends on the number of deletions, so an
- * answer does not cover a later, larger loss.
+ * Returns the decision whether to mirror a large deletion. Its id depends only on the copies to delete. So an
+ * answer stays valid while other objects are copied, and does not cover another or a larger loss.
  */
-const deletionDecisionOf = ({ arn }: Item, { copies, toDelete }: Survey): Decision =>
+const deletionDecisionOf = ({ arn }: Item, { toDelete, deletionDigest }: Survey): Decision =>
   newDecision(
-    `${arn}#deletions`,
-    `The source no longer lists ${toDelete} of the versions and delete markers that were copied. That is most of the ` +
+    deletionsOf(arn),
+    `The source no longer lists ${toDelete} of the versions and delete markers that were copied. That was most of the ` +
       'bucket. If you accept, they are permanently deleted here.',
-    { toDelete, isAll: toDelete === copies },
+    deletionDigest,
     false,
   );
+
+/** Returns the name of the record that says whether a large deletion is `undecided` or `settled`. */
+const deletionsOf = (bucketArn: string): string => `${bucketArn}#deletions`;
 
 /** Returns the name prefix of the records that list the KMS keys used by a bucket's copied objects. */
 export const keyUsesOf = (bucketArn: string): string => `uses ${bucketArn} `;
@@ -74,7 +75,7 @@ export class DataMover {
   readonly toDelete = new Map<string, number>();
   /** The number of copies that this run has deleted. */
   deleted = 0;
-  /** The number of updates to the tags and locks of earlier copies. */
+  /** The number of updates to the encryption, tags and locks of earlier copies. */
   updated = 0;
   readonly copied = noTotals();
   /** The decisions that the survey has found. */
@@ -151,7 +152,8 @@ export class DataMover {
       addTotals(totals, survey.toCopy);
       if (survey.canSkip) this.decisions.push(skipDecisionOf(bucket));
       if (survey.toDelete > 0) this.toDelete.set(bucket.arn, survey.toDelete);
-      if (survey.toDelete > routineDeletions(survey)) this.decisions.push(deletionDecisionOf(bucket, survey));
+      if (survey.toDelete > this.#routineDeletions(bucket, survey))
+        this.decisions.push(deletionDecisionOf(bucket, survey));
     }
     return totals;
   }
@@ -162,25 +164,77 @@ export class DataMover {
   }
 
   /**
+   * Returns how many copies a run may delete without a decision: half of the bucket, or none while an earlier
+   * deletion is undecided. Otherwise new copies would raise the limit until that deletion passed unasked.
+   */
+  #routineDeletions(bucket: Item, { copies }: Survey): number {
+    return this.#hasUndecidedDeletion(bucket) ? 0 : Math.floor(copies / 2);
+  }
+
+  #hasUndecidedDeletion({ arn }: Item): boolean {
+    return this.#plan.records.getText(deletionsOf(arn)) === 'undecided';
+  }
+
+  /**
    * Returns how many copies this run may delete. The limit also applies to deletions that the source makes
    * after the survey.
    */
   #maxDeletions(bucket: Item): number {
     const survey = this.#surveys.get(bucket);
     if (survey === undefined) return 0;
-    const routine = routineDeletions(survey);
+    const routine = this.#routineDeletions(bucket, survey);
     if (survey.toDelete <= routine) return routine;
     return this.#accepted.has(deletionDecisionOf(bucket, survey).id) ? survey.toDelete : 0;
   }
 
   /**
    * Returns which details of earlier copies to compare. `--compare-details` selects all. A cutover always
-   * compares locks, and also tags if a lifecycle rule or a policy depends on them.
+   * compares encryption and locks, and also tags if a lifecycle rule or a policy depends on them.
    */
-  #detailsOf({ arn }: Item): NonNullable<CopyJob['details']> {
+  #detailsOf(bucket: Item): Details {
     const { cutover = false, compareDetails = false } = this.#options;
-    if (compareDetails || !cutover)
-      return { tags: compareDetails, locks: compareDetails, acls: compareDetails };
+    const comparesEncryption = compareDetails || cutover || this.#usesRetiredKey(bucket);
+    return {
+      encryption: comparesEncryption && { isSameKey: this.#keyComparisonOf(bucket) },
+      tags: compareDetails || (cutover && this.#dependsOnTags(bucket)),
+      locks: compareDetails || cutover,
+      acls: compareDetails,
+    };
+  }
+
+  /**
+   * Returns whether objects were copied into a bucket under a key that the source has since disabled or
+   * deleted. The source may have moved those objects to another key. Their copies must follow before this run
+   * disables the key at the destination.
+   */
+  #usesRetiredKey({ arn }: Item): boolean {
+    const { records, steps, isKeyDeleted } = this.#plan;
+    const isDisabled = (key: string) =>
+      steps.some(({ item }) => item.kind === 'disabled' && item.arn === key && item.value);
+    return records.namesAfter(keyUsesOf(arn)).some((key) => isDisabled(key) || isKeyDeleted(key));
+  }
+
+  #keyComparisonOf(bucket: Item): IsSameKey {
+    const { from, to } = this.#sides;
+    const accounts = {
+      fromAccount: from.identity?.account,
+      toAccount: to.identity.account,
+      copies: new Map(),
+    };
+    const { keyFor } = this.#job(bucket);
+    return (sourceKey, keyArn) => {
+      // `keyFor` omits the keys that are deleted or no longer selected, but earlier copies may still use
+      // them.
+      const expected =
+        sourceKey === undefined ? 'aws/s3' : (keyFor(sourceKey) ?? rename(sourceKey, accounts));
+      // Each customer managed key is recorded before its first use, so a key without a record is AWS managed.
+      return expected === 'aws/s3'
+        ? !this.#plan.records.has(keyUsesOf(bucket.arn) + keyArn)
+        : expected === keyArn;
+    };
+  }
+
+  #dependsOnTags({ arn }: Item): boolean {
     const items = this.#plan.steps.map(({ item }) => item);
     const hasTagRule = ofKind(items, 'lifecycle')
       .flatMap((item) => (item.arn === arn ? (item.value ?? []) : []))
@@ -188,7 +242,7 @@ export class DataMover {
     const hasTagCondition = [...items, ...this.#plan.here.items.values()]
       .filter((item) => item.kind !== 'bucket-policy' || item.arn === arn)
       .some(({ value }) => JSON.stringify(value)?.toLowerCase().includes('s3:existingobjecttag'));
-    return { tags: hasTagRule || hasTagCondition, locks: true, acls: false };
+    return hasTagRule || hasTagCondition;
   }
 
   /** Mirrors a bucket. `planned` is the result of the survey. */
@@ -197,13 +251,16 @@ export class DataMover {
     // Record the decision, or a later run would treat the skipped versions as missing.
     const skip = skipDecisionOf(bucket);
     if (this.#accepted.has(skip.id)) await this.#plan.records.put(acceptanceOf(skip), true);
+    const maxDeletions = this.#maxDeletions(bucket);
+    const isUndecided = (this.toDelete.get(bucket.arn) ?? 0) > maxDeletions;
+    if (isUndecided) await this.#plan.records.put(deletionsOf(bucket.arn), 'undecided');
     const progress = this.#listener.startProgress();
     let { bytes } = this.copied;
     let count = this.copied.versions + this.copied.markers;
     let isComplete = true;
     const totals = await copyBucket({
       ...this.#job(bucket),
-      maxDeletions: this.#maxDeletions(bucket),
+      maxDeletions,
       details: this.#detailsOf(bucket),
       onUpdated: () => this.updated++,
       report: (problem) => {
@@ -218,6 +275,9 @@ export class DataMover {
     }).finally(progress.end);
     addTotals(this.copied, totals);
     this.deleted += totals.deleted;
+    // An incomplete run may have missed the deleted versions, for example because a listing failed.
+    if (!isUndecided && (isComplete || totals.deleted > 0) && this.#hasUndecidedDeletion(bucket))
+      await this.#plan.records.put(deletionsOf(bucket.arn), 'settled');
     if (isComplete && this.#options.compareDetails)
       await this.#plan.records.put(comparisonOf(bucket.arn), began);
   }

@@ -16,6 +16,8 @@ export interface Decision {
    * Whether the whole run stops until the decision is accepted. Otherwise only its subject is left unchanged.
    */
   readonly isStop: boolean;
+  /** If accepting deletes an identity, the ID for `--accept` that keeps the identity instead. */
+  readonly keepId?: string;
 }
 
 const ID_LENGTH = 16;

@@ -11,10 +11,11 @@
 import { Failure } from '../../base/failure.ts';
 import type { MigrationOptions } from './contract.ts';
 import { acceptanceOf, type Decision, newDecision } from './decisions.ts';
+import { type DeselectionScope, planDeselected } from './deselected.ts';
 import { type DesiredScope, findDesired, renameItem } from './desired-state.ts';
 import { digestOf, type Item } from './items.ts';
 import { hasInterimPolicy } from './kinds.ts';
-import { addAwsPolicies } from './permissions/aws-policies.ts';
+import { addAwsPolicies, isAwsPolicyCopy } from './permissions/aws-policies.ts';
 import { lacksRestriction } from './permissions/existing.ts';
 import { chooseIdentities, isIdentity } from './permissions/identities.ts';
 import { isMigrator } from './permissions/interim.ts';
@@ -85,8 +86,8 @@ export async function makePlan(
   if (source.unread.size === 0) selection.requireMatches();
   ignoreExcepted(source, selection, keyRegions);
 
-  const { copies, builtIn, stops: versionStops } = await addAwsPolicies(sides, source, chosen);
-  const stops = [...findAccountStops(sides), ...(await findOrganizationStops(from)), ...versionStops];
+  const { copies, builtIn, uncopied } = await addAwsPolicies(sides, source, chosen);
+  const stops = [...findAccountStops(sides), ...(await findOrganizationStops(from))];
   const scope: DesiredScope = {
     fromAccount: from.identity?.account,
     toAccount: to.identity.account,
@@ -118,7 +119,22 @@ export async function makePlan(
   // here.
   const renamed = [...source.items.values()].map((item) => ({ ...item, arn: renameItem(item.arn, scope) }));
   const phases = findPhases([...renamed, ...here.items.values()], here, records, to.identity);
-  const principals = findPrincipals(scope, here, records, phases);
+  const deselection: DeselectionScope = {
+    originals: new Map(
+      [...source.items].flatMap(([name, item]) =>
+        copies.has(name) ? [] : [[renameItem(name, scope), item] as const],
+      ),
+    ),
+    chosen,
+    here,
+    records,
+    migrator: to.identity,
+    accepted: options.accept ?? [],
+    isSelected: (item) => isInScope(item, selection, options),
+  };
+  const isFirstCutover = options.cutover === true && !phases.hasCutOver;
+  const { steps: deselected, leaving } = planDeselected(deselection, isFirstCutover, note);
+  const principals = findPrincipals(scope, here, records, phases, leaving);
   const listings = renameAll(source.listings);
   const desired = findDesired({ ...scope, principals, keysHere: here.keys });
   const bothSides = {
@@ -126,8 +142,13 @@ export async function makePlan(
     here: here.items,
     builtIn,
   };
+  // A selected key loses each grant and alias that it does not have at the source. That includes an alias
+  // that now points to an unselected key, because policies can grant access by a key's aliases.
+  const belongsToKey = (item: Item) =>
+    item.kind === 'grant' || (item.kind === 'alias' && bothSides.wanted.has(item.value ?? ''));
   const steps = planSteps({
     wanted: desired,
+    deselected,
     phases,
     bothSides,
     here,
@@ -136,15 +157,16 @@ export async function makePlan(
     note,
     isGone: (item) =>
       listings.has(item.listing ?? '') &&
-      (item.kind === 'grant' || !atSource.has(item.name)) &&
-      !item.arn.includes(':policy/from-aws/') &&
+      (belongsToKey(item) || !atSource.has(item.name)) &&
+      !isAwsPolicyCopy(item.arn) &&
       isInScope(item, selection, options),
   });
   requireOwnBuckets(steps, records);
   // Report copied items that can no longer be read here. The source may have revoked them, and only their
   // records show that they still exist here.
   const planned = new Set(steps.map(({ item }) => item.name));
-  for (const name of records.findCopied().filter((each) => !planned.has(each) && !atSource.has(each))) {
+  const mayBeRevoked = (name: string) => !atSource.has(name) || (isFirstCutover && name.includes(':iam:'));
+  for (const name of records.findCopied().filter((each) => !planned.has(each) && mayBeRevoked(each))) {
     const failed = readsOf(name).find((read) => here.unread.has(read));
     if (failed !== undefined) note('unreadable-here', `${name} (${here.unread.get(failed)})`);
   }
@@ -170,7 +192,7 @@ export async function makePlan(
   await noteLeftOut(sides, scope);
   noteNewAccess({ here, steps, migrator: to.identity, note });
   const items = steps.map(({ item }) => item);
-  if (!from.isLockholm) for (const name of findOwnActions(items, builtIn)) note('own-actions', name);
+  if (!from.isLockholm) for (const name of findOwnActions(items, uncopied)) note('own-actions', name);
   const open = stops.filter((stop) => !records.has(acceptanceOf(stop)));
   const asked = steps.flatMap(({ decision, verdict }) =>
     decision === undefined || (verdict === 'differs' && records.has(acceptanceOf(decision))) ? [] : decision,
@@ -239,15 +261,20 @@ function isInScope(item: Item, selection: Selection, { region }: MigrationOption
   return (item.kind !== 'key' && item.kind !== 'bucket') || selection.includes({ ...item, tags: undefined });
 }
 
-/** Returns the source ARNs of the identities that will exist at the destination after this run. */
+/**
+ * Returns the source ARNs of the identities that will exist at the destination after this run. `leaving` has
+ * the destination ARNs of those that the plan proposes to delete because they are no longer selected.
+ */
 function findPrincipals(
   scope: DesiredScope,
   here: Inventory,
   records: Records,
   { hasCutOver }: Phases,
+  leaving: ReadonlySet<string>,
 ): ReadonlySet<string> {
   const exists = (arn: string): boolean => {
     const name = renameItem(arn, scope);
+    if (leaving.has(name)) return false;
     const state = records.get(name)?.state;
     if (state !== 'done' && state !== 'kept') return scope.chosen.has(arn);
     // Until the first cutover, an identity that was deleted here is copied again.

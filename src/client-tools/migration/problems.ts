@@ -97,10 +97,14 @@ const causes = {
   ],
   'unknown-action': [false, 'These actions are left out, because they do not exist here.'],
   'not-selected': [false, 'These lose a policy or a group that --except leaves out.'],
+  'no-longer-selected': [
+    false,
+    'An earlier run copied these identities, and --except now leaves them out. They stay active here, even if the source has revoked their access.',
+  ],
   'aws-role': [false, 'These roles belong to AWS services or to IAM Identity Center, and are not copied.'],
   'policy-copied': [
     false,
-    'These AWS managed policies do not exist here, or are less restrictive here, and are copied under the path /from-aws/.',
+    'These AWS managed policies are copied as customer managed policies under the path /from-aws/. Principals that may edit policies can edit the copies.',
   ],
   credentials: [
     false,

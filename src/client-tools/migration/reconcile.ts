@@ -30,7 +30,10 @@ export type Verdict =
   | 'record'
   /** The item must be written. */
   | 'write'
-  /** The item is new, and could give access to resources that are already in use. The user must accept it. */
+  /**
+   * The user must accept the write. The item is new and could give access to resources that are already in
+   * use, or it is an identity that is deleted because it is no longer selected.
+   */
   | 'ask-write'
   /** The source has another value, but the item is in use at the destination and stays as it is. */
   | 'differs'

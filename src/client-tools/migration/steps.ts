@@ -10,6 +10,7 @@
  * destination before the migration.
  */
 
+import { ADMINISTRATOR_POLICY } from '../../base/aws/sign-in-trust.ts';
 import type { Identity } from '../sdk/identity.ts';
 import { type Decision, newDecision } from './decisions.ts';
 import type { DesiredState } from './desired-state.ts';
@@ -25,8 +26,6 @@ import { isPendingDeletion } from './read/keys.ts';
 import { type Facts, reconcileInUse, reconcileMirrored, type Verdict } from './reconcile.ts';
 import type { Records } from './records.ts';
 
-const ADMINISTRATOR = 'arn:aws:iam::aws:policy/AdministratorAccess';
-
 export interface Step extends DesiredState {
   /** What the step does with the item. */
   readonly verdict: Verdict;
@@ -41,6 +40,8 @@ export interface Step extends DesiredState {
 export interface Comparison {
   /** The source's items, translated for the destination. */
   readonly wanted: readonly DesiredState[];
+  /** The steps for the copied identities that are no longer selected. */
+  readonly deselected: readonly Step[];
   readonly here: Inventory;
   readonly records: Records;
   readonly phases: Phases;
@@ -70,7 +71,7 @@ export function planSteps(comparison: Comparison): readonly Step[] {
     const isPreset = owner.present === undefined && kinds[desired.item.kind].isPreset;
     return isPreset && owner.verdict === 'write' ? { ...step, verdict: 'write' } : step;
   });
-  return [...resources.values(), ...parts].sort((a, b) => rankOf(a) - rankOf(b));
+  return [...resources.values(), ...parts, ...comparison.deselected].sort((a, b) => rankOf(a) - rankOf(b));
 }
 
 /** Returns the step that undoes a step of the cutover, and so keeps its resource closed and unchanged. */
@@ -104,15 +105,18 @@ function findRemovals({ wanted: desired, here, records, isGone, note }: Comparis
       note('bucket-deleted', item.arn);
       return [];
     }
-    return {
-      item: { ...item, value: undefined },
-      sourceName: item.name,
-      source: ABSENT,
-      proposals: [],
-      isSupplied: false,
-    };
+    return removalOf(item);
   });
 }
+
+/** Returns the desired state in which a destination item does not exist. */
+export const removalOf = (item: Item): DesiredState => ({
+  item: { ...item, value: undefined },
+  sourceName: item.name,
+  source: ABSENT,
+  proposals: [],
+  isSupplied: false,
+});
 
 function planStep(desired: DesiredState, comparison: Comparison, resource?: Step): Step {
   const { here, records, phases, migrator, note } = comparison;
@@ -132,11 +136,16 @@ function planStep(desired: DesiredState, comparison: Comparison, resource?: Step
   }
   const decision = isTwin ? undefined : decisionFor(verdict, item, present, comparison.bothSides);
   if (verdict === 'differs' && decision === undefined) note('not-applied', item.name);
-  const { opens, isLate } = kinds[item.kind];
-  // Do not postpone enabling a key, because objects are copied under it.
-  const waits = isLate && !(item.kind === 'disabled' && item.value === undefined);
-  const stage = opens && !phases.cutOver.has(item.arn) ? 'cutover' : waits ? 'late' : 'early';
-  return { ...desired, verdict, stage, present, decision };
+  return { ...desired, verdict, stage: stageOf(item, phases), present, decision };
+}
+
+function stageOf({ kind, arn, value }: Item, { cutOver }: Phases): Step['stage'] {
+  if (kinds[kind].opens && !cutOver.has(arn)) return 'cutover';
+  // Objects are copied and re-encrypted between the two stages, which needs their keys. So a key is enabled
+  // early, and a key that the source has deleted is disabled late.
+  if (kind === 'disabled' && value === undefined) return 'early';
+  if (kind === 'key' && value === undefined) return 'late';
+  return kinds[kind].isLate ? 'late' : 'early';
 }
 
 function factsOf(item: Item, { here, records }: Comparison): Facts {
@@ -237,7 +246,7 @@ function canSubstitute(present: Item | undefined, item: Item, migrator: Identity
   if (item.kind !== 'user' && item.kind !== 'role') return true;
   const { attached, inline, groups, boundary } = item.value ?? {};
   const isAdministrator =
-    digestOf({ attached, inline, groups, boundary }) === digestOf({ attached: ADMINISTRATOR });
+    digestOf({ attached, inline, groups, boundary }) === digestOf({ attached: ADMINISTRATOR_POLICY });
   return isAdministrator || isMigrator(item.arn, migrator);
 }
 

@@ -16,6 +16,7 @@ import { accepting, allow, env, newAccount, policy, servers, signIn } from './tw
 const ROUNDS = rounds(3);
 const BUCKETS = ['live-plain', 'live-versioned'];
 const USERS = ['ann', 'bob'];
+const CONTRACTORS = ['cat', 'dan'];
 
 /** Runs the command, and kills it at the first request for which `isLast` holds. That request fails. */
 async function runKilled(
@@ -41,15 +42,33 @@ test('after random changes and killed runs, both sides have the same data and de
   const id = '300000000001';
   const { from, to, migrate, cutOver, arn } = await newAccount(id);
   const KeyId = (await from.kms.createKey({})).KeyMetadata?.Arn;
-  for (const UserName of USERS) await from.iam.createUser({ UserName });
+  // The users may read objects, unless those are under the second key.
+  const onlyAdministrator = policy(allow('kms:*', { Principal: { AWS: arn('user/administrator') } }));
+  const strictKey = (await from.kms.createKey({ Policy: onlyAdministrator })).KeyMetadata?.Arn;
+  for (const UserName of [...USERS, ...CONTRACTORS]) {
+    await from.iam.createUser({ UserName });
+    await from.iam.putUserPolicy({
+      UserName,
+      PolicyName: 'p',
+      PolicyDocument: policy(allow('s3:GetObject')),
+    });
+  }
   for (const Bucket of BUCKETS) await from.s3.createBucket({ Bucket });
   await from.s3.putBucketVersioning({
     Bucket: 'live-versioned',
     VersioningConfiguration: { Status: 'Enabled' },
   });
 
+  async function changeEncryption(Bucket: string, KMSKeyArn: string | undefined) {
+    const { Versions = [] } = await from.s3.listObjectVersions({ Bucket });
+    if (Versions.length === 0) return;
+    const { Key, VersionId } = pick(Versions);
+    const SSEKMS = { KMSKeyArn, BucketKeyEnabled: below(2) === 0 };
+    await from.s3.updateObjectEncryption({ Bucket, Key, VersionId, ObjectEncryption: { SSEKMS } });
+  }
   const changes: readonly (() => Promise<unknown>)[] = [
     ...objectChanges(from.s3, random, BUCKETS, KeyId),
+    () => changeEncryption(pick(BUCKETS), pick([KeyId, strictKey])),
     () => {
       const statement = allow(pick(['s3:*', 'kms:*', '*']), { Effect: pick(['Allow', 'Allow', 'Deny']) });
       return from.iam.putUserPolicy({
@@ -92,10 +111,16 @@ test('after random changes and killed runs, both sides have the same data and de
     let writes = 1 + below(8);
     if (round % 2 === 0)
       await runKilled(id, [], (method) => ['PUT', 'DELETE'].includes(method) && --writes === 0);
-    else await finish([]);
+    else
+      await finish(['--except', pick([arn(`user/${pick(CONTRACTORS)}`), `arn:aws:s3:::${pick(BUCKETS)}`])]);
     await change(12);
   }
   await finish(['--compare-details']);
+  const assertSameData = async () => {
+    for (const bucket of BUCKETS)
+      assert.deepEqual(await describeBucket(to.s3, bucket), await describeBucket(from.s3, bucket));
+  };
+  await assertSameData();
   const signInAll = (side: typeof from, server: 0 | 1) =>
     Promise.all(
       USERS.map(async (UserName) =>
@@ -120,10 +145,16 @@ test('after random changes and killed runs, both sides have the same data and de
     );
   for (const decision of await decisionsOf(here)) assert.match(decision, /^AccessDenied/);
 
-  await runKilled(id, ['--cutover'], (method, url) => method !== 'GET' && url.includes('?policy'));
-  await cutOver(0);
-  for (const bucket of BUCKETS)
-    assert.deepEqual(await describeBucket(to.s3, bucket), await describeBucket(from.s3, bucket));
+  for (const bucket of BUCKETS) await changeEncryption(bucket, strictKey);
+  const UserName = pick(CONTRACTORS);
+  await from.iam.deleteUserPolicy({ UserName, PolicyName: 'p' });
+  const narrowed = ['--except', arn(`user/${UserName}`)];
+  const asked = await cutOver(3, [...narrowed, '--plan']);
+  const flags = [...narrowed, ...accepting(asked)];
+  await runKilled(id, ['--cutover', ...flags], (method, url) => method !== 'GET' && url.includes('?policy'));
+  await cutOver(0, flags);
+  await assertSameData();
+  await assert.rejects(to.iam.getUser({ UserName }), { name: 'NoSuchEntityException' });
   assert.deepEqual(await decisionsOf(here), await decisionsOf(there));
 });
 
@@ -166,6 +197,26 @@ test('a large loss needs a decision, and records of another version stop the run
   const accepted = await cutOver(0, accepting(undecided));
   assert.equal(accepted.opened.length, 2);
   assert.deepEqual(await counts(), [1, 2]);
+});
+
+test('new copies neither change nor settle the decision about a deletion', async () => {
+  const { from, migrate } = await newAccount('300000000009');
+  const Bucket = 'replaced';
+  const replace = async (deleted: readonly string[], added: readonly string[]) => {
+    for (const Key of deleted) await from.s3.deleteObject({ Bucket, Key });
+    for (const Key of added) await from.s3.putObject({ Bucket, Key, Body: Key });
+  };
+  await from.s3.createBucket({ Bucket });
+  await replace([], ['a', 'b']);
+  await migrate(0);
+  await replace(['a', 'b'], ['c', 'd', 'e']);
+  const first = await migrate(3);
+  assert.deepEqual((await migrate(3, ['--plan'])).decisions, first.decisions);
+  assert.equal((await migrate(0, accepting(first))).deleted, 2);
+
+  // The answer does not cover other versions, even if their number is the same.
+  await replace(['c', 'd'], []);
+  assert.equal((await migrate(3, accepting(first))).deleted, 0);
 });
 
 test('a bucket that another user has created, or that mirrors another account, is not the mirror', async () => {
@@ -271,6 +322,10 @@ test('a bucket waits for a key that is not selected, but not for one that the so
   for (const { Name, Value } of (await lockholm('ListMigrationRecords', { Source })).Records)
     if (Name.endsWith(KeyId))
       await lockholm('PutMigrationRecord', { Source, Name: Name.replace(KeyId, deleted), Value });
+  // The copy must leave the deleted key before the run disables that key.
+  await to.s3.updateObjectEncryption({ ...object, ObjectEncryption: { SSEKMS: { KMSKeyArn: deleted } } });
+  await migrate(0);
+  assert.equal((await to.s3.headObject(object)).SSEKMSKeyId, KeyId);
   await from.s3.putObjectTagging({ ...object, Tagging: { TagSet: [{ Key: 'paid', Value: 'yes' }] } });
 
   const waiting = await cutOver(3, ['--except', KeyId, '--compare-details']);

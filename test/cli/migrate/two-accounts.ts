@@ -55,7 +55,7 @@ export function signIn(
 }
 
 interface Result {
-  readonly decisions: readonly { id: string; subject: string }[];
+  readonly decisions: readonly { id: string; subject: string; keepId?: string }[];
   readonly problems: readonly {
     cause: string;
     subjects: string[];

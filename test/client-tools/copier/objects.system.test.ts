@@ -180,12 +180,14 @@ test('tags and locks are updated on request, and a locked copy is never deleted'
   await s3.putObjectLegalHold({ Bucket, Key: 'held', LegalHold: { Status: 'ON' } });
   await s3.putObjectTagging({ Bucket, Key: 'retagged', Tagging: { TagSet: [{ Key: 'a b', Value: 'c=d' }] } });
   await s3.deleteObjectTagging({ Bucket, Key: 'untagged' });
-  await copy({ details: { tags: true, locks: true, acls: true } });
+  await copy({ details: { tags: true, locks: true, acls: true, encryption: false } });
   await assertSame();
 
   const heldHere = { Bucket: toBucket, Key: 'longer' };
   await s3.putObjectLegalHold({ ...heldHere, LegalHold: { Status: 'ON' } });
-  const { problems } = await run(copyBucket, { details: { tags: false, locks: true, acls: false } });
+  const { problems } = await run(copyBucket, {
+    details: { tags: false, locks: true, acls: false, encryption: false },
+  });
   assert.deepEqual(problems, ['held-here longer']);
   assert.equal((await s3.getObjectLegalHold(heldHere)).LegalHold?.Status, 'ON');
 

@@ -52,7 +52,7 @@ async function copyFrom(bucket: string, script: Script, { compares = false, hasA
   try {
     await s3.createBucket({ Bucket: bucket });
     const from = { ...to, endpoint: `http://127.0.0.1:${(store.address() as AddressInfo).port}` };
-    const details = { tags: false, locks: false, acls: hasAcls };
+    const details = { tags: false, locks: false, acls: hasAcls, encryption: false } as const;
     const { job, problems } = copyJob(from, to, { bucket, toAccount, details, maxDeletions: 100 });
     await copyBucket(job, { maxPutBytes: MAX_PUT_BYTES, partBytes: 5 * 1024 ** 2 });
     if (compares) await compareBucket(job);

@@ -44,7 +44,10 @@ export const addMigrateOptions = optionGroup((command) =>
       .option('--region <name>', 'copy keys and buckets of this Region only; may be repeated', repeat)
       .option('--plan', 'show the plan, and change nothing')
       .option('--cutover', 'make a last pass, compare both sides, and open the keys and buckets')
-      .option('--compare-details', 'also compare the tags, ACLs and locks of every copied version')
+      .option(
+        '--compare-details',
+        'also compare the encryption, tags, ACLs and locks of every copied version',
+      )
       .option('--yes', 'do not ask before the copy; this accepts none of the plan’s decisions')
       .option('--accept <id>', 'agree to this decision of the plan; may be repeated', repeat)
       .option(

@@ -77,7 +77,7 @@ export function resultLines(
   return [
     '',
     `Copied versions: ${copied.versions}, delete markers: ${copied.markers}; ${readableSize(copied.bytes)}. Deleted: ${deleted}. Adopted ciphertexts: ${blobs}.`,
-    ...(updated > 0 ? [`Updated tags and locks: ${updated}.`] : []),
+    ...(updated > 0 ? [`Updated encryption, tags and locks: ${updated}.`] : []),
     ...problemLines(newProblems),
     ...(keysToKeep.length > 0 ? keep : []),
     '',

@@ -20,7 +20,7 @@ const BATCH_KEYS = 100;
 /**
  * Reports the objects that were written at the source after their last copy. It also retries any ciphertexts
  * that earlier runs could not adopt (make decryptable at the destination). If the job has `details`, it
- * compares both buckets too, including tags, locks and ACLs. Rejects only if the whole run must stop.
+ * compares both buckets too, including those details. Rejects only if the whole run must stop.
  */
 export function checkAfterCutover(given: CopyJob, onPair: OnPair | undefined): Promise<void> {
   const job = { ...given, isCutOver: true };

@@ -68,7 +68,7 @@ interface Setting {
   readonly sizes: UploadSizes;
   /** Reads tags and locks at the source. */
   readonly details: VersionDetails;
-  /** Updates the tags and locks of earlier copies. */
+  /** Updates the encryption, tags and locks of earlier copies. */
   readonly review: DetailComparison;
   /** Looks for KMS ciphertexts in the content. */
   readonly scanning: CiphertextScan | undefined;

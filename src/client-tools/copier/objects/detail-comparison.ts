@@ -1,9 +1,10 @@
 /**
  * Compares the details of a copied object version that listings do not show, and that can change after the
- * copy: its tags, its Object Lock settings and its ACL.
+ * copy: its encryption, its tags, its Object Lock settings and its ACL.
  *
- * Tags and locks are updated at the destination, but a retention period is never shortened, and a legal hold
- * is never removed. After the bucket's cutover, when applications use it, differences are only reported.
+ * Encryption, tags and locks are updated at the destination, but a retention period is never shortened, and a
+ * legal hold is never removed. After the bucket's cutover, when applications use it, differences are only
+ * reported.
  */
 import { hash } from 'node:crypto';
 import {
@@ -12,6 +13,7 @@ import {
   type XmlElement,
   type XmlNode,
 } from '../../../server/platform/api/rest-xml/xml.ts';
+import type { IsSameKey } from '../contract.ts';
 import { pairsOf } from './compare.ts';
 import type { BucketConnection, OpenJob, ReadRequest } from './connection.ts';
 import { rewindMark } from './deletions.ts';
@@ -24,12 +26,21 @@ import {
   type VersionAddress,
   type VersionDetails,
 } from './details.ts';
-import { type Cause, isDeleted, RequestError, reportCause, throwIfFatal } from './errors.ts';
+import {
+  type Cause,
+  isDeleted,
+  isTransient,
+  Obstacle,
+  RequestError,
+  reportCause,
+  throwIfFatal,
+} from './errors.ts';
+import { encryptionUpdateOf, hasSameEncryption } from './headers.ts';
 import type { KeyPlan } from './plan.ts';
 
 type Reader = Pick<BucketConnection, 'fetchSubresource'>;
 
-/** Compares and updates the tags, locks and ACLs of the copies in one bucket. */
+/** Compares and updates the encryption, tags, locks and ACLs of the copies in one bucket. */
 export class DetailComparison {
   readonly #job: OpenJob;
   /** Whether ACLs apply in the source's bucket. It is undefined until an object's ACL has shown that. */
@@ -53,7 +64,7 @@ export class DetailComparison {
 
   /** Compares the details that the job names, for the versions of a key that earlier runs have copied. */
   async updateCopies(plan: KeyPlan, details: VersionDetails): Promise<void> {
-    const { tags, locks, acls } = this.#job.details ?? {};
+    const { tags, locks, acls, encryption } = this.#job.details ?? {};
     const { key, there, here } = plan;
     for (const { version, copy } of pairsOf(plan)) {
       if (version.size === undefined) continue;
@@ -61,7 +72,33 @@ export class DetailComparison {
       const ours = addressOf(key, copy, copy === here[0]);
       if (acls) await this.checkAcl(theirs);
       if (tags) await this.#updateTags(theirs, ours);
-      if (locks && details.hasLocks) await this.#updateLock(theirs, ours, details);
+      const obstacle = encryption && (await this.#updateEncryption(theirs, ours, encryption.isSameKey));
+      // A locked version cannot be re-encrypted, so a new lock waits until the encryption matches.
+      if (obstacle) reportCause(this.#job, obstacle, key);
+      else if (locks && details.hasLocks) await this.#updateLock(theirs, ours, details);
+    }
+  }
+
+  /** Re-encrypts a copy in place if its encryption differs. Returns the cause if it still differs. */
+  async #updateEncryption(
+    original: VersionAddress,
+    copy: VersionAddress,
+    isSameKey: IsSameKey,
+  ): Promise<Cause | undefined> {
+    const job = this.#job;
+    const [theirs, ours] = await Promise.all([head(job.origin, original), head(job.destination, copy)]);
+    if (hasSameEncryption(theirs, ours, isSameKey)) return undefined;
+    if (job.isCutOver) return 'differs-after-cutover';
+    try {
+      const update = encryptionUpdateOf(job, theirs);
+      await job.onKeyUsed?.(update.KMSKeyArn);
+      await this.#put(copy, 'encryption', 'ObjectEncryption', { 'SSE-KMS': update });
+      return undefined;
+    } catch (error) {
+      if (error instanceof Obstacle) return error.cause;
+      if (!(error instanceof RequestError) || isTransient(error)) throw error;
+      throwIfFatal(error);
+      return 'encryption-differs';
     }
   }
 

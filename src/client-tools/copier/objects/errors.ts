@@ -57,6 +57,10 @@ const incomplete = {
     'These objects lack a version behind one that was copied already, as after a slow multipart upload. ' +
     `Delete the newer versions here, so that all are copied again in order. ${AGAIN}`,
   'size-differs': `These objects have a version with another size here than at the source. Delete all their versions here. ${AGAIN}`,
+  'encryption-differs':
+    'These objects have a version whose encryption has changed at the source, and whose copy could not be re-encrypted. ' +
+    'Check here that the copy is not locked, and that its old and new keys are enabled and allow you to use them. ' +
+    `Or, if you can still read all their versions at the source, delete those versions here. ${AGAIN}`,
   'readable-here':
     "These objects are deleted at the source, but the order of the source's listing makes them readable here. " +
     `Restore them at the source, or delete their versions there. ${AGAIN}`,
@@ -170,7 +174,8 @@ function causeOf({ side, status, code, message }: RequestError): Cause | undefin
   if (code === 'BadDigest') return 'corrupt';
   if (side === 'destination') {
     if (code === 'ChangedSinceCopy') return 'changed-here';
-    return code.startsWith('AccessDenied') ? 'refused-here' : undefined;
+    // A reply to HEAD has only a status.
+    return code.startsWith('AccessDenied') || code === 'HTTP403' ? 'refused-here' : undefined;
   }
   if (code === 'InvalidObjectState') return 'archived';
   // S3 has no specific error code for a missing SSE-C key.

@@ -6,7 +6,7 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { sourceHeaders } from '../../../base/aws/migration.ts';
 import { algorithms } from '../../../server/platform/api/rest-xml/checksums.ts';
 import { decodeWords, encodeWords } from '../../../server/platform/api/rest-xml/encoded-words.ts';
-import type { CopyJob } from '../contract.ts';
+import type { CopyJob, IsSameKey } from '../contract.ts';
 import type { Headers } from './connection.ts';
 import { LEGAL_HOLD, LOCK_MODE, LOCK_UNTIL, type VersionLock } from './details.ts';
 import { type Cause, Obstacle } from './errors.ts';
@@ -97,10 +97,40 @@ function encryptionHeadersOf(job: CopyJob, reply: IncomingHttpHeaders): Headers 
   if (key === undefined) throw new Obstacle('key-missing');
   return {
     [SSE]: String(algorithm),
-    [BUCKET_KEY]: String(reply[BUCKET_KEY] === 'true'),
+    [BUCKET_KEY]: String(usesBucketKey(reply)),
     ...(key !== 'aws/s3' && { [KEY_ID]: key }),
   };
 }
+
+/**
+ * Returns whether a copy has the encryption of its original, given the headers of both. The use of an S3
+ * Bucket Key counts too, because it changes the encryption context that policies can test. The copy of an
+ * unencrypted version may have any encryption.
+ */
+export function hasSameEncryption(
+  original: IncomingHttpHeaders,
+  copy: IncomingHttpHeaders,
+  isSameKey: IsSameKey,
+): boolean {
+  const algorithm = original[SSE];
+  if (algorithm === undefined) return true;
+  if (algorithm !== copy[SSE]) return false;
+  if (algorithm === 'AES256') return true;
+  if (algorithm === 'aws:kms' && usesBucketKey(original) !== usesBucketKey(copy)) return false;
+  return isSameKey(original[KEY_ID]?.toString(), String(copy[KEY_ID]));
+}
+
+/**
+ * Returns the parameters with which UpdateObjectEncryption gives a copy the encryption of its original.
+ * Throws Obstacle unless that is SSE-KMS under a migrated key.
+ */
+export function encryptionUpdateOf(job: CopyJob, original: IncomingHttpHeaders) {
+  const { [SSE]: algorithm, [KEY_ID]: KMSKeyArn } = encryptionHeadersOf(job, original);
+  if (algorithm !== 'aws:kms' || KMSKeyArn === undefined) throw new Obstacle('encryption-differs');
+  return { KMSKeyArn, BucketKeyEnabled: String(usesBucketKey(original)) };
+}
+
+const usesBucketKey = (reply: IncomingHttpHeaders): boolean => reply[BUCKET_KEY] === 'true';
 
 export const lockHeadersOf = ({ retention, isHeld }: VersionLock): Headers => ({
   ...(retention && { [LOCK_MODE]: retention.mode, [LOCK_UNTIL]: new Date(retention.until).toISOString() }),

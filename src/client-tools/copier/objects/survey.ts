@@ -2,6 +2,7 @@
  * Counts the versions that a bucket copy would copy and delete, for the migration plan. It only lists
  * objects.
  */
+import { hash } from 'node:crypto';
 import type { CopyJob, Totals } from '../contract.ts';
 import { withConnections } from './connection.ts';
 import { forEachKey } from './for-each-key.ts';
@@ -28,6 +29,8 @@ export interface Survey {
   readonly copies: number;
   /** The number of copies whose originals the source no longer lists. */
   readonly toDelete: number;
+  /** A digest that identifies those copies. */
+  readonly deletionDigest: string;
 }
 
 /**
@@ -38,14 +41,18 @@ export const surveyBucket = (job: CopyJob): Promise<Survey> =>
   withConnections(job, async (open) => {
     const [all, toCopy] = [emptyTotals(), emptyTotals()];
     let [canSkip, copies, toDelete] = [false, 0, 0];
+    // Hashes are added up, so that the digest does not depend on the order in which keys are visited.
+    let sum = 0n;
     await forEachKey(open, async (plan) => {
       const { there, pending, isChangedHere } = plan;
       for (const version of there) addToTotals(all, version);
       copies += plan.copies.length;
       if (isChangedHere) return;
       toDelete += plan.obsolete.length;
+      for (const { sourceName } of plan.obsolete)
+        sum += BigInt(`0x${hash('sha256', JSON.stringify([plan.key, sourceName]))}`);
       for (const version of pending) addToTotals(toCopy, version);
       canSkip ||= pending.some((version) => isSkippable(version, plan));
     });
-    return { all, toCopy, canSkip, copies, toDelete };
+    return { all, toCopy, canSkip, copies, toDelete, deletionDigest: sum.toString(16) };
   });

@@ -1,37 +1,36 @@
 /**
  * Migrates references to AWS managed policies. Lockholm has only some of these policies, in the versions that
- * were current at its release. The others are copied as customer managed policies.
+ * were current at its release. So the source's versions are copied as customer managed policies.
  */
 
+import { ADMINISTRATOR_POLICY } from '../../../base/aws/sign-in-trust.ts';
 import type { Destination } from '../../copier/destination.ts';
-import { type Decision, newDecision } from '../decisions.ts';
-import type { PolicyJson } from '../items.ts';
+import { lastPartOf, ofKind, type PolicyJson } from '../items.ts';
 import { isAwsManaged, readAwsPolicy } from '../read/iam.ts';
 import { forEachConcurrently, type Inventory } from '../read/inventory.ts';
 import type { Source } from '../sides.ts';
-import { allowsNoMore, hasDeniesOf } from './compare.ts';
+import { allowsNoMore } from './compare.ts';
 import { isOwnAction } from './conditions.ts';
 import { holderOf, referencesOf } from './identities.ts';
 import { statementsOf, stringsOf } from './translate.ts';
 
 const COPY_PATH = '/from-aws/';
 
+export const isAwsPolicyCopy = (arn: string): boolean => arn.includes(`:policy${COPY_PATH}`);
+
 export interface AwsPolicies {
   /** The ARNs of the copies, by the ARN of the original. */
   readonly copies: ReadonlyMap<string, string>;
-  /** The documents of the policies that are built into the destination, by their ARN there. */
+  /** The destination's own versions, by their ARN there. Identities that already exist may use them. */
   readonly builtIn: ReadonlyMap<string, PolicyJson>;
-  /**
-   * For each built-in policy that may allow more than the source's version, a question that the user must
-   * accept before the run continues.
-   */
-  readonly stops: readonly Decision[];
+  /** The part of `builtIn` that the migrated identities use too. */
+  readonly uncopied: ReadonlyMap<string, PolicyJson>;
 }
 
 /**
- * Reads the AWS managed policies that the chosen identities use, and adds each policy that must be copied to
- * the inventory `source`. A policy is copied if the destination lacks it, or if the destination's version
- * would lose a restriction: a Deny, or the limit of a permissions boundary.
+ * Reads the AWS managed policies that the chosen identities use, and adds them to the inventory `source`, so
+ * that they are copied. AdministratorAccess keeps its ARN, by which the server recognizes administrators,
+ * unless the source's version allows less.
  */
 export async function addAwsPolicies(
   { from, to }: { from: Pick<Source, 'iam'>; to: Pick<Destination, 'iam' | 'identity'> },
@@ -41,7 +40,11 @@ export async function addAwsPolicies(
   const holders = [...chosen].flatMap((arn) => holderOf(source.items.get(arn)) ?? []);
   const copies = new Map<string, string>();
   const builtIn = new Map<string, PolicyJson>();
-  const stops: Decision[] = [];
+  const uncopied = new Map<string, PolicyJson>();
+  // The names of customer managed policies are unique in an account, regardless of their case and path.
+  const takenNames = new Set(
+    ofKind(source.items.values(), 'policy').map(({ arn }) => lastPartOf(arn).toLowerCase()),
+  );
   await forEachConcurrently(new Set(holders.flatMap(referencesOf).filter(isAwsManaged)), (arn) =>
     source.attempt(arn, async () => {
       const arnHere = arn.replace(/^arn:[a-z-]+:/, 'arn:aws:');
@@ -50,19 +53,18 @@ export async function addAwsPolicies(
       if (policy === undefined) throw new Error('the source does not have this policy');
       const document = withOwnServices(policy.document);
       const here = ours && withOwnServices(ours.document);
-      const isBoundary = holders.some(({ boundary }) => boundary === arn);
-      if (here !== undefined && (isBoundary ? allowsNoMore : hasDeniesOf)(here, document)) {
-        builtIn.set(arnHere, here);
-        const text = `This server has another version of it, which may allow more. If you accept, that applies: ${JSON.stringify(here)}`;
-        if (!allowsNoMore(here, document)) stops.push(newDecision(arn, text, document));
+      if (here !== undefined) builtIn.set(arnHere, here);
+      if (arnHere === ADMINISTRATOR_POLICY && here !== undefined && allowsNoMore(here, document)) {
+        uncopied.set(arnHere, here);
         return;
       }
-      const value = { ...policy, path: COPY_PATH, document };
+      const name = takenNames.has(policy.name.toLowerCase()) ? `${policy.name}-from-aws` : policy.name;
+      const value = { ...policy, name, path: COPY_PATH, document };
       source.add({ kind: 'policy', arn, name: arn, value });
-      copies.set(arn, `arn:aws:iam::${to.identity.account}:policy${COPY_PATH}${policy.name}`);
+      copies.set(arn, `arn:aws:iam::${to.identity.account}:policy${COPY_PATH}${name}`);
     }),
   );
-  return { copies, builtIn, stops };
+  return { copies, builtIn, uncopied };
 }
 
 /**

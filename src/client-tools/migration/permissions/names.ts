@@ -40,7 +40,7 @@ export function rename(text: string, { fromAccount, toAccount, copies }: Account
 
 /**
  * Returns the ARNs to add to a restriction that names AWS managed policies by a pattern. The migration copies
- * some of those policies under new ARNs, which the restriction must cover too. If the pattern matches all AWS
+ * those policies under new ARNs, which the restriction must cover too. If the pattern matches all AWS
  * managed policies, the result is one wildcard, because a policy's size is limited. A `?` is treated as `*`,
  * which can only widen the restriction.
  */
