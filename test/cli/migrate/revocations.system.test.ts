@@ -106,15 +106,18 @@ test('a copied identity that is no longer selected is removed or kept, and keeps
   assert.deepEqual((await to.kms.listAliases({ KeyId })).Aliases, []);
 });
 
-test('every AWS managed policy but AdministratorAccess is copied, without a decision', async () => {
+test('an AWS managed policy is copied without a decision, even if it is large or its name is taken', async () => {
   const { from, to, cutOver, arn } = await newAccount('400000000003');
-  const { Policies = [] } = await from.iam.listPolicies({ Scope: 'AWS' });
-  for (const { PolicyName: GroupName, Arn: PolicyArn } of Policies) {
-    await from.iam.createGroup({ GroupName });
-    await from.iam.attachGroupPolicy({ GroupName, PolicyArn });
-  }
+  const GroupName = 'staff';
+  await from.iam.createGroup({ GroupName });
+  for (const name of ['AdministratorAccess', 'PowerUserAccess', 'job-function/ViewOnlyAccess'])
+    await from.iam.attachGroupPolicy({ GroupName, PolicyArn: `arn:aws:iam::aws:policy/${name}` });
   await from.iam.createPolicy({ PolicyName: 'poweruseraccess', PolicyDocument: policy(allow('s3:*')) });
-  assert.equal((await cutOver(0)).subjects('policy-copied')?.length, Policies.length - 1);
-  const { AttachedPolicies } = await to.iam.listAttachedGroupPolicies({ GroupName: 'PowerUserAccess' });
-  assert.equal(AttachedPolicies?.[0]?.PolicyArn, arn('policy/from-aws/PowerUserAccess-from-aws'));
+  await cutOver(0);
+  const { AttachedPolicies = [] } = await to.iam.listAttachedGroupPolicies({ GroupName });
+  assert.deepEqual(AttachedPolicies.map(({ PolicyArn }) => PolicyArn).sort(), [
+    arn('policy/from-aws/PowerUserAccess-from-aws'),
+    arn('policy/from-aws/ViewOnlyAccess'),
+    'arn:aws:iam::aws:policy/AdministratorAccess',
+  ]);
 });

@@ -3,6 +3,7 @@
  * were current at its release. So the source's versions are copied as customer managed policies.
  */
 
+import { operations as ec2Operations } from '../../../base/aws/shapes/ec2.ts';
 import { ADMINISTRATOR_POLICY } from '../../../base/aws/sign-in-trust.ts';
 import type { Destination } from '../../copier/destination.ts';
 import { lastPartOf, ofKind, type PolicyJson } from '../items.ts';
@@ -10,9 +11,9 @@ import { isAwsManaged, readAwsPolicy } from '../read/iam.ts';
 import { forEachConcurrently, type Inventory } from '../read/inventory.ts';
 import type { Source } from '../sides.ts';
 import { allowsNoMore } from './compare.ts';
-import { isOwnAction } from './conditions.ts';
+import { isOwnAction, mayOverlap } from './conditions.ts';
 import { holderOf, referencesOf } from './identities.ts';
-import { statementsOf, stringsOf } from './translate.ts';
+import { isAllow, statementsOf, stringsOf } from './translate.ts';
 
 const COPY_PATH = '/from-aws/';
 
@@ -69,13 +70,19 @@ export async function addAwsPolicies(
 
 /**
  * Removes the actions of services that Lockholm lacks, because an AWS managed policy can exceed the size
- * limit of a customer managed policy.
+ * limit of a customer managed policy. An Allow also loses the EC2 actions that Lockholm lacks, which exceed
+ * that limit by themselves in ViewOnlyAccess.
  */
 function withOwnServices(policy: PolicyJson): PolicyJson {
   const Statement = statementsOf(policy).flatMap((statement) => {
     if (statement.Action === undefined) return statement;
-    const Action = stringsOf(statement.Action).filter(isOwnAction);
+    const Action = stringsOf(statement.Action).filter(
+      (action) => isOwnAction(action) && !(isAllow(statement) && isAbsentEc2Action(action)),
+    );
     return Action.length === 0 ? [] : { ...statement, Action };
   });
   return { ...policy, Statement };
 }
+
+const isAbsentEc2Action = (action: string): boolean =>
+  action.startsWith('ec2:') && !Object.keys(ec2Operations).some((name) => mayOverlap(`ec2:${name}`, action));
