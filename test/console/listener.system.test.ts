@@ -6,6 +6,8 @@ import { createServer } from 'node:net';
 import { after, test } from 'node:test';
 import { AwsClient } from 'aws4fetch';
 import type { LogEvent } from '../../src/base/aws/shapes/lockholm.ts';
+import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
+import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { lockholm } from '../support/command-line.ts';
 import {
   apiOf,
@@ -276,6 +278,16 @@ test('a Deny by address applies to each call of a session, but cannot prevent it
   await assert.rejects(redeem(link), /explicit deny/);
   await inConsole(session).json('lockholm', 'Lockholm.EndConsoleSession');
   await assert.rejects(whoAmI(session), UNKNOWN);
+});
+
+test('the sessions and links of a suspended account are refused', async () => {
+  const session = await redeem(await createLink(root));
+  const link = await createLink(root);
+  await callOperator(server.data, 'SuspendAccount', { AccountId: FIRST_ACCOUNT });
+  await assert.rejects(whoAmI(session), /suspended/);
+  await assert.rejects(redeem(link), /suspended/);
+  await callOperator(server.data, 'ResumeAccount', { AccountId: FIRST_ACCOUNT });
+  await whoAmI(session);
 });
 
 test('no link or session is in the log or the data folder, or survives a restart', async () => {

@@ -78,6 +78,18 @@ test('a promotion and a resumption hold on the other node at once', async () => 
   await kms(a).createKey({});
 });
 
+test("the operator's suspension and its end hold on the other node at once", async () => {
+  for (const [one, other] of [
+    [a, b],
+    [b, a],
+  ] as const) {
+    await callOperator(one.data, 'SuspendAccount', { AccountId });
+    await assert.rejects(kms(other).listKeys({}), /suspended by the server's operator/);
+    await callOperator(one.data, 'ResumeAccount', { AccountId });
+    await kms(other).listKeys({});
+  }
+});
+
 test('with store-size, a flood of allowed calls is throttled before the database is full', async () => {
   const flood = async () => {
     for (let i = 0; i < 50; i++) await kms(b).listKeys({});

@@ -92,7 +92,7 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
   const settings = { hsmNetwork: '127.97', hsmPort: 2223, regions: [] };
   const warn = (event: string, facts?: object) => process.stderr.write(`${event} ${JSON.stringify(facts)}\n`);
   const { cloudHsm, reconciler } = bindCloudHsm({
-    backup: { keptPeriods: async () => [] },
+    backup: { keptPeriods: async () => [], isSuspendedByOperator: () => false },
     ...common,
     events: serviceEvents('cloudhsm.amazonaws.com', common),
     ledger: { storageLimit: async () => ({ bytes: Number.POSITIVE_INFINITY, isReached: false }) },

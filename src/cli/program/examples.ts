@@ -111,6 +111,7 @@ seal move --machine - --yes
 # Create an account for a team or a customer. Colleagues do not need their own accounts: see lockholm login --help.
 account create --name payroll --out payroll.join
 account list
+account suspend payroll
 account resume payroll
 account secure --profile payroll
 account remove-person ana@example.com --profile keys-administrators

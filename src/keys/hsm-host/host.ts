@@ -160,7 +160,7 @@ export class Host {
       },
       pauseClients: async ({ isPaused }) => {
         this.#areClientsPaused = isPaused;
-        await Promise.all([...this.#hsms.values()].map((hsm) => hsm.pauseClients(isPaused)));
+        await Promise.all([...this.#hsms.values()].map((hsm) => hsm.applyClientPause()));
         return {};
       },
       hasBackup: ({ backupId }) => ({ exists: this.#backups.has(backupId) }),

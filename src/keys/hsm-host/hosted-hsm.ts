@@ -82,6 +82,8 @@ export class HostedHsm {
   #stopHealthChecks: (() => void) | undefined;
   #restart: NodeJS.Timeout | undefined;
   #hasReplica: boolean | undefined;
+  /** Whether the HSM has confirmed that its clients are paused. */
+  #isPauseConfirmed = false;
   #stopped = false;
 
   constructor(request: RunRequest, parts: HostedHsmParts) {
@@ -148,6 +150,7 @@ export class HostedHsm {
       audit: known?.audit,
       fileBytes: this.fileBytes,
       unreached: [...this.remotePeers.unreached],
+      isSuspended: this.request.isSuspended && (this.#link === undefined || this.#isPauseConfirmed),
       quorum: known?.quorum,
     };
   }
@@ -240,10 +243,12 @@ export class HostedHsm {
     if (this.#link === undefined) return;
     this.fileBytes = hsmFileBytes(this.#parts.home, this.id);
     const isLow = this.#isOutOfSpace();
-    Promise.all([this.#link.call('setDiskLow', { isLow }), this.refresh()]).catch((error: unknown) => {
-      this.#parts.log('hsm-silent', { hsm: this.id, ...errorOrigin(error) });
-      this.#child?.kill();
-    });
+    Promise.all([this.#link.call('setDiskLow', { isLow }), this.applyClientPause(), this.refresh()]).catch(
+      (error: unknown) => {
+        this.#parts.log('hsm-silent', { hsm: this.id, ...errorOrigin(error) });
+        this.#child?.kill();
+      },
+    );
   }
 
   /** Whether more growth would take the disk's reserve, or the space of other accounts. */
@@ -286,11 +291,17 @@ export class HostedHsm {
   /**
    * Pauses or resumes the HSM's clients. If the HSM is not running, `#admitClient` alone enforces the pause.
    */
-  async pauseClients(isPaused: boolean): Promise<void> {
+  async applyClientPause(): Promise<void> {
+    const isPaused = this.#areClientsPaused;
     const link = this.#link;
     await link?.call('pauseClients', { isPaused }).catch((error: unknown) => {
       if (!link.closed) throw error;
     });
+    this.#isPauseConfirmed = isPaused;
+  }
+
+  get #areClientsPaused(): boolean {
+    return this.request.isSuspended === true || this.#parts.areClientsPaused();
   }
 
   /** Stops the HSM permanently. */
@@ -311,7 +322,7 @@ export class HostedHsm {
   #admitClient(socket: Socket): void {
     const { clientNetworks } = this.request;
     const isAllowed = clientNetworks.length === 0 || addressMatcher(clientNetworks)(peerAddress(socket));
-    if (isAllowed && !this.#parts.areClientsPaused()) this.sendSocket({ type: 'client' }, socket);
+    if (isAllowed && !this.#areClientsPaused) this.sendSocket({ type: 'client' }, socket);
     else socket.destroy();
   }
 

@@ -71,6 +71,7 @@ const backup = { backupId: id('backup') } as const;
  * - `saved`: the value of `changes` at its last backup.
  * - `unreached`: the HSMs on other hosts to which the last attempt to connect failed.
  * - `fileBytes`: the size of its files at the last health check.
+ * - `isSuspended`: the `run` request has this flag, and the HSM's clients have been disconnected.
  * - `quorum`: the number of administrators who must approve sensitive actions. It is absent if the cluster
  *   has no quorum, or if the HSM does not run.
  */
@@ -98,6 +99,7 @@ const status = {
   unreached: list(text),
   audit: optional(auditHead),
   fileBytes: u64,
+  isSuspended: optional(flag),
   quorum: trailing(quorumStatus),
 } as const;
 const statusOf = struct(status);
@@ -123,6 +125,7 @@ export const toHost = {
    * - `removed`: members that were deleted. Absence from `members` does not imply deletion, because an
    *   outdated request lacks new members.
    * - `clientNetworks`: the networks from which clients may connect. Empty means all.
+   * - `isSuspended`: the operator has suspended the account, so all clients are disconnected and refused.
    * - `made`: the HSM has had a store. If its files are missing, it fails to start instead of creating new
    *   ones.
    * - `backupId`, for `restore` only: the backup to restore, which must have `clusterCertificate`.
@@ -147,6 +150,7 @@ export const toHost = {
       peers: list(struct({ ...hsm, changes: u64, route: optional(route) })),
       removed: list(text),
       clientNetworks: list(network),
+      isSuspended: optional(flag),
       backupId: id('backup', true),
       clusterCertificate: text,
       device: optional(struct({ name: text, account: text, digest: optional(text) })),

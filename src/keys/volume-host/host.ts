@@ -113,8 +113,9 @@ function hostRoutes(
       collectKeysSoon();
       return {};
     },
-    disconnect() {
-      for (const { attachment } of attachments.all) attachments.close(attachment);
+    disconnect({ attachment: only }) {
+      if (only !== undefined) attachments.close(only);
+      else for (const { attachment } of attachments.all) attachments.close(attachment);
       collectKeysSoon();
       return {};
     },

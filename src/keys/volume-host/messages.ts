@@ -192,9 +192,9 @@ export const toVolumeHost = {
 
   /**
    * Closes all connections and drops all keys, as a restart of the host would. The attachments can be
-   * exported again.
+   * exported again. With `attachment`, only that attachment is affected.
    */
-  disconnect: define(23, empty, empty),
+  disconnect: define(23, struct({ attachment: optional(id) }), empty),
 
   /**
    * Returns the bytes of the blocks and maps that each account has written, and the accounts that have

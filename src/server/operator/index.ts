@@ -20,6 +20,7 @@ import type { ApiOf } from '../platform/service/operator/api.ts';
 import type { Subsystem } from '../platform/service/subsystem.ts';
 import { sharedSettingsTable } from '../settings/shared-row.ts';
 import { accountOperations } from './accounts/index.ts';
+import { type SuspendParts, suspendAccount } from './accounts/suspend-account.ts';
 import { approveSettings } from './custodians/operations/approve-settings.ts';
 import { describeCustodians } from './custodians/operations/describe-custodians.ts';
 import { putRules } from './custodians/operations/put-rules.ts';
@@ -39,7 +40,7 @@ import type { OperatorParts } from './parts.ts';
 import type { WatchedServer } from './problems.ts';
 import { serverProblems } from './problems.ts';
 
-export interface StartedOperator extends WatchedServer {
+export interface StartedOperator extends WatchedServer, SuspendParts {
   readonly parts: OperatorParts;
   readonly custodians: CustodianParts & WatchedServer['custodians'];
   readonly custody: ServerCustody;
@@ -57,6 +58,8 @@ const operatorOperations = ({
   hasHistory,
   rows,
   clock,
+  suspension,
+  host,
 }: StartedOperator) => [
   getStatus(parts),
   testConnections(() => live.current),
@@ -71,6 +74,7 @@ const operatorOperations = ({
     () => clock.now(),
   ),
   ...accountOperations(parts),
+  suspendAccount(parts, { suspension, host }),
   describeCustodians(parts),
   reviewAction(parts),
   putRules(custodians),

@@ -36,6 +36,7 @@ export const OPERATIONS_NEEDING_APPROVAL: ReadonlyMap<string, CoveredAction> = n
   ['ResumeAccount', 'restore'],
   ['RetrieveObjects', 'restore'],
   ['RotateSeal', 'seal'],
+  ['SuspendAccount', 'restore'],
   ['UpdateAccessKey', 'credentials'],
 ]);
 
@@ -48,7 +49,7 @@ export const ORDER_EFFECTS = ['OrderNotice', 'OrderKeyUsed', 'OrderItemDisclosed
 /** The kinds of action whose operations each concern a single account. */
 const SINGLE_ACCOUNT_ACTIONS = ['accounts', 'credentials', 'disclose', 'policy-reset'] as const;
 /** The operations of the kind `restore` that concern a single account. */
-const SINGLE_ACCOUNT_RESTORES = ['ResumeAccount', 'RetrieveObjects'] as const;
+const SINGLE_ACCOUNT_RESTORES = ['ResumeAccount', 'RetrieveObjects', 'SuspendAccount'] as const;
 export type SingleAccountAction = (typeof SINGLE_ACCOUNT_ACTIONS)[number];
 
 /** Returns whether a statement concerns one account, which its `input.AccountId` must then name. */

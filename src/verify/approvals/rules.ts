@@ -15,7 +15,7 @@ export const coveredActions = {
   credentials: "create or reactivate access keys, and replace an account's age recipient",
   'policy-reset': 'reset the policy of a key that its account can no longer manage',
   restore:
-    'promote a restored server, resume its accounts, retrieve objects from the backup, accept rows that were put back, and claim a disputed bucket',
+    'promote a restored server, suspend and resume accounts, retrieve objects from the backup, accept rows that were put back, and claim a disputed bucket',
   'erase-backups': 'prune or delete backups',
   clock: 'confirm the clock, so that held deletions run',
   settings: 'change the settings that decide access or retention',

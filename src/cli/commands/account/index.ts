@@ -1,4 +1,5 @@
 /** Registers `lockholm account` and its subcommands, which are in this directory. */
+
 import type { Command } from 'commander';
 import { registerAnnounceRecipient } from './announce-recipient.ts';
 import { registerCreate } from './create.ts';
@@ -9,6 +10,7 @@ import { registerRecipient } from './recipient.ts';
 import { registerRemovePerson } from './remove-person.ts';
 import { registerResume } from './resume.ts';
 import { registerSecure } from './secure.ts';
+import { registerSuspend } from './suspend.ts';
 
 export function registerAccount(program: Command): void {
   const account = program
@@ -19,6 +21,7 @@ export function registerAccount(program: Command): void {
     );
   registerCreate(account);
   registerList(account);
+  registerSuspend(account);
   registerResume(account);
   registerSecure(account);
   registerRemovePerson(account);

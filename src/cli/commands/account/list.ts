@@ -8,11 +8,17 @@ export function registerList(account: Command): void {
   const command = account.command('list').description('List all accounts');
   addServerOptions(command).action(async ({ data, json }) => {
     const listed = await callOperator(data, 'ListAccounts', {});
+    const hasSuspended = listed.Accounts.some((a) => a.SuspendedSince !== undefined);
     if (json) printJson(listed);
     else
       printTable(
-        ['ACCOUNT', 'CREATED', 'NAME'],
-        listed.Accounts.map((a) => [a.AccountId, a.Created, a.Name]),
+        ['ACCOUNT', 'CREATED', 'NAME', ...(hasSuspended ? ['SUSPENDED'] : [])],
+        listed.Accounts.map((a) => [
+          a.AccountId,
+          a.Created,
+          a.Name,
+          ...(hasSuspended ? [a.SuspendedSince ?? '-'] : []),
+        ]),
       );
   });
 }

@@ -1,6 +1,6 @@
 /**
- * `lockholm account resume`: resumes an account that a restore has suspended. It first shows which changes
- * the restore has undone, and asks for confirmation.
+ * `lockholm account resume`: resumes an account that an operator or a restore has suspended. It first shows
+ * what is overdue and which changes a restore has undone, and asks for confirmation.
  */
 import { open } from 'node:fs/promises';
 import type { Command } from 'commander';
@@ -14,7 +14,7 @@ import { ACCOUNT_HELP } from '../../client/id-arguments.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
 import { describeSecuring, findStepsTarget } from '../../client/recovery-steps.ts';
 import { addServerOptions } from '../../program/program.ts';
-import { Failure } from '../../terminal/failure.ts';
+import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { ask } from '../../terminal/prompt.ts';
 import { describeLaterCalls } from './later-calls.ts';
@@ -23,29 +23,55 @@ export function registerResume(account: Command): void {
   const command = account
     .command('resume')
     .argument('<account>', ACCOUNT_HELP)
-    .description('Resume an account that was suspended by a restore')
+    .description('Resume an account that was suspended by an operator or a restore')
     .option('--yes', 'do not ask for confirmation');
   addServerOptions(withRequestOptions(command)).action(async (AccountId, { data, json, yes, ...options }) => {
     // The time to which the account was restored, and the scheduled jobs that are overdue.
     const facts = await previewResume(data, AccountId);
     const show = json || options.request ? printNotice : print;
-    show(`Account ${AccountId} is as it was at ${facts.RestoredTo}.`);
-    for await (const line of laterCalls(data, AccountId, facts)) show(printable(line));
-    if (facts.Overdue.length > 0) show('These are overdue, and run at once:');
-    for (const line of facts.Overdue) show(`  ${line}`);
+    for await (const line of describePreview(data, AccountId, facts)) show(printable(line));
     // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'ResumeAccount', { AccountId }, options)) return;
     if (!yes && (await ask('Resume it? Type yes: ', 'To resume it, add --yes.')) !== 'yes')
       throw new Failure('The account stays suspended.');
-    await callOperator(data, 'ResumeAccount', { AccountId });
-    if (json) return printJson(facts);
-    print(`Account ${AccountId} is resumed.`);
+    showResumed(await callOperator(data, 'ResumeAccount', { AccountId }), data, json);
+    if (json) return;
     const status = await callOperator(data, 'GetStatus', {}).catch(() => undefined);
     if (status?.Theft !== undefined)
       print(
         `For what remains to be done after the compromise:\n  ${commandLine({ data }, 'custody', 'report')}`,
       );
   });
+}
+
+/** Prints the result of a resumption, and sets the exit code if the account is still suspended. */
+export function showResumed(facts: ResumeFacts, data: string, json = false): void {
+  const { AccountId, StillSuspended, DeletionsHeldUntil } = facts;
+  if (StillSuspended) process.exitCode = EXIT_INCOMPLETE;
+  if (json) printJson(facts);
+  else if (StillSuspended)
+    print(
+      `The operator's suspension has ended, but a restore has also suspended the account. To review that:\n  ${commandLine({ data }, 'account', 'resume', AccountId)}`,
+    );
+  else {
+    print(`Account ${AccountId} is resumed.`);
+    if (DeletionsHeldUntil !== undefined)
+      print(`Tell its owner that scheduled deletions can be cancelled until ${DeletionsHeldUntil}.`);
+  }
+}
+
+async function* describePreview(data: string, id: string, facts: ResumeFacts): AsyncGenerator<string> {
+  const { SuspendedSince, RestoredTo, Overdue, DeletionsHeldUntil } = facts;
+  if (SuspendedSince !== undefined) yield `An operator suspended account ${id} at ${SuspendedSince}.`;
+  else {
+    yield `Account ${id} is as it was at ${RestoredTo}.`;
+    yield* laterCalls(data, id, facts);
+  }
+  if (Overdue.length === 0) return;
+  yield DeletionsHeldUntil === undefined
+    ? 'These are overdue, and run at once:'
+    : `These are overdue. Scheduled deletions wait until ${DeletionsHeldUntil}, and the rest run at once:`;
+  for (const line of Overdue) yield `  ${line}`;
 }
 
 /**

@@ -58,10 +58,15 @@ export function setPromotionExitCode({ UnsecuredAccounts }: Promoted): void {
  * that first.
  */
 export function describeAccountSteps(
-  { SuspendedAccounts, UnsecuredAccounts, MayBeCompromised }: Promoted,
+  { SuspendedAccounts, SuspendedByOperator, UnsecuredAccounts, MayBeCompromised }: Promoted,
   target: StepsTarget,
 ): readonly string[] {
-  if (SuspendedAccounts.length === 0) return ['All accounts are resumed.'];
+  if (SuspendedAccounts.length === 0)
+    return [
+      SuspendedByOperator.length === 0
+        ? 'All accounts are resumed.'
+        : `The accounts are resumed, except those that an operator has suspended: ${SuspendedByOperator.join(', ')}.`,
+    ];
   const recordCompromise = `  ${rotateStolenCommand(target)}`;
   if (MayBeCompromised)
     return [

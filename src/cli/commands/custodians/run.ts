@@ -15,6 +15,8 @@ import { Failure } from '../../terminal/failure.ts';
 import { print, printFacts, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { fetchJoinCode } from '../account/join-code.ts';
+import { showResumed } from '../account/resume.ts';
+import { showSuspended } from '../account/suspend.ts';
 import { showPromoted } from '../backup/promote.ts';
 import { HSM_HOST_MARKED_LOST, VOLUME_HOST_MARKED_LOST } from '../machine/mark-lost.ts';
 import { collectArchive } from '../orders/archive.ts';
@@ -59,6 +61,8 @@ const followUps: FollowUps = {
   MarkHsmHostLost: () => print(HSM_HOST_MARKED_LOST),
   MarkVolumeHostLost: () => print(VOLUME_HOST_MARKED_LOST),
   PromoteServer: (promoted, data) => showPromoted(promoted, data),
+  SuspendAccount: (result, data) => showSuspended(result, data),
+  ResumeAccount: (facts, data) => showResumed(facts, data),
   PutRules: () => print('The rules are in force.'),
   AddSealSlot: (state) => showChanged(state),
   RemoveSealSlot: (state) => showChanged(state),
@@ -68,6 +72,8 @@ const followUps: FollowUps = {
 /** The follow-ups for `--json`. Only operations that set an exit code need one. */
 const jsonFollowUps: FollowUps = {
   PromoteServer: (promoted, data) => showPromoted(promoted, data, true),
+  SuspendAccount: (result, data) => showSuspended(result, data, true),
+  ResumeAccount: (facts, data) => showResumed(facts, data, true),
   RotateSeal: (state, data, _path, input) => followRotation(state, data, input, true),
 };
 

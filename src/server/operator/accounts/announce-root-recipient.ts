@@ -79,9 +79,10 @@ export const announceRootRecipient = ({ rows, clockGuard }: Pick<OperatorParts, 
  */
 async function checkSuspension(rows: Rows, account: Account): Promise<readonly string[]> {
   const restore = (await getLastRestore(rows))?.value;
-  if (suspendingRestore(account, restore) === undefined) return [];
+  const isByOperator = account.suspendedSince !== undefined;
+  if (!isByOperator && suspendingRestore(account, restore) === undefined) return [];
   const theft = await getTheft(rows);
-  if (theft === undefined || isSecured(theft, account))
+  if (isByOperator || theft === undefined || isSecured(theft, account))
     throw validationError(`Account ${account.id} is suspended, so it could not object. Resume it first.`);
   // Require the promotion, because one operator can restore a copy to a time at which the account was not yet
   // secured.

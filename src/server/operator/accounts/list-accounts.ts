@@ -9,7 +9,14 @@ export const listAccounts = ({ rows }: OperatorParts) =>
   operatorOperation({
     name: 'ListAccounts',
     input: structure({}),
-    output: structure({ Accounts: listOf(structure({ AccountId: accountId, Name: text, Created: text })) }),
+    /** `SuspendedSince` is present while the operator keeps the account suspended. */
+    output: structure({
+      Accounts: listOf(
+        structure({ AccountId: accountId, Name: text, Created: text, SuspendedSince: text }, [
+          'SuspendedSince',
+        ]),
+      ),
+    }),
     readOnly: true,
     audit: [],
     async run() {
@@ -19,6 +26,7 @@ export const listAccounts = ({ rows }: OperatorParts) =>
           AccountId: id,
           Name: value?.name ?? '(damaged)',
           Created: isoTime(value?.created ?? 0),
+          ...(value?.suspendedSince !== undefined && { SuspendedSince: isoTime(value.suspendedSince) }),
         })),
       };
     },

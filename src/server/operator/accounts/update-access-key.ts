@@ -1,13 +1,11 @@
 import { accessKeyId, displayName, structure } from '../../../base/aws/operator-shapes.ts';
 import { validationError } from '../../../base/errors.ts';
 import { type AccessKey, accessKeyTable } from '../../platform/auth/access-keys.ts';
-import type { RowsChange } from '../../platform/database/rows-contract.ts';
 import { joinChanges } from '../../platform/database/table.ts';
-import { recipientAt, recipientTable } from '../../platform/service/custodians/recipients.ts';
-import { getRules } from '../../platform/service/custodians/rules.ts';
 import { noSuchAccessKey } from '../../platform/service/operator/not-found.ts';
 import { operatorOperation } from '../../platform/service/operator/operation.ts';
 import type { OperatorParts } from '../parts.ts';
+import { withdrawAnnouncement } from './withdraw-announcement.ts';
 
 const status = { type: 'string', enum: ['Active', 'Inactive'] } as const;
 const members = { AccessKeyId: accessKeyId, Status: status, Name: displayName };
@@ -63,18 +61,3 @@ export const updateAccessKey = (parts: OperatorParts) =>
       };
     },
   });
-
-/**
- * Cancels the pending announcement of a new recipient, the public key to which the account's root access keys
- * would be encrypted. With a deactivated access key, the account may be unable to object to it. The row is
- * written even if nothing is announced, so that a concurrent announcement conflicts.
- */
-async function withdrawAnnouncement(
-  { rows, clock, clockGuard }: OperatorParts,
-  account: string,
-): Promise<RowsChange> {
-  if ((await getRules(rows)) === undefined) return {};
-  const stored = await rows.get(recipientTable, account);
-  const { announced: _, ...kept } = recipientAt(stored?.value, await clockGuard.trustedTime(clock.now()));
-  return recipientTable.upsert(account, stored, kept);
-}

@@ -51,6 +51,7 @@ interface CustodyStart extends Pick<StartContext, 'settings' | 'clock'> {
   readonly tree: ServerTree;
   readonly host: ServiceHost;
   readonly isNode: boolean;
+  readonly areDeletionsHeld: (account: string) => boolean;
 }
 
 const CORRUPTION_WARNING =
@@ -160,7 +161,7 @@ async function sourcesOf(
       ...replacedWarnings(data),
       ...(await cloudHsm.clusterImages.replacedWarnings()),
     ],
-    erasurePending: () => erasurePending(rows, clock.now()),
+    erasurePending: () => erasurePending(rows, clock.now(), apiProcess.areDeletionsHeld),
     // On a node, assume that every bucket's key is in memory, because the caches of other nodes are not
     // known.
     isBucketKeyOpen: isNode ? () => true : s3.keys.isOpen,
@@ -187,11 +188,16 @@ export async function readSharedMachines(register: RegisterParts) {
 /**
  * Whether deleted data may still be in the files of the database. Overdue jobs that delete key material count
  * too, because they may wait while the clock is in doubt, or may have failed after their deletion.
+ * A job that a suspension holds back has deleted nothing, and must not affect the answers of other accounts.
  */
-async function erasurePending(rows: Rows, now: number): Promise<boolean> {
+async function erasurePending(
+  rows: Rows,
+  now: number,
+  isHeld: (account: string) => boolean,
+): Promise<boolean> {
   const pending = await Promise.all([
     hasOverdueJob(rows, ERASE, Number.POSITIVE_INFINITY),
-    ...[DESTROY, EXPIRE].map((kind) => hasOverdueJob(rows, kind, now)),
+    ...[DESTROY, EXPIRE].map((kind) => hasOverdueJob(rows, kind, now, isHeld)),
   ]);
   return pending.includes(true);
 }

@@ -46,12 +46,14 @@ const orderJobs = (parts: OrderParts): Record<OrderJob, JobHandler> => ({
   // A notice cannot be undone, so this job waits while the clock is not trusted.
   'notice-order': {
     destructive: 'needs-trust',
+    isOperatorWork: true,
     run: ({ id }, { now, signal }) => giveNotice(parts, id, now, signal),
   },
-  'clear-order': { destructive: false, run: ({ id }) => clearList(parts, id) },
+  'clear-order': { destructive: false, isOperatorWork: true, run: ({ id }) => clearList(parts, id) },
   'produce-order': {
     destructive: false,
     isSerial: true,
+    isOperatorWork: true,
     async run({ id }, { signal }) {
       try {
         await (await import('./produce.ts')).produceArchive(parts, id, signal);

@@ -37,6 +37,10 @@ export interface PipelineParts {
    * (database/catch-up.ts).
    */
   readonly catchUp?: (() => Promise<void>) | undefined;
+  /**
+   * Runs before each batch of a long response, such as a download. If it throws, the connection is closed.
+   */
+  readonly whileStreaming?: (call: PipelineCall) => void;
   /** Rejects if the caller's account is suspended. */
   readonly beforeResolve?: (call: PipelineCall) => Promise<void> | undefined;
   /**

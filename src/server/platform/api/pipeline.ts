@@ -33,7 +33,7 @@ import type { CallObserver, InternalRequest, PipelineParts } from './pipeline-pa
 import type { Protocol, Reply } from './protocol.ts';
 import { RowQueues } from './row-queues.ts';
 import type { Fields } from './services.ts';
-import { discard, ExternalSource, type Request, type Source } from './source.ts';
+import { discard, ExternalSource, type Request, type Source, withStreamCheck } from './source.ts';
 import { authorize, authorizeAgain, recordOwners } from './targets.ts';
 import { ThrottledCalls } from './throttled-calls.ts';
 import { type Waiter, WaitingRequests } from './waiting-requests.ts';
@@ -176,7 +176,7 @@ export class Pipeline {
       let reply: Reply;
       let failure: ServiceError | undefined;
       try {
-        reply = await this.#perform(call, source);
+        reply = withStreamCheck(await this.#perform(call, source), call, this.#parts.whileStreaming);
       } catch (error) {
         failure = error as ServiceError;
         reply = protocol.errorReply(failure);

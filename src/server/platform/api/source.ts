@@ -80,3 +80,25 @@ export function discard(answer: unknown): Promise<void> | undefined {
   reply?.release?.();
   return reply?.stream?.close();
 }
+
+/**
+ * Returns the reply with `check` applied before each batch of its body, because a client can make a download
+ * last as long as it likes. A reply that is sent in one piece is returned unchanged.
+ */
+export function withStreamCheck(
+  reply: Reply,
+  call: PipelineCall,
+  check?: (call: PipelineCall) => void,
+): Reply {
+  const { stream } = reply;
+  if (stream === undefined || check === undefined || !(Symbol.asyncIterator in stream.chunks)) return reply;
+  const chunks = checkEach(stream.chunks, () => check(call));
+  return { ...reply, stream: { ...stream, chunks, close: () => stream.close() } };
+}
+
+async function* checkEach<T>(items: AsyncIterable<T>, check: () => void): AsyncGenerator<T> {
+  for await (const item of items) {
+    check();
+    yield item;
+  }
+}

@@ -27,8 +27,18 @@ export interface Account {
   readonly storageLimit?: number | null;
   /** The maximum number of HSMs across all Regions. */
   readonly hsmLimit?: number;
-  /** While the account is suspended, the id of the restore that suspended it. */
+  /** While a restore keeps the account suspended, the id of that restore. */
   readonly suspendedBy?: string;
+  /**
+   * While the operator keeps the account suspended, when that began, in milliseconds since the epoch. It is
+   * independent of `suspendedBy`.
+   */
+  readonly suspendedSince?: number;
+  /**
+   * The end of the grace period after the operator's last suspension, in milliseconds since the epoch. No
+   * scheduled deletion of the account runs before then.
+   */
+  readonly deletionsHeldUntil?: number;
   /**
    * When the owner last secured the account after a server theft, in milliseconds since the epoch (theft.ts).
    */

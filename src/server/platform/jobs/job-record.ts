@@ -120,12 +120,20 @@ export const MAX_PAUSE_MS = 3_600_000;
 /**
  * Whether any job of this kind should have run by `now`. A job that waits for a retry is stored under the
  * time of the retry, but keeps its original `due`. A damaged row counts as overdue if it could be such a job.
+ * A job that has never begun does not count if `isHeld` is true for its account.
  */
-export async function hasOverdueJob(rows: Rows, kind: string, now: number): Promise<boolean> {
+export async function hasOverdueJob(
+  rows: Rows,
+  kind: string,
+  now: number,
+  isHeld?: (account: string) => boolean,
+): Promise<boolean> {
   for await (const { id, value } of scanPages(
     (page) => rows.scanPastDamage(jobTable, kindPrefix(kind), page),
     16,
   )) {
+    const isUntouched = value?.lease === null && value.failures === 0 && !value.crashes;
+    if (isUntouched && value.due <= now && isHeld?.(String(value.payload.account))) continue;
     if ((value?.due ?? dueTimeOf(id) - MAX_PAUSE_MS) <= now) return true;
     if (dueTimeOf(id) > now + MAX_PAUSE_MS) break;
   }

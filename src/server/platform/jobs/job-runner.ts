@@ -42,6 +42,10 @@ export interface JobHandler {
   readonly destructive: boolean | 'needs-trust';
   /** If set, only one job of this kind runs at a time, so that long jobs leave capacity for other kinds. */
   readonly isSerial?: true;
+  /**
+   * If set, the job is the operator's work on an account, and the operator's suspension does not delay it.
+   */
+  readonly isOperatorWork?: true;
   run(job: JobRequest, context: JobContext): Promise<void>;
 }
 
@@ -59,6 +63,10 @@ export interface JobRunnerOptions {
   readonly owner: string;
   /** Whether an account is suspended. The jobs of a suspended account wait. */
   readonly isSuspended?: (account: string) => boolean;
+  /** Like `isSuspended`, but without the operator's suspension. It applies to `isOperatorWork`. */
+  readonly awaitsRecovery?: (account: string) => boolean;
+  /** Whether the destructive jobs of an account wait, so that the account can still cancel them. */
+  readonly areDeletionsHeld?: (account: string) => boolean;
   /**
    * Whether the backup repository is known not to be ahead of the database. Until then, the backup may hold a
    * later state in which a deletion was cancelled, so destructive jobs wait.
@@ -193,7 +201,7 @@ export class JobRunner {
     return payload.account === undefined || own < Math.max(1, this.#concurrency - 1);
   }
 
-  #isAvailable({ id, value: { lease, payload, crashes = 0 } }: Stored<JobRecord>): boolean {
+  #isAvailable({ id, value: { kind, lease, payload, crashes = 0 } }: Stored<JobRecord>): boolean {
     // Jobs that ran at the same time as a crashing job have the same crash count. Run such jobs one at a
     // time, so that the harmless ones can finish.
     if (
@@ -201,8 +209,14 @@ export class JobRunner {
       this.#running.values().some((one) => one.lease.crashes > TOLERATED_CRASHES)
     )
       return false;
-    if (this.#running.has(id) || this.#options.isSuspended?.(String(payload.account))) return false;
+    if (this.#running.has(id) || this.#waitsForAccount(kind, String(payload.account))) return false;
     return lease === null || lease.owner === this.#options.owner || lease.until <= this.#options.clock.now();
+  }
+
+  #waitsForAccount(kind: string, account: string): boolean {
+    const { handlers, isSuspended, awaitsRecovery, areDeletionsHeld } = this.#options;
+    if (handlers[kind]?.isOperatorWork) return awaitsRecovery?.(account) === true;
+    return Boolean(isSuspended?.(account) || (handlers[kind]?.destructive && areDeletionsHeld?.(account)));
   }
 
   #begin(stored: Stored<JobRecord>, handler: JobHandler, now: number): void {

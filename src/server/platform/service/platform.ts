@@ -148,10 +148,21 @@ export interface BackupView {
    */
   readonly withheldMaterial: () => Pick<ReadonlySet<string>, 'has'> | undefined;
   /**
-   * Returns whether an account is suspended. Timers MUST NOT delete anything of a suspended account. The job
-   * runner holds back jobs by `payload.account`.
+   * Returns whether an account is suspended. The job runner holds back jobs by `payload.account`.
    */
   readonly isSuspended: (account: string) => boolean;
+  /**
+   * Returns whether an account is suspended, or in the grace period after a suspension. Timers MUST NOT
+   * delete anything of such an account. The job runner holds back its destructive jobs.
+   */
+  readonly areDeletionsHeld: (account: string) => boolean;
+  /**
+   * Returns whether the operator has suspended an account. A service MUST then stop any use of the account's
+   * keys and data that bypasses the request pipeline, or that the service makes in its own name.
+   */
+  readonly isSuspendedByOperator: (account: string) => boolean;
+  /** Calls `listener` whenever `isSuspendedByOperator` changes for an account. It MUST NOT throw. */
+  readonly watchSuspensions: (listener: (account: string) => void) => void;
   /**
    * Returns whether this is a restored server that has not been promoted. Such a server MUST NOT change
    * anything outside its data folder.

@@ -68,6 +68,7 @@ export async function openPipeline(
     // may have committed after the last recovery point.
     beforeAnswer: (call) =>
       membership.beforeAnswer(call)?.then(() => handOver.check(call)) ?? handOver.check(call),
+    whileStreaming: suspension.checkResponse,
     clientOf: clientOf(addressMatcher(settings.trustedProxies)),
   });
   return { pipeline, authorizer, budget, ledger, databaseWatch };

@@ -102,6 +102,7 @@ export async function startServices(
       owner: membership.jobOwner,
       handlers: jobsOf(subsystems),
       isCompared: backup.isCompared,
+      awaitsRecovery: (account) => base.handOver.isPaused || suspension.awaitsRecovery(account),
       beforeRun: base.databaseWatch.catchUp,
       log: (event, facts) => log.warn(event, facts),
     }),
@@ -156,6 +157,8 @@ async function openBase(apiProcess: JoinedApiProcess, suspension: Suspension, ho
     handOver,
     // No scheduled action may run while the tenant cannot cancel it.
     isSuspended: (account: string) => handOver.isPaused || suspension.isSuspended(account),
+    areDeletionsHeld: (account: string) =>
+      handOver.isPaused || suspension.areDeletionsHeld(account, apiProcess.clock.now()),
     erase: eraser.erase,
     erasureProblem: eraser.problem,
     guard: new ClockGuard({ rows, lastTime: () => lastTimeFound }),
@@ -232,6 +235,9 @@ function platformOf(
     erase: base.erase,
     backup: {
       isSuspended,
+      areDeletionsHeld: base.areDeletionsHeld,
+      isSuspendedByOperator: base.suspension.isSuspendedByOperator,
+      watchSuspensions: base.suspension.watch,
       isDrill,
       space: new BulkSpace(clock, () => (isDrill() ? undefined : base.commits.backupState)),
       withheldMaterial: base.commits.withheldMaterial,

@@ -39,6 +39,7 @@ export interface CloudHsm {
    * machine.
    */
   readonly serverBackups: Pick<BackupView, 'keptPeriods'>;
+  readonly isSuspendedByOperator: BackupView['isSuspendedByOperator'];
   /** The connections to the HSM hosts, which are the processes that run HSMs. */
   readonly host: HsmHosts;
   /** Copies clusters that run on remote machines into the server's backup. */

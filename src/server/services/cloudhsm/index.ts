@@ -99,5 +99,6 @@ export { machinesOfClusters, registeredHsmHosts, registeredTenantMachines } from
 export type { ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { deviceStates } from './operator/hsm-inventory.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';
+export { awaitSuspendedHsms } from './operator/suspended-hsms.ts';
 
 export { cloudHsmProblems };

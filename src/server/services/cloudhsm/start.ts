@@ -34,7 +34,7 @@ export interface CloudHsmParts {
   readonly events: EventsOf<ClusterEventName>;
   readonly rows: Rows;
   readonly ledger: CloudHsm['ledger'];
-  readonly backup: CloudHsm['serverBackups'];
+  readonly backup: CloudHsm['serverBackups'] & Pick<CloudHsm, 'isSuspendedByOperator'>;
   readonly host: HsmHosts;
   readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort' | 'regions'>;
   readonly authorizer: CloudHsm['authorizer'];
@@ -66,6 +66,7 @@ export function bindCloudHsm({
     clusters: new Clusters(rows),
     backups: new Backups(rows),
     serverBackups: backup,
+    isSuspendedByOperator: backup.isSuspendedByOperator,
     host,
     images: new RemoteImages({ host, clock }),
     events: { commit: (change, event) => own.commit(change, { ...own.begin(), ...event }) },
@@ -148,6 +149,7 @@ export async function startCloudHsm(platform: Platform) {
       if (changes === 'unknown') reconciler.reconcileAll();
       else for (const { id } of changes) reconciler.reconcile(id);
     });
+    platform.backup.watchSuspensions((account) => reconciler.reconcileAll(account));
     reconciler.reconcileAll();
   });
   platform.whileLeading((term) => reconciler.lead(term));

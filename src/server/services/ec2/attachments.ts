@@ -7,8 +7,12 @@
  * it, and is removed from its row only after its export has ended. If a call is interrupted between the two
  * steps, `settle` or `reconcile` completes it. On the leader, `reconcile` starts missing exports and ends
  * exports that have no row. A `Term` is one period in which this node is the leader.
+ *
+ * While the operator keeps the owner of a volume or of its KMS key suspended, the volume stays attached, but
+ * has no export.
  */
 
+import { setTimeout as delay } from 'node:timers/promises';
 import { randomBytes } from '../../../base/crypto/random.ts';
 import { messageOf, ServiceError } from '../../../base/errors.ts';
 import { assertDefined } from '../../../base/ids.ts';
@@ -27,7 +31,7 @@ import { findDetachMark } from './detach-marks.ts';
 import { writerOf } from './disk-usage.ts';
 import { findHost, isMarkedLost } from './host-record.ts';
 import { identityOf, presharedKeyOf, validKeys } from './key-holders.ts';
-import { openKey, retireGrants } from './keys.ts';
+import { accountsBehind, openKey, retireGrants } from './keys.ts';
 import { arnOf, findVolume } from './resources.ts';
 import {
   type Attachment,
@@ -57,10 +61,18 @@ function beginDetaching(volume: Stored<VolumeRecord>): RowsChange {
 /** The exports for which no row has been found yet. Maps each attachment id to the id of its volume. */
 type UnclaimedExports = Map<string, string>;
 
-/** Removes the exports of the volume with this row id from `unclaimed`, so that they are not ended. */
-function claimExportsOfRow(unclaimed: UnclaimedExports, row: string): void {
-  for (const [attachment, volumeId] of unclaimed)
-    if (row.endsWith(`/${volumeId}`)) unclaimed.delete(attachment);
+const volumeIdOfRow = (row: string): string => row.slice(row.lastIndexOf('/') + 1);
+
+/**
+ * Removes the exports of the volume with this row id from `unclaimed`, so that they are not detached. Returns
+ * their attachment ids.
+ */
+function claimExportsOfRow(unclaimed: UnclaimedExports, row: string): readonly string[] {
+  const claimed = [...unclaimed.keys()].filter(
+    (attachment) => unclaimed.get(attachment) === volumeIdOfRow(row),
+  );
+  for (const attachment of claimed) unclaimed.delete(attachment);
+  return claimed;
 }
 
 /** Starts, ends and reconciles the exports of attached volumes on the volume host. */
@@ -91,7 +103,9 @@ export class Attachments {
    */
   async findImpaired(): Promise<(volume: VolumeRecord) => boolean> {
     const { volumeHost, peers } = this.#platform;
-    if (peers === undefined) return ({ id }) => this.#failures.has(id);
+    if (peers === undefined)
+      return (volume) =>
+        this.#failures.has(volume.id) || (volume.attachment !== undefined && this.#isSuspended(volume));
     const status = await volumeHost.call('status', {}).catch(() => undefined);
     const exported = new Set(status?.attachments.map(({ attachment }) => attachment));
     return ({ attachment }) =>
@@ -130,6 +144,34 @@ export class Attachments {
       return this.#isPaused;
     };
     if ((await rows.count(deviceTable, '')) > 0) await volumeHost.callIf(isDue, 'disconnect', {});
+  }
+
+  /**
+   * Ends the exports that depend on a suspended account. Returns the ids of the volumes for which the host
+   * has not confirmed that within `waitMs`. The leader keeps trying to end those.
+   */
+  async disconnectAccount(account: string, waitMs: number): Promise<readonly string[]> {
+    const { rows, volumeHost } = this.#platform;
+    const unconfirmed = new Set<string>();
+    for await (const { id: row, value: volume } of scanAllPastDamage(rows, volumeTable, '')) {
+      const isAffected = volume
+        ? volume.attachment && accountsBehind(volume).includes(account)
+        : row.startsWith(account);
+      if (isAffected) unconfirmed.add(volumeIdOfRow(row));
+    }
+    if (unconfirmed.size === 0) return [];
+    const disconnect = async (): Promise<void> => {
+      for (const { id, attachment } of (await volumeHost.call('status', {})).attachments)
+        if (unconfirmed.has(id) && this.#platform.backup.isSuspendedByOperator(account))
+          await volumeHost.call('disconnect', { attachment });
+      unconfirmed.clear();
+    };
+    await Promise.race([disconnect().catch(() => undefined), delay(waitMs, undefined, { ref: false })]);
+    return [...unconfirmed];
+  }
+
+  #isSuspended(volume: VolumeRecord): boolean {
+    return accountsBehind(volume).some(this.#platform.backup.isSuspendedByOperator);
   }
 
   resume(): void {
@@ -179,7 +221,13 @@ export class Attachments {
       await term?.confirm();
       await peers?.catchUp();
       if (await findDetachMark(rows, volume)) return undefined;
-      const current = (await findVolume(rows, volume, id))?.value.attachment;
+      const found = (await findVolume(rows, volume, id))?.value;
+      if (found !== undefined && this.#isSuspended(found)) {
+        // The suspension may have overtaken this export.
+        await volumeHost.call('disconnect', { attachment: attachment.id });
+        throw new VolumeError('unavailable', 'the owner of the volume or of its key is suspended');
+      }
+      const current = found?.attachment;
       return current?.id === attachment.id && current.state === 'attached' ? current : undefined;
     };
     const isDue = async (): Promise<boolean> => {
@@ -331,6 +379,7 @@ export class Attachments {
     await peers?.catchUp();
     const attempted = new Set<string>();
     for await (const { id: row, value: volume } of scanAllPastDamage(rows, volumeTable, '')) {
+      if (await this.#disconnectIfSuspended(row, volume, unclaimed)) continue;
       // A volume whose row is damaged keeps an existing export, but is not exported again.
       if (volume === undefined) claimExportsOfRow(unclaimed, row);
       if (volume?.attachment?.state !== 'attached') continue;
@@ -344,6 +393,22 @@ export class Attachments {
     for (const attachment of unclaimed.keys()) await volumeHost.call('detach', { attachment });
     for (const id of this.#failures.keys()) if (!attempted.has(id)) this.#failures.delete(id);
     return this.#failures.size === 0;
+  }
+
+  /**
+   * Ends a volume's exports, and returns true, if it is suspended. `volume` is undefined for a damaged row.
+   */
+  async #disconnectIfSuspended(
+    row: string,
+    volume: VolumeRecord | undefined,
+    unclaimed: UnclaimedExports,
+  ): Promise<boolean> {
+    const { backup, volumeHost } = this.#platform;
+    const accounts = volume ? accountsBehind(volume) : row.split('/', 1);
+    if (!accounts.some(backup.isSuspendedByOperator)) return false;
+    for (const attachment of claimExportsOfRow(unclaimed, row))
+      await volumeHost.call('disconnect', { attachment });
+    return true;
   }
 
   async #reattach(volume: VolumeRecord, attachment: Attachment, term: Term): Promise<void> {

@@ -32,6 +32,7 @@ import {
 async function start(platform: Platform): Promise<Ec2> {
   const attachments = new Attachments(platform);
   platform.volumeHost.onConnected(() => void attachments.reconcile());
+  platform.backup.watchSuspensions(() => void attachments.reconcile());
   platform.whileLeading((term) => attachments.lead(term));
   startExchange(platform);
   return { ...platform, attachments };

@@ -20,12 +20,14 @@ import {
 import { writerOf } from './disk-usage.ts';
 import { settleRestoredDisk } from './disks.ts';
 import type { Ec2 } from './ec2.ts';
-import { openKey, retireGrants } from './keys.ts';
+import { accountsBehind, openKey, retireGrants } from './keys.ts';
 import { arnOf, resourceOf, rowId } from './resources.ts';
 import { type ImageRecord, requestTable } from './tables.ts';
 
 /** A copy records its progress this often, and lets other jobs run. */
 const SLICE_MS = 10_000;
+/** How often a copy checks whether the suspended owner of one of its keys was resumed. */
+const SUSPENDED_RETRY_MS = 60_000;
 
 /**
  * Returns the job handlers. No job is marked `destructive`, which would delay it while the clock is in doubt,
@@ -84,6 +86,9 @@ async function continueCopy(ec2: Ec2, name: ResourceRef): Promise<void> {
   const read = () => rows.get(table, rowId(name, name.id));
   const before = (await read())?.value;
   if (before?.copy === undefined) return;
+  // Wait instead of failing, because the copy may be all that is left of a deleted source.
+  if (accountsBehind(before).some(ec2.backup.isSuspendedByOperator))
+    return rows.commit(scheduleFor('copy-image', name, clock.now() + SUSPENDED_RETRY_MS));
   const outcome = await copySlice(ec2, before, before.copy).catch(failUnlessTransient);
   await retryConflicts(async () => {
     const found = await read();

@@ -17,7 +17,7 @@ import {
 import { DATA_KEY_SIZE } from '../../../keys/volume-host/layout.ts';
 import { NEWEST_TLS } from '../../platform/api/pipeline.ts';
 import type { Platform } from '../../platform/service/platform.ts';
-import { defaultsTable, type Grant, type ImageKey } from './tables.ts';
+import { defaultsTable, type Grant, type ImageKey, type ImageRecord } from './tables.ts';
 
 export const MANAGED_KEY = 'alias/aws/ebs';
 
@@ -196,3 +196,9 @@ export async function openKey(ec2: Invoker, key: ImageKey | undefined, arn: stri
     }));
   return { bytes: opened?.Plaintext, [Symbol.dispose]: () => void opened?.Plaintext?.fill(0) };
 }
+
+/** Returns the owner of a volume or snapshot, and the owners of the KMS keys that it needs. */
+export const accountsBehind = ({ account, dataKey, copy }: ImageRecord): readonly string[] => [
+  account,
+  ...[dataKey, copy?.sourceKey].flatMap((key) => (key ? scopeOf(key.keyArn).account : [])),
+];

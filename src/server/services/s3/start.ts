@@ -48,7 +48,7 @@ export async function startS3(platform: Platform) {
   const warn = (event: string) => (error: unknown) => log.warn(event, { error });
   const folder = join(data, 'objects');
   const trustedTime = (since: number) => guard.trustedTime(clock.now(), since);
-  const { mayRemove, isCompared, isSuspended } = platform.backup;
+  const { mayRemove, isCompared, areDeletionsHeld } = platform.backup;
   const { deletionGuard } = platform;
   const { store, bucketMaintenance, startCleanup } = await openContent(platform, folder);
   const unreclaimed = warn('the disk space of deleted objects could not be reclaimed');
@@ -115,7 +115,7 @@ export async function startS3(platform: Platform) {
         return live.current.abandonedUploadDays;
       },
       mayDestroy,
-      isSuspended,
+      areDeletionsHeld,
       commit: (upload, { id, value: { account, region } }, change) => {
         const { key, id: uploadId } = parseUploadName(upload.id.slice(id.length + 1));
         return own.commit(change, {
@@ -173,7 +173,7 @@ export async function startS3(platform: Platform) {
       s3,
       clock,
       mayDestroy,
-      isSuspended,
+      areDeletionsHeld,
       commit: ({ id, value: { account, region } }, { name, rules, objects }, change) =>
         own.commit(change, {
           ...own.begin(),

@@ -37,7 +37,12 @@ async function recover(state: 'recovery-mode' | 'serving', problems: readonly st
       response
         .writeHead(503)
         .end(JSON.stringify({ code: RECOVERY_MODE_ERROR, message: 'recovery-mode', recoveryMode }));
-    else response.end(JSON.stringify(answers[name] ?? { SuspendedAccounts: [], UnsecuredAccounts: [] }));
+    else
+      response.end(
+        JSON.stringify(
+          answers[name] ?? { SuspendedAccounts: [], SuspendedByOperator: [], UnsecuredAccounts: [] },
+        ),
+      );
   });
   closing.defer(() => server.close().closeAllConnections());
   closing.defer(await placeOperatorSocket(data, (path) => once(server.listen({ path }), 'listening')));

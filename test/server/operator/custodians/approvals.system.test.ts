@@ -71,6 +71,7 @@ test('one operator is refused every covered operation', async () => {
     UpdateAccessKey: { AccessKeyId: 'A'.repeat(20), Status: 'Active' },
     AnnounceRootRecipient: { AccountId, Recipient: owner.recipient },
     ResetKeyPolicy: { Key: 'alias/any' },
+    SuspendAccount: { AccountId },
     ResumeAccount: { AccountId },
     RetrieveObjects: { AccountId, Bucket: 'any', Path: '', Time: '', ToBucket: 'any', Overwrite: false },
     PruneBackup: {},

@@ -121,7 +121,7 @@ export async function start(t: TestContext, answers: Answers = {}, hsmIds = [hsm
     added: { id: machine, port: 1 },
   });
   const { cloudHsm: parts, reconciler } = bindCloudHsm({
-    backup: { keptPeriods: async () => [] },
+    backup: { keptPeriods: async () => [], isSuspendedByOperator: () => false },
     ...common,
     events: serviceEvents('cloudhsm.amazonaws.com', { ...common, encodeEvent: createEncoder('test') }),
     host: new HsmHosts([client]),

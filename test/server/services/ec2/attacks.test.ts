@@ -46,6 +46,7 @@ const attachment: Attachment = {
   slot: '',
   keyHolders: ['ana'],
 };
+const backup = { isSuspendedByOperator: () => false };
 const ledger = { heldOfShare: async () => undefined };
 
 async function withVolumes(t: TestContext, count: number, members: Partial<VolumeRecord> = {}) {
@@ -68,7 +69,7 @@ test('a late export of a detached volume is ended, even on a host that has forgo
   // The check before the export passed when the volume was still attached.
   const call = async (name: string) => sent.push(name);
   const volumeHost = { call, callIf: (_: unknown, name: string) => call(name) };
-  const attachments = new Attachments({ rows, ledger, volumeHost } as unknown as Ec2);
+  const attachments = new Attachments({ rows, ledger, backup, volumeHost } as unknown as Ec2);
   await assert.rejects(attachments.serve(volumes[0] ?? assert.fail(), attachment, Buffer.alloc(64)), {
     code: 'state',
   });
@@ -86,7 +87,7 @@ function recordingHost(reply: object = {}) {
 
 function attachmentsOn(rows: Rows) {
   const volumeHost = recordingHost();
-  return { volumeHost, attachments: new Attachments({ rows, ledger, volumeHost } as unknown as Ec2) };
+  return { volumeHost, attachments: new Attachments({ rows, ledger, backup, volumeHost } as unknown as Ec2) };
 }
 
 test('a former leader exports nothing, and no node exports what was detached', async (t) => {
@@ -126,7 +127,7 @@ test('a volume that was damaged during a restore is not exported, and is settled
 test('a late export does not give a restarted host a key that was revoked meanwhile', async (t) => {
   const { rows, volumes } = await withVolumes(t, 1, { attachment: { ...attachment, revoked: [0] } });
   const volumeHost = recordingHost();
-  const attachments = new Attachments({ rows, ledger, volumeHost } as unknown as Ec2);
+  const attachments = new Attachments({ rows, ledger, backup, volumeHost } as unknown as Ec2);
   await assert.rejects(
     attachments.serve(volumes[0] ?? assert.fail(), attachment, Buffer.alloc(64)),
     /revoked/,
@@ -137,11 +138,14 @@ test('a late export does not give a restarted host a key that was revoked meanwh
 test('the leader does not end an attachment that another node has just made', async (t) => {
   const { rows } = await withVolumes(t, 0);
   const volumeHost = recordingHost({ attachments: [{ attachment: attachment.id }] });
-  const volume = { attachment, dataKey: {} } as VolumeRecord;
+  const volume = {
+    attachment,
+    dataKey: { keyArn: `arn:aws:kms:us-east-1:${FIRST_ACCOUNT}:key/${crypto.randomUUID()}` },
+  } as VolumeRecord;
   const peers = {
     catchUp: () => rows.commit(volumeTable.upsert('new', undefined, volume)).catch(() => undefined),
   };
-  const attachments = new Attachments({ rows, ledger, volumeHost, peers } as unknown as Ec2);
+  const attachments = new Attachments({ rows, ledger, backup, volumeHost, peers } as unknown as Ec2);
   t.after(attachments.lead(soleTerm));
   await attachments.reconcile();
   assert.deepEqual(new Set(volumeHost.sent), new Set(['status']));

@@ -46,7 +46,7 @@ test('uploads older than the configured age are removed with their part files', 
       ended.push(id);
     };
     startUploadExpiry({
-      isSuspended: () => false,
+      areDeletionsHeld: () => false,
       rows,
       content: { release: () => ({}), remove: (names) => files.remove(names), leaveToSweep: assert.fail },
       reclaimer,

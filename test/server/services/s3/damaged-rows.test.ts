@@ -95,7 +95,7 @@ test('lifecycle rules skip a damaged bucket and all versions of a damaged name, 
   await runLifecycles({
     s3: shared,
     clock: { now: () => clock.time + 3 * DAY_MS },
-    isSuspended: () => false,
+    areDeletionsHeld: () => false,
     mayDestroy: async () => true,
     commit: (_bucket, _ended, change) => rows.commit(change),
   });

@@ -71,11 +71,12 @@ function atScanOfParts(t: TestContext, moment: 'before' | 'after', rival: () => 
 type Commit = (_: unknown, __: unknown, change: RowsChange) => Promise<void>;
 const later = { clock: { now: () => clock.time + 3 * DAY_MS }, mayDestroy: async () => true };
 const expiries = {
-  rule: (commit: Commit, isSuspended = () => false) => runLifecycles({ ...later, s3, isSuspended, commit }),
-  age(commit: Commit, isSuspended = () => false) {
+  rule: (commit: Commit, areDeletionsHeld = () => false) =>
+    runLifecycles({ ...later, s3, areDeletionsHeld, commit }),
+  age(commit: Commit, areDeletionsHeld = () => false) {
     const { promise, resolve } = Promise.withResolvers<unknown>();
     const reclaimer = withFaults(shared.reclaimer, { runInBackground: (work) => resolve(work(shared.rows)) });
-    startUploadExpiry({ deletionGuard, ...shared, ...later, reclaimer, days: 1, isSuspended, commit })();
+    startUploadExpiry({ deletionGuard, ...shared, ...later, reclaimer, days: 1, areDeletionsHeld, commit })();
     return promise;
   },
 };

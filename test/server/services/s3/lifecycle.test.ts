@@ -92,14 +92,14 @@ async function makeBucket(rules: readonly Partial<LifecycleRule>[], more: object
 }
 
 const ended: LifecycleEvent[] = [];
-let isSuspended = false;
+let areDeletionsHeld = false;
 async function runAt(days: number, mayDestroy = true, afterCommit = async () => {}): Promise<void> {
   kms.clock.time = START + days * DAY_MS;
   ended.length = 0;
   const parts: LifecycleParts = {
     s3,
     clock: kms.clock,
-    isSuspended: () => isSuspended,
+    areDeletionsHeld: () => areDeletionsHeld,
     mayDestroy: async () => mayDestroy,
     commit: async (_, facts, change) => {
       await s3.rows.commit(change);
@@ -120,10 +120,19 @@ test('only objects that match a rule expire, at the midnight after their last da
   await bucket.put('logs/small', { size: 5 });
   await runAt(1.4);
   assert.equal((await bucket.current()).length, 5);
-  isSuspended = true;
+  areDeletionsHeld = true;
   await runAt(1.5);
-  isSuspended = false;
+  areDeletionsHeld = false;
   assert.equal((await bucket.current()).length, 5, 'the account is suspended');
+  let checks = 0;
+  const commit = async () => assert.fail('the account was suspended after the run began');
+  await runLifecycles({
+    s3,
+    clock: kms.clock,
+    areDeletionsHeld: () => checks++ > 0,
+    mayDestroy: async () => true,
+    commit,
+  });
   await runAt(1.5, false);
   assert.equal((await bucket.current()).length, 5, 'the clock may be wrong');
   await runAt(1.5);

@@ -166,7 +166,7 @@ test('a restart does not repeat a long lifecycle run on the same day', async (t)
   const rule = '<Rule><Status>Enabled</Status><Filter/><Expiration><Days>900</Days></Expiration></Rule>';
   const xml = `<LifecycleConfiguration>${rule}</LifecycleConfiguration>`;
   await send('PUT', '/counted?lifecycle', xml, { 'content-md5': hash('md5', xml, 'base64') });
-  const parts = { s3: shared, clock, isSuspended: () => false, mayDestroy: async () => true };
+  const parts = { s3: shared, clock, areDeletionsHeld: () => false, mayDestroy: async () => true };
   const start = () => rowsRead(t, () => runLifecycles({ ...parts, commit: () => assert.fail() }));
   assert.ok((await start()) > 1000);
   assert.ok((await start()) < 20);

@@ -43,6 +43,8 @@ export const promoteServer = (parts: BackupParts) =>
     output: structure({
       RestoredTo: text,
       SuspendedAccounts: listOf(text),
+      /** The accounts that the operator has suspended. They are not among `SuspendedAccounts`. */
+      SuspendedByOperator: listOf(text),
       /**
        * The suspended accounts that cannot be resumed before they are secured, because a compromise is
        * recorded.
@@ -92,6 +94,7 @@ export const promoteServer = (parts: BackupParts) =>
       return {
         RestoredTo: isoTime(restore.value.time),
         SuspendedAccounts: suspension.accounts.map(({ id }) => id),
+        SuspendedByOperator: suspension.suspendedByOperator,
         UnsecuredAccounts: [...(await suspension.findUnsecured())],
         MayBeCompromised: isCopy && ((await getTheft(rows))?.reported ?? 0) < started,
       };
@@ -122,7 +125,9 @@ async function resumeAccounts(
 ): Promise<void> {
   await retryConflicts(async () => {
     await suspension.load();
-    const accounts = suspension.accounts.filter(({ value }) => value.suspendedBy === restore.value.id);
+    const accounts = suspension.restoredAccounts.filter(
+      ({ value }) => value.suspendedBy === restore.value.id,
+    );
     await rows.commit((await planResumption(rows, accounts, suspension.restore ?? restore)).change);
   });
   await suspension.load();

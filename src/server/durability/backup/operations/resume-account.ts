@@ -1,34 +1,52 @@
 /**
- * The operator operation that resumes an account after a restore has suspended it (../restore/suspension.ts).
+ * The operator operation that resumes an account that a restore or the operator has suspended
+ * (../restore/suspension.ts). The operator's suspension is followed by a grace period, in which the account's
+ * scheduled deletions still wait.
  */
 
 import type { ValueOf } from '../../../../base/aws/operator-shapes.ts';
 import { accountId, flag, isoTime, listOf, structure, text } from '../../../../base/aws/operator-shapes.ts';
+import { type Clock, DAY_MS } from '../../../../base/clock.ts';
 import { ServiceError, validationError } from '../../../../base/errors.ts';
 import { rootArn } from '../../../../base/ids.ts';
-import type { Rows } from '../../../platform/database/rows-contract.ts';
+import { type Account, accountTable } from '../../../platform/auth/accounts.ts';
+import type { Rows, RowsChange, Stored } from '../../../platform/database/rows-contract.ts';
 import { scanSkippingDamage } from '../../../platform/database/scan-all.ts';
 import { jobTable } from '../../../platform/jobs/job-record.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import { bucketTable } from '../../../services/s3/index.ts';
-import { planResumption } from '../restore/suspension.ts';
+import { planResumption, type RestoreRecord } from '../restore/suspension.ts';
 import type { BackupParts } from '../status.ts';
 
-const output = structure({
-  RestoredTo: text,
-  /**
-   * Whether an earlier restore suspended the account. If so, it may also lack changes from before
-   * `RestoredTo`.
-   */
-  SuspendedEarlier: flag,
-  /** The overdue jobs and lifecycle rules, which run as soon as the account is resumed. */
-  Overdue: listOf(text),
-});
+/** The length of the grace period. It equals the shortest waiting period for the deletion of a KMS key. */
+const GRACE_DAYS = 7;
+
+const output = structure(
+  {
+    AccountId: accountId,
+    /** Present if the call ends the operator's suspension: when that suspension began. */
+    SuspendedSince: text,
+    /** Present if the call ends a restore's suspension. */
+    RestoredTo: text,
+    /**
+     * Whether an earlier restore suspended the account. If so, it may also lack changes from before
+     * `RestoredTo`.
+     */
+    SuspendedEarlier: flag,
+    /** Whether a restore's suspension remains after the call. */
+    StillSuspended: flag,
+    /** The overdue jobs and lifecycle rules. */
+    Overdue: listOf(text),
+    /** The end of the grace period. Without one, overdue deletions run as soon as the account is resumed. */
+    DeletionsHeldUntil: text,
+  },
+  ['SuspendedSince', 'RestoredTo', 'DeletionsHeldUntil'],
+);
 
 export type ResumeFacts = ValueOf<typeof output>;
 
-/** Resumes an account that a restore has suspended, so that its credentials and scheduled jobs work again. */
-export const resumeAccount = ({ rows, suspension }: BackupParts) =>
+/** Resumes a suspended account, so that its credentials and scheduled jobs work again. */
+export const resumeAccount = (parts: ResumeParts) =>
   operatorOperation({
     name: 'ResumeAccount',
     input: structure({ AccountId: accountId, DryRun: flag }, ['DryRun']),
@@ -38,52 +56,111 @@ export const resumeAccount = ({ rows, suspension }: BackupParts) =>
       isExempt: ({ DryRun }) => DryRun === true,
       async describe({ AccountId, DryRun }) {
         if (DryRun) throw validationError('A dry run needs no approval.');
-        const { account, restore } = await planResume(rows, suspension, AccountId);
-        const time = account.value.suspendedBy === restore.id ? isoTime(restore.time) : 'an earlier restore';
-        const effects = [
-          `Resume account ${AccountId} (${JSON.stringify(account.value.name)}) as it was at ${time}.`,
-          'Access that was revoked since then works again, and overdue deletions run at once.',
-        ];
-        return { effects, accounts: [account.value.id], boundTo: [] };
+        const { account, effects } = await planResume(parts, AccountId);
+        return { effects, accounts: [account.id], boundTo: [] };
       },
     },
     audit: ['AccountId', 'DryRun'],
     async run({ AccountId, DryRun }, call) {
-      const { account, restore, change } = await planResume(rows, suspension, AccountId);
-      const Overdue = await Array.fromAsync(overdue(rows, AccountId, call.time));
+      const { account, facts, change } = await planResume(parts, AccountId);
+      const Overdue = await Array.fromAsync(overdue(parts.rows, AccountId, call.time));
       if (!DryRun) {
-        call.record.resources.push(rootArn(account.value.id));
-        await call.commit(change);
-        await suspension.load();
+        const { SuspendedSince: suspendedSince, DeletionsHeldUntil: deletionsHeldUntil } = facts;
+        call.record.resources.push(rootArn(account.id));
+        if (deletionsHeldUntil !== undefined)
+          call.record.responseElements = { ...(suspendedSince && { suspendedSince }), deletionsHeldUntil };
+        await call.commit(change).finally(() => parts.suspension.load());
       }
-      return {
-        RestoredTo: isoTime(restore.time),
-        SuspendedEarlier: account.value.suspendedBy !== restore.id,
-        Overdue,
-      };
+      return { AccountId, ...facts, Overdue };
     },
   });
 
+interface ResumeParts extends Pick<BackupParts, 'rows' | 'suspension'> {
+  readonly clock: Clock;
+}
+
+interface Plan {
+  readonly account: Account;
+  readonly change: RowsChange;
+  /** The sentences that custodians approve. */
+  readonly effects: readonly string[];
+  readonly facts: Omit<ResumeFacts, 'AccountId' | 'Overdue'>;
+}
+
+const GRACE_EFFECT = `Its scheduled deletions wait for ${GRACE_DAYS} more days, so that it can cancel them.`;
+
 /**
- * Prepares the change that resumes the account. Rejects with AccountNotSecuredException if stolen credentials
- * would work again.
+ * Prepares the end of one suspension. If the account has both kinds, the operator's ends first, because the
+ * owner may have to secure the account before the restore's can end.
  */
-async function planResume(rows: Rows, suspension: BackupParts['suspension'], AccountId: string) {
+async function planResume({ rows, suspension, clock }: ResumeParts, id: string): Promise<Plan> {
   await suspension.load();
-  const account = suspension.accounts.find(({ id }) => id === AccountId);
-  const restoreRow = suspension.restore;
-  if (account === undefined || restoreRow === undefined)
-    throw validationError(`Account ${AccountId} is not suspended.`);
-  if (suspension.isDrill())
+  const stored = await rows.get(accountTable, id);
+  if (stored !== undefined && suspension.isSuspended(id) && suspension.isDrill())
     throw validationError('Promote this server first: run lockholm backup promote with the same --data.');
-  const { change, unsecured } = await planResumption(rows, [account], restoreRow);
-  if (unsecured.has(AccountId))
+  const restored = suspension.restoredAccounts.find((account) => account.id === id);
+  const deletionsHeldUntil = clock.now() + GRACE_DAYS * DAY_MS;
+  if (stored?.value.suspendedSince === undefined) {
+    if (restored === undefined || suspension.restore === undefined)
+      throw validationError(`Account ${id} is not suspended.`);
+    return planAfterRestore(rows, restored, suspension.restore, deletionsHeldUntil);
+  }
+  const { suspendedSince, ...account } = stored.value;
+  const since = isoTime(suspendedSince);
+  return {
+    account,
+    change: accountTable.update(stored, { ...account, deletionsHeldUntil }),
+    effects: [
+      `Resume account ${id} (${JSON.stringify(account.name)}), which an operator suspended at ${since}.`,
+      GRACE_EFFECT,
+    ],
+    facts: {
+      SuspendedSince: since,
+      SuspendedEarlier: false,
+      StillSuspended: restored !== undefined,
+      DeletionsHeldUntil: isoTime(deletionsHeldUntil),
+    },
+  };
+}
+
+/**
+ * Prepares the end of a restore's suspension. If that suspension overlapped a grace period, the period is
+ * extended to `deletionsHeldUntil`. Rejects with AccountNotSecuredException if stolen credentials would work
+ * again.
+ */
+async function planAfterRestore(
+  rows: Rows,
+  stored: Stored<Account>,
+  restore: Stored<RestoreRecord>,
+  deletionsHeldUntil: number,
+): Promise<Plan> {
+  const hasGrace = (stored.value.deletionsHeldUntil ?? 0) > restore.value.time;
+  const account = { ...stored.value, ...(hasGrace && { deletionsHeldUntil }) };
+  const { change, unsecured } = await planResumption(rows, [{ ...stored, value: account }], restore);
+  if (unsecured.has(account.id))
     throw new ServiceError(
       'AccountNotSecuredException',
-      `Account ${AccountId} cannot be resumed, because a compromise is recorded. ` +
+      `Account ${account.id} cannot be resumed, because a compromise is recorded. ` +
         'Its owner must first revoke the stolen credentials and review external access, with lockholm account secure.',
     );
-  return { account, restore: restoreRow.value, change };
+  const RestoredTo = isoTime(restore.value.time);
+  const SuspendedEarlier = account.suspendedBy !== restore.value.id;
+  return {
+    account,
+    change,
+    effects: [
+      `Resume account ${account.id} (${JSON.stringify(account.name)}) as it was at ${SuspendedEarlier ? 'an earlier restore' : RestoredTo}.`,
+      hasGrace
+        ? `Access that was revoked since then works again. ${GRACE_EFFECT}`
+        : 'Access that was revoked since then works again, and overdue deletions run at once.',
+    ],
+    facts: {
+      RestoredTo,
+      SuspendedEarlier,
+      StillSuspended: false,
+      ...(hasGrace && { DeletionsHeldUntil: isoTime(deletionsHeldUntil) }),
+    },
+  };
 }
 
 async function* overdue(rows: Rows, account: string, now: number): AsyncGenerator<string> {

@@ -77,7 +77,9 @@ export class Activation {
   ): Promise<void> {
     const { rows, suspension, freshRows, log } = this.#parts;
     for (const table of [accountTable, restoreTable]) rows.watch(table, () => this.#followRestore(external));
-    // Another node may have promoted the server or resumed an account while the services started.
+    rows.watch(accountTable, (changes) => suspension.follow(changes));
+    // Another node may have promoted the server, or suspended or resumed an account, while the services
+    // started.
     if (othersMayPromote) await suspension.load();
     if (suspension.isDrill())
       log.warn(

@@ -1,5 +1,5 @@
 /**
- * Suspends the accounts of a restored server.
+ * Enforces the suspension of accounts, which a restore or the operator can impose.
  *
  * A backup may predate revocations, so every account is suspended until the operator resumes it. Until the
  * operator promotes the server to production, it counts as a restore drill and touches nothing outside its
@@ -8,6 +8,10 @@
  * An account whose database row is damaged, or contradicts the audit log, may have been suspended, so it
  * counts as suspended too. If a compromise is recorded, an account stays suspended until its owner has
  * secured it.
+ *
+ * The operator's suspension is recorded separately, so that a promotion does not end it. It is stricter: it
+ * admits no new access key, and it disconnects the clients of volumes and HSMs. It can last indefinitely, so
+ * nothing that other accounts depend on may wait for its end.
  */
 
 import type { Call, Caller } from '../../../../base/aws/call.ts';
@@ -17,14 +21,15 @@ import { accessKeyTable } from '../../../platform/auth/access-keys.ts';
 import { type Account, accountTable } from '../../../platform/auth/accounts.ts';
 import type { Authorizer } from '../../../platform/auth/authorizer.ts';
 import { findUnsecuredAccounts, getTheft, stolenBefore } from '../../../platform/auth/theft.ts';
-import { isDamaged } from '../../../platform/database/damage.ts';
+import { type DamagedRow, isDamaged } from '../../../platform/database/damage.ts';
 import {
   RowError,
   type Rows,
   type RowsChange,
   type Stored,
+  type TableChanges,
 } from '../../../platform/database/rows-contract.ts';
-import { scanAllPastDamage } from '../../../platform/database/scan-all.ts';
+import { getPastDamage, scanAllPastDamage } from '../../../platform/database/scan-all.ts';
 import { joinChanges, settingTable } from '../../../platform/database/table.ts';
 import type { PendingRestore } from './pending-restore.ts';
 
@@ -60,7 +65,7 @@ export interface Resumption {
   readonly unsecured: ReadonlySet<string>;
 }
 
-/** Prepares to resume suspended accounts. This is the only way to end a suspension. */
+/** Prepares to resume suspended accounts. This is the only way to end a restore's suspension. */
 export async function planResumption(
   rows: Rows,
   accounts: readonly Stored<Account>[],
@@ -91,13 +96,23 @@ function endSuspension(accounts: readonly Stored<Account>[], restore: Stored<Res
   );
 }
 
+const suspendedByOperator = () =>
+  accessDenied("The account is suspended by the server's operator. Ask the operator to resume the account.");
+
+const isServerOrOperator = ({ type }: Caller): boolean => type === 'Operator' || type === 'AWSService';
+
 /** Caches which accounts are suspended, and refuses the calls that act in them. */
 export class Suspension {
   readonly #rows: Rows;
   readonly #loads = new TaskQueue();
   #restore: Stored<RestoreRecord> | undefined;
+  /** The accounts that a restore has suspended. */
   #accounts: ReadonlyMap<string, Stored<Account>> = new Map();
   #damaged: ReadonlySet<string> = new Set();
+  #byOperator: ReadonlySet<string> = new Set();
+  /** `Account.deletionsHeldUntil`, by account. */
+  #heldUntil: ReadonlyMap<string, number> = new Map();
+  readonly #listeners: ((account: string) => void)[] = [];
   /** Before the first load every account counts as suspended. */
   #isLoaded = false;
 
@@ -111,18 +126,57 @@ export class Suspension {
       const restore = await this.#rows.get(restoreTable, RESTORE_ROW);
       const all = await Array.fromAsync(scanAllPastDamage(this.#rows, accountTable, ''));
       const suspended = new Map<string, Stored<Account>>();
+      const heldUntil = new Map<string, number>();
       for (const row of all) {
         if (isDamaged(row)) continue;
+        if (row.value.deletionsHeldUntil !== undefined) heldUntil.set(row.id, row.value.deletionsHeldUntil);
         const suspendedBy = suspendingRestore(row.value, restore?.value);
         if (suspendedBy !== undefined)
           suspended.set(row.id, { ...row, value: { ...row.value, suspendedBy } });
       }
+      const byOperator = new Set(all.filter((row) => this.#hasOperatorMark(row)).map(({ id }) => id));
+      const changed = byOperator.symmetricDifference(this.#byOperator);
+      this.#byOperator = byOperator;
+      this.#heldUntil = heldUntil;
       this.#accounts = suspended;
       this.#damaged = new Set(all.filter(isDamaged).map(({ id }) => id));
       this.#restore = restore;
       this.#isLoaded = true;
+      for (const account of changed) for (const listener of this.#listeners) listener(account);
     });
   }
+
+  /**
+   * Whether a row records the operator's suspension. Damage must not end that suspension, so a damaged row
+   * keeps its last known state, and counts as suspended if it has none.
+   */
+  #hasOperatorMark(row: Stored<Account> | DamagedRow): boolean {
+    return isDamaged(row)
+      ? !this.#isLoaded || this.#byOperator.has(row.id)
+      : row.value.suspendedSince !== undefined;
+  }
+
+  /**
+   * Reloads the state if these changes of account rows affect it. Tenants can change their rows at will, so
+   * other changes must not cause a scan of all accounts.
+   */
+  async follow(changes: TableChanges): Promise<void> {
+    if (changes === 'unknown') return this.load();
+    for (const { id } of changes) if (await this.#loads.run(() => this.#isOutdated(id))) return this.load();
+  }
+
+  async #isOutdated(id: string): Promise<boolean> {
+    const row = await getPastDamage(this.#rows, accountTable, id);
+    if (isDamaged(row)) return true;
+    return (
+      this.#accounts.has(id) ||
+      (row?.value.suspendedSince !== undefined) !== this.#byOperator.has(id) ||
+      row?.value.deletionsHeldUntil !== this.#heldUntil.get(id)
+    );
+  }
+
+  /** Calls `listener` whenever `isSuspendedByOperator` changes for an account. */
+  readonly watch = (listener: (account: string) => void): void => void this.#listeners.push(listener);
 
   /** Ends the suspension of the accounts whose rows have been repaired, unless a restore suspended them. */
   readonly recheckDamaged = async (): Promise<void> => {
@@ -134,9 +188,19 @@ export class Suspension {
     return this.#restore;
   }
 
-  /** The suspended accounts, as of the last load. */
-  get accounts(): readonly Stored<Account>[] {
+  /** The accounts that a restore has suspended, as of the last load. */
+  get restoredAccounts(): readonly Stored<Account>[] {
     return [...this.#accounts.values()];
+  }
+
+  /** The `restoredAccounts` that wait to be resumed, which excludes those that the operator has suspended. */
+  get accounts(): readonly Stored<Account>[] {
+    return this.restoredAccounts.filter(({ id }) => !this.#byOperator.has(id));
+  }
+
+  /** The ids of the accounts that the operator is known to have suspended. */
+  get suspendedByOperator(): readonly string[] {
+    return [...this.#byOperator.difference(this.#damaged)];
   }
 
   /** Returns the ids of the suspended accounts that cannot be resumed before their owners secure them. */
@@ -152,34 +216,70 @@ export class Suspension {
   /** Whether the server was restored and has not been promoted. */
   readonly isDrill = (): boolean => !this.#isLoaded || this.#restore?.value.promoted === 'no';
 
-  readonly isAnySuspended = (): boolean => !this.#isLoaded || this.#accounts.size > 0;
+  /** Whether any account waits to be resumed after a restore. */
+  readonly isAnySuspended = (): boolean => !this.#isLoaded || this.accounts.length > 0;
+
+  readonly isSuspendedByOperator = (account: string): boolean => this.#byOperator.has(account);
+
+  /** Whether the account is suspended because of a restore or a damaged row. */
+  awaitsRecovery(account: string): boolean {
+    return !this.#isLoaded || this.#accounts.has(account) || this.#damaged.has(account);
+  }
 
   readonly isSuspended = (account: string): boolean =>
-    !this.#isLoaded || this.#accounts.has(account) || this.#damaged.has(account);
+    this.awaitsRecovery(account) || this.#byOperator.has(account);
+
+  /** Whether the account is suspended at `now`, or in the grace period after the operator's suspension. */
+  areDeletionsHeld(account: string, now: number): boolean {
+    return this.isSuspended(account) || now < (this.#heldUntil.get(account) ?? 0);
+  }
 
   /**
-   * Rejects if the call acts in a suspended account, unless an access key that was created there after the
-   * restore signed it. Returns undefined if there is nothing to check.
+   * Rejects if the call acts in a suspended account. A restore's suspension admits the access keys that were
+   * created in the account afterwards. Returns undefined if there is nothing to check.
    */
   readonly check = (
     call: Pick<Call, 'caller' | 'account'>,
     owner: string = call.account,
   ): Promise<void> | undefined => {
-    if (!this.isAnySuspended() && this.#damaged.size === 0) return undefined;
+    if (this.#isLoaded && this.#accounts.size + this.#damaged.size + this.#byOperator.size === 0)
+      return undefined;
     const { caller } = call;
-    if (caller.type === 'Operator' || caller.type === 'AWSService') return undefined;
+    if (isServerOrOperator(caller)) return undefined;
     const damaged = [owner, call.account].find((id) => this.#damaged.has(id));
     if (damaged !== undefined) return this.#requireRepaired(damaged).then(() => this.check(call, owner));
+    if (this.#byOperator.has(owner) || this.#byOperator.has(call.account))
+      return Promise.reject(suspendedByOperator());
     if (this.isSuspended(owner)) return this.#requireNewKey(caller, owner);
     return this.isSuspended(call.account) ? this.#requireNewKey(caller, call.account) : undefined;
+  };
+
+  /** Throws if the operator has suspended the caller's account, or an owner of the call's resources. */
+  readonly checkResponse = ({
+    caller,
+    account,
+    record,
+  }: Pick<Call, 'caller' | 'account' | 'record'>): void => {
+    if (this.#byOperator.size === 0 || isServerOrOperator(caller)) return;
+    if (this.#byOperator.has(account) || record.owners.some(this.isSuspendedByOperator))
+      throw suspendedByOperator();
   };
 
   /** Returns an authorizer that also protects the resources of suspended accounts. */
   guard(policies: Authorizer): Authorizer {
     return {
-      authorize: (call, target) =>
-        this.check(call, target.account)?.then(() => policies.authorize(call, target)) ??
-        policies.authorize(call, target),
+      authorize: (call, target) => {
+        // Apply the policies first, so that a caller without access does not learn of the operator's
+        // decision.
+        if (this.#byOperator.size > 0 && this.#byOperator.has(target.account))
+          return Promise.resolve(policies.authorize(call, target)).then(() =>
+            this.check(call, target.account),
+          );
+        return (
+          this.check(call, target.account)?.then(() => policies.authorize(call, target)) ??
+          policies.authorize(call, target)
+        );
+      },
     };
   }
 

@@ -147,6 +147,7 @@ export const declarations = {
   RotateSeal: { reveals: 'server', writes: 'safeguards', action: 'seal' },
   SetStorageLimit: { reveals: 'nothing', writes: 'account' },
   StartScrub: { reveals: 'nothing', writes: 'server' },
+  SuspendAccount: { reveals: 'inventory', writes: 'access', action: 'restore' },
   TestConnections: { reveals: 'server', writes: 'nothing' },
   Unseal: { reveals: 'server', writes: 'server' },
   UpdateAccessKey: { reveals: 'inventory', writes: 'access', action: 'credentials' },

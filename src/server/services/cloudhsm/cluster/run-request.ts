@@ -51,6 +51,7 @@ export function runRequest(
         ? presumedHost(cluster, other, parts.host)?.options.route?.(other.id, hsm.id)
         : undefined,
   });
+  const isOnTenantMachine = isTenantMachine(locationOf(cluster, hsm).machine);
   return {
     hsmId: hsm.id,
     clusterId: cluster.id,
@@ -67,8 +68,9 @@ export function runRequest(
       .filter((other) => !isHere(other))
       .map(peer),
     removed,
-    limit: isTenantMachine(locationOf(cluster, hsm).machine) ? undefined : limit,
+    limit: isOnTenantMachine ? undefined : limit,
     clientNetworks: clientNetworksOf(cluster.tags),
+    isSuspended: !isOnTenantMachine && parts.isSuspendedByOperator(cluster.account),
     backupId: hsm.backupId ?? '',
     clusterCertificate: cluster.initialization?.clusterCertificate ?? '',
     device: deviceRequest(cluster, parts),

@@ -62,9 +62,10 @@ export interface LifecycleParts {
   /** If the signal aborts, the run stops before the next bucket. */
   readonly signal?: AbortSignal;
   /**
-   * Whether an account is suspended. Its objects then do not expire, because it could not change its rules.
+   * Whether an account is suspended or was recently resumed. Its objects then do not expire, because it could
+   * not change its rules.
    */
-  readonly isSuspended: BackupView['isSuspended'];
+  readonly areDeletionsHeld: BackupView['areDeletionsHeld'];
   /** Returns false while the clock may be wrong, or the database may be behind its backup repository. */
   readonly mayDestroy: (now: number) => Promise<boolean>;
   /** Commits a change together with its audit event. */
@@ -97,7 +98,7 @@ export async function runLifecycles(parts: LifecycleParts, done = new Map<string
   for await (const bucket of scanSkippingDamage(rows, bucketTable, '')) {
     const rules = bucket.value.lifecycle?.rules.filter(({ isEnabled }) => isEnabled) ?? [];
     const state = `${bucket.mac}/${day}`;
-    if (rules.length === 0 || done.get(bucket.id) === state || parts.isSuspended(bucket.value.account))
+    if (rules.length === 0 || done.get(bucket.id) === state || parts.areDeletionsHeld(bucket.value.account))
       continue;
     if (parts.signal?.aborted) return;
     parts.s3.reclaimer.checkOpen();
@@ -146,6 +147,11 @@ class BucketRun {
     if (this.#bucket.value.versioning !== undefined) await this.#expireOlder();
     await this.#abortUploads();
     return this.#read;
+  }
+
+  /** Whether the account was suspended after the run began. */
+  get #isHeld(): boolean {
+    return this.#parts.areDeletionsHeld(this.#bucket.value.account);
   }
 
   async #expireCurrent(): Promise<void> {
@@ -252,6 +258,7 @@ class BucketRun {
             midnightAfter(upload.value.created, each.abandoned ?? 0) <= this.#now,
         );
         if (rule === undefined) continue;
+        if (this.#isHeld) return;
         const ended = { name: 'AbortMultipartUpload', rules: [rule.id], objects: [named] } as const;
         try {
           await commit(
@@ -317,7 +324,7 @@ class BucketRun {
       changes.push(prepared.change);
       ended.push(...prepared.found);
     }
-    if (changes.length === 0) return;
+    if (changes.length === 0 || this.#isHeld) return;
     const facts: LifecycleEvent = {
       name: 'ExpireObjects',
       rules: [...new Set(ended.map(({ rule }) => rule))],

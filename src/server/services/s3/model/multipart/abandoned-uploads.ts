@@ -21,8 +21,8 @@ import { type DropParts, dropEndedParts, dropParts } from './uploads.ts';
 export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<DropParts, 'content'> {
   readonly deletionGuard: DeletionGuard;
   readonly clock: Clock;
-  /** Whether an account is suspended. The uploads of a suspended account are kept. */
-  readonly isSuspended: BackupView['isSuspended'];
+  /** Whether an account's uploads are kept, because it is suspended or was recently resumed. */
+  readonly areDeletionsHeld: BackupView['areDeletionsHeld'];
   /** The age in days at which uploads are removed, or 0 to keep them. It is read again for each run. */
   readonly days: number;
   /** Returns false while the clock may be wrong, or the database may be behind its backup repository. */
@@ -56,7 +56,7 @@ async function removeAbandoned(parts: AbandonedParts): Promise<void> {
     const bucket = await rows
       .get(bucketTable, upload.id.slice(0, upload.id.indexOf('/')))
       .catch(ignoreDamage);
-    if (bucket === undefined || parts.isSuspended(bucket.value.account)) continue;
+    if (bucket === undefined || parts.areDeletionsHeld(bucket.value.account)) continue;
     try {
       await parts.commit(upload, bucket, uploadTable.delete(upload));
     } catch (error) {
