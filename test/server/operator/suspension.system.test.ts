@@ -216,9 +216,8 @@ test('a suspension ends the uploads and downloads that have begun', async () => 
 
 test('no request can use the account, not even with a new access key', async () => {
   await assertAllWays(false);
-  const { AccessKeyId = '', SecretAccessKey = '' } = await callOperator(data, 'CreateAccessKey', {
-    AccountId,
-  });
+  const { AccessKey } = await callOperator(data, 'CreateAccessKey', { AccountId });
+  const { AccessKeyId, SecretAccessKey } = AccessKey ?? assert.fail();
   const credentials = { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey };
   assert.match((await encrypt(sharedKey, { credentials })).text, SUSPENDED);
 });
