@@ -19,7 +19,7 @@ import {
   runFile,
 } from '../../support/custodians.ts';
 import { freeAddress } from '../../support/free-address.ts';
-import { NbdClient } from '../../support/nbd-client.ts';
+import { isTlsRefusal, NbdClient } from '../../support/nbd-client.ts';
 import { startOidcIssuer } from '../../support/oidc-issuer.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { xksCaller } from '../../support/xks.ts';
@@ -209,7 +209,7 @@ test('a suspension ends the uploads and downloads that have begun', async () => 
     printed = await command('account', 'suspend', 'default', '--yes');
   };
   assert.match((await s3('PUT', '/files/late', { body: Buffer.alloc(1 << 20), beforeBody })).text, SUSPENDED);
-  await assert.rejects(download.arrayBuffer());
+  await assert.rejects(download.arrayBuffer(), /terminated/);
   assert.match(printed, /is suspended.*Not stopped:.*account resume/s);
   assert.match(await command('account', 'list'), /SUSPENDED\n.*default +\d{4}-/);
 });
@@ -224,10 +224,10 @@ test('no request can use the account, not even with a new access key', async () 
 
 test('the clients of volumes and HSMs are disconnected, and cannot reconnect', async () => {
   for (const { client, connect } of [ownVolume, volumeUnderKey]) {
-    await assert.rejects(client.read(0, 4096));
-    await assert.rejects(connect());
+    await assert.rejects(client.read(0, 4096), /the connection is closed/);
+    await assert.rejects(connect(), isTlsRefusal);
   }
-  await assert.rejects(hsmSession.call('info', {}));
+  await assert.rejects(hsmSession.call('info', {}), { code: 'unavailable' });
   assert.equal(await canReachHsm(), false);
 });
 
