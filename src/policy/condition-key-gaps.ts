@@ -96,11 +96,6 @@ export const conditionKeyGaps: readonly Gap[] = [
     reason: 'Roles are passed only to instance profiles, and there are no instances.',
   },
   {
-    keys: ['aws:RequestTag/*', 'aws:TagKeys', 'sts:TransitiveTagKeys', 'sts:SourceIdentity'],
-    actions: ['sts:AssumeRoleWithWebIdentity'],
-    reason: 'Tokens with session tags or a source identity are refused.',
-  },
-  {
     keys: ['graph.facebook.com:*', 'www.amazon.com:*'],
     actions: ['sts:*'],
     reason: 'OAuth 2.0 access tokens are refused.',

@@ -32,14 +32,18 @@ const namesCustomer = (pattern: string): boolean =>
   /^\*@[\w.-]+$/.test(pattern) ||
   /^[\w.@-]+[/:]/.test(pattern.replace(/^\w+:/, ''));
 
+/** These actions let nobody assume a role, so trust policies often allow them without conditions. */
+const SETS_ATTRIBUTE = /^sts:(?:TagSession|SetSourceIdentity)$/i;
+
 /**
  * Whether some Allow statement accepts a token without a condition on any claim that identifies its bearer.
  * Throws PolicyError if the policy is invalid.
  */
 export const isOpenTrust = (policy: string): boolean =>
   parsePolicy(policy, 'trust').statements.some(
-    ({ effect, principal, conditions }) =>
+    ({ effect, action, principal, conditions }) =>
       effect === 'Allow' &&
+      (action.not || !action.values.every((name) => SETS_ATTRIBUTE.test(name))) &&
       (principal?.not || principal?.values.some(({ kind, name }) => kind === 'Federated' || name === '*')) &&
       !conditions.some(limitsClaim),
   );

@@ -23,6 +23,8 @@ interface Source {
   readonly command: string;
   /** Its package in conda-forge, which needs no root to install. */
   readonly conda?: string;
+  /** Its name in that package, if tests call it by another name. */
+  readonly binary?: string;
   /** Its Debian package, which is unpacked into the cache, because installing it would start a service. */
   readonly debian?: string;
   /** Its Go package and version, which `go install` builds. */
@@ -55,7 +57,14 @@ export const keycloakArchive = join(cache, 'keycloak-quarkus-dist-26.7.3.tar.gz'
 
 const sources = {
   age: { command: 'apt-get install age' },
+  /** Version 2 of the AWS CLI. `python-clients` has version 1. */
+  'aws-v2': {
+    command: 'install micromamba, then npm run test:system',
+    conda: 'awscli=2.36.47',
+    binary: 'aws',
+  },
   bash: { command: 'apt-get install bash', conda: 'bash' },
+  bun: { command: 'install micromamba, then npm run test:system', conda: 'bun=1.3.11' },
   cc: { command: 'apt-get install gcc libc6-dev' },
   'dbus-daemon': { command: 'apt-get install dbus-daemon' },
   certutil: { command: 'apt-get install libnss3-tools' },
@@ -272,20 +281,23 @@ function lockInstall(name: string): Disposable {
   return lock;
 }
 
-function provide(name: string, { conda, debian, go, maven, file, requirements, accepts }: Source): boolean {
+function provide(
+  name: string,
+  { conda, binary = name, debian, go, maven, file, requirements, accepts }: Source,
+): boolean {
   using _lock = lockInstall(name);
   if (requirements !== undefined) return installFromPip(name, requirements);
   if (maven !== undefined && file !== undefined && !existsSync(file)) copyFromMaven(maven, file);
   if (file !== undefined) return existsSync(file);
   if (!isOnPath(name, accepts) && conda !== undefined && isOnPath('micromamba'))
-    installFromConda(name, conda);
+    installFromConda(name, conda, binary);
   if (debian !== undefined && !isOnPath(name) && isOnPath('apt-get')) unpackFromDebian(name, debian);
   if (go !== undefined && !isOnPath(name) && provide('go', sources.go)) installFromGo(name, go);
   return isOnPath(name, accepts);
 }
 
 /** Publishes the program by a rename, so that an interrupted install is never used. */
-function installFromConda(name: string, conda: string): void {
+function installFromConda(name: string, conda: string, binary: string): void {
   mkdirSync(installed, { recursive: true });
   const folder = mkdtempSync(join(cache, `${name}-`));
   const prefix = join(folder, 'prefix');
@@ -306,7 +318,7 @@ function installFromConda(name: string, conda: string): void {
   }
   // Terraform's providers have their version in their name.
   const [versioned] = globSync(`**/${name}_v*`, { cwd: prefix });
-  symlinkSync(join(prefix, versioned ?? join('bin', name)), join(folder, name));
+  symlinkSync(join(prefix, versioned ?? join('bin', binary)), join(folder, name));
   renameSync(join(folder, name), join(installed, name));
 }
 

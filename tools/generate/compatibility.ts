@@ -11,14 +11,17 @@ import * as cloudHsm from '../../src/base/aws/shapes/cloudhsmv2.ts';
 import { metadata } from '../../src/base/aws/shapes/kms.ts';
 import { metadata as tagging } from '../../src/base/aws/shapes/resourcegroupstaggingapi.ts';
 import { conditionKeyGaps } from '../../src/policy/condition-key-gaps.ts';
+import { awsPolicies } from '../../src/server/platform/auth/directory/managed-policies.ts';
 import type { ServiceDefinition } from '../../src/server/platform/service/definition.ts';
 import { cloudHsmService } from '../../src/server/services/cloudhsm/index.ts';
 import { services } from '../../src/server/services/index.ts';
 import { kmsService } from '../../src/server/services/kms/index.ts';
 import { wrappingAlgorithms, wrappingKeySpecs } from '../../src/server/services/kms/rules/import.ts';
+import { PLACEHOLDER_REGIONS } from '../../src/server/services/s3/model/names.ts';
 import type { S3Operation } from '../../src/server/services/s3/operation.ts';
 import { operationTable as s3Operations } from '../../src/server/services/s3/operation-table.ts';
 import { refusedSettings } from '../../src/server/services/s3/operations/refused-settings.ts';
+import botocore from '../release/botocore-gaps.json' with { type: 'json' };
 import { type TestedTool, testedTools } from './parts/tested-tools.ts';
 
 const FILE = join(import.meta.dirname, '../../docs/reference/compatibility.md');
@@ -77,27 +80,12 @@ const sections: Readonly<Record<string, () => string>> = {
     '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](../audit/custody-report.md#run-the-report-as-a-tenant), and serves [their logs](../audit/audit-log.md).\n',
 };
 
-/**
- * The number of operations that AWS has. The models in tools/models cannot supply it, because some are
- * excerpts.
- */
-const awsOperations: Readonly<Record<string, number>> = {
-  cloudhsm: 18,
-  cloudtrail: 60,
-  ebs: 6,
-  iam: 210,
-  kms: 56,
-  lockholm: 0,
-  s3: 119,
-  s3control: 97,
-  sts: 15,
-  tagging: 9,
-  xks: 0,
-};
+/** The number of operations that AWS has. It has no entry for Lockholm's own services. */
+const awsOperations = new Map(botocore.services.map(({ service, operations }) => [service, operations]));
 
 function summaryLines({ name, model, operations: rows }: ServiceDefinition): readonly string[] {
   const line = (title: string, built: number, service = name) =>
-    `| ${title} | ${built} | ${awsOperations[service] ?? 'not counted'} |`;
+    `| ${title} | ${built} | ${awsOperations.get(service) ?? 0} |`;
   const title = model.metadata.serviceFullName;
   if (name !== 's3') return [line(title, rows.length)];
   // Form uploads are not an operation of AWS's model.
@@ -121,7 +109,8 @@ Any other service or operation returns an error that says so. Lockholm does not 
 |---|---|---|
 ${[...kmsFirst].flatMap(summaryLines).join('\n')}
 
-The AWS counts come from botocore 1.45.2. Lockholm's counts include operations that only report that an unsupported feature is not in use,
+The AWS counts come from botocore ${botocore.version}. [A separate list](../../tools/release/botocore-gaps.json) names the operations, members and enumeration values
+of that version that Lockholm lacks. Lockholm's counts include operations that only report that an unsupported feature is not in use,
 such as \`ListMFADevices\`. \`npm run generate\` generates this page from the service definitions, and a test checks
 that it is up to date.
 
@@ -130,12 +119,29 @@ that it is up to date.
 **An old client ignores the endpoint of a profile and \`AWS_ENDPOINT_URL\`, and sends its calls to AWS.** This affects the AWS CLI before 2.13 or 1.29,
 and boto3 before 1.28, including the versions in Debian 12. Upgrade them, or set the endpoint with \`--endpoint-url\` or in the code.
 
+If a row says "not pinned", the test runs the version that is installed, or else the current one of Debian or conda-forge.
+[The tests' list of programs](../../test/support/programs.ts) also has the system tools that they use.
+
 | Tool | Version | What was tested | How |
 |---|---|---|---|
 ${testedTools.map(toolLine).join('\n')}
 
 ${[...kmsFirst].map((service) => sections[service.name]?.() ?? plainSection(service)).join('\n')}
+${managedPolicySection()}
 ${conditionKeySection()}`;
+}
+
+function managedPolicySection(): string {
+  const lines = [...awsPolicies.values()].map(({ arn, version }) => `| \`${arn}\` | ${version} |`);
+  return `## AWS managed policies
+
+Lockholm has the AWS managed policies below. Any other returns \`NoSuchEntity\`. To use another one, get its document from AWS, and
+create a customer managed policy from it with \`aws iam create-policy\`.
+
+| Policy | Version |
+|---|---|
+${lines.join('\n')}
+`;
 }
 
 function kmsSection(): string {
@@ -200,6 +206,7 @@ For key stores of type \`EXTERNAL_KEY_STORE\`, see [External key stores](../kms/
 
 ### Differences from AWS
 
+- There is no Resource Access Manager, so no key has an \`AWS_RAM\` policy. Share a key through its key policy or a grant.
 - A grant takes effect immediately, so grant tokens are accepted but not needed. Only \`RetireGrant\` uses them.
 - A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`,
   is stored and listed but allows nothing, because no service here uses keys on its own behalf. S3 uses its
@@ -303,7 +310,7 @@ function cloudTrailSection(): string {
   return `## AWS CloudTrail (2013-11-01)
 
 \`LookupEvents\` reads [the account's log](../audit/audit-log.md). \`DescribeTrails\` and \`ListTrails\` return empty lists, because
-trails cannot be created. There are no Insights events.
+trails cannot be created. \`GetTrail\`, \`GetTrailStatus\` and \`GetEventSelectors\` return \`TrailNotFoundException\`. There are no Insights events.
 
 - Events are available immediately, and for the audit log's retention period instead of 90 days.
 - They are in the order in which calls finished. A page can be empty and still have a \`NextToken\`.
@@ -334,7 +341,7 @@ function s3Section(): string {
   return `## Amazon Simple Storage Service (2006-03-01)
 
 The operations below work in path style and, under \`localhost\` and the names of \`s3-domain\`, in virtual-host style. Everything else returns \`NotImplemented\` (501): other operations
-(such as those of access points), and every query parameter, condition and \`x-amz-\`
+(such as \`RestoreObject\`), and every query parameter, condition and \`x-amz-\`
 header that is not in this table, unless it changes nothing. For usage, see [S3 encryption](../storage/s3-encryption.md).
 
 - **Supported:** ${s3Table
@@ -359,6 +366,9 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
   The expiry in a rule with transitions works. A bucket's configurations of one kind can have 128 KiB in all.
 - Replication, access logging, notifications, websites, inventories and Requester Pays are not supported, because accepting their settings would suggest protection or data that does not exist. Their
   operations are refused (\`PutBucketLogging\` and so on). A request that only switches one off succeeds, except for inventories.
+- Annotations, metadata tables and a default storage class cannot be set. Reading them reports that none is set.
+- A request may be signed for one of the placeholder Regions ${asCode(PLACEHOLDER_REGIONS)}. It then runs in the Region of its bucket,
+  which is also the value of \`aws:RequestedRegion\`. Without an existing bucket, it runs in the first Region of the setting \`regions\`, or else in us-east-1.
 - CORS: a response has \`Vary: Origin\` only if the request has an origin, as on AWS.
 - SSE-C needs HTTPS, as on AWS, unless the server runs with \`--s3-customer-keys http\`.
 - DSSE-KMS: the inner layer is under the KMS key, the outer one under the account's default S3 key.
@@ -376,7 +386,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - Access control lists can grant access only to the bucket's owner. If ownership controls enable them
   (\`BucketOwnerPreferred\`, \`ObjectWriter\`), other ACLs are refused, and so are uploads that the bucket's account would
   not own. Use bucket policies instead.
-- S3 Control supports only the tags of buckets and account-level Block Public Access. Access points are refused.
+- S3 Control supports only the tags of buckets and account-level Block Public Access. Access points cannot be created, so their list is empty.
 `;
 }
 

@@ -13,6 +13,7 @@ const LONG_FILES = [
   'test/server/durability/backup/volume-host.system.test.ts',
   'test/server/custody/set-ups.system.test.ts',
   'test/server/platform/bucket/objects.system.test.ts',
+  'test/system/clients/bun-and-cli-v2.system.test.ts',
   'test/system/docs/install.system.test.ts',
   'test/system/docs/new-service.system.test.ts',
   'test/system/docs/recipes.system.test.ts',

@@ -2,10 +2,12 @@
  * Defines an authenticated call, independent of its protocol, and the contract between the request pipeline
  * (`server/platform/api/`) and the services (`server/services/kms/`, ...).
  */
+
 import type { AccountId, Region } from '../ids.ts';
 import type { StepBudget } from '../scheduling/step-budget.ts';
 import type { JsonObject } from '../text/json.ts';
 import type { StructureShape } from './shape.ts';
+import type { AssumeRoleRequest } from './shapes/sts.ts';
 
 /** A person who was authenticated through single sign-on (docs/internals/decisions/sign-in.md). */
 export interface SignedInPerson {
@@ -87,7 +89,14 @@ export interface WebIdentity {
   readonly claims: ReadonlyMap<string, NonNullable<ConditionValues>>;
   /** If the token is a person's sign-in: when that sign-in ends, in seconds since the epoch. */
   readonly signInEnds?: number;
+  /** What the issuer sets on the sessions of this token. */
+  readonly attributes: SessionAttributes;
+  /** The ARNs of the only roles that the token may assume. Absent if the issuer does not limit them. */
+  readonly roles?: readonly string[];
 }
+
+/** The session tags and the source identity that are requested for a role's session. */
+export type SessionAttributes = Pick<AssumeRoleRequest, 'Tags' | 'TransitiveTagKeys' | 'SourceIdentity'>;
 
 /** The claims in the token of a temporary credential (docs/internals/formats/session-token.md). */
 export interface SessionClaims {

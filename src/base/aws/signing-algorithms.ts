@@ -22,7 +22,7 @@ const messageSizes: Readonly<Record<SigningAlgorithmSpec, MessageSizes>> = {
   ECDSA_SHA_384: sha384,
   ECDSA_SHA_512: sha512,
   ED25519_SHA_512: { RAW: 'any' },
-  ED25519_PH_SHA_512: { DIGEST: 64 },
+  ED25519_PH_SHA_512: { ...sha512, PRE_HASH: 64 },
   ML_DSA_SHAKE_256: { RAW: 'any', EXTERNAL_MU: 64 },
   SM2DSA: sha256,
 };

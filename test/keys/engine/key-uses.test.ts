@@ -105,7 +105,7 @@ const refusals: Record<string, Record<string, () => Promise<unknown>>> = {
   },
   'there are no data key pairs of this spec': {
     'a data key pair of an unknown spec': () => dataKeyPair('RSA_1'),
-    'a data key pair for ML-DSA': () => dataKeyPair('ML_DSA_44'),
+    'a data key pair for HMAC': () => dataKeyPair('HMAC_256'),
   },
   'the recipient has no suitable RSA key': {
     'a recipient with an elliptic-curve key': async () =>

@@ -50,17 +50,22 @@ export const policyOf = (...Statement: readonly object[]): string =>
   JSON.stringify({ Version: '2012-10-17', Statement });
 
 /** Registers an issuer, with a role that two named people can assume, and that can decrypt with one key. */
-export async function trustIssuer({ rows }: TestKms, name: string, keyArn: string): Promise<void> {
+export async function trustIssuer(
+  { rows }: TestKms,
+  name: string,
+  keyArn: string,
+  Condition?: object,
+): Promise<void> {
   const entity = { account: ACCOUNT, path: '/', created: 0, tags: [] };
   const [provider, role] = [newEntityId('oidc-provider'), newEntityId('role')];
   await overwriteRow(rows, 'iam', provider, { ...entity, id: provider, name, clientIds: ['lockholm'] });
   const trust = policyOf({
     Effect: 'Allow',
-    Action: 'sts:AssumeRoleWithWebIdentity',
+    Action: ['sts:AssumeRoleWithWebIdentity', 'sts:TagSession', 'sts:SetSourceIdentity'],
     Principal: { Federated: `arn:aws:iam::${ACCOUNT}:oidc-provider/${name}` },
     Condition: { StringEquals: { [`${name}:sub`]: ['ana', 'ben'] } },
   });
-  const inline = { read: policyOf({ Effect: 'Allow', Action: 'kms:Decrypt', Resource: keyArn }) };
+  const inline = { read: policyOf({ Effect: 'Allow', Action: 'kms:Decrypt', Resource: keyArn, Condition }) };
   const holder = { attached: [], inline, boundary: null };
   await overwriteRow(rows, 'iam', role, { ...entity, ...holder, id: role, name: `people-${role}`, trust });
 }

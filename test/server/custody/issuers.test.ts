@@ -53,6 +53,23 @@ test('your own identity provider is one of your people, and a rented one is a su
   assert.deepEqual([level, because.split(' can ')[0]], ['until-revoked', 'Acme ID']);
 });
 
+test('an issuer is assumed to choose the session tags and the source identity that a policy requires', async (t) => {
+  const own = await startKms();
+  t.after(() => own.stop());
+  await overwriteRow(own.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'shop', created: 0 });
+  const levelWith = async (StringEquals: object) => {
+    const key: string = (await own.call('CreateKey')).KeyMetadata.Arn;
+    await trustIssuer(own, NAME, key, { StringEquals });
+    const given = company({ issuer: [`${URL}=Acme ID`] }).given();
+    return (await reporterOf(own, given).ask('Acme ID', key)).level;
+  };
+  assert.equal(
+    await levelWith({ 'aws:PrincipalTag/team': 'blue', 'aws:SourceIdentity': 'ana' }),
+    'until-revoked',
+  );
+  assert.equal(await levelWith({ 'aws:PrincipalType': 'User' }), 'no');
+});
+
 test('an issuer’s jurisdiction can be declared under its URL or its printed name, before anybody says who runs it', async () => {
   for (const name of [URL, `${URL}/`, `issuer ${NAME}`])
     assert.deepEqual(await levels(company({ jurisdiction: [`${name}=DE`] })), ['no', 'until-revoked'], name);

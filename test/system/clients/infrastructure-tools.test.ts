@@ -140,3 +140,39 @@ test('S3 Control refuses anonymous callers and other accounts, even for a public
     assert.equal((await control('GET', 'open', options)).code, 'AccessDenied');
   }
 });
+
+test('the error for an AWS managed policy that Lockholm lacks points to the list of those that it has', async () => {
+  await iam('CreateRole', { RoleName: 'managed', AssumeRolePolicyDocument: TRUST });
+  for (const name of ['AttachRolePolicy', 'GetPolicy', 'PutRolePermissionsBoundary'])
+    for (const owner of ['aws', ACCOUNT]) {
+      const arn = `arn:aws:iam::${owner}:policy/AmazonSageMakerFullAccess`;
+      const input = { RoleName: 'managed', PolicyArn: arn, PermissionsBoundary: arn };
+      const { code, text } = await call(`iam:${name}`, input);
+      assert.equal(code, 'NoSuchEntity');
+      assert.equal(text.includes('compatibility.md#aws-managed-policies'), owner === 'aws', text);
+    }
+});
+
+test('a key policy can test kms:PolicyName, which is "default" if the request names no policy', async () => {
+  const statement = { Principal: { AWS: ACCOUNT }, Action: 'kms:*', Resource: '*' };
+  const Policy = policyOf({
+    ...statement,
+    Effect: 'Allow',
+    Condition: { StringEquals: { 'kms:PolicyName': 'default' } },
+  });
+  const { KeyId } = JSON.parse(succeeded(await call('kms:CreateKey', { Policy }))).KeyMetadata;
+  succeeded(await call('kms:GetKeyPolicy', { KeyId }));
+  succeeded(await call('kms:PutKeyPolicy', { KeyId, Policy }));
+  assert.match((await call('kms:GetKeyPolicy', { KeyId, PolicyName: 'AWS_RAM' })).text, /AccessDenied/);
+  assert.match((await call('kms:DescribeKey', { KeyId })).text, /AccessDenied/);
+});
+
+test('a key has no AWS_RAM policy, and an account has no trail', async () => {
+  const { KeyId } = JSON.parse(succeeded(await call('kms:CreateKey'))).KeyMetadata;
+  assert.match((await call('kms:GetKeyPolicy', { KeyId, PolicyName: 'AWS_RAM' })).text, /NotFoundException/);
+  for (const name of ['GetTrail', 'GetTrailStatus', 'GetEventSelectors'])
+    assert.match(
+      (await call(`cloudtrail:${name}`, { Name: 'a', TrailName: 'a' })).text,
+      /TrailNotFoundException/,
+    );
+});

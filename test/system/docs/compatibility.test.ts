@@ -44,7 +44,12 @@ test('the summary counts against the whole of IAM', async () => {
 });
 
 test('the tools that tests run are listed with the versions that are pinned', async () => {
-  const files = ['../../requirements.txt', '../../support/programs.ts', '../../../package.json'];
+  const files = [
+    '../../requirements.txt',
+    '../../client-tools/aws-report/requirements.txt',
+    '../../support/programs.ts',
+    '../../../package.json',
+  ];
   const pins = (await Promise.all(files.map((file) => readFile(join(import.meta.dirname, file))))).join();
   for (const { name, version } of testedTools.filter((tool) => tool.test !== undefined))
     for (const [number] of version.matchAll(/[0-9.]+/g))

@@ -23,6 +23,18 @@ export const testedTools: readonly TestedTool[] = [
     ran: '`s3 presign`, and `s3 sync --exact-timestamps`',
   },
   {
+    name: 'AWS CLI',
+    version: '2.36.47',
+    ran: '`s3 cp --copy-props all` of a 9 MB object',
+    test: 'test/system/clients/bun-and-cli-v2.system.test.ts',
+  },
+  {
+    name: 'AWS Encryption SDK for JavaScript',
+    version: '5.0.2',
+    ran: 'encrypt and decrypt under KMS keys, including multi-Region keys',
+    test: 'test/system/clients/encryption-sdk.system.test.ts',
+  },
+  {
     name: 'AWS Encryption SDK for Python',
     version: '4.0.7',
     ran: 'encrypt and decrypt under KMS keys',
@@ -45,10 +57,22 @@ export const testedTools: readonly TestedTool[] = [
     ran: 'KMS, IAM, STS and S3, with `service` set',
   },
   {
+    name: 'aws4fetch',
+    version: '1.0.20',
+    ran: 'signed requests and presigned URLs',
+    test: 'test/server/services/s3/client-defaults.system.test.ts',
+  },
+  {
     name: 'boto3',
     version: '1.44.8',
     ran: 'IAM and STS, with KMS and S3 under policies',
     test: 'test/server/services/iam/iam.system.test.ts',
+  },
+  {
+    name: 'Bun',
+    version: '1.3.11',
+    ran: 'write, read, list and presign with its S3 client, in its default Region `auto`',
+    test: 'test/system/clients/bun-and-cli-v2.system.test.ts',
   },
   {
     name: 'deltalake',
@@ -59,6 +83,48 @@ export const testedTools: readonly TestedTool[] = [
     name: 'django-storages',
     version: '1.14.6, boto3 1.45.8',
     ran: 'save, open, list, delete and `url()`',
+  },
+  {
+    name: 'Docker Compose, Helm, Kubernetes',
+    version: '5.5, 4.2, 1.34',
+    ran: 'running the server in containers',
+    test: 'test/system/platforms/containers.platform.test.ts',
+  },
+  {
+    name: 'HAProxy, Patroni, PostgreSQL',
+    version: 'not pinned',
+    ran: 'failover of the database',
+    test: 'test/system/platforms/failover.platform.test.ts',
+  },
+  {
+    name: 'Keycloak',
+    version: '26.7.3',
+    ran: 'single sign-on',
+    test: 'test/system/platforms/keycloak.platform.test.ts',
+  },
+  {
+    name: 'MinIO',
+    version: 'not pinned',
+    ran: 'as the source of a migration',
+    test: 'test/system/migrate/minio.platform.test.ts',
+  },
+  {
+    name: 'Moto',
+    version: '5.2.7',
+    ran: 'as the source of a migration',
+    test: 'test/system/migrate/moto.system.test.ts',
+  },
+  {
+    name: 'nginx',
+    version: 'not pinned',
+    ran: 'as a reverse proxy',
+    test: 'test/system/clients/nginx.system.test.ts',
+  },
+  {
+    name: 'p11-kit',
+    version: '0.26.5',
+    ran: 'as a client of the PKCS#11 bridge',
+    test: 'test/cli/pkcs11-bridge/service.system.test.ts',
   },
   {
     name: 'Prowler',
@@ -76,6 +142,12 @@ export const testedTools: readonly TestedTool[] = [
     ran: 'sync, check, move, link and purge, with the provider `Other`',
   },
   {
+    name: 'rclone, restic',
+    version: 'not pinned',
+    ran: 'copy and check; backup, check and restore',
+    test: 'test/server/platform/bucket/objects.system.test.ts',
+  },
+  {
     name: 'restic',
     version: '0.18.1',
     ran: 'backup, and `check --read-data` after the server was lost and restored',
@@ -91,6 +163,12 @@ export const testedTools: readonly TestedTool[] = [
     version: '4.18',
     ran: '[objects under a KMS key](../integrations/vault-and-seaweedfs.md), also while it is disabled',
     test: 'test/system/docs/seaweedfs.system.test.ts',
+  },
+  {
+    name: 'SOPS',
+    version: '3.13',
+    ran: 'files under a KMS key, through a migration',
+    test: 'test/system/migrate/moto.system.test.ts',
   },
   {
     name: 'Terraform',

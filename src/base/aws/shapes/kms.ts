@@ -479,7 +479,10 @@ export type DataKeyPairSpec =
   | 'ECC_NIST_EDWARDS25519'
   | 'ML_KEM_512'
   | 'ML_KEM_768'
-  | 'ML_KEM_1024';
+  | 'ML_KEM_1024'
+  | 'ML_DSA_44'
+  | 'ML_DSA_65'
+  | 'ML_DSA_87';
 
 export interface GenerateDataKeyPairRequest {
   readonly EncryptionContext?: Readonly<Record<string, string>> | undefined;
@@ -875,7 +878,7 @@ export interface ScheduleKeyDeletionResponse {
   readonly PendingWindowInDays?: number | undefined;
 }
 
-export type MessageType = 'RAW' | 'DIGEST' | 'EXTERNAL_MU';
+export type MessageType = 'RAW' | 'DIGEST' | 'EXTERNAL_MU' | 'PRE_HASH';
 
 export interface SignRequest {
   readonly KeyId: string;
@@ -1730,6 +1733,9 @@ export const dataKeyPairSpecValues = [
   'ML_KEM_512',
   'ML_KEM_768',
   'ML_KEM_1024',
+  'ML_DSA_44',
+  'ML_DSA_65',
+  'ML_DSA_87',
 ] as const;
 const dataKeyPairSpec: Shape = { type: 'string', enum: dataKeyPairSpecValues };
 
@@ -2265,7 +2271,7 @@ const scheduleKeyDeletionResponse: StructureShape = {
   required: [],
 };
 
-export const messageTypeValues = ['RAW', 'DIGEST', 'EXTERNAL_MU'] as const;
+export const messageTypeValues = ['RAW', 'DIGEST', 'EXTERNAL_MU', 'PRE_HASH'] as const;
 const messageType: Shape = { type: 'string', enum: messageTypeValues };
 
 const signRequest: StructureShape = {

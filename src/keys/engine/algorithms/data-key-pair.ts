@@ -11,12 +11,12 @@ import { parseKeyPair, publicBytes } from './key-pair.ts';
 import { plaintextFor } from './recipient/envelope.ts';
 import type { SymmetricCipher } from './symmetric/cipher.ts';
 
-const FAMILIES: readonly string[] = ['rsa', 'ecc', 'ml-kem'];
+const FAMILIES: readonly string[] = ['rsa', 'ecc', 'ml-dsa', 'ml-kem'];
 const NOTHING = Buffer.alloc(0);
 
 /**
- * Returns the handler that generates RSA, ECC and ML-KEM data key pairs. It refuses other specs. `open`
- * decrypts the stored material of the symmetric key.
+ * Returns the handler that generates RSA, ECC, ML-DSA and ML-KEM data key pairs. It refuses other specs.
+ * `open` decrypts the stored material of the symmetric key.
  */
 export const dataKeyPairUses = (
   open: OpenToken,

@@ -12,6 +12,11 @@ import type { ANY_SIGNATURE, ChunkSeed } from './sigv4/chunk-signatures.ts';
 export interface Authenticated {
   readonly caller: Caller;
   readonly region: Region;
+  /**
+   * True if the request is signed for a placeholder such as `auto`. `region` is then the server's default
+   * Region, which the service may replace with the Region of the addressed resource.
+   */
+  readonly hasPlaceholderRegion?: boolean;
   /** Absent if the request is not signed. */
   readonly signature?: Signature;
   /** The account that owns the resources and logs the call. It is set only if the caller has no account. */

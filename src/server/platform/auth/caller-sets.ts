@@ -132,7 +132,10 @@ export const callersOutside = (
 export const userOrRoleArn = (entity: User | Role): string =>
   entityArn('trust' in entity ? 'role' : 'user', entity);
 
-/** A user, or all sessions of a role. */
+/**
+ * A user, or all sessions of a role. `aws:PrincipalTag` and `aws:SourceIdentity` MUST stay open, because
+ * whoever assumes the role, or issues the token for it, can choose them.
+ */
 export function entityCallers(entity: User | Role): CallerSet {
   const { account, id, name } = entity;
   const arn = userOrRoleArn(entity);

@@ -18,6 +18,13 @@ export type { LogSearch } from './search.ts';
 const operation = operationsOf<typeof model, LogSearch>();
 const listing = { on: noResource, accepts: 'all', readOnly: true, audit: [] } as const;
 
+function throwNoTrail(): never {
+  throw new ServiceError(
+    'TrailNotFoundException',
+    'There are no trails. Use LookupEvents to read the audit log.',
+  );
+}
+
 export const cloudTrailService = defineService({
   name: 'cloudtrail',
   actionPrefix: 'cloudtrail',
@@ -35,9 +42,19 @@ export const cloudTrailService = defineService({
     lookupEvents,
     operation('DescribeTrails', { ...listing, run: () => ({ trailList: [] }) }),
     operation('ListTrails', { ...listing, run: () => ({ Trails: [] }) }),
+    operation('GetEventSelectors', { ...listing, run: throwNoTrail }),
+    operation('GetTrail', { ...listing, run: throwNoTrail }),
+    operation('GetTrailStatus', { ...listing, run: throwNoTrail }),
   ],
   // Events have names and encryption contexts, but no content, keys or secrets.
-  effects: { LookupEvents: 'none', DescribeTrails: 'none', ListTrails: 'none' },
+  effects: {
+    LookupEvents: 'none',
+    DescribeTrails: 'none',
+    ListTrails: 'none',
+    GetEventSelectors: 'none',
+    GetTrail: 'none',
+    GetTrailStatus: 'none',
+  },
   // The defaults decide what an account at its storage limit may still call.
   atLimit: {},
   inConsole: 'all',

@@ -3,7 +3,6 @@
  * other directories may use. README.md gives an overview.
  */
 
-import { HOME_REGION } from '../../../base/ids.ts';
 import { commonFaults } from '../../platform/api/errors.ts';
 import { defineService } from '../../platform/service/definition.ts';
 import { model, toOperationRow } from './behaviour.ts';
@@ -28,9 +27,6 @@ import { S3Protocol } from './requests/protocol.ts';
 import { bucketResource } from './resources.ts';
 import { content, startS3 } from './start.ts';
 
-/** Requests signed for a placeholder Region, such as `auto`, count as signed for the default Region. */
-const regionNames = new Map(PLACEHOLDER_REGIONS.map((name) => [name, HOME_REGION]));
-
 const operatorOperations = ({ s3, bucketMaintenance }: Awaited<ReturnType<typeof startS3>>) => [
   allowIncompleteListings(s3.corruption),
   claimStorage(bucketMaintenance),
@@ -46,7 +42,7 @@ export const s3Service = defineService({
   model,
   start: startS3,
   protocols: [{ own: (service, signatures, { place }) => new S3Protocol(signatures, service, place) }],
-  signatures: { path: 'encoded-once', presigned: true, regionNames },
+  signatures: { path: 'encoded-once', presigned: true, placeholderRegions: PLACEHOLDER_REGIONS },
   errors: { ...commonFaults, quota: 'QuotaExceeded', unsupported: notImplemented },
   tables: [
     s3RootTable.withRenewer(rootRenewer),

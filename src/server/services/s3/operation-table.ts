@@ -2,6 +2,7 @@
 
 import type { S3Operation } from './operation.ts';
 import { abortMultipartUpload } from './operations/abort-multipart-upload.ts';
+import { getObjectAnnotation, listObjectAnnotations } from './operations/annotations.ts';
 import { completeMultipartUpload } from './operations/complete-multipart-upload.ts';
 import { copyObject } from './operations/copy-object.ts';
 import { costSettings } from './operations/cost-settings.ts';
@@ -40,6 +41,7 @@ import { getObjectTagging } from './operations/get-object-tagging.ts';
 import { getPublicAccessBlock } from './operations/get-public-access-block.ts';
 import { headBucket } from './operations/head-bucket.ts';
 import { headObject } from './operations/head-object.ts';
+import { listAccessPoints } from './operations/list-access-points.ts';
 import { listBuckets } from './operations/list-buckets.ts';
 import { listMultipartUploads } from './operations/list-multipart-uploads.ts';
 import { listObjectVersions } from './operations/list-object-versions.ts';
@@ -144,5 +146,8 @@ export const operationTable: readonly S3Operation[] = [
   untagResource,
   ...costSettings,
   ...refusedSettings,
+  getObjectAnnotation,
+  listObjectAnnotations,
+  listAccessPoints,
   ...unimplementedSettingReads,
 ];

@@ -193,6 +193,7 @@ export async function startS3(platform: Platform) {
   // The options for S3's HTTP protocol.
   const place = {
     home,
+    regions,
     names,
     rows,
     clock,

@@ -2,7 +2,7 @@ import type { Call, SignedInPerson } from '../../../base/aws/call.ts';
 import { ServiceError } from '../../../base/errors.ts';
 import type { Authorizer } from '../../platform/auth/authorizer.ts';
 import { entityArn } from '../../platform/auth/directory/entity.ts';
-import { webIdentityTarget } from './operations/assume-role-with-web-identity.ts';
+import { isExcludedByIssuer, webIdentityTargets } from './operations/assume-role-with-web-identity.ts';
 import { openRoleRefusal } from './people.ts';
 import type { Sts } from './sts.ts';
 
@@ -24,8 +24,10 @@ export async function findAssumableRoles(
     await call.budget.nextItem();
     const { name, trust } = role.value;
     const arn = entityArn('role', role.value);
+    if (isExcludedByIssuer(arn, call.caller)) continue;
     try {
-      await authorizer.authorize(trial, webIdentityTarget({ RoleArn: arn }, call.caller, role));
+      for (const target of webIdentityTargets({ RoleArn: arn }, call.caller, role))
+        await authorizer.authorize(trial, target);
       if (openRoleRefusal(trust, person, live.current.signInClaim) === undefined) roles.push({ arn, name });
     } catch (error) {
       if (!(error instanceof ServiceError && error.code === 'AccessDeniedException')) throw error;

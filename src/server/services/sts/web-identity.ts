@@ -18,6 +18,7 @@ import { getTheft } from '../../platform/auth/theft.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { isSignInIssuer } from '../../platform/service/issuer-route.ts';
 import { providerArn } from '../iam/index.ts';
+import { parseAwsClaims } from './aws-claims.ts';
 import { invalidToken } from './errors.ts';
 import { IssuerKeys, type IssuerSettings } from './issuer-keys.ts';
 import { wasRemoved } from './people.ts';
@@ -51,7 +52,6 @@ const MAX_TOKEN = 20_000;
 const CLOCK_TOLERANCE = 300;
 /** The maximum age of a token in seconds. AWS has the same, undocumented limit. */
 const MAX_AGE = 86_400;
-const AWS_CLAIMS = 'https://aws.amazon.com/';
 
 /**
  * Verifies web identity tokens, and returns the caller that each one identifies. It checks the operator's
@@ -203,11 +203,14 @@ function identityOf(payload: JWTPayload, issuer: string, audiences: readonly str
   const { sub: subject } = payload;
   if (typeof subject !== 'string' || subject === '' || subject.length > MAX_SUBJECT)
     throw invalidToken(`The claim sub must have 1 to ${MAX_SUBJECT} characters.`);
-  // Refuse session tags and source identities, because ignoring them could change policy decisions.
-  const unsupported = Object.keys(payload).find((name) => name.startsWith(AWS_CLAIMS));
-  if (unsupported !== undefined)
-    throw new ServiceError('IDPRejectedClaim', `The claim ${unsupported} is not supported.`);
-  return { issuer, provider: providerName(issuer), audience, subject, claims: comparable(payload) };
+  return {
+    issuer,
+    provider: providerName(issuer),
+    audience,
+    subject,
+    claims: comparable(payload),
+    ...parseAwsClaims(payload),
+  };
 }
 
 /**

@@ -29,7 +29,13 @@ function session(claims: Partial<SessionClaims>): Caller {
 
 const labelOf = (caller: Caller) => originLabel(summarize(parseEvent(event({ caller }))));
 
-const webIdentity = { ...person, provider: 'id.example.com', audience: 'lockholm', claims: new Map() };
+const webIdentity = {
+  ...person,
+  provider: 'id.example.com',
+  audience: 'lockholm',
+  claims: new Map(),
+  attributes: {},
+};
 const cases: Record<string, readonly [Caller, label: string]> = {
   'an ID token': [{ ...caller, type: 'WebIdentityUser', webIdentity, person }, SIGNED_IN],
   'an access key': [{ ...caller, type: 'IAMUser', person }, OF_KEY],

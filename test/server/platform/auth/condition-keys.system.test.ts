@@ -118,7 +118,7 @@ async function exchange(claims: Record<string, unknown> = {}) {
 /** Returns whether a Deny with this condition stops the request. The request changes nothing either way. */
 async function isDenied({ action, send }: Sample, Condition: object): Promise<boolean> {
   if (action === EXCHANGE) {
-    succeeded(await setTrust(trust(), trust({ Effect: 'Deny', Condition })));
+    succeeded(await setTrust(trust({ Action: 'sts:*' }), trust({ Effect: 'Deny', Condition })));
     return (await send({})).code === 'AccessDenied';
   }
   if (/^kms:(?:Decrypt|ReEncryptFrom|RetireGrant)$/.test(action)) {
@@ -182,6 +182,8 @@ async function referenceKeys(action: string): Promise<readonly string[]> {
   const [service = '', name = ''] = action.split(':');
   // The reference predates these two operations, which have at least the keys of any use of a KMS key.
   if (/^kms:(?:En|De)capsulate$/.test(action)) return referenceKeys('kms:GetPublicKey');
+  // It also predates this one, which has at least the keys of any read of a bucket's settings.
+  if (action === 's3:GetBucketDefaultStorageClass') return referenceKeys('s3:GetBucketLogging');
   // This action is Lockholm's own, and has at least the keys of any change to a bucket.
   if (action === 's3:RekeyObjects') return referenceKeys('s3:PutEncryptionConfiguration');
   assert.ok(await iamActionExists(service, name), `AWS has no action ${action}`);
@@ -224,6 +226,8 @@ test('the exchange of a token has the condition keys that AWS lists for any issu
   const claims = {
     ...Object.fromEntries(names.map((name) => [name, 'lockholm'])),
     google: { organization_number: 1 },
+    'https://aws.amazon.com/tags': { principal_tags: { env: ['prod'] }, transitive_tag_keys: ['env'] },
+    'https://aws.amazon.com/source_identity': 'sample',
   };
   // Another issuer has a claim of this name, and the samples use one issuer for all.
   const comparable = keys.filter((key) => !key.startsWith('www.amazon.com:user_id'));

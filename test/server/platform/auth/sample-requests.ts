@@ -345,7 +345,16 @@ function pathOf({ on, marker, requires, query = [] }: S3Operation, isVersioned: 
   if (marker?.[0] === 'tags/') return '/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Asample?tagKeys=env';
   if (on === 'account') return `/v20180820/${marker?.[0]}`;
   const numbers = query.filter((name) =>
-    [requires, 'id', 'prefix', 'delimiter', 'max-keys', 'partNumber'].includes(name),
+    [
+      requires,
+      'id',
+      'prefix',
+      'delimiter',
+      'max-keys',
+      'partNumber',
+      'annotation-prefix',
+      'max-annotation-results',
+    ].includes(name),
   );
   const parameters = new URLSearchParams(numbers.map((name): [string, string] => [name, '1']));
   if (marker !== undefined) parameters.set(marker[0], marker[1] ?? '1');

@@ -93,8 +93,41 @@ test('Ed25519 signs messages, and digests that it hashes again', async () => {
   const made = await kms.call('Sign', digest);
   await kms.call('Verify', { ...digest, Signature: made.Signature });
   assert.equal((await kms.error('Verify', { ...digest, Signature })).code, 'KMSInvalidSignatureException');
-  const error = await kms.error('Sign', { ...raw, SigningAlgorithm });
-  assert.equal(error.wireMessage, `Message type RAW is incompatible with algorithm ${SigningAlgorithm}.`);
+  const error = await kms.error('Sign', { ...raw, Message: digest.Message, MessageType: 'PRE_HASH' });
+  assert.equal(error.wireMessage, 'Message type PRE_HASH is incompatible with algorithm ED25519_SHA_512.');
+});
+
+test('Ed25519ph gives the signature of RFC 8032, section 7.3, for RAW and for PRE_HASH', async () => {
+  const seed = Buffer.from('833fe62409237b9d62ec77587520911e9a759cec1d19755b7da901b96dca3d42', 'hex');
+  const Signature = Buffer.from(
+    '98a70222f0b8121aa9d30f813d683f809e462b469c7ff87639499bb94e6dae4131f85042463c2a355a2003d062adf5aaa10b8c61e636062aaad11c2a26083406',
+    'hex',
+  );
+  const key = createPrivateKey({ key: seed, format: 'raw-private', asymmetricKeyType: 'ed25519' });
+  const KeyId = await imported('ECC_NIST_EDWARDS25519', 'SIGN_VERIFY', pkcs8(key), 'RSAES_OAEP_SHA_256');
+  const raw = { KeyId, SigningAlgorithm: 'ED25519_PH_SHA_512', Message: Buffer.from('abc') };
+  const hashed = { ...raw, Message: createHash('sha512').update('abc').digest(), MessageType: 'PRE_HASH' };
+  for (const input of [raw, hashed]) {
+    equal((await kms.call('Sign', input)).Signature, Signature);
+    await kms.call('Verify', { ...input, Signature });
+  }
+  // As on AWS, a DIGEST is hashed again.
+  const twice = await kms.error('Verify', { ...hashed, MessageType: 'DIGEST', Signature });
+  assert.equal(twice.code, 'KMSInvalidSignatureException');
+  assert.equal((await kms.error('Sign', { ...raw, MessageType: 'PRE_HASH' })).code, 'ValidationException');
+});
+
+test('the private key of an ML-DSA data key pair is in seed format', async () => {
+  const KeyId = await create('SYMMETRIC_DEFAULT', 'ENCRYPT_DECRYPT');
+  for (const size of [44, 65, 87]) {
+    const made = await kms.call('GenerateDataKeyPair', { KeyId, KeyPairSpec: `ML_DSA_${size}` });
+    const der = Buffer.from(made.PrivateKeyPlaintext);
+    const key = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
+    // PKCS #8 adds 22 bytes to the seed.
+    assert.deepEqual([key.asymmetricKeyType, der.length], [`ml-dsa-${size}`, 22 + 32]);
+    assert.ok(createPublicKey(key).equals(spki(made.PublicKey)));
+    equal((await kms.call('Decrypt', { CiphertextBlob: made.PrivateKeyCiphertextBlob })).Plaintext, der);
+  }
 });
 
 const shake = (size: number, ...parts: Uint8Array[]): Buffer =>

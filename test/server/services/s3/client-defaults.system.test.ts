@@ -104,6 +104,7 @@ test('a bucket can be created only in a Region that the server serves', async ()
     });
   assert.match((await create('eu-west-2')).text, /InvalidLocationConstraint/);
   assert.equal((await create('eu-west-1')).status, 200);
+  assert.equal((await s3('GET', '/eu-west-1', { region: 'auto' })).status, 200);
 });
 
 test('an STS URL without an expiry is valid for 15 minutes', async () => {

@@ -314,7 +314,8 @@ describe('Block Public Access', () => {
     assert.equal((await s3('GET', '/open/a', other)).code, 'AccessDenied');
     assert.equal((await s3('DELETE', path, { headers: own })).status, 204);
     assert.equal((await s3('GET', '/open/a', other)).text, 'for everybody');
-    await refused([501, 'NotImplemented'], 'GET', '/v20180820/accesspoint', { headers: own });
+    assert.match((await s3('GET', '/v20180820/accesspoint', { headers: own })).text, /<AccessPointList/);
+    await refused([501, 'NotImplemented'], 'PUT', '/v20180820/accesspoint/a', { headers: own });
   });
 });
 
@@ -389,6 +390,9 @@ describe('an anonymous client', () => {
     const replies = await Promise.all(Array.from({ length: 40 }, () => refusal('GET', '/open/a')));
     assert.deepEqual([...new Set(replies)].sort(), ['200 undefined', '503 SlowDown']);
     await limit(0);
+    // The message is the same for every name, so it does not reveal which buckets exist.
+    for (const path of ['/open/a', '/no-such-bucket/a'])
+      assert.match(await (await fetch(server.endpoint + path)).text(), /setting anonymous-requests is 0/);
     assert.equal(await refusal('GET', '/open/a'), '403 AccessDenied');
     assert.equal((await s3('GET', '/open/a', other)).text, 'for everybody');
   });

@@ -245,7 +245,15 @@ for (const args of [[], ['--dev']])
       const by = readCredentials(first.credentialsFile);
       await s3Caller(first)('PUT', '/bucket', { region: 'eu-west-1' }).finally(() => first.stop());
       const second = await startServer({ data, args: [...args, '--regions', 'us-east-1'] });
-      const outcomes = Promise.all([outcome(presign(KEY, { by }), {}, second), post({}, by, second)]);
-      assert.deepEqual(await outcomes.finally(() => second.stop()), twice('AuthorizationHeaderMalformed'));
+      const outcomes = Promise.all([
+        outcome(presign(KEY, { by }), {}, second),
+        post({}, by, second),
+        // A placeholder Region also leaves the choice of the Region to the server.
+        s3Caller(second)('GET', '/bucket', { region: 'auto' }).then(({ code }) => code),
+      ]);
+      assert.deepEqual(
+        await outcomes.finally(() => second.stop()),
+        Array(3).fill('AuthorizationHeaderMalformed'),
+      );
     },
   );

@@ -132,7 +132,6 @@ test("a token must satisfy the issuer, the operator's settings, the account and 
   assert.equal(await code({}, { issuer: 'other' }), 'InvalidIdentityToken');
   assert.equal(await code({}, { issuer: 'liar' }), 'InvalidIdentityToken');
   assert.equal(await code({}, { issuer: 'slow' }), 'IDPCommunicationError');
-  assert.equal(await code({ 'https://aws.amazon.com/tags': {} }), 'IDPRejectedClaim');
   assert.equal(await code({ team: 'blue', Team: 'red' }), 'IDPRejectedClaim');
   assert.equal(await code({ team: null, Team: 'red' }), 'IDPRejectedClaim');
   assert.equal(await code({ org: { team: 'blue' }, 'org/team': 'red' }), 'IDPRejectedClaim');

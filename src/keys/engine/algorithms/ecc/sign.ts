@@ -1,32 +1,23 @@
 /**
  * Signs and verifies with elliptic-curve KMS keys: ECDSA with DER signatures, and Ed25519 (FIPS 186-5,
- * sections 6 and 7). Node lacks the prehashed variant Ed25519ph, so @noble/curves provides it.
+ * sections 6 and 7).
  */
-import { ed25519ph } from '@noble/curves/ed25519.js';
 import { signEcdsa, verifyEcdsa } from '../../../algorithms/ecdsa.ts';
 import { hashOf, type Signer, signOnPool, verifyOnPool } from '../signer.ts';
+import { ed25519phSigner } from './ed25519ph.ts';
 
 export const eccSigner: Signer = {
-  sign({ privateKey: key }, { algorithm, type, message }) {
-    if (type === 'RAW') return signOnPool(messageHash(algorithm), message, key);
-    if (algorithm !== 'ED25519_PH_SHA_512') return signEcdsa(key, message, 'der');
-    const secret = key.export({ format: 'raw-private' });
-    try {
-      return Buffer.from(ed25519ph.sign(message, secret));
-    } finally {
-      secret.fill(0);
-    }
+  sign(pair, input) {
+    const { algorithm, type, message } = input;
+    if (algorithm === 'ED25519_PH_SHA_512') return ed25519phSigner.sign(pair, input);
+    if (type === 'RAW') return signOnPool(messageHash(algorithm), message, pair.privateKey);
+    return signEcdsa(pair.privateKey, message, 'der');
   },
-  verify({ publicKey: key }, { algorithm, type, message }, signature) {
-    if (type === 'RAW') return verifyOnPool(messageHash(algorithm), message, key, signature);
-    if (algorithm !== 'ED25519_PH_SHA_512') return verifyEcdsa(key, message, signature, 'der');
-    const point = key.export({ format: 'raw-public' });
-    try {
-      return ed25519ph.verify(signature, message, point, { zip215: false });
-    } catch {
-      // The library throws for signatures of a wrong size.
-      return false;
-    }
+  verify(pair, input, signature) {
+    const { algorithm, type, message } = input;
+    if (algorithm === 'ED25519_PH_SHA_512') return ed25519phSigner.verify(pair, input, signature);
+    if (type === 'RAW') return verifyOnPool(messageHash(algorithm), message, pair.publicKey, signature);
+    return verifyEcdsa(pair.publicKey, message, signature, 'der');
   },
 };
 

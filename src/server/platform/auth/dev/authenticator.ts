@@ -40,7 +40,7 @@ export interface DevParts {
   readonly clock: Clock;
   readonly sessionKeys: () => SessionKeys;
   /** The Regions that are served. If this is absent, all Regions are served. */
-  readonly regions?: ReadonlySet<string>;
+  readonly regions?: ReadonlySet<Region>;
   /** Creates an account that does not exist yet. */
   readonly ensureAccount: (id: AccountId) => Promise<void>;
 }
@@ -68,6 +68,7 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     return {
       caller,
       region,
+      hasPlaceholderRegion: credential.region === undefined,
       signature,
       ...(payloadHash.startsWith(SIGNED_CHUNKS) && { chunkSeed: ANY_SIGNATURE }),
     };
@@ -83,7 +84,8 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
       this.#parts.regions,
     );
     if (region === undefined) throw new UnservedRegion(credential.regionText);
-    return { caller: await this.#callerOf(credential.accessKeyId, form.token), region, signature };
+    const caller = await this.#callerOf(credential.accessKeyId, form.token);
+    return { caller, region, hasPlaceholderRegion: credential.region === undefined, signature };
   }
 
   async authenticateV2(_head: HttpHead, { accessKeyId, token }: SignedV2, region: Region): Promise<Caller> {

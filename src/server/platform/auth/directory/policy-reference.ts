@@ -35,7 +35,7 @@ export async function requirePolicy(
   arn: string,
 ): Promise<FoundPolicy> {
   const found = await findPolicy(directory, account, arn);
-  if (found === undefined) throw noSuchEntity(`Policy ${arn} was not found.`);
+  if (found === undefined) throw noSuchPolicy(arn, 'was not found');
   return found;
 }
 
@@ -48,8 +48,17 @@ export async function requireAttachablePolicy(
   arn: string,
 ): Promise<FoundPolicy> {
   const found = await findPolicy(directory, account, arn);
-  if (found === undefined) throw noSuchEntity(`Policy ${arn} does not exist or is not attachable.`);
+  if (found === undefined) throw noSuchPolicy(arn, 'does not exist or is not attachable');
   return found;
+}
+
+/** Returns AWS's error. For an AWS managed policy it adds advice, because that policy may exist on AWS. */
+function noSuchPolicy(arn: string, problem: string): ServiceError {
+  const advice = arn.startsWith(AWS_POLICY)
+    ? ' Lockholm has only the AWS managed policies in docs/reference/compatibility.md#aws-managed-policies.' +
+      ' To use another, create a customer managed policy with its document.'
+    : '';
+  return noSuchEntity(`Policy ${arn} ${problem}.${advice}`);
 }
 
 async function findPolicy(

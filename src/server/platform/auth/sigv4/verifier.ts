@@ -11,7 +11,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Caller, Signature } from '../../../../base/aws/call.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
 import { accessDenied, ServiceError } from '../../../../base/errors.ts';
-import type { Region } from '../../../../base/ids.ts';
+import { HOME_REGION, type Region } from '../../../../base/ids.ts';
 import { LruCache, MIB } from '../../../../base/lru-cache.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type {
@@ -53,7 +53,7 @@ import { checkSkew, type SignatureTime, signatureTime } from './time.ts';
 
 export interface SigV4Parts extends SignatureParts {
   /** The Regions that are served. If this is absent, all Regions are served. */
-  readonly regions?: ReadonlySet<string>;
+  readonly regions?: ReadonlySet<Region>;
   /** The accepted host names, without port. If absent, any name is accepted. */
   readonly hosts?: ReadonlySet<string>;
   /**
@@ -69,8 +69,8 @@ export interface SigV4Parts extends SignatureParts {
 export interface SigV4Policy {
   readonly path: PathStyle;
   readonly presigned?: true;
-  /** Aliases for Regions. They are accepted only if the server serves all Regions. */
-  readonly regionNames?: ReadonlyMap<string, Region>;
+  /** Names such as `auto`, with which a client leaves the choice of the Region to the server. */
+  readonly placeholderRegions?: readonly string[];
 }
 export const standardPolicy: SigV4Policy = { path: 'normalised' };
 
@@ -291,15 +291,16 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
 
 /**
  * Returns the credential's Region, or undefined if it is not served. Without `regions`, all Regions are
- * served.
+ * served. A placeholder yields the server's default Region.
  */
 export function servedRegion(
   { region, regionText }: Credential,
-  { regionNames }: SigV4Policy,
+  { placeholderRegions }: SigV4Policy,
   regions: SigV4Parts['regions'],
 ): Region | undefined {
-  if (regions === undefined) return region ?? regionNames?.get(regionText);
-  return region !== undefined && regions.has(region) ? region : undefined;
+  if (region !== undefined) return regions?.has(region) === false ? undefined : region;
+  const [first = HOME_REGION] = regions ?? [];
+  return placeholderRegions?.includes(regionText) ? first : undefined;
 }
 
 /** A request with its parsed, still unverified signature. */
@@ -319,7 +320,13 @@ interface SignedRequest {
 
 function senderOf(signed: SignedRequest, { key, caller }: SigningKey, region: Region): Authenticated {
   const { type, terms, signature, time, payloadHash, chunks } = signed;
-  const sender = { caller, region, signature: { type, time: time.ms, payloadHash } };
+  const hasPlaceholderRegion = terms.credential.region === undefined;
+  const sender = {
+    caller,
+    region,
+    ...(hasPlaceholderRegion && { hasPlaceholderRegion }),
+    signature: { type, time: time.ms, payloadHash },
+  };
   if (!chunks) return sender;
   return { ...sender, chunkSeed: { key, signature, time: time.text, scope: terms.credential.scope } };
 }

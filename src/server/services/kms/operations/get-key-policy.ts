@@ -1,5 +1,6 @@
+import { ServiceError } from '../../../../base/errors.ts';
 import { onKey } from '../handler.ts';
-import { requirePolicyName } from '../rules/key-policy.ts';
+import { RAM_POLICY, requirePolicyName } from '../rules/key-policy.ts';
 import { policyText } from '../rules/policy-text.ts';
 
 /** Returns the key policy, with users and roles shown by ARN. Source: KMS API reference, "GetKeyPolicy". */
@@ -8,8 +9,11 @@ export const getKeyPolicy = onKey('GetKeyPolicy', {
   forms: 'id-or-arn',
   state: 'any',
   readOnly: true,
+  conditions: { 'kms:PolicyName': 'PolicyName' },
   audit: ['KeyId', 'PolicyName'],
   async run(input, _call, { value: key }, { principals }) {
+    if (input.PolicyName === RAM_POLICY)
+      throw new ServiceError('NotFoundException', 'The key has no AWS_RAM policy.');
     requirePolicyName(input.PolicyName);
     return { Policy: policyText(await principals.toArns(key.policy)), PolicyName: 'default' };
   },

@@ -3,7 +3,7 @@ import { ServiceError } from '../../../../base/errors.ts';
 import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
 import { arnOf } from '../key.ts';
-import { newKeyPolicy, requirePolicyName } from '../rules/key-policy.ts';
+import { newKeyPolicy, putPolicyConditions, requirePolicyName } from '../rules/key-policy.ts';
 import { policyText } from '../rules/policy-text.ts';
 
 /**
@@ -16,7 +16,7 @@ export const putKeyPolicy = onKey('PutKeyPolicy', {
   forms: 'id-or-arn',
   state: 'any',
   readOnly: false,
-  conditions: { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' },
+  conditions: putPolicyConditions,
   audit: ['KeyId', 'PolicyName', 'Policy', 'BypassPolicyLockoutSafetyCheck'],
   async run(input, call, key, kms) {
     requirePolicyName(input.PolicyName);

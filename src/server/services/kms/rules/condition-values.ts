@@ -36,6 +36,7 @@ type ConditionKey = `kms:${
   | 'KeyAgreementAlgorithm'
   | 'MacAlgorithm'
   | 'MessageType'
+  | 'PolicyName'
   | 'PrimaryRegion'
   | 'ReplicaRegion'
   | 'RetiringPrincipal'
@@ -109,6 +110,7 @@ const defaults: ReadonlyMap<string, ConditionValues> = new Map([
   ['kms:encryptionalgorithm', one('SYMMETRIC_DEFAULT')],
   ['kms:expirationmodel', omitted('KEY_MATERIAL_EXPIRES')],
   ['kms:messagetype', one('RAW')],
+  ['kms:policyname', one('default')],
   ['kms:rotationperiodindays', one(DEFAULT_ROTATION_DAYS)],
   ['kms:schedulekeydeletionpendingwindowindays', one(WINDOW_DAYS.max)],
 ]);

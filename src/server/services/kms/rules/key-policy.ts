@@ -54,10 +54,21 @@ export function managedKeyPolicy(account: AccountId, region: string, service: Ma
   );
 }
 
+/** The name of the second policy that a key has on AWS while Resource Access Manager shares it. */
+export const RAM_POLICY = 'AWS_RAM';
+
 /** Throws ValidationException for any name but `default`, the only policy that a key has. */
 export function requirePolicyName(name: string | undefined): void {
+  if (name === RAM_POLICY)
+    throw validationError('The AWS_RAM policy can only be managed by the RAM service.');
   if (name !== undefined && name !== 'default') throw validationError('Invalid policy name');
 }
+
+/** The condition keys of PutKeyPolicy, which the lockout safety check also supplies. */
+export const putPolicyConditions = {
+  'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck',
+  'kms:PolicyName': 'PolicyName',
+} as const;
 
 interface PolicyRequest {
   readonly Policy?: string | undefined;
@@ -134,14 +145,13 @@ async function refuseLockout(policy: string, subject: PolicySubject, call: KmsCa
   const { region } = subject.key ?? subject.newKey ?? call;
   // Copy the audit record, so that this simulated decision is not logged as part of the real call.
   const next = { ...call, region, operation: 'PutKeyPolicy', record: { ...call.record, allowedBy: [] } };
-  const members = { 'kms:BypassPolicyLockoutSafetyCheck': 'BypassPolicyLockoutSafetyCheck' };
   const target: Target = {
     action: 'kms:PutKeyPolicy',
     resource: subject.arn,
     account: (subject.key ?? call).account,
     policy,
     policyIsRequired: true,
-    conditions: conditionValues(members, {}, subject, next, kms),
+    conditions: conditionValues(putPolicyConditions, {}, subject, next, kms),
   };
   try {
     await kms.authorizer.authorize(next, target);

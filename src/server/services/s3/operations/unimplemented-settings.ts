@@ -22,9 +22,9 @@ interface Setting {
 /** An XML response, or the error that AWS returns if the setting does not exist. */
 type Answer =
   | readonly [root: string, members: XmlElement]
-  | { readonly code: string; readonly message: string };
+  | { readonly status: number; readonly code: string; readonly message: string };
 
-const none = (code: string, message: string): Answer => ({ code, message });
+const none = (code: string, message: string): Answer => ({ status: 404, code, message });
 
 const settings: readonly Setting[] = [
   {
@@ -64,6 +64,25 @@ const settings: readonly Setting[] = [
     answer: ['AbacStatus', { Status: 'Disabled' }],
   },
   {
+    name: 'GetBucketDefaultStorageClass',
+    marker: 'default-storage-class',
+    action: 's3:GetBucketDefaultStorageClass',
+    answer: ['DefaultStorageClassConfiguration', { DefaultStorageClass: 'STANDARD' }],
+  },
+  {
+    name: 'GetBucketMetadataConfiguration',
+    marker: 'metadataConfiguration',
+    action: 's3:GetBucketMetadataTableConfiguration',
+    answer: none('MetadataConfigurationNotFound', 'The metadata configuration was not found'),
+  },
+  {
+    name: 'GetBucketMetadataTableConfiguration',
+    marker: 'metadataTable',
+    action: 's3:GetBucketMetadataTableConfiguration',
+    // Other projects report this error from AWS for accounts that have never used this older operation.
+    answer: { status: 405, code: 'V1APIsNotAllowed', message: 'Use GetBucketMetadataConfiguration instead.' },
+  },
+  {
     name: 'GetBucketInventoryConfiguration',
     marker: 'inventory',
     requires: 'id',
@@ -94,7 +113,9 @@ export const unimplementedSettingReads: readonly S3Operation[] = settings.map(
       run(_, target) {
         const { id } = assertDefined(target.bucket, 'bucket');
         if ('code' in answer)
-          throw new RestXmlError(404, answer.code, answer.message, { elements: { BucketName: id } });
+          throw new RestXmlError(answer.status, answer.code, answer.message, {
+            elements: { BucketName: id },
+          });
         return { xml: answer };
       },
     }),

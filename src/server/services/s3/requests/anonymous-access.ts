@@ -47,8 +47,13 @@ export class AnonymousAccess {
     { createsBucket, body, action, versionAction = action }: S3Operation,
     { bucket: name, query }: RequestTarget,
   ): Promise<Authenticated> {
-    if (name === '' || createsBucket || this.#parts.requestsPerSecond() === 0)
-      throw accessDenied('Access Denied');
+    if (name === '' || createsBucket) throw accessDenied('Access Denied');
+    // Refuse before the bucket is read, so that the error does not reveal which buckets exist or are public.
+    if (this.#parts.requestsPerSecond() === 0)
+      throw accessDenied(
+        'Access Denied. This server refuses unsigned requests, even for public buckets, because its setting ' +
+          'anonymous-requests is 0. Sign the request, or ask the operator to raise that setting.',
+      );
     // Refuse parameters that override response headers. They could make a browser run an object as a page of
     // the server's origin.
     if (overrideParameters.some((parameter) => query.has(parameter)))

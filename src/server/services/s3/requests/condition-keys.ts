@@ -29,6 +29,8 @@ const parameters: ReadonlyMap<string, string> = new Map([
   ['s3:prefix', 'prefix'],
   ['s3:delimiter', 'delimiter'],
   ['s3:max-keys', 'max-keys'],
+  ['s3:annotation-prefix', 'annotation-prefix'],
+  ['s3:max-annotation-results', 'max-annotation-results'],
 ]);
 const CREATES = 's3:objectcreationoperation';
 const REQUEST_TAG = 's3:requestobjecttag/';
@@ -36,7 +38,7 @@ const REQUEST_TAG_KEYS = 's3:requestobjecttagkeys';
 const EXISTING_TAG = 's3:existingobjecttag/';
 /** The actions that support `s3:ExistingObjectTag`. */
 const SEES_TAGS =
-  /^s3:(?:Get|PutObject(?:Version)?(?:Acl|Tagging)|DeleteObject(?:Version)?Tagging|UpdateObjectEncryption|Rekey)/;
+  /^s3:(?:Get|ListObject|PutObject(?:Version)?(?:Acl|Tagging)|DeleteObject(?:Version)?Tagging|UpdateObjectEncryption|Rekey)/;
 
 /** The values for condition keys that come from the operation's decoded input. */
 interface Requested {

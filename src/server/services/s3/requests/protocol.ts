@@ -72,6 +72,8 @@ const isVersion2 = (credential: string): boolean => credential.startsWith('AWS '
 export interface S3ProtocolOptions {
   /** The Region to suggest to clients that ask for one that is not served. */
   readonly home: Region;
+  /** The Regions that are served. An empty list means all. */
+  readonly regions: readonly Region[];
   readonly names: ServerNames;
   /** Whether clients may send customer-provided keys (SSE-C). */
   readonly takesCustomerKeys: boolean;
@@ -90,6 +92,7 @@ export class S3Protocol implements Protocol {
   readonly crossOrigin: BucketCors;
   readonly #bound: ReadonlyMap<string, BoundOperation>;
   readonly #home: Region;
+  readonly #regions: readonly Region[];
   readonly #names: ServerNames;
   readonly #takesCustomerKeys: boolean;
   readonly #signatures: FormAuthenticator;
@@ -107,7 +110,16 @@ export class S3Protocol implements Protocol {
   constructor(
     signatures: Authenticator & FormAuthenticator,
     service: Service,
-    { home, names, rows, clock, takesCustomerKeys, takesSignatureV2, anonymousRequests }: S3ProtocolOptions,
+    {
+      home,
+      regions,
+      names,
+      rows,
+      clock,
+      takesCustomerKeys,
+      takesSignatureV2,
+      anonymousRequests,
+    }: S3ProtocolOptions,
   ) {
     this.#signatures = signatures;
     this.#takesSignatureV2 = takesSignatureV2;
@@ -117,6 +129,7 @@ export class S3Protocol implements Protocol {
     this.#takesCustomerKeys = takesCustomerKeys;
     this.crossOrigin = new BucketCors(rows, names);
     this.#home = home;
+    this.#regions = regions;
     this.#names = names;
     this.#bound = new Map(bindOperations(service).map((bound) => [bound.operation.name, bound]));
     this.authenticator = {
@@ -128,7 +141,7 @@ export class S3Protocol implements Protocol {
     if (!this.#isForS3(head)) return undefined;
     try {
       if (isVersion2(credentialText(head))) throw oldSignature();
-      const named = accountRequest(head) ?? parseRequestTarget(head, this.#names);
+      const named = this.#targetOf(head);
       // Skip the host name check for S3 Control, whose clients put the account id in front of the host name.
       if (named.on !== 'account') checkAddress(head, this.#names.meaningOf(head));
       if (isAccessPoint(named.bucket)) throw notImplemented('access points');
@@ -181,6 +194,10 @@ export class S3Protocol implements Protocol {
     return SCOPE.test(credential) || isVersion2(credential);
   }
 
+  #targetOf(head: HttpHead): RequestTarget {
+    return accountRequest(head) ?? parseRequestTarget(head, this.#names);
+  }
+
   #streamed(row: S3Operation, named: RequestTarget): StreamedRoute {
     return {
       streamed: true,
@@ -214,7 +231,7 @@ export class S3Protocol implements Protocol {
                 })
               : await this.#signatures.authenticateForm(head, signed, service);
           posted.checkPolicy(named.bucket, this.#clock.now());
-          return sender;
+          return sender.hasPlaceholderRegion ? this.#inBucketRegion(sender, named) : sender;
         },
       },
       decode: (head, body) => {
@@ -276,14 +293,24 @@ export class S3Protocol implements Protocol {
     return { caller, region, signature: { ...facts, isVersion2: true, time: 0 } };
   }
 
+  /**
+   * Moves a request to the Region of its bucket, if the bucket exists. Policy conditions, KMS and the audit
+   * log then all see that Region. Rejects with UnservedRegion if the server no longer serves it.
+   */
+  async #inBucketRegion(sender: Authenticated, { bucket }: RequestTarget): Promise<Authenticated> {
+    const region = (await getBucket(this.#rows, bucket))?.value.region ?? sender.region;
+    if (this.#regions.length > 0 && !this.#regions.includes(region)) throw new UnservedRegion(region);
+    return { ...sender, region };
+  }
+
   #authenticate(
     signatures: Authenticator,
     head: HttpHead,
     ...rest: [service: string, payloadHash: string]
   ): Authenticated | Promise<Authenticated> {
-    const keep = (found: Authenticated): Authenticated => {
+    const keep = (found: Authenticated): Authenticated | Promise<Authenticated> => {
       if (found.chunkSeed !== undefined) this.#seeds.set(head, found.chunkSeed);
-      return found;
+      return found.hasPlaceholderRegion ? this.#inBucketRegion(found, this.#targetOf(head)) : found;
     };
     const found = signatures.authenticate(head, ...rest);
     return found instanceof Promise ? found.then(keep) : keep(found);

@@ -8,21 +8,19 @@ import type { RequestTarget } from '../operations/shared/request.ts';
 const operations: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   abac: { PUT: 'PutBucketAbac' },
   annotation: {
-    GET: 'GetObjectAnnotation and ListObjectAnnotations',
     PUT: 'PutObjectAnnotation',
     DELETE: 'DeleteObjectAnnotation',
   },
+  'default-storage-class': { PUT: 'PutBucketDefaultStorageClass' },
   inventory: { PUT: 'PutBucketInventoryConfiguration', DELETE: 'DeleteBucketInventoryConfiguration' },
   metadataAnnotationTable: { PUT: 'UpdateBucketMetadataAnnotationTableConfiguration' },
   metadataConfiguration: {
-    GET: 'GetBucketMetadataConfiguration',
     POST: 'CreateBucketMetadataConfiguration',
     DELETE: 'DeleteBucketMetadataConfiguration',
   },
   metadataInventoryTable: { PUT: 'UpdateBucketMetadataInventoryTableConfiguration' },
   metadataJournalTable: { PUT: 'UpdateBucketMetadataJournalTableConfiguration' },
   metadataTable: {
-    GET: 'GetBucketMetadataTableConfiguration',
     POST: 'CreateBucketMetadataTableConfiguration',
     DELETE: 'DeleteBucketMetadataTableConfiguration',
   },

@@ -6,11 +6,10 @@
 import type { Caller, ConditionValues, Target } from '../../../../base/aws/call.ts';
 import { isOpenTrust } from '../../../../policy/open-trust.ts';
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
-import { cannotCall, invalid } from '../errors.ts';
-import { createSession, sessionLimits } from '../new-session.ts';
+import { cannotCall, invalid, invalidToken } from '../errors.ts';
 import { openRoleRefusal, sessionNameOf } from '../people.ts';
 import { operation } from '../sts.ts';
-import { findRole, trustTarget } from './assume-role.ts';
+import { createRoleSession, DEFAULT_DURATION, findRole, trustTargets } from './assume-role.ts';
 
 interface Request {
   readonly RoleArn: string;
@@ -18,20 +17,21 @@ interface Request {
   readonly DurationSeconds?: number | undefined;
 }
 
-/** The default length of a session, in seconds. */
-const DEFAULT_DURATION = 3600;
 const ACTION = 'sts:AssumeRoleWithWebIdentity';
 
 /**
- * STS API reference, "AssumeRoleWithWebIdentity". Once the token is verified, only the trust policy decides.
+ * STS API reference, "AssumeRoleWithWebIdentity". The caller has no identity policies, so of all policies
+ * only the role's trust policy decides.
  */
 export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', {
   accepts: 'all',
   readOnly: true,
   audit: ['RoleArn', 'RoleSessionName', 'DurationSeconds', 'PolicyArns'],
   async on(input, { caller }, { directory }) {
+    if (isExcludedByIssuer(input.RoleArn, caller))
+      throw invalidToken('The target role ARN is not present in the roles claim of the identity token');
     const role = await findRole(directory, input.RoleArn);
-    return { resolved: () => role, targets: [webIdentityTarget(input, caller, role)] };
+    return { resolved: () => role, targets: webIdentityTargets(input, caller, role) };
   },
   async run(input, { caller, time, record }, role, sts) {
     const { webIdentity, person } = caller;
@@ -47,31 +47,18 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
       throw invalid(
         'ProviderId is for OAuth 2.0 access tokens, which are not supported: use an OpenID Connect ID token.',
       );
-    const { account, id, name, maxSession } = role.value;
     // SSO users are exempt, because their sessions are shortened to an hour, which every role allows.
-    if (duration > maxSession && person === undefined)
+    if (duration > role.value.maxSession && person === undefined)
       throw invalid('The requested DurationSeconds exceeds the MaxSessionDuration set for this role.');
     // Note in the audit event if the trust policy accepts tokens without checking who their bearer is. The
     // custody report assumes that anyone may hold such a session, even after the trust policy is narrowed.
     if (isOpenTrust(role.value.trust)) record.additionalEventData = { openTrust: true };
-    const limits = await sessionLimits(input, account, sts);
     const { issuer, provider, audience, subject } = webIdentity;
     const amr = webIdentity.claims.get('amr');
     const identity = { provider, audience, subject, ...(amr && { amr }) };
-    const claims = {
-      type: 'AssumedRole',
-      account,
-      source: id,
-      name: session,
-      ...identity,
-      ...limits,
-    } as const;
+    const request = { ...input, ...webIdentity.attributes, RoleSessionName: session };
     return {
-      ...(await createSession(sts, claims, { time, caller }, duration, input.MinimumSessionTokenSize)),
-      AssumedRoleUser: {
-        AssumedRoleId: `${id}:${session}`,
-        Arn: `arn:aws:sts::${account}:assumed-role/${name}/${session}`,
-      },
+      ...(await createRoleSession(request, { time, caller }, role, sts, identity)),
       Audience: audience,
       Provider: issuer,
       SubjectFromWebIdentityToken: subject,
@@ -86,14 +73,24 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
 const sessionName = ({ RoleSessionName }: Request, { person }: Caller): string | undefined =>
   person === undefined ? RoleSessionName : sessionNameOf(person);
 
-/** Returns the target to authorize before the caller's token is exchanged for a role. */
-export function webIdentityTarget(
+/** Whether the caller's token lists the roles that it may assume, and this role is not among them. */
+export const isExcludedByIssuer = (arn: string, { webIdentity }: Caller): boolean =>
+  webIdentity?.roles?.includes(arn) === false;
+
+/** Returns the targets to authorize before the caller's token is exchanged for a role. */
+export function webIdentityTargets(
   input: Request,
   caller: Caller,
   role: StoredEntity<'role'> | undefined,
-): Target {
-  const name = sessionName(input, caller);
-  const { provider = '', audience = '', subject = '', claims = [] } = caller.webIdentity ?? {};
+): Target[] {
+  const {
+    provider = '',
+    audience = '',
+    subject = '',
+    claims = [],
+    attributes,
+    roles,
+  } = caller.webIdentity ?? {};
   const issuer = provider.toLowerCase();
   // AWS exposes claims only for some issuers. Expose them for all, so that a Deny on a claim always takes
   // effect.
@@ -101,10 +98,8 @@ export function webIdentityTarget(
     ...Array.from(claims, ([claim, value]) => [`${issuer}:${claim}`, value] as const),
     [`${issuer}:aud`, [audience]],
     [`${issuer}:sub`, [subject]],
-    ['sts:rolesessionname', name === undefined ? undefined : [name]],
-    // Claims that authorize specific roles are not supported.
-    ['sts:roleauthorizedbyidp', ['false']],
-    ['sts:durationseconds', [String(input.DurationSeconds ?? DEFAULT_DURATION)]],
+    ['sts:roleauthorizedbyidp', [String(roles?.includes(input.RoleArn) === true)]],
   ]);
-  return trustTarget(ACTION, input.RoleArn, role, undefined, (key) => values.get(key));
+  const request = { ...input, ...attributes, RoleSessionName: sessionName(input, caller) };
+  return trustTargets(ACTION, request, caller, role, values);
 }

@@ -1,9 +1,15 @@
 /**
- * The AssumeRole operation, and the role lookup and trust policy check that it shares with
+ * The AssumeRole operation, and the role lookup, trust policy check and session creation that it shares with
  * AssumeRoleWithWebIdentity.
  */
 
-import type { ConditionValues, Target } from '../../../../base/aws/call.ts';
+import type {
+  Caller,
+  ConditionValues,
+  SessionAttributes,
+  SessionClaims,
+  Target,
+} from '../../../../base/aws/call.ts';
 import type { AssumeRoleRequest, Tag } from '../../../../base/aws/shapes/sts.ts';
 import { accountInArn, parseAccountId, parseIamArn } from '../../../../base/ids.ts';
 import type { Directory } from '../../../platform/auth/directory/directory.ts';
@@ -12,11 +18,11 @@ import { tagCondition } from '../../../platform/auth/tag-conditions.ts';
 import { globalTagKey } from '../../iam/index.ts';
 import { cannotCall, invalid, invalidParameter, refuseMfa } from '../errors.ts';
 import { createSession, sessionLimits } from '../new-session.ts';
-import type { StsCall } from '../sts.ts';
+import type { Sts, StsCall } from '../sts.ts';
 import { operation } from '../sts.ts';
 
 /** The default length of a session, in seconds. */
-const DEFAULT_DURATION = 3600;
+export const DEFAULT_DURATION = 3600;
 /** The longest session that another role's session can obtain (role chaining), in seconds. */
 const MAX_CHAINED = 3600;
 
@@ -27,17 +33,10 @@ export const assumeRole = operation('AssumeRole', {
   accepts: 'all',
   readOnly: true,
   audit: ['RoleArn', 'RoleSessionName', 'DurationSeconds', 'PolicyArns', 'SourceIdentity'],
-  async on(input, call, { directory }) {
+  async on(input, { caller }, { directory }) {
     const role = await findRole(directory, input.RoleArn);
-    const target = trustTarget('sts:AssumeRole', input.RoleArn, role, input.Tags, conditionsOf(input, call));
-    const targets = [target];
-    const { transitive = [], sourceIdentity } = call.caller.session ?? {};
-    // Inherited tags require sts:TagSession, just as new ones do (IAM user guide, "Pass session tags").
-    if ((input.Tags ?? []).length + transitive.length > 0)
-      targets.push({ ...target, action: 'sts:TagSession' });
-    if ((input.SourceIdentity ?? sourceIdentity) !== undefined)
-      targets.push({ ...target, action: 'sts:SetSourceIdentity' });
-    return { resolved: () => role, targets };
+    const conditions = new Map([['sts:externalid', one(input.ExternalId)]]);
+    return { resolved: () => role, targets: trustTargets('sts:AssumeRole', input, caller, role, conditions) };
   },
   async run(input, call, role, sts) {
     if (call.caller.type === 'FederatedUser')
@@ -47,47 +46,63 @@ export const assumeRole = operation('AssumeRole', {
     if (role === undefined) throw cannotCall(`Not authorized to perform sts:AssumeRole`);
     refuseMfa(input);
     if ((input.ProvidedContexts ?? []).length > 0) throw invalid('ProvidedContexts is not supported.');
-    const { account, id, name, maxSession } = role.value;
-    const { RoleSessionName, DurationSeconds: duration = DEFAULT_DURATION } = input;
-    const before = call.caller.session;
-    if (duration > maxSession)
+    const { DurationSeconds: duration = DEFAULT_DURATION } = input;
+    if (duration > role.value.maxSession)
       throw invalid('The requested DurationSeconds exceeds the MaxSessionDuration set for this role.');
-    if (before?.type === 'AssumedRole' && duration > MAX_CHAINED)
+    if (call.caller.session?.type === 'AssumedRole' && duration > MAX_CHAINED)
       throw invalid(
         'The requested DurationSeconds exceeds the 1 hour session limit for roles assumed by role chaining.',
       );
-    const inherited = (before?.tags ?? []).filter(({ Key }) => before?.transitive?.includes(Key));
-    refuseOverrides(input, inherited, before?.sourceIdentity);
-    const limits = await sessionLimits(input, account, sts);
-    const tags = [...inherited, ...(limits.tags ?? [])];
-    const transitive = [...inherited, ...transitiveOf(input)].map(({ Key }) => Key);
-    const sourceIdentity = input.SourceIdentity ?? before?.sourceIdentity;
-    const made = await createSession(
-      sts,
-      {
-        type: 'AssumedRole',
-        account,
-        source: id,
-        name: RoleSessionName,
-        ...limits,
-        ...(tags.length > 0 && { tags }),
-        ...(transitive.length > 0 && { transitive }),
-        ...(sourceIdentity !== undefined && { sourceIdentity }),
-      },
-      call,
-      duration,
-      input.MinimumSessionTokenSize,
-    );
-    return {
-      ...made,
-      AssumedRoleUser: {
-        AssumedRoleId: `${id}:${RoleSessionName}`,
-        Arn: `arn:aws:sts::${account}:assumed-role/${name}/${RoleSessionName}`,
-      },
-      SourceIdentity: sourceIdentity,
-    };
+    return createRoleSession(input, call, role, sts);
   },
 });
+
+/** A request for a role's session. With a web identity token, the token supplies the `SessionAttributes`. */
+type RoleRequest = SessionAttributes &
+  Pick<AssumeRoleRequest, 'RoleArn' | 'DurationSeconds'> & { readonly RoleSessionName?: string | undefined };
+
+/**
+ * Issues a session of the role, and returns the members that the responses of both operations have. The
+ * session inherits the transitive tags and the source identity of the caller's session. `trustTargets` MUST
+ * have been authorized for the same request.
+ *
+ * @param identity The web identity on which the session is based, if any.
+ */
+export async function createRoleSession(
+  input: AssumeRoleRequest,
+  call: Pick<StsCall, 'time' | 'caller'>,
+  { value: { account, id, name } }: StoredEntity<'role'>,
+  sts: Sts,
+  identity: Pick<SessionClaims, 'provider' | 'audience' | 'subject' | 'amr'> = {},
+) {
+  const { RoleSessionName, DurationSeconds: duration = DEFAULT_DURATION } = input;
+  const before = call.caller.session;
+  const inherited = (before?.tags ?? []).filter(({ Key }) => before?.transitive?.includes(Key));
+  refuseOverrides(input, inherited, before?.sourceIdentity);
+  const limits = await sessionLimits(input, account, sts);
+  const tags = [...inherited, ...(limits.tags ?? [])];
+  const transitive = [...inherited, ...transitiveOf(input)].map(({ Key }) => Key);
+  const sourceIdentity = input.SourceIdentity ?? before?.sourceIdentity;
+  const claims = {
+    type: 'AssumedRole',
+    account,
+    source: id,
+    name: RoleSessionName,
+    ...identity,
+    ...limits,
+    ...(tags.length > 0 && { tags }),
+    ...(transitive.length > 0 && { transitive }),
+    ...(sourceIdentity !== undefined && { sourceIdentity }),
+  } as const;
+  return {
+    ...(await createSession(sts, claims, call, duration, input.MinimumSessionTokenSize)),
+    AssumedRoleUser: {
+      AssumedRoleId: `${id}:${RoleSessionName}`,
+      Arn: `arn:aws:sts::${account}:assumed-role/${name}/${RoleSessionName}`,
+    },
+    SourceIdentity: sourceIdentity,
+  };
+}
 
 /** Returns the tags that TransitiveTagKeys selects, comparing keys case-insensitively. */
 function transitiveOf({ Tags = [], TransitiveTagKeys = [] }: AssumeRoleRequest): readonly Tag[] {
@@ -130,41 +145,46 @@ const TRUSTS_NOBODY =
   '{"Statement":{"Effect":"Allow","Principal":{"AWS":"AROA000000000000"},"Action":"sts:*"}}';
 
 /**
- * Returns the target to authorize for assuming a role. A nonexistent role is refused like one that does not
- * trust the caller, which hides whether it exists. `ofRequest` supplies the request's condition values,
- * except for tags.
+ * Returns the targets to authorize for assuming a role: `action`, and the actions that set session tags and a
+ * source identity. A nonexistent role is refused like one that does not trust the caller, which hides whether
+ * it exists.
+ *
+ * @param ofAction The values of the condition keys that only `action` has, by lower-case key.
  */
-export function trustTarget(
+export function trustTargets(
   action: string,
-  arn: string,
+  input: RoleRequest,
+  { session }: Caller,
   role: StoredEntity<'role'> | undefined,
-  sessionTags: readonly Tag[] | undefined,
-  ofRequest: (key: string) => ConditionValues,
-): Target {
-  const account = parseAccountId(accountInArn(arn));
-  if (account === undefined) throw invalid(`${arn} is invalid`);
-  return {
+  ofAction: ReadonlyMap<string, ConditionValues>,
+): Target[] {
+  const account = parseAccountId(accountInArn(input.RoleArn));
+  if (account === undefined) throw invalid(`${input.RoleArn} is invalid`);
+  const sourceIdentity = input.SourceIdentity ?? session?.sourceIdentity;
+  // IAM user guide, "Available keys for AWS STS".
+  const values = new Map<string, ConditionValues>([
+    ...ofAction,
+    ['sts:rolesessionname', one(input.RoleSessionName)],
+    ['sts:sourceidentity', one(sourceIdentity)],
+    ['sts:durationseconds', one(input.DurationSeconds ?? DEFAULT_DURATION)],
+    ['sts:transitivetagkeys', input.TransitiveTagKeys],
+  ]);
+  const target: Target = {
     action,
-    resource: arn,
+    resource: input.RoleArn,
     account,
     policy: role?.value.trust ?? TRUSTS_NOBODY,
     policyIsRequired: true,
     conditions: (key) =>
-      ofRequest(key) ??
-      tagCondition(globalTagKey(key), { resource: role?.value.tags, added: sessionTags, removed: undefined }),
+      values.get(key) ??
+      tagCondition(globalTagKey(key), { resource: role?.value.tags, added: input.Tags, removed: undefined }),
   };
-}
-
-/** Returns a lookup for the request's condition keys (IAM user guide, "Available keys for AWS STS"). */
-function conditionsOf(input: AssumeRoleRequest, { caller }: StsCall): (key: string) => ConditionValues {
-  const values = new Map<string, ConditionValues>([
-    ['sts:externalid', one(input.ExternalId)],
-    ['sts:rolesessionname', one(input.RoleSessionName)],
-    ['sts:sourceidentity', one(input.SourceIdentity ?? caller.session?.sourceIdentity)],
-    ['sts:durationseconds', one(input.DurationSeconds ?? DEFAULT_DURATION)],
-    ['sts:transitivetagkeys', input.TransitiveTagKeys],
-  ]);
-  return (key) => values.get(key);
+  const targets = [target];
+  // Inherited tags require sts:TagSession, just as new ones do (IAM user guide, "Pass session tags").
+  if ((input.Tags ?? []).length + (session?.transitive ?? []).length > 0)
+    targets.push({ ...target, action: 'sts:TagSession' });
+  if (sourceIdentity !== undefined) targets.push({ ...target, action: 'sts:SetSourceIdentity' });
+  return targets;
 }
 
 const one = (value: string | number | undefined): ConditionValues =>
