@@ -85,8 +85,8 @@ export const testedTools: readonly TestedTool[] = [
     ran: 'save, open, list, delete and `url()`',
   },
   {
-    name: 'Docker Compose, Helm, Kubernetes',
-    version: '5.5, 4.2, 1.34',
+    name: 'Docker Compose',
+    version: '5.5',
     ran: 'running the server in containers',
     test: 'test/system/platforms/containers.platform.test.ts',
   },
@@ -95,6 +95,12 @@ export const testedTools: readonly TestedTool[] = [
     version: 'not pinned',
     ran: 'failover of the database',
     test: 'test/system/platforms/failover.platform.test.ts',
+  },
+  {
+    name: 'Helm, Kubernetes',
+    version: '4.2, 1.34',
+    ran: 'running the server from its chart',
+    test: 'test/system/platforms/kubernetes.platform.test.ts',
   },
   {
     name: 'Keycloak',

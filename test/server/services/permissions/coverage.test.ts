@@ -72,7 +72,9 @@ const found = new Set([
   ...operationTable.filter(({ source, objects }) => source ?? objects).map(({ name }) => `s3:${name}`),
 ]);
 const inTable = new Set(table.map(({ operation }) => operation));
-const exempt = new Set(Object.keys(WITH_ONE_PERMISSION));
+/** A row varies a user's policies, and the bearer of a token has none. See sts/aws-claims.test.ts instead. */
+const WITHOUT_USER = 'sts:AssumeRoleWithWebIdentity';
+const exempt = new Set([...Object.keys(WITH_ONE_PERMISSION), WITHOUT_USER]);
 
 test('every operation that can check a second permission has a row in table.ts', () => {
   const sitesOf = (id: string) => findings.operations.find((each) => idOf(each) === id)?.sites ?? [];
