@@ -32,7 +32,14 @@ async function setUp(t: TestContext) {
 
   async function signIn(name: string, issued: number, now: number) {
     const claims = new Map<string, string[]>();
-    const webIdentity = { ...ana, provider: '', audience: '', claims, signInEnds: issued + SIGN_IN_SECONDS };
+    const webIdentity = {
+      ...ana,
+      provider: '',
+      audience: '',
+      claims,
+      attributes: {},
+      signInEnds: issued + SIGN_IN_SECONDS,
+    };
     const caller = { ...root(ACCOUNT), person: { ...ana, name }, webIdentity };
     await personClaims(rows, { caller, time: now * 1000 });
     return (await stored()).value.name;

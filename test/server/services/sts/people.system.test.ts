@@ -244,6 +244,9 @@ test('a token lists the roles that admit it, on both ports, and is never logged'
   };
   assert.deepEqual(await list({ groups: ['staff', 'admins'] }), ['admins', 'readers']);
   assert.deepEqual(await list({ groups: ['staff', 'interns'] }), []);
+  const limited = { groups: ['staff', 'admins'], 'https://aws.amazon.com/roles': `${ARN}:role/readers` };
+  assert.deepEqual(await list(limited), ['readers']);
+  assert.deepEqual(await list({ 'https://aws.amazon.com/source_identity': 'fay' }), []);
   assert.deepEqual(await list({}, new URL(await consoleUrlOf(server)).origin), ['admins']);
   assert.equal(await list({}, server.endpoint, '?account=999999999999'), 'InvalidIdentityToken');
   assert.equal(await list({ email_verified: false }), 'IDPRejectedClaim');
