@@ -29,6 +29,7 @@ import { parseImportToken } from '../../../src/server/services/kms/import-token.
 import { parseCiphertext } from '../../../src/server/services/kms/key-stores/external/ciphertext.ts';
 import { parseKeyName } from '../../../src/server/services/kms/keys.ts';
 import { parseGrantToken } from '../../../src/server/services/kms/rules/grants.ts';
+import { parseAwsClaims } from '../../../src/server/services/sts/aws-claims.ts';
 import { parsePosition } from '../../../src/server/services/tagging/tagged-resources.ts';
 import { parseMetadata } from '../../../src/server/services/xks/ciphertext.ts';
 import { certificateOf } from '../../support/hostile-keys.ts';
@@ -100,6 +101,15 @@ const Principal = { AWS: [USER_ARN], Service: 's3.amazonaws.com' };
 const policyError = errorNamed('PolicyError');
 
 export const valueTargets: Targets = {
+  'AWS claims of a token': ofText(
+    (text) => parseAwsClaims({ ...JSON.parse(text) }),
+    (error) => error instanceof SyntaxError || clientError(error),
+    JSON.stringify({
+      'https://aws.amazon.com/tags': { principal_tags: { team: ['blue'] }, transitive_tag_keys: ['team'] },
+      'https://aws.amazon.com/source_identity': 'ana',
+      'https://aws.amazon.com/roles': ['arn:aws:iam::111122223333:role/ci'],
+    }),
+  ),
   name: ofText(
     (text) => nameParsers.map((parse) => parse(text)),
     neverThrows,

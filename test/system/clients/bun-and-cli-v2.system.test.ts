@@ -10,6 +10,8 @@ import { findProgram, requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { clientEnvironment, readCredentials } from './environment.ts';
 
+// Subjects: src/server/services/s3/ src/server/platform/auth/sigv4/
+
 await requirePrograms('aws-v2', 'bun');
 
 const server = await startServer();
