@@ -19,7 +19,8 @@ const ofHash = eddsa(ed25519.Point, sha512, {
   // `data` can contain a secret, so it is not copied into Node's shared pool of buffers.
   domain: (data) => Uint8Array.of(...DOMAIN, ...data),
   // Prunes the secret scalar (RFC 8032, section 5.1.5, step 2).
-  adjustScalarBytes(bytes) {
+  adjustScalarBytes(scalar) {
+    const bytes = new Uint8Array(scalar);
     bytes[0] = (bytes[0] ?? 0) & 0b1111_1000;
     bytes[31] = ((bytes[31] ?? 0) & 0b0111_1111) | 0b0100_0000;
     return bytes;

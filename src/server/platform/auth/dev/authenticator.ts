@@ -40,7 +40,7 @@ export interface DevParts {
   readonly clock: Clock;
   readonly sessionKeys: () => SessionKeys;
   /** The Regions that are served. If this is absent, all Regions are served. */
-  readonly regions?: ReadonlySet<Region>;
+  readonly regions?: ReadonlySet<string>;
   /** Creates an account that does not exist yet. */
   readonly ensureAccount: (id: AccountId) => Promise<void>;
 }

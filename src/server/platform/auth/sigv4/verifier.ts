@@ -11,7 +11,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Caller, Signature } from '../../../../base/aws/call.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
 import { accessDenied, ServiceError } from '../../../../base/errors.ts';
-import { HOME_REGION, type Region } from '../../../../base/ids.ts';
+import { HOME_REGION, parseRegion, type Region } from '../../../../base/ids.ts';
 import { LruCache, MIB } from '../../../../base/lru-cache.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type {
@@ -53,7 +53,7 @@ import { checkSkew, type SignatureTime, signatureTime } from './time.ts';
 
 export interface SigV4Parts extends SignatureParts {
   /** The Regions that are served. If this is absent, all Regions are served. */
-  readonly regions?: ReadonlySet<Region>;
+  readonly regions?: ReadonlySet<string>;
   /** The accepted host names, without port. If absent, any name is accepted. */
   readonly hosts?: ReadonlySet<string>;
   /**
@@ -300,7 +300,7 @@ export function servedRegion(
 ): Region | undefined {
   if (region !== undefined) return regions?.has(region) === false ? undefined : region;
   const [first = HOME_REGION] = regions ?? [];
-  return placeholderRegions?.includes(regionText) ? first : undefined;
+  return placeholderRegions?.includes(regionText) ? parseRegion(first) : undefined;
 }
 
 /** A request with its parsed, still unverified signature. */
