@@ -273,6 +273,13 @@ test('commands find the installed settings, but not for a start, another data fo
   for (const line of ['status', 'status --data /installed', 'status --data /other', 'serve'])
     found.push((await inThisProcess(register, line.split(' '), { cwd, env })).stdout.trim());
   assert.deepEqual(found, [file, file, '', '']);
+  for (const [LOCKHOLM_DATA, expected] of [
+    [at('.config/lockholm/data'), file],
+    ['/other', ''],
+  ] as const) {
+    const { stdout } = await inThisProcess(register, ['status'], { cwd, env: { ...env, LOCKHOLM_DATA } });
+    assert.equal(stdout.trim(), expected);
+  }
   writeFileSync(unit, 'ExecStart=/bin/sh serve');
   assert.equal((await inThisProcess(register, ['status'], { cwd, env })).stdout, '\n');
 });
