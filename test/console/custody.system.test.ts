@@ -97,7 +97,7 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
 
   await choose(page, 'On whose machine?', 'Our own');
   await page.getByText('This is a preview').waitFor();
-  await page.getByText('The German government can seize your server and read the data').waitFor();
+  await page.getByText('The German government can seize a server on your premises and read the data').waitFor();
   await answer(page, /^What if: German government/);
   await checkPage(page, 'home-what-if');
   await page.getByRole('button', { name: 'Reset' }).click();

@@ -52,7 +52,7 @@ await page.getByText('The US government can order Example Cloud').waitFor();
 await page.evaluate('document.fonts.ready');
 // The picture has only the question and its table, so that it is legible in the README.
 const title = (await page.getByRole('heading', { level: 1 }).boundingBox()) ?? assert.fail('no heading');
-const table = (await page.locator('.ways').boundingBox()) ?? assert.fail('no table');
+const table = (await page.locator('.options').boundingBox()) ?? assert.fail('no table');
 const x = table.x - MARGIN;
 const y = title.y - MARGIN / 2;
 const clip = { x, y, width: table.width + 2 * MARGIN, height: table.y + table.height + MARGIN / 2 - y };

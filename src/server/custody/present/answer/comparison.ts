@@ -56,7 +56,7 @@ function conclusionOf({ audience, safe, seizing, keepsKey }: Comparison): string
     return 'You have not yet declared who runs this server, so the answers assume the worst case: a provider runs it, and every government can order that provider.';
   if (safe === undefined)
     return 'In this deployment, no encryption option is known to prevent access by the provider and governments.';
-  const seizure = `${capitalize(joinWords(seizing))} can seize your server and read the data, unless the server needs people to unseal it and stores no credentials.`;
+  const seizure = `${capitalize(joinWords(seizing))} can seize a server on your premises and read the data, unless the server needs people to unseal it and stores no credentials.`;
   if (safe.id === optionIdValues[0] && seizing.length > 0)
     return `No provider can read new data without your cooperation, even with default encryption. ${seizure} For existing data, see the answer for each key and bucket.`;
   if (safe.id === optionIdValues[0])
