@@ -14,7 +14,7 @@ import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 
 const SIMULATED = [
   'The comparison assumes that each key is new, and that only your own account may use it. It assumes that you have the only other copy of an imported key.',
-  'It assumes that HSMs are unlocked, and that their secrets were never saved on the machine of the server or of the HSMs.',
+  'It assumes that HSMs are unlocked. HSMs on the server have their secrets saved there, as after lockholm key-store create on that machine. The secrets of your own HSMs are on neither machine.',
   'Anyone with no declared jurisdiction is subject to every jurisdiction.',
   `Lockholm charges nothing. The prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests, storage and your own hardware. An export also costs $${(EXPORT_HOURS * prices.hsm.usd).toFixed(2)} once.`,
 ];
@@ -56,7 +56,7 @@ function conclusionOf({ audience, safe, seizing, keepsKey }: Comparison): string
     return 'You have not yet declared who runs this server, so the answers assume the worst case: a provider runs it, and every government can order that provider.';
   if (safe === undefined)
     return 'In this deployment, no encryption option is known to prevent access by the provider and governments.';
-  const seizure = `${capitalize(joinWords(seizing))} can seize your server and read the data, unless the server needs people to unseal it and stores no credentials.`;
+  const seizure = `${capitalize(joinWords(seizing))} can seize a server on your premises and read the data, unless the server needs people to unseal it and stores no credentials.`;
   if (safe.id === optionIdValues[0] && seizing.length > 0)
     return `No provider can read new data without your cooperation, even with default encryption. ${seizure} For existing data, see the answer for each key and bucket.`;
   if (safe.id === optionIdValues[0])
