@@ -12,7 +12,7 @@ import { describeKey } from '../../client/named-key.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';
-import { ask } from '../../terminal/prompt.ts';
+import { askYesOrNo } from '../../terminal/prompt.ts';
 
 const WIDTH = 100;
 
@@ -58,7 +58,7 @@ export function registerAcknowledge(key: Command): void {
       throw new Failure(`${name} is not in the list of keys at risk. Nothing was changed.`);
     printNotice(wrapText(describeRisk(risk, Date.now()), WIDTH).join('\n'));
     const warning = 'Nobody will be warned again that the data under this key becomes unreadable.';
-    if (!options.yes && (await ask(`${warning} Type yes: `, `${warning} To confirm, add --yes.`)) !== 'yes')
+    if (!options.yes && !(await askYesOrNo(`${warning} Type yes: `, `${warning} To confirm, add --yes.`)))
       throw new Failure('Nothing was changed.');
     const result = await api.call(lockholm, 'AcknowledgeKeyLoss', { KeyId: risk.KeyArn, Date: risk.Date });
     if (options.json) printJson(result);

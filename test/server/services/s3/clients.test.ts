@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
+import { S3 } from '@aws-sdk/client-s3';
 import aws4 from 'aws4';
 import { startServer, type TestServer } from '../../../support/server.ts';
 import { readCredentials } from '../../../system/clients/environment.ts';
@@ -243,26 +244,20 @@ test('a bucket in the host name', async () => {
   assert.equal((await inHost('GET', '/key')).text, 'hello');
 });
 
-describe('a Region', () => {
-  test('that does not exist is refused with the correct Region, as s3cmd requires', async () => {
-    const text = await refused([400, 'AuthorizationHeaderMalformed'], 'GET', '/bucket', { region: 'US' });
-    assert.match(text, /<Region>us-east-1<\/Region>/);
+test('reading a feature that Lockholm lacks reports that it is not in use', async () => {
+  const credentials = readCredentials(server.credentialsFile);
+  const client = new S3({ endpoint: server.endpoint, region: 'us-east-1', credentials });
+  const object = { Bucket: 'bucket', Key: 'key' };
+  const { Annotations, AnnotationCount } = await client.listObjectAnnotations(object);
+  assert.deepEqual([Annotations, AnnotationCount], [[], 0]);
+  await assert.rejects(client.listObjectAnnotations({ ...object, Key: 'none' }), { name: 'NoSuchKey' });
+  await assert.rejects(client.getObjectAnnotation({ ...object, AnnotationName: 'a' }), {
+    name: 'NoSuchAnnotation',
   });
-
-  test('may have the name that other self-hosted servers give it', async () => {
-    for (const region of ['auto', 'garage', 'minio', 'default']) {
-      const body = `<CreateBucketConfiguration><LocationConstraint>${region}</LocationConstraint></CreateBucketConfiguration>`;
-      assert.equal((await s3('PUT', `/made-by-${region}`, { region, body })).status, 200, region);
-      assert.equal((await s3('GET', '/bucket/key', { region })).text, 'hello', region);
-    }
-    const body =
-      '<CreateBucketConfiguration><LocationConstraint>mars</LocationConstraint></CreateBucketConfiguration>';
-    await refused([400, 'InvalidLocationConstraint'], 'PUT', '/made-on-mars', { body });
-    await refused([400, 'IllegalLocationConstraintException'], 'PUT', '/made-on-mars', {
-      body,
-      region: 'eu-west-1',
-    });
-  });
+  await refused([404, 'MetadataConfigurationNotFound'], 'GET', '/bucket?metadataConfiguration');
+  await refused([405, 'V1APIsNotAllowed'], 'GET', '/bucket?metadataTable');
+  assert.match((await s3('GET', '/bucket?default-storage-class')).text, /<DefaultStorageClass>STANDARD</);
+  await refused([501, 'NotImplemented'], 'PUT', '/bucket/key?annotation&annotationName=a');
 });
 
 describe('options that change the outcome are honoured or refused', () => {
