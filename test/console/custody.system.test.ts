@@ -89,7 +89,7 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
   await checkPage(page, 'home');
   await page.getByRole('button', { name: 'Show the steps' }).click();
   await page.getByText('lockholm custody declare --self-hosted').waitFor();
-  await blocks('until-revoked').getByRole('button').nth(1).click();
+  await blocks('until-revoked').getByRole('button').first().click();
   await answer(page, /^Yes, until revoked\. The key stays in your HSMs, but Example Cloud can use it/);
   await page.getByRole('button', { name: 'Show the path' }).click();
   await page.getByRole('img', { name: /^Yes, until revoked: Example Cloud/ }).waitFor();
@@ -97,7 +97,9 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
 
   await choose(page, 'On whose machine?', 'Our own');
   await page.getByText('This is a preview').waitFor();
-  await page.getByText('The German government can seize a server on your premises and read the data').waitFor();
+  await page
+    .getByText('The German government can seize a server on your premises and read the data')
+    .waitFor();
   await answer(page, /^What if: German government/);
   await checkPage(page, 'home-what-if');
   await page.getByRole('button', { name: 'Reset' }).click();

@@ -110,7 +110,9 @@ test('facts about the time before the first record are marked as assumed', async
   const ann = rootIs('ann');
   const given = { declared: ann, sources: { declarations: async () => [then(kms.clock.time + 10, ann)] } };
   const [found] = (await reporterOf(kms, given).about(arn)).subjects;
-  const facts = found?.facts.filter((fact) => fact.fact === 'ever' && fact.party === 'ann');
+  const facts = found?.facts.filter(
+    (fact) => fact.fact === 'ever' && fact.party === 'ann' && fact.material === found.lineage[0]?.material,
+  );
   assert.deepEqual(
     facts?.map(({ basis }) => basis.basis),
     ['assumed', 'recorded'],
