@@ -65,4 +65,3 @@ export { toApiRating, toReader } from './model/api-ratings.ts';
 export { declareCommand, soleHolderAdvice } from './model/declare-commands.ts';
 export { exposedText } from './model/exposure.ts';
 export { groupOfActor, groupOfParty } from './model/groups.ts';
-export { findSeizable, seizedText } from './rate/seizure.ts';

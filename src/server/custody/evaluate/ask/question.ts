@@ -103,7 +103,7 @@ export async function evaluateAnswer(
       ...context,
       actor,
       actorNotes: named.notes,
-      outcome: outcomeOf(standing),
+      outcome: outcomeOf(standing, actor),
       calls,
       nextStep: await withTheftAdvice(nextStep, collector.theft, found, standing),
       option: advice?.option,

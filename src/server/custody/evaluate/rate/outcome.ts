@@ -3,15 +3,17 @@
  * that writes the explanation does not have to evaluate anything.
  */
 
+import type { Actor } from '../../../../custody/actors.ts';
 import { doubtOf } from '../../../../custody/doubts.ts';
 import type { EvaluatedFacts } from '../../../../custody/evaluate-facts.ts';
 import type { Step } from '../../../../custody/explain.ts';
 import type { Rating } from '../model/report.ts';
 import { pathOf, type Standing } from './level-rater.ts';
 import { hasCiphertext, isThroughKeyHost, isUnseen, ratingOf, whomText } from './rating.ts';
+import { findSeizable, seizedText } from './seizure.ts';
 
 /** An actor's final answer about one subject, with the reasons for it. */
-export interface Outcome extends Omit<Standing, 'evaluation'> {
+export interface Outcome extends Omit<Standing, 'evaluation' | 'seized'> {
   readonly evaluation: EvaluatedFacts;
   readonly rating: Rating;
   /** The steps by which the actor gains access. Undefined for "No" and "Not known". */
@@ -26,9 +28,14 @@ export interface Outcome extends Omit<Standing, 'evaluation'> {
   readonly isThroughKeyHost: boolean;
   /** Whether the actor can get access alone in a way that no log records. */
   readonly isUnseen: boolean;
+  /** What a government seizes, such as `the server`. Undefined if legal orders give it as much access. */
+  readonly seized: string | undefined;
+  /** Whether the actor is a government that can seize a machine that the data's owner holds. */
+  readonly canSeizeYourMachine: boolean;
 }
 
-export function outcomeOf(standing: Standing): Outcome {
+/** @param asked The actor of the question. Unlike the standing's actor, it includes the owner's people. */
+export function outcomeOf(standing: Standing, asked: Actor): Outcome {
   const { level, evaluation, actor } = standing;
   return {
     ...standing,
@@ -39,5 +46,9 @@ export function outcomeOf(standing: Standing): Outcome {
     hasCiphertext: hasCiphertext(standing),
     isThroughKeyHost: isThroughKeyHost(standing),
     isUnseen: isUnseen(standing),
+    seized: standing.seized && seizedText(standing.seized),
+    canSeizeYourMachine: findSeizable(evaluation, asked).some(
+      ({ isMachine, isYours }) => isMachine && isYours,
+    ),
   };
 }

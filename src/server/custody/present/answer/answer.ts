@@ -76,7 +76,7 @@ export function describeAnswer(
     assumed: describeAssumed(answer.assumed),
     supposed: supposedSentences(options, found, circumstances),
     caveats: [
-      ...seizureCaveats(outcome, actor),
+      ...seizureCaveats(outcome),
       ...keyHostCaveats(outcome.isThroughKeyHost),
       ...(isWhatIf ? [] : aboutStolenServer),
       ...caveatsOf(level, found, circumstances, custodians),

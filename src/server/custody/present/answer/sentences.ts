@@ -22,7 +22,6 @@ import {
   memberName,
   nameOfActor,
   type Outcome,
-  seizedText,
 } from '../../evaluate/results.ts';
 import {
   allSteps,
@@ -80,7 +79,7 @@ function agentText({ evaluation, actor, seized }: Outcome, proof: Step): string 
   const name = nameOfActor(evaluation, actor);
   if (seized) {
     const orders = members.length > 0 ? ` and order ${memberText(evaluation, members)} to help` : '';
-    return `${name} can seize ${seizedText(seized)}${orders}. It can then`;
+    return `${name} can seize ${seized}${orders}. It can then`;
   }
   if (members.length === 0) return `${actor.kind === 'external-principals' ? ANYBODY : name} can`;
   if (actor.kind === 'authority')

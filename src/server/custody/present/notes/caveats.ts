@@ -14,13 +14,7 @@ import { joinWords } from '../../../../custody/party-names.ts';
 import { DISK_ATTACKER, HARDWARE_ASSUMPTION } from '../../../../custody/server-vocabulary.ts';
 import type { Rules } from '../../../../verify/approvals/rules.ts';
 import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
-import {
-  type Circumstances,
-  type FoundSubject,
-  findSeizable,
-  type KeyHistory,
-  type Outcome,
-} from '../../evaluate/results.ts';
+import type { Circumstances, FoundSubject, KeyHistory, Outcome } from '../../evaluate/results.ts';
 import { ASSUMES } from '../report/text.ts';
 import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host.ts';
 import { noteText } from './collector-notes.ts';
@@ -77,11 +71,8 @@ export const SEIZED_WHILE_RUNNING = 'A server that is seized while it is running
  * Returns the caveat of an answer about a government that can seize one of the owner's machines. The answer
  * already counts the memory of any other machine, because the government can order its holder.
  */
-export const seizureCaveats = ({ level, evaluation }: Outcome, actor: Actor): readonly string[] =>
-  level !== 'permanently' &&
-  findSeizable(evaluation, actor).some(({ isMachine, isYours }) => isMachine && isYours)
-    ? [SEIZED_WHILE_RUNNING]
-    : [];
+export const seizureCaveats = ({ level, canSeizeYourMachine }: Outcome): readonly string[] =>
+  level !== 'permanently' && canSeizeYourMachine ? [SEIZED_WHILE_RUNNING] : [];
 
 /** Returns the caveats of an answer that is "Yes, until revoked" only because of a key host. */
 export const keyHostCaveats = (isThroughKeyHost: boolean): readonly string[] =>
