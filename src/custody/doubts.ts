@@ -6,7 +6,16 @@
 import type { Evaluation } from './evaluate-facts.ts';
 import type { FactOf } from './facts.ts';
 import { decryptsSubject, exposuresTo } from './kept-secrets.ts';
-import { ANYBODY, encryptedCopyName, LOCKED_COPY, OBJECT_KEY, UNENCRYPTED, VOLUME_KEY } from './names.ts';
+import {
+  ANYBODY,
+  encryptedCopyName,
+  LOCKED_COPY,
+  OBJECT_KEY,
+  SEAL,
+  SESSION_KEY,
+  UNENCRYPTED,
+  VOLUME_KEY,
+} from './names.ts';
 import { doubtAbout, hasUnknownOrigin } from './rules/unknown.ts';
 
 export { doubtAbout, hasUnknownOrigin };
@@ -50,7 +59,13 @@ export function doubtOf(
   if (locked !== undefined) return { party: locked.party, ...KEPT_HSM_FILES };
   const isCopy = ({ material }: FactOf<'ever'>) => materials.map(encryptedCopyName).includes(material);
   const other = exposures.find((each) => !isCopy(each)) ?? exposures[0];
-  return other && { party: other.party, ...(isCopy(other) ? KEPT_COPY : KEPT_KEYS) };
+  if (other === undefined) return undefined;
+  const { party } = other;
+  if (isCopy(other)) return { party, ...KEPT_COPY };
+  const wasOnServer = exposures.some(
+    (each) => each.party === party && [SEAL, SESSION_KEY].includes(each.material),
+  );
+  return { party, ...(wasOnServer ? KEPT_KEYS : KEPT_CREDENTIALS) };
 }
 
 const KEPT_MATERIAL: Doubt = {
@@ -69,6 +84,10 @@ const KEPT_HSM_FILES: Doubt = {
 const KEPT_KEYS: Doubt = {
   because: 'once had access to the server, and may have kept keys',
   settle: 'Rotate the seal, replace the access keys, and re-encrypt the data under a new key.',
+};
+const KEPT_CREDENTIALS: Doubt = {
+  because: 'had credentials that may still work',
+  settle: 'Re-encrypt the data under a new key to which those credentials give no access.',
 };
 /** Doubts for particular secrets that a party may have kept, by the secret's name. */
 const keptDoubts: Readonly<Record<string, Doubt>> = {

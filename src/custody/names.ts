@@ -161,6 +161,14 @@ export const objectName = (bucket: string, key: string): string => `s3://${bucke
 export const isApprovable = (secret: string): boolean =>
   secret === COMMAND || secret.startsWith(credentialName(''));
 
+/** Names the party that stands for what another party had while it was under an earlier jurisdiction. */
+export const earlierPartyName = (party: string, jurisdiction: string): string =>
+  `${party} (formerly under ${jurisdiction} law)`;
+
+/** The inverse of `earlierPartyName`. Returns undefined for any other name. */
+export const presentPartyName = (party: string): string | undefined =>
+  /^(.+) \(formerly under \S+ law\)$/.exec(party)?.[1];
+
 /** The hosts, users, processes, places and secrets that exist on a server, under their names in facts. */
 export interface Names {
   readonly hosts: readonly string[];

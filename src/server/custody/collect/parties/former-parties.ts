@@ -17,6 +17,7 @@ import {
   TENANT,
 } from '../../../../custody/facts.ts';
 import { parseJurisdiction } from '../../../../custody/jurisdictions.ts';
+import { COMMAND, earlierPartyName } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import { SERVER_ROLES } from '../../../../custody/placeholders.ts';
 import { type AccessPeriod, accessSpans, fillFromNext, secretHolders } from '../shared/exposures.ts';
@@ -80,7 +81,7 @@ export function formerFacts(
  * Returns facts about parties whose jurisdiction has changed since an exposure. The earlier government may
  * have obtained the secret at the time, but cannot compel the party now. So the exposure is repeated for a
  * separate party that has the earlier jurisdiction and no other access. So are the secrets and shares that
- * the party was declared to hold at the time.
+ * the party was declared to hold at the time, and the doubts about it, which have no date.
  *
  * `facts` MUST have the current jurisdictions of all parties, including inherited ones.
  */
@@ -94,7 +95,6 @@ export function earlierJurisdictionFacts(
   const kinds = new Map(factsOfKind(facts, 'party').map(({ party, kind }) => [party, kind]));
   // A party without a jurisdiction is already subject to every jurisdiction.
   return [...presentJurisdictions].flatMap(([name, jurisdictions]) => {
-    const exposed = exposures.get(name) ?? [];
     if (kinds.get(name) === TENANT) return [];
     // The first declaration of a jurisdiction also applies to the periods before it.
     const declared = fillFromNext(
@@ -120,10 +120,43 @@ export function earlierJurisdictionFacts(
         .filter(applies)
         .flatMap(({ people, holdersAtWorst }) => [...secretHolders(people), ...holdersAtWorst])
         .filter(({ party }) => party === name);
-      const kept = [...during(accessPeriods, applies, exposed), ...held];
+      const exposed = [
+        ...(exposures.get(name) ?? []),
+        ...undatedExposures(accessPeriods, facts, name, kinds.get(name)),
+      ];
+      const doubts = factsOfKind(facts, 'unproven').filter(({ party }) => party === name);
+      const kept = [...during(accessPeriods, applies, exposed), ...held, ...doubts];
       return distinctFacts(underEarlierJurisdiction(kinds.get(name), jurisdiction, kept));
     });
   });
+}
+
+/**
+ * Returns exposures for the secrets that a party holds because of its role, such as the credentials of a
+ * partner account or of an HSM user. Nothing records when the party got them, so it counts as always having
+ * had them. The operator's people and the holders of the owner's access keys get their secrets from the
+ * server, so their exposures are limited to the time in which the server has had each secret.
+ */
+function undatedExposures(
+  accessPeriods: readonly AccessPeriod[],
+  facts: readonly Fact[],
+  party: string,
+  kind: string | undefined,
+): readonly FactOf<'ever'>[] {
+  const people = accessPeriods.at(-1)?.people;
+  const isDeclared = (secret: string) =>
+    people?.each('holder').some((fact) => fact.party === party && fact.secret === secret);
+  const isFromServer = kind === 'root-credential' || people?.worksForOperator(party);
+  return [
+    ...factsOfKind(facts, 'holder'),
+    ...factsOfKind(facts, 'sole').map((fact) => ({ ...fact, secret: fact.material })),
+  ]
+    .filter((fact) => fact.party === party && fact.secret !== COMMAND && !isDeclared(fact.secret))
+    .flatMap(({ secret, basis }): readonly FactOf<'ever'>[] =>
+      isFromServer
+        ? factsOfKind(facts, 'ever').flatMap((fact) => (fact.material === secret ? { ...fact, party } : []))
+        : [{ fact: 'ever', party, material: secret, basis }],
+    );
 }
 
 const jurisdictionKey = ({ party, jurisdiction }: FactOf<'jurisdiction'>): string =>
@@ -198,17 +231,23 @@ function clip(exposure: FactOf<'ever'>, from: number, to: number): readonly Fact
   const first = Math.max(from, exposure.from === undefined ? 0 : Date.parse(exposure.from));
   const last = Math.min(to, exposure.to === undefined ? Infinity : Date.parse(exposure.to));
   if (first >= last) return [];
-  return [{ ...exposure, from: toIsoTime(first), ...(last !== Infinity && { to: toIsoTime(last) }) }];
+  return [
+    {
+      ...exposure,
+      ...(first > 0 && { from: toIsoTime(first) }),
+      ...(last !== Infinity && { to: toIsoTime(last) }),
+    },
+  ];
 }
 
 function underEarlierJurisdiction(
   kind: string | undefined,
   jurisdiction: FactOf<'jurisdiction'>,
-  kept: readonly (FactOf<'ever'> | FactOf<'holder'> | FactOf<'share'>)[],
+  kept: readonly (FactOf<'ever'> | FactOf<'holder'> | FactOf<'share'> | FactOf<'unproven'>)[],
 ): readonly Fact[] {
   if (kept.length === 0) return [];
   const isOperator = jurisdiction.party === OPERATOR;
-  const party = `${isOperator ? 'the operator' : jurisdiction.party} (formerly under ${jurisdiction.jurisdiction} law)`;
+  const party = earlierPartyName(isOperator ? 'the operator' : jurisdiction.party, jurisdiction.jurisdiction);
   return [
     ...withBasis(recorded('store'), {
       fact: 'party',

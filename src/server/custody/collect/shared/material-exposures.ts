@@ -41,8 +41,13 @@ export function engineExposures(
     ...(isOnServer ? server.memory : []),
     ...hosts.flatMap(({ host }) => keyHosts.get(host)?.memory ?? []),
   ];
+  const backupHolders = backups
+    .filter((backup) => material.storagePeriods.some((period) => overlapsBackup(period, backup)))
+    .flatMap(({ holders = [] }) => holders);
   const encrypted = (period: AccessPeriod) =>
-    readersOfStorage(context, period).filter((party) => !inMemory(period).includes(party));
+    [...readersOfStorage(context, period), ...backupHolders].filter(
+      (party) => !inMemory(period).includes(party),
+    );
   return [
     ...exposures(material.id, periods, accessPeriods, inMemory),
     ...exposures(encryptedCopyName(material.id), periods, accessPeriods, encrypted),

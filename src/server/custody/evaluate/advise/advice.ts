@@ -85,11 +85,12 @@ export async function advise(request: AdviceRequest): Promise<Advice | undefined
   const attempts = isYours ? [withoutMove] : [...againstSeizure, withoutMove, ...attemptsToMove(request)];
   const simulator = new Simulator(request);
   for (const { above, option } of attempts) {
-    const move = option ? [moveTo(option, request)] : [];
+    const isAlreadyThere = option === 'own-server' && request.found.supposed?.isOnOwnServer;
+    const move = option && !isAlreadyThere ? [moveTo(option, request)] : [];
     const afterMove =
       option === 'own-server' && actors.some(({ kind }) => kind === 'authority') ? [protectNewServer] : [];
     const plan = await findSmallestPlan(simulator, above, [...inPlace, ...move, ...afterMove], move);
-    if (plan !== undefined) return adviceOf(plan, option, request, simulator);
+    if (plan !== undefined) return adviceOf(plan, isAlreadyThere ? undefined : option, request, simulator);
   }
   return undefined;
 }
@@ -148,6 +149,7 @@ function adviceOf(
 /** Joins the changes into one instruction. What must follow a move gets a sentence of its own. */
 function changeText(remediations: readonly Remediation[]): string {
   const first = remediations.filter((each) => each !== protectNewServer);
+  if (first.length === 0) return protectNewServer.what;
   const text = joinWords([...new Set(first.map(({ what }) => what))]);
   return first.length < remediations.length ? `${text}. Also ${protectNewServer.what}` : text;
 }

@@ -11,7 +11,7 @@ import type { EvaluatedFacts } from '../../../../custody/evaluate-facts.ts';
 import type { Step } from '../../../../custody/explain.ts';
 import { OPERATOR } from '../../../../custody/facts.ts';
 import { isYes, levelOf } from '../../../../custody/levels.ts';
-import { ANYBODY, HIDDEN_ACCOUNT } from '../../../../custody/names.ts';
+import { ANYBODY, HIDDEN_ACCOUNT, presentPartyName } from '../../../../custody/names.ts';
 import { capitalize, namesOf, partyText, UNDECLARED_AUTHORITY } from '../../../../custody/party-names.ts';
 import { canHaveJurisdiction } from '../../../../custody/placeholders.ts';
 import { SEIZING_PARTY } from '../../../../custody/server-vocabulary.ts';
@@ -82,6 +82,12 @@ function agentText({ evaluation, actor, seized }: Outcome, proof: Step): string 
     return `${name} can seize ${seized}${orders}. It can then`;
   }
   if (members.length === 0) return `${actor.kind === 'external-principals' ? ANYBODY : name} can`;
+  const moved = members.flatMap((party) => presentPartyName(party) ?? []);
+  if (actor.kind === 'authority' && moved.length > 0) {
+    const others = members.filter((party) => presentPartyName(party) === undefined);
+    const orders = others.length > 0 ? `, and can order ${memberText(evaluation, others)} to help` : '';
+    return `${name} once had jurisdiction over ${memberText(evaluation, moved)}${orders}. With the secrets of that time, it can`;
+  }
   if (actor.kind === 'authority')
     return `${name} can order ${memberText(evaluation, members)}${assumedJurisdictionText(evaluation, actor, members)} to`;
   return `${['provider', 'external-principals', 'stolen-server'].includes(actor.kind) ? memberText(evaluation, members) : name} can`;
@@ -127,6 +133,9 @@ function reasonForDoubt({ evaluation, actor, doubt }: Outcome, calls: readonly A
   const { party = ANYBODY, because = 'may have the key' } = doubt ?? {};
   const name = nameOfActor(evaluation, actor);
   if (party === ANYBODY || party === SEIZING_PARTY) return `${capitalize(name)} ${because}.`;
+  const moved = presentPartyName(party);
+  if (actor.kind === 'authority' && moved !== undefined)
+    return `${capitalize(name)} once had jurisdiction over ${partyText(moved)}, who ${because}.`;
   const member = memberText(evaluation, [party]);
   return actor.kind === 'authority'
     ? `${capitalize(name)} can order ${member}, who ${because}.`
