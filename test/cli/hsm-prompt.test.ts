@@ -52,6 +52,13 @@ test('an ordinary prompt shows the question and returns the answer', async () =>
   assert.equal(await shown(), 'Approve it? ');
 });
 
+test('a question is not repeated after the end of the input', async () => {
+  const { input, output } = terminal();
+  const asked = askYesOrNo('Type yes: ', '', { input, output });
+  input.end('y');
+  await assert.rejects(asked, { exitCode: 130 });
+});
+
 const IDENTITY = 'a'.repeat(64);
 for (const [name, prompt, typed, expected] of [
   ['a confirmation', () => askYesOrNo('Type yes: ', ''), ['y', 'yse', 'yes'], true],

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
 import { after, test } from 'node:test';
 import { completeAnswers, readAnswers } from '../../src/cli/setup/answers.ts';
 import { planServer } from '../../src/cli/setup/plan.ts';
@@ -44,4 +45,16 @@ test('an answer that the plan would refuse is asked for again at once', async ()
     const { fallback: _, ...question } = questions.find((each) => each.key === key) ?? assert.fail(key);
     assert.equal((await completeAnswers(earlier, typing([wrong, right]), [question]))[key], right);
   }
+});
+
+test('a terminal gets questions, and a wrong answer is asked for again', async () => {
+  const input = Object.assign(new PassThrough(), { isTTY: true });
+  const output = new PassThrough();
+  const typed = ['Atlantis', 'Germany', '', 'nobody'];
+  output.setEncoding('utf8').on('data', (text: string) => {
+    if (text.endsWith(': '))
+      setImmediate(() => input.write(`${text.endsWith(']: ') ? '' : typed.shift()}\n`));
+  });
+  const answers = await completeAnswers({ folder: folder.path }, { input, output });
+  assert.deepEqual([answers.jurisdiction, answers.provider, answers.data], ['DE', 'nobody', at('data')]);
 });

@@ -103,7 +103,9 @@ for (const [flags, code, message] of [
   ['--administrators admins', 2, /needs --sign-in/],
   ['--sign-in https://id.test --sign-in-client c', 2, /no terminal.*--administrators.*--sign-in-operator/s],
   [`${SIGN_IN} --sign-in-operator Microsoft`, 2, /no terminal.*--sign-in-jurisdiction/s],
-  [`${SIGN_IN} --administrators ,`, 2, /no terminal.*--administrators/s],
+  [SIGN_IN.replace(/admins$/, ','), 2, /no terminal.*--administrators/s],
+  [`${SIGN_IN} --administrators staff`, 2, /--administrators once/],
+  ['--jurisdiction US --jurisdiction DE', 2, /--jurisdiction once/],
   [`${SIGN_IN} --groups-claim aud`, 2, /could allow everybody/],
   [`${SIGN_IN} --sign-in-ca ana.pub`, 2, /a certificate in PEM/],
   [`${SIGN_IN} --sign-in ${provider.url}/liar`, 2, /calls itself \S+\/honest/],
@@ -112,7 +114,8 @@ for (const [flags, code, message] of [
 ] as const)
   test(`init ${JSON.stringify(flags.replace(SIGN_IN, 'with sign-in').replace(provider.url, 'ISSUER'))} writes nothing`, async () => {
     const before = readdirSync(cwd, { recursive: true });
-    const args = `init --folder new --jurisdiction DE --provider nobody ${flags}`.split(' ');
+    const answers = flags.includes('--jurisdiction') ? flags : `--jurisdiction DE ${flags}`;
+    const args = `init --folder new --provider nobody ${answers}`.split(' ');
     const run = await inThisProcess(registerInit, args, { cwd, env });
     assert.match(run.stdout + run.stderr, message);
     assert.doesNotMatch(run.stderr, /precious/);
@@ -218,18 +221,6 @@ test('a system service is told how to write to a new folder', async () => {
   assert.deepEqual(commandsForNewFolders({ layout, settings }), []);
   const commands = commandsForNewFolders({ layout, settings: { ...settings, backup: '/usr/backup' } });
   assert.match(commands.join(), /^chown -R lockholm: \/usr\/backup .*ReadWritePaths/);
-});
-
-test('a terminal gets questions, and a wrong answer is asked for again', async () => {
-  const input = Object.assign(new PassThrough(), { isTTY: true });
-  const output = new PassThrough();
-  const typed = ['Atlantis', 'Germany', '', 'nobody'];
-  output.setEncoding('utf8').on('data', (text: string) => {
-    if (text.endsWith(': '))
-      setImmediate(() => input.write(`${text.endsWith(']: ') ? '' : typed.shift()}\n`));
-  });
-  const answers = await completeAnswers({ folder: cwd }, { input, output });
-  assert.deepEqual([answers.jurisdiction, answers.provider, answers.data], ['DE', 'nobody', at('data')]);
 });
 
 test('a file of answers gives rules for legal orders, and flags override it', async () => {

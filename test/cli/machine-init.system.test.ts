@@ -69,7 +69,7 @@ for (const name of kindNames.filter((each) => machineKinds[each].enrollment === 
     const other = name === 'volume-host' ? 'hsm-host' : 'volume-host';
     assert.equal((await init(create)).code, 0);
     for (const refused of [
-      `${create} --server 127.0.0.3`,
+      create.replace('127.0.0.1,127.0.0.2', '127.0.0.3'),
       `${create} --profile shop`,
       `${create} --recovery-key key.txt`,
       `--as ${other} --folder host ${flags}`,

@@ -16,6 +16,7 @@ import {
 } from '../installation/settings-file.ts';
 import { EXIT_FAILURE, EXIT_USAGE, Failure, report } from '../terminal/failure.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
+import { refuseRepeatedLists } from './list-options.ts';
 
 /** Flags as given on the command line, by option's name. */
 export type Flags = Readonly<Record<string, string | undefined>>;
@@ -171,6 +172,7 @@ export async function runProgram(
   env: Readonly<NodeJS.ProcessEnv>,
 ): Promise<number> {
   exitOnBrokenPipe();
+  refuseRepeatedLists(program);
   try {
     requireNode(process.versions.node);
     await program.parseAsync([...argv]);

@@ -15,6 +15,7 @@ export interface Terminal {
 export const terminal: Terminal = { input: process.stdin, output: process.stderr };
 /** The exit code after Ctrl-C: 128 plus the number of SIGINT. */
 const INTERRUPTED = 130;
+const cancelled = (): Failure => new Failure('Cancelled; nothing was done.', INTERRUPTED);
 
 /**
  * Lets a command whose standard input was a pipe still ask its user. It has no effect if the prompts would
@@ -71,6 +72,8 @@ async function askUntilValid<T>(
 ): Promise<T> {
   requireTerminal(on.input, instead);
   for (;;) {
+    // Readline would wait forever on an input that has already ended.
+    if (!on.input.readable) throw cancelled();
     on.output.write(question);
     const answer = await read(on);
     try {
@@ -104,6 +107,6 @@ function readAnswer(lines: ReturnType<typeof createInterface>): Promise<string> 
       lines.close();
     });
     lines.once('SIGINT', () => lines.close());
-    lines.once('close', () => reject(new Failure('Cancelled; nothing was done.', INTERRUPTED)));
+    lines.once('close', () => reject(cancelled()));
   });
 }

@@ -68,7 +68,8 @@ test('the root access key works at the public address, and the facts were in for
 
 test('a repetition changes nothing, and other answers are refused', async () => {
   assert.match(await server.run(init), /nothing was changed/);
-  const { stderr } = await failure(2, `${init} --jurisdiction FR --legal-orders no`);
+  const inFrance = init.replace(/--jurisdiction \S+/, '--jurisdiction FR');
+  const { stderr } = await failure(2, `${inFrance} --legal-orders no`);
   assert.match(stderr, /other answers for: facts, custodians/);
 });
 

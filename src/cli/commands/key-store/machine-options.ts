@@ -25,7 +25,7 @@ export const addMachineOptions = optionGroup((command) =>
       ).choices(secretsLocations),
     )
     .option(
-      '--hsms-on <host>',
+      '--hsms-on <hosts>',
       'the machines that run the HSMs, separated by commas (default: this machine)',
     ),
 );
