@@ -37,6 +37,7 @@ const WITH_ONE_PERMISSION: Readonly<Record<string, string>> = {
   'ec2:DescribeSnapshotAttribute': ONE_VIEW,
   'ec2:ResetSnapshotAttribute': ONE_VIEW,
   'kms:PutKeyPolicy': 'The lockout check simulates the same permission under the new policy.',
+  'lockholm:ListKeyInventory': 'Its other checks only select members: see test/cli/key-care.system.test.ts.',
   'lockholm:RevokeVolumeConnection': AS_SERVICE,
   's3:PutObjectAcl': 'It simulates an anonymous read, to find out whether the object is public.',
   'tagging:GetResources': 'It shares code with TagResources, but only reads the database.',
@@ -72,7 +73,9 @@ const found = new Set([
   ...operationTable.filter(({ source, objects }) => source ?? objects).map(({ name }) => `s3:${name}`),
 ]);
 const inTable = new Set(table.map(({ operation }) => operation));
-const exempt = new Set(Object.keys(WITH_ONE_PERMISSION));
+/** A row varies a user's policies, and the bearer of a token has none. See sts/aws-claims.test.ts instead. */
+const WITHOUT_USER = 'sts:AssumeRoleWithWebIdentity';
+const exempt = new Set([...Object.keys(WITH_ONE_PERMISSION), WITHOUT_USER]);
 
 test('every operation that can check a second permission has a row in table.ts', () => {
   const sitesOf = (id: string) => findings.operations.find((each) => idOf(each) === id)?.sites ?? [];
