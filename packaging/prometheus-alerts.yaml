@@ -29,6 +29,14 @@ groups:
           summary: More than 1% of calls fail with a server error.
           description: The dashboard shows their operations and error codes, and the server log has the cause of each. If engine
             queues are long, the server is overloaded.
+      - alert: LockholmKeyAtRiskInAnotherAccount
+        expr: lockholm_accounts_with_keys_at_risk > (lockholm_accounts_with_keys_at_risk offset 1h > 0)
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: More accounts have a key at risk than an hour ago, when `LockholmKeyAtRisk` already applied.
+          description: "`lockholm status` names the keys. Respond as for `LockholmKeyAtRisk`."
       - alert: LockholmStarting
         expr: lockholm_problem{kind="Starting"} == 1
         for: 10m
@@ -447,6 +455,15 @@ groups:
           description: Tell the administrators of the key’s account. `lockholm key list --at-risk` shows them the command that
             cancels the loss. If the loss is intended, they run `lockholm key acknowledge`. See
             docs/kms/key-inventory.md.
+      - alert: LockholmKeyCheckUnfinished
+        expr: lockholm_problem{kind="KeyCheckUnfinished"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The check for keys at risk has not finished, so such keys may go undetected.
+          description: With many keys, the check continues in the background. Run `lockholm status` again in a minute. If the
+            problem remains, check whether the machine or its database is overloaded.
       - alert: LockholmReplicationAsynchronous
         expr: lockholm_problem{kind="ReplicationAsynchronous"} == 1
         for: 30m

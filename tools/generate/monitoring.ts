@@ -14,7 +14,7 @@ const sumRate = (series: string, by: string, range = '$__rate_interval') =>
   `sum by (${by}) (rate(${series}[${range}]))`;
 const CALLS = 'lockholm_call_duration_seconds_count';
 
-/** The first three need an outside observer or a history, so the server cannot report them itself. */
+/** The first four need an outside observer or a history, so the server cannot report them itself. */
 const causes: readonly (ProblemText & { readonly kind: string; readonly expr: string })[] = [
   {
     kind: 'Down',
@@ -44,6 +44,14 @@ const causes: readonly (ProblemText & { readonly kind: string; readonly expr: st
     advice:
       'The dashboard shows their operations and error codes, and the server log has the cause of each. ' +
       'If engine queues are long, the server is overloaded.',
+  },
+  {
+    kind: 'KeyAtRiskInAnotherAccount',
+    expr: 'lockholm_accounts_with_keys_at_risk > (lockholm_accounts_with_keys_at_risk offset 1h > 0)',
+    level: 'warning',
+    minutes: 0,
+    summary: 'More accounts have a key at risk than an hour ago, when `LockholmKeyAtRisk` already applied.',
+    advice: '`lockholm status` names the keys. Respond as for `LockholmKeyAtRisk`.',
   },
   ...allProblems.map((problem) => ({
     ...problem,

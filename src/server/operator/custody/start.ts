@@ -167,7 +167,8 @@ async function sourcesOf(
       ...replacedWarnings(data),
       ...(await cloudHsm.clusterImages.replacedWarnings()),
     ],
-    keyWarnings: (account) => findKeyWarnings(lockholm, account).catch(warnOfDamage),
+    keyWarnings: (account) =>
+      findKeyWarnings(lockholm, account).then(({ warnings }) => warnings, warnOfDamage),
     erasurePending: () => erasurePending(rows, clock.now(), apiProcess.areDeletionsHeld),
     // On a node, assume that every bucket's key is in memory, because the caches of other nodes are not
     // known.

@@ -19,6 +19,7 @@ import { sealProblems } from '../../rotation/problems.ts';
 import { cloudHsmProblems, deviceStates } from '../../services/cloudhsm/index.ts';
 import { ec2Problems } from '../../services/ec2/index.ts';
 import { kmsProblems, kmsService } from '../../services/kms/index.ts';
+import { lockholmProblems } from '../../services/lockholm/index.ts';
 import type { MonitoredApiProcess } from './stages.ts';
 
 type Samples = readonly (readonly [label: string, value: number])[];
@@ -107,6 +108,10 @@ const rows: Readonly<Record<string, Metric>> = {
     'rank',
     'Number of HSMs across all Regions, for the ten accounts with the most.',
     ({ usage }) => largest(usage, ({ processes }) => processes),
+  ),
+  accounts_with_keys_at_risk: single(
+    'Number of accounts that have a key at risk; NaN until the check has finished.',
+    ({ state }) => (typeof state.keysAtRisk === 'object' ? state.keysAtRisk.accounts : Number.NaN),
   ),
   backup_age_seconds: single('Age of the newest backup; infinite if none is known.', ({ state, clock }) =>
     state.backup?.backedUp
@@ -264,6 +269,7 @@ async function inspect({ monitor, host, store, health }: MonitoredApiProcess) {
       backup: monitor.stateOf(backupProblems),
       scrub: monitor.stateOf(scrubProblems),
       keyStores: monitor.stateOf(kmsProblems),
+      keysAtRisk: monitor.stateOf(lockholmProblems),
       hsm: monitor.stateOf(cloudHsmProblems),
       volumeHost: monitor.stateOf(ec2Problems),
     },

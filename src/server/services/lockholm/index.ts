@@ -52,6 +52,7 @@ import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 export { findExternalPermissions } from './access-review/external-permissions.ts';
 export { ownSignIn } from './access-review/own-sign-in.ts';
 export { findKeyWarnings } from './keys/at-risk.ts';
+export { lockholmProblems } from './problems.ts';
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
 export { findStolenProxyCredentials } from './theft/stolen-credentials.ts';
 export { canRotateStolenMaterial } from './theft/stolen-keys.ts';

@@ -11,7 +11,7 @@ import type { Platform } from '../../platform/service/platform.ts';
 import type { MachineParts } from '../cloudhsm/index.ts';
 import type { LogSearch } from '../cloudtrail/index.ts';
 import type { Ec2 } from '../ec2/index.ts';
-import type { RiskParts } from './keys/at-risk.ts';
+import type { KeyWarnings, RiskParts } from './keys/at-risk.ts';
 import type { Questions } from './questions.ts';
 
 export interface Parts extends MachineParts, RiskParts {
@@ -29,7 +29,7 @@ export interface Parts extends MachineParts, RiskParts {
   /** The queue of tenants' calls that read many keys. */
   readonly keyScans: FairQueue;
   /** Returns recent warnings about the keys at risk of all accounts, for the operator. */
-  readonly allKeyWarnings: () => Promise<readonly string[]>;
+  readonly allKeyWarnings: () => Promise<KeyWarnings | 'unfinished'>;
   readonly consoleSessions: ConsoleSessions;
   readonly ec2: Ec2;
   readonly search: LogSearch;

@@ -1,9 +1,10 @@
-/** Declares the alert for keys at risk (keys/at-risk.ts). */
+/** Declares the alerts for keys at risk (keys/at-risk.ts). */
 
 import type { Problems } from '../../platform/service/problems.ts';
+import type { KeyWarnings } from './keys/at-risk.ts';
 import type { Parts } from './operation.ts';
 
-export const lockholmProblems: Problems<Parts, readonly string[]> = {
+export const lockholmProblems: Problems<Parts, KeyWarnings | 'unfinished'> = {
   read: ({ allKeyWarnings }) => allKeyWarnings(),
   kinds: {
     KeyAtRisk: {
@@ -15,7 +16,16 @@ export const lockholmProblems: Problems<Parts, readonly string[]> = {
       advice:
         'Tell the administrators of the key’s account. `lockholm key list --at-risk` shows them the command that cancels the loss. ' +
         'If the loss is intended, they run `lockholm key acknowledge`. See docs/kms/key-inventory.md.',
-      detect: (_, warnings) => warnings?.join('; ') || undefined,
+      detect: (_, found) => (found === 'unfinished' ? undefined : found?.warnings.join('; ') || undefined),
+    },
+    KeyCheckUnfinished: {
+      level: 'warning',
+      minutes: 15,
+      summary: 'The check for keys at risk has not finished, so such keys may go undetected.',
+      advice:
+        'With many keys, the check continues in the background. Run `lockholm status` again in a minute. ' +
+        'If the problem remains, check whether the machine or its database is overloaded.',
+      detect: (_, found) => (found === 'unfinished' ? 'there is no recent result' : undefined),
     },
   },
 };

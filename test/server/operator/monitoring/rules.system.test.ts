@@ -52,6 +52,10 @@ test('every alert fires after its delay, and not before', async (t) => {
     firesAt('Down', 2, { [UP]: '1 stale' }),
     firesAt('Restarting', 3, { lockholm_start_time_seconds: '0+60x9' }),
     firesAt('Restarting', 3, { lockholm_engine_restarts_total: '0+1x9' }),
+    firesAt('KeyAtRiskInAnotherAccount', 71, {
+      [UP]: '1x80',
+      lockholm_accounts_with_keys_at_risk: '0 1x69 2x9',
+    }),
     firesAt('ServerErrors', 8, {
       lockholm_call_duration_seconds_count: '0+100x20',
       'lockholm_call_errors_total{fault="client"}': '0+50x20',

@@ -3,7 +3,9 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
-import { findKeysAtRisk } from '../../../../src/server/services/lockholm/keys/at-risk.ts';
+import type { AccountId } from '../../../../src/base/ids.ts';
+import { keyRowId, keyTable } from '../../../../src/server/services/kms/index.ts';
+import { findKeysAtRisk, findKeyWarnings } from '../../../../src/server/services/lockholm/keys/at-risk.ts';
 import { pacedCheck } from '../../../../src/server/services/lockholm/keys/paced-check.ts';
 import { bucketsByAccount } from '../../../../src/server/services/s3/index.ts';
 import { ACCOUNT, REGION, startKms } from '../../../support/kms.ts';
@@ -43,6 +45,35 @@ test('a bucket whose keys are not known does not count as empty', async (t) => {
   tallies.mock.restore();
   t.mock.method(kms.rows, 'tallies', async () => []);
   assert.deepEqual(await atRisk(0), []);
+});
+
+test('the many keys of one account do not displace the warning about another account', async () => {
+  for (let i = 0; i < 10; i += 1)
+    await kms.call('ScheduleKeyDeletion', { KeyId: (await emptyKey()).KeyId, PendingWindowInDays: 7 });
+  const all = await kms.rows.scan(keyTable, '', { limit: 100 });
+  const { value } = all.find((row) => row.value.state === 'PendingDeletion') ?? assert.fail();
+  const other = {
+    ...value,
+    account: '999999999999' as AccountId,
+    deletionDate: kms.clock.time + 30 * DAY_MS,
+  };
+  await kms.rows.commit(keyTable.insert(keyRowId(other, other.id), other));
+  const { warnings, accounts } = await findKeyWarnings({
+    ...kms,
+    lastRefusedUse: async () => kms.clock.time,
+  });
+  assert.match(warnings[1] ?? '', /:999999999999:/);
+  assert.equal(accounts, 2);
+});
+
+test('a first check that is slow does not hold up the monitor', async () => {
+  const { promise, resolve } = Promise.withResolvers<number>();
+  const check = pacedCheck(() => promise);
+  // The check's own timer does not keep the process alive.
+  using _ = setInterval(() => undefined, 1000);
+  assert.equal(await check(), 'unfinished');
+  resolve(1);
+  assert.equal(await check(), 1);
 });
 
 test('a quick check runs for every caller, and the result of a slow one is reused', async () => {

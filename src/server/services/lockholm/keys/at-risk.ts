@@ -39,34 +39,57 @@ interface Candidate extends Pick<KeyRecord, 'account' | 'region' | 'id' | 'creat
   readonly isIntended: boolean;
 }
 
-/** Returns the keys at risk of one account, or of all. Data that cannot be checked counts as present. */
-export async function findKeysAtRisk(parts: RiskParts, account?: AccountId): Promise<ListKeysAtRiskResponse> {
+type NeededKey = Candidate & Pick<KeyAtRisk, 'StoredData' | 'LastAttempt'>;
+
+export interface KeyWarnings {
+  readonly warnings: readonly string[];
+  /** The number of accounts with a loss that is not acknowledged. */
+  readonly accounts: number;
+}
+
+/** Returns the keys at risk of an account, the most urgent first. */
+export async function findKeysAtRisk(parts: RiskParts, account: AccountId): Promise<ListKeysAtRiskResponse> {
+  const { needed, Unreadable } = await findNeededKeys(parts, account);
+  const Keys = await Array.fromAsync(needed.slice(0, MAX_LISTED), (key) => describeLoss(key, parts.kms));
+  return { Keys, Omitted: needed.length - Keys.length, Unreadable };
+}
+
+/**
+ * Returns the warnings about the most urgent keys at risk of one account, or of all. The accounts take turns,
+ * so that one account's keys cannot displace those of the others.
+ */
+export async function findKeyWarnings(parts: RiskParts, account?: AccountId): Promise<KeyWarnings> {
+  const risks = (await findNeededKeys(parts, account)).needed.filter(({ isIntended }) => !isIntended);
+  const byAccount = Map.groupBy(risks, (key) => key.account);
+  const shown = [...byAccount.values()]
+    .flatMap((keys) => keys.slice(0, MAX_WARNINGS).map((key, turn) => ({ key, turn })))
+    .sort((a, b) => a.turn - b.turn)
+    .slice(0, MAX_WARNINGS);
+  const warnings = await Array.fromAsync(shown, async ({ key }) => {
+    const risk = await describeLoss(key, parts.kms);
+    return `${describeRisk(risk, parts.clock.now())} To keep the key: ${risk.Command}`;
+  });
+  if (risks.length > MAX_WARNINGS)
+    warnings.push('More keys are at risk. To list those of an account: lockholm key list --at-risk');
+  return { warnings, accounts: byAccount.size };
+}
+
+/** Returns the keys at risk, the most urgent first. Data that cannot be checked counts as present. */
+async function findNeededKeys(parts: RiskParts, account: AccountId | undefined) {
   const { candidates, Unreadable } = await findCandidates(parts, account === undefined ? '' : `${account}/`);
   const dataUnder = await findStoredData(
     parts.rows,
     candidates.map(({ arn }) => arn),
   );
-  const Keys: KeyAtRisk[] = [];
-  let Omitted = 0;
+  const needed: NeededKey[] = [];
   for (const key of candidates.sort(byUrgency)) {
     await yieldIfDue();
-    const needs = { StoredData: dataUnder(key.arn), LastAttempt: await recentAttempt(key, parts) };
-    if (hasStoredData(needs.StoredData) === 'no' && needs.LastAttempt === undefined) continue;
-    if (Keys.length === MAX_LISTED) Omitted += 1;
-    else Keys.push({ ...(await describeLoss(key, parts.kms)), ...needs });
+    const StoredData = dataUnder(key.arn);
+    const LastAttempt = await recentAttempt(key, parts);
+    if (hasStoredData(StoredData) !== 'no' || LastAttempt !== undefined)
+      needed.push({ ...key, StoredData, LastAttempt });
   }
-  return { Keys, Omitted, Unreadable };
-}
-
-/** Returns the warnings about the most urgent keys at risk of one account, or of all. */
-export async function findKeyWarnings(parts: RiskParts, account?: AccountId): Promise<readonly string[]> {
-  const risks = (await findKeysAtRisk(parts, account)).Keys.filter(({ IsAcknowledged }) => !IsAcknowledged);
-  const warnings = risks
-    .slice(0, MAX_WARNINGS)
-    .map((risk) => `${describeRisk(risk, parts.clock.now())} To keep the key: ${risk.Command}`);
-  if (risks.length > MAX_WARNINGS)
-    warnings.push('More keys are at risk. To list those of an account: lockholm key list --at-risk');
-  return warnings;
+  return { needed, Unreadable };
 }
 
 async function findCandidates({ rows, clock }: RiskParts, prefix: string) {
@@ -107,7 +130,7 @@ async function recentAttempt(
   return time >= Math.max(created, parts.clock.now() - RECENT_MS) ? time : undefined;
 }
 
-async function describeLoss(key: Candidate, kms: Kms): Promise<Omit<KeyAtRisk, 'StoredData'>> {
+async function describeLoss(key: NeededKey, kms: Kms): Promise<KeyAtRisk> {
   const { id, region, loss } = key;
   const aliases = (await kms.aliases.allOfKey(key, id).catch(ignoreDamage)) ?? [];
   const remedy = { deletion: `enable ${id}`, expiry: `reimport ${id} FILE --expires-in 365` }[loss.cause];
@@ -117,6 +140,8 @@ async function describeLoss(key: Candidate, kms: Kms): Promise<Omit<KeyAtRisk, '
     Cause: loss.cause,
     Date: loss.date,
     KeyMaterialId: loss.materialId,
+    StoredData: key.StoredData,
+    LastAttempt: key.LastAttempt,
     Command: `lockholm key ${remedy} --region ${region}`,
     IsAcknowledged: key.isIntended,
   };

@@ -5,16 +5,22 @@ const QUICK_MS = 250;
 /** The result of a slower check is reused for this multiple of its duration, up to `MAX_PAUSE_MS`. */
 const PAUSE_FACTOR = 50;
 const MAX_PAUSE_MS = 5 * 60_000;
-/** After this wait, a caller gets the previous result, unless that is older than `MAX_AGE_MS`. */
-const WAIT_MS = 1000;
+/** How long a caller waits for the check. The monitor allows three seconds for all subsystems. */
+const WAIT_MS = 2000;
 const MAX_AGE_MS = 15 * 60_000;
 
 /**
  * Returns a function that runs a check whose cost tenants control, such as by creating keys. The monitor
  * calls it at every scrape of the metrics. Without pacing, one large account would keep the server busy with
  * the check, and delay the detection of all other problems. `now` is a monotonic clock in milliseconds.
+ *
+ * If the check takes longer than `WAIT_MS`, it continues in the background. The caller gets the previous
+ * result, or `unfinished` if there is none within `MAX_AGE_MS`.
  */
-export function pacedCheck<T>(check: () => Promise<T>, now = () => performance.now()): () => Promise<T> {
+export function pacedCheck<T>(
+  check: () => Promise<T>,
+  now = () => performance.now(),
+): () => Promise<T | 'unfinished'> {
   let last: { readonly result: T; readonly ended: number; readonly pause: number } | undefined;
   let running: Promise<T> | undefined;
 
@@ -32,7 +38,7 @@ export function pacedCheck<T>(check: () => Promise<T>, now = () => performance.n
     running ??= run().finally(() => {
       running = undefined;
     });
-    if (last === undefined || now() > last.ended + MAX_AGE_MS) return running;
-    return Promise.race([running, delay(WAIT_MS, last.result, { ref: false })]);
+    const previous = last !== undefined && now() <= last.ended + MAX_AGE_MS ? last.result : 'unfinished';
+    return Promise.race([running, delay<T | 'unfinished'>(WAIT_MS, previous, { ref: false })]);
   };
 }
