@@ -2,7 +2,7 @@
  * Detects role trust policies that let anyone with a token from a shared issuer, such as GitHub Actions,
  * assume the role. A safe policy has a condition on a claim that identifies one customer of the issuer.
  */
-import { type Condition, parsePolicy } from './document.ts';
+import { type Condition, parsePolicy, type Statement } from './document.ts';
 import { lowerCase } from './pattern.ts';
 
 /**
@@ -32,8 +32,12 @@ const namesCustomer = (pattern: string): boolean =>
   /^\*@[\w.-]+$/.test(pattern) ||
   /^[\w.@-]+[/:]/.test(pattern.replace(/^\w+:/, ''));
 
-/** These actions let nobody assume a role, so trust policies often allow them without conditions. */
-const SETS_ATTRIBUTE = /^sts:(?:TagSession|SetSourceIdentity)$/i;
+/**
+ * Whether a statement's actions only set session tags or a source identity. They let nobody assume a role, so
+ * trust policies often allow them without conditions.
+ */
+export const setsOnlyAttributes = ({ not, values }: Statement['action']): boolean =>
+  !not && values.every((name) => /^sts:(?:TagSession|SetSourceIdentity)$/i.test(name));
 
 /**
  * Whether some Allow statement accepts a token without a condition on any claim that identifies its bearer.
@@ -43,7 +47,7 @@ export const isOpenTrust = (policy: string): boolean =>
   parsePolicy(policy, 'trust').statements.some(
     ({ effect, action, principal, conditions }) =>
       effect === 'Allow' &&
-      (action.not || !action.values.every((name) => SETS_ATTRIBUTE.test(name))) &&
+      !setsOnlyAttributes(action) &&
       (principal?.not || principal?.values.some(({ kind, name }) => kind === 'Federated' || name === '*')) &&
       !conditions.some(limitsClaim),
   );

@@ -31,6 +31,7 @@ const FILES = {
   'CHANGELOG.md': '# Release notes\n\n## 1.2.0\n\n## 1.1.0\n',
   'docs/getting-started/installation.md': 'lockholm-1.2.0-linux-x64.tgz',
   'test/vectors/1.2.0/README.md': '',
+  'tools/release/botocore.ts': '',
   'tools/release/node-release-keys.txt': dist.trustedKeys,
   [CHART]: 'version: 1.2.0\nappVersion: 1.2.0\n',
 };
@@ -117,6 +118,13 @@ test('a package whose Node is not the official one stops the release', async () 
   const { code, stdout } = await project.release('v1.2.0', '--tested');
   assert.equal(code, 1);
   assert.match(stdout, /differs from the official Node/);
+  assert.ok(!project.hasTag());
+});
+
+test('a failed comparison with botocore stops the release', async () => {
+  using project = createProject();
+  project.commit({ 'tools/release/botocore.ts': 'process.exit(1);' });
+  assert.match((await project.release('v1.2.0', '--tested')).stdout, /botocore\.ts failed/);
   assert.ok(!project.hasTag());
 });
 

@@ -119,7 +119,7 @@ that it is up to date.
 **An old client ignores the endpoint of a profile and \`AWS_ENDPOINT_URL\`, and sends its calls to AWS.** This affects the AWS CLI before 2.13 or 1.29,
 and boto3 before 1.28, including the versions in Debian 12. Upgrade them, or set the endpoint with \`--endpoint-url\` or in the code.
 
-If a row says "not pinned", the test runs the version that is installed, or else the current one of Debian or conda-forge.
+If a machine already has another version of a program, the tests may run that version instead.
 [The tests' list of programs](../../test/support/programs.ts) also has the system tools that they use.
 
 | Tool | Version | What was tested | How |
@@ -386,7 +386,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - Access control lists can grant access only to the bucket's owner. If ownership controls enable them
   (\`BucketOwnerPreferred\`, \`ObjectWriter\`), other ACLs are refused, and so are uploads that the bucket's account would
   not own. Use bucket policies instead.
-- S3 Control supports only the tags of buckets and account-level Block Public Access. Access points cannot be created, so their list is empty.
+- S3 Control supports only the tags of buckets and account-level Block Public Access. Access points, Access Grants instances, batch jobs and Storage Lens resources cannot be created, so their lists are empty.
 `;
 }
 

@@ -135,6 +135,7 @@ await main(async () => {
     ...['.', 'console'].flatMap(audit),
     "the repository's settings on GitHub: docs/internals/releasing.md#set-once",
   ];
+  run(process.execPath, ['tools/release/botocore.ts'], { stdio: 'inherit' });
   const checksums = buildTwice(commit);
   const verifiedNode = run('bash', [join(import.meta.dirname, 'verify-node.sh')]);
   run('ssh-keygen', ['-Y', 'sign', '-n', 'lockholm-release', '-f', key, 'release/SHA256SUMS'], {

@@ -105,6 +105,11 @@ const control = (method: string, target: string, options: S3Options = {}) =>
 const tags = (...keys: string[]) =>
   keys.map((key) => `<Tag><Key>${key}</Key><Value>v</Value></Tag>`).join('');
 
+test('S3 Control lists no batch jobs and no multi-Region access points', async () => {
+  assert.match(succeeded(await s3('GET', '/v20180820/jobs?maxResults=5', { headers })), /<Jobs/);
+  assert.match(succeeded(await s3('GET', '/v20180820/mrap/instances', { headers })), /<AccessPoints/);
+});
+
 test('S3 Control adds, lists and removes the tags of a bucket', async () => {
   const tag = (...keys: string[]) =>
     control('POST', 'tagged', {

@@ -51,7 +51,9 @@ test('the tools that tests run are listed with the versions that are pinned', as
     '../../../package.json',
   ];
   const pins = (await Promise.all(files.map((file) => readFile(join(import.meta.dirname, file))))).join();
-  for (const { name, version } of testedTools.filter((tool) => tool.test !== undefined))
+  // A release of Debian fixes the versions of its own packages.
+  const pinned = testedTools.filter((tool) => tool.test !== undefined && !tool.version.includes('of Debian'));
+  for (const { name, version } of pinned)
     for (const [number] of version.matchAll(/[0-9.]+/g))
       assert.ok(pins.includes(number), `${name} ${number}`);
 });

@@ -92,7 +92,7 @@ export const testedTools: readonly TestedTool[] = [
   },
   {
     name: 'HAProxy, Patroni, PostgreSQL',
-    version: 'not pinned',
+    version: '2.6, 3.0 and 15, of Debian 12',
     ran: 'failover of the database',
     test: 'test/system/platforms/failover.platform.test.ts',
   },
@@ -110,7 +110,7 @@ export const testedTools: readonly TestedTool[] = [
   },
   {
     name: 'MinIO',
-    version: 'not pinned',
+    version: '2025.01.20',
     ran: 'as the source of a migration',
     test: 'test/system/migrate/minio.platform.test.ts',
   },
@@ -122,7 +122,7 @@ export const testedTools: readonly TestedTool[] = [
   },
   {
     name: 'nginx',
-    version: 'not pinned',
+    version: '1.22, of Debian 12',
     ran: 'as a reverse proxy',
     test: 'test/system/clients/nginx.system.test.ts',
   },
@@ -149,7 +149,7 @@ export const testedTools: readonly TestedTool[] = [
   },
   {
     name: 'rclone, restic',
-    version: 'not pinned',
+    version: '1.73.3, 0.18.1',
     ran: 'copy and check; backup, check and restore',
     test: 'test/server/platform/bucket/objects.system.test.ts',
   },

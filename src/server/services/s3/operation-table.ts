@@ -20,6 +20,7 @@ import { deleteObject } from './operations/delete-object.ts';
 import { deleteObjectTagging } from './operations/delete-object-tagging.ts';
 import { deleteObjects } from './operations/delete-objects.ts';
 import { deletePublicAccessBlock } from './operations/delete-public-access-block.ts';
+import { emptyLists } from './operations/empty-lists.ts';
 import { getAccountPublicAccessBlock } from './operations/get-account-public-access-block.ts';
 import { getBucketAcl } from './operations/get-bucket-acl.ts';
 import { getBucketCors } from './operations/get-bucket-cors.ts';
@@ -41,7 +42,6 @@ import { getObjectTagging } from './operations/get-object-tagging.ts';
 import { getPublicAccessBlock } from './operations/get-public-access-block.ts';
 import { headBucket } from './operations/head-bucket.ts';
 import { headObject } from './operations/head-object.ts';
-import { listAccessPoints } from './operations/list-access-points.ts';
 import { listBuckets } from './operations/list-buckets.ts';
 import { listMultipartUploads } from './operations/list-multipart-uploads.ts';
 import { listObjectVersions } from './operations/list-object-versions.ts';
@@ -148,6 +148,6 @@ export const operationTable: readonly S3Operation[] = [
   ...refusedSettings,
   getObjectAnnotation,
   listObjectAnnotations,
-  listAccessPoints,
+  ...emptyLists,
   ...unimplementedSettingReads,
 ];

@@ -9,6 +9,7 @@ import { providerName } from '../../../../base/aws/issuers.ts';
 import { signInProviderArn } from '../../../../base/aws/sign-in-trust.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { parsePolicy, type Statement } from '../../../../policy/document.ts';
+import { setsOnlyAttributes } from '../../../../policy/open-trust.ts';
 import { peopleLimitsOf } from '../../../../policy/sso-trust.ts';
 import { isSameName } from '../../../platform/auth/person-search.ts';
 import type { SignInSettings } from '../../../platform/service/platform.ts';
@@ -41,8 +42,9 @@ export function ownSignIn(
     const isOwn = principal?.values.map(({ kind, name }) => kind === 'Federated' && name === arn) ?? [];
     if (effect === 'Deny' || principal?.not || !isOwn.includes(true)) return 'none';
     const limits = peopleLimitsOf(statement, { provider, nameClaim });
-    // STS gives no session for a statement that allows all users of the provider.
-    if (limits.length === 0) return 'none';
+    // STS gives no session for a statement that allows all users of the provider to assume the role. But if
+    // it only allows tags or a source identity, the tokens of colleagues may need it.
+    if (limits.length === 0) return setsOnlyAttributes(statement.action) ? 'review' : 'none';
     if (offboarded === undefined) return 'review';
     const names = limits.filter(({ kind }) => kind === 'person');
     if (names.some(({ claim, values }) => values.every((value) => isOffboarded(claim, value)))) return 'none';
