@@ -24,7 +24,7 @@ const manifest = (scripts = {}) =>
   });
 const CHART = 'packaging/helm/lockholm/Chart.yaml';
 const FILES = {
-  '.gitignore': 'release/\n',
+  '.gitignore': '/release/\n',
   'package.json': manifest(),
   'package-lock.json': '{"version": "1.2.0"}',
   'console/package.json': '{}',
