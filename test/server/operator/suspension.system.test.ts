@@ -289,3 +289,20 @@ test('custodians must approve, and cannot replace the recipient of an account th
   assert.equal(await announced(), undefined);
   await assert.rejects(runFile(data, spare), /Make a new request/);
 });
+
+test('a restore to an earlier time keeps the later suspensions that were not ended', async () => {
+  const before = Date.now();
+  await runApproved(data, 'SuspendAccount', { AccountId: OTHER });
+  await runApproved(data, 'ResumeAccount', { AccountId: OTHER });
+  await runApproved(data, 'SuspendAccount', { AccountId });
+  await callOperator(data, 'ResumeAccount', { AccountId, DryRun: true });
+  await site.server().stop();
+  await site.restore('earlier', before);
+  await site.use('earlier');
+  const { Accounts } = await callOperator(site.path('earlier'), 'ListAccounts', {});
+  assert.deepEqual(
+    Accounts.filter((account) => account.SuspendedSince).map((account) => account.AccountId),
+    [AccountId],
+  );
+  assert.match((await encrypt(sharedKey)).text, SUSPENDED);
+});

@@ -4,6 +4,8 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { FIRST_ACCOUNT as account } from '../../../src/base/ids.ts';
+import { showResumed } from '../../../src/cli/commands/account/resume.ts';
+import { showSuspended } from '../../../src/cli/commands/account/suspend.ts';
 import {
   type ResumeFacts,
   resumeAccount,
@@ -13,6 +15,7 @@ import {
   restoreTable,
   Suspension,
 } from '../../../src/server/durability/backup/restore/suspension.ts';
+import { reset } from '../../../src/server/operator/dev/reset.ts';
 import { accountTable } from '../../../src/server/platform/auth/accounts.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import { hasOverdueJob, jobTable, schedule } from '../../../src/server/platform/jobs/job-record.ts';
@@ -141,4 +144,34 @@ test("another account's copy under the suspended account's key waits", async (t)
   await overwriteRow(rows, volumeTable.name, `${OTHER}/us-east-1/vol-1`, { ...payload, copy: { sourceKey } });
   await volumeJobs({ rows, clock, backup } as never)['copy-image']?.run({ payload } as never, {} as never);
   assert.equal(await rows.count(jobTable, 'copy-image/'), 1);
+});
+
+test('the reset of a --dev server ends the suspension of an account that it deletes', async (t) => {
+  const { rows, suspension } = await withSuspendedAccount(t);
+  await overwriteRow(rows, accountTable.name, OTHER, { id: OTHER, suspendedSince: 1 });
+  await suspension.load();
+  await reset({ rows, suspension, running: [], initialise: async () => undefined }).run({}, newCall({}), null);
+  assert.deepEqual(suspension.suspendedByOperator, [account]);
+});
+
+test('the commands exit with code 3 if something is not stopped, or the account is still suspended', (t) => {
+  function exitCodeOf(show: () => void) {
+    const write = t.mock.method(process.stdout, 'write', () => true);
+    show();
+    write.mock.restore();
+    const { exitCode = 0 } = process;
+    process.exitCode = undefined;
+    return exitCode;
+  }
+  const suspended = { AccountId: account, SuspendedSince: '', TenantHsms: [], Unconfirmed: [] };
+  const resumed = { AccountId: account, SuspendedEarlier: false, StillSuspended: true, Overdue: [] };
+  for (const json of [false, true]) {
+    const codes = [
+      () => showSuspended(suspended, 'data', json),
+      () => showSuspended({ ...suspended, TenantHsms: ['hsm-1'] }, 'data', json),
+      () => showSuspended({ ...suspended, Unconfirmed: ['vol-1'] }, 'data', json),
+      () => showResumed(resumed, 'data', json),
+    ].map(exitCodeOf);
+    assert.deepEqual(codes, [0, 3, 3, 3]);
+  }
 });

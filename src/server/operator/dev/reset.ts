@@ -5,6 +5,7 @@
 
 import { structure } from '../../../base/aws/operator-shapes.ts';
 import { validationError } from '../../../base/errors.ts';
+import type { Suspension } from '../../durability/backup/api-process.ts';
 import { retryConflicts } from '../../platform/database/conflict.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
 import type { Table } from '../../platform/database/table.ts';
@@ -17,6 +18,7 @@ import { serverTables } from '../subsystems.ts';
 export interface ResetParts {
   readonly rows: Rows;
   readonly running: readonly RunningService[];
+  readonly suspension: Suspension;
   /** Applies the init file again. */
   readonly initialise: () => Promise<void>;
 }
@@ -24,7 +26,7 @@ export interface ResetParts {
 const PAGE = 500;
 
 /** Empties the tables according to their `onReset`, then reapplies the init file. */
-export const reset = ({ rows, running, initialise }: ResetParts) =>
+export const reset = ({ rows, running, suspension, initialise }: ResetParts) =>
   operatorOperation({
     name: 'Reset',
     input: structure({}),
@@ -41,6 +43,8 @@ export const reset = ({ rows, running, initialise }: ResetParts) =>
           if (table.files !== 'none' && definition.content !== 'none')
             definition.content.free(table, deleted, started);
         }
+      // The id of a deleted account can be used again.
+      await suspension.load();
       await initialise().catch((error) => {
         throw error instanceof InitError ? validationError(error.message) : error;
       });

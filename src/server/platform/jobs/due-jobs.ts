@@ -47,7 +47,9 @@ export class DueJobs {
    * the job.
    */
   readonly #jobs = new Map<string, Job | undefined>();
-  #pollsToSkip = 0;
+  /** How many jobs the last full read found, and how many of them it did not want. */
+  #backlog = { all: 0, unwanted: 0 };
+  #pollsSinceFullRead = 0;
   #readAt = 0;
 
   constructor(rows: Rows) {
@@ -56,17 +58,23 @@ export class DueJobs {
 
   /** Reads the due jobs of these kinds, and queues those that pass `isWanted`. Call it at each poll. */
   async refresh(kinds: readonly string[], now: number, isWanted: (job: Job) => boolean): Promise<void> {
-    const readsAll = this.#lanes.size === 0 || this.#pollsToSkip-- <= 0;
+    // Unwanted jobs, such as those of a suspended account, remain a backlog when the lanes are empty.
+    const backlog = this.#lanes.size === 0 ? this.#backlog.unwanted : this.#backlog.all;
+    this.#pollsSinceFullRead += 1;
+    const readsAll = this.#pollsSinceFullRead * ROWS_PER_POLL > backlog;
     const since = readsAll ? 0 : Math.max(0, Math.floor(this.#readAt - OVERLAP_MS));
     if (readsAll) for (const id of this.#jobs.keys()) this.#jobs.set(id, undefined);
-    let count = 0;
+    const found = { all: 0, unwanted: 0 };
     for (const kind of kinds)
       for await (const job of jobsDueAt(this.#rows, kind, now, since)) {
-        count += 1;
+        found.all += 1;
         if (isWanted(job)) this.#add(job);
+        else found.unwanted += 1;
       }
     this.#readAt = now;
-    if (readsAll) this.#pollsToSkip = Math.floor(count / ROWS_PER_POLL);
+    if (!readsAll) return;
+    this.#backlog = found;
+    this.#pollsSinceFullRead = 0;
   }
 
   /**

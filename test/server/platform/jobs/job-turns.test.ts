@@ -19,6 +19,7 @@ async function setUp(t: TestContext, concurrency: number, run: JobHandler['run']
     clock: { now: () => NOW },
     log: () => undefined,
     owner: 'api-process',
+    isSuspended: (account) => account === 'suspended',
     handlers: { work: handler, other: handler },
     guard: new ClockGuard({ rows, lastTime: () => NOW }),
   });
@@ -30,7 +31,7 @@ async function setUp(t: TestContext, concurrency: number, run: JobHandler['run']
     );
     return rows.commit(joinChanges(jobs));
   };
-  return { runner, plan };
+  return { rows, runner, plan };
 }
 
 test('the jobs of accounts take turns, however many one of them has', async (t) => {
@@ -61,4 +62,21 @@ test('the jobs of one account leave a slot to the others', async (t) => {
   if (running === 3) await ran.promise;
   stalled.resolve();
   assert.equal(running, 3);
+});
+
+test('the overdue jobs of a suspended account are not read at every poll, and delay no new job', async (t) => {
+  const ran: string[] = [];
+  const { rows, runner, plan } = await setUp(t, 1, async ({ id }) => void ran.push(id));
+  const held = Array.from({ length: 600 }, (_, i) =>
+    schedule({ id: `${i}`, kind: 'work', due: NOW - 60_000, payload: { account: 'suspended' } }),
+  );
+  await rows.commit(joinChanges(held));
+  await runner.poll();
+  await plan('b');
+  const scans = t.mock.method(rows, 'scanPastDamage');
+  await runner.poll();
+  const pages = await Promise.all(scans.mock.calls.map(({ result }) => result));
+  assert.equal(pages.flat().length, 1);
+  await runner.idle();
+  assert.deepEqual(ran, ['b']);
 });

@@ -29,6 +29,7 @@ import { hasDisks, type RestoredVolumes, restoreVolumes } from '../volumes/resto
 import { applyPlan, saveLaterCalls } from './apply-plan.ts';
 import type { RequiredContent, RequiredRef } from './content.ts';
 import { collectRequiredContent, restoreContent } from './content.ts';
+import { findLaterSuspensions } from './later-calls.ts';
 import { predatesTheft } from './later-theft.ts';
 import type { RestoreOptions, RestoreResult } from './options.ts';
 import type { PendingRestore } from './pending-restore.ts';
@@ -278,6 +279,7 @@ async function describePendingRestore(
   if (options.isCopy) pending.isCopy = true;
   if (options.isStolen) pending.isStolen = true;
   if (history.isBeforeTheft) pending.predatesTheft = true;
+  if (history.archives.length > 0) pending.laterSuspensions = await findLaterSuspensions(files.folder);
   if (options.database) pending.store = 'filled';
   if (volumeHost && volumes) pending.volumeHost = { id: volumeHost.id, images: volumes.images };
   if (point.seal !== undefined) pending.seal = point.seal;

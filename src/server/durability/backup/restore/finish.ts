@@ -75,9 +75,15 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
         ...(unmarked.length > 0 && { unmarkedAccounts: Object.fromEntries(unmarked) }),
         promoted: 'no',
       }),
-      accounts.map((row) =>
-        isDamaged(row) ? {} : accountTable.update(row, { suspendedBy: suspenderOf(row.id), ...row.value }),
-      ),
+      accounts.map((row) => {
+        if (isDamaged(row)) return {};
+        const suspendedSince = pendingRestore.laterSuspensions?.[row.id];
+        return accountTable.update(row, {
+          suspendedBy: suspenderOf(row.id),
+          ...(suspendedSince !== undefined && { suspendedSince }),
+          ...row.value,
+        });
+      }),
       await backupRecords(pendingRestore, started, parts),
       clusters.change,
       await beginNewLog(rows),

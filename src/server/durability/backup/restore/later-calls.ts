@@ -3,6 +3,8 @@
  * the revocations among them.
  */
 
+import { open } from 'node:fs/promises';
+import { laterCallsPath } from '../../../../base/files/data-files.ts';
 import { OPERATOR_ACCOUNT } from '../../../../base/ids.ts';
 import type { JsonObject } from '../../../../base/text/json.ts';
 import { type Envelope, parseBody, parseEnvelope } from '../../../../verify/log/entry.ts';
@@ -31,4 +33,21 @@ export function toLaterCall(event: Pick<EncodedEvent, 'envelope' | 'body'>): Lat
     resources: body?.resources ?? resources,
     parameters: body?.requestParameters,
   };
+}
+
+/**
+ * Reads the later calls of a restored folder, and returns the operator's suspensions among them that were not
+ * ended. It maps each account id to the start of its suspension, in milliseconds since the epoch.
+ */
+export async function findLaterSuspensions(data: string): Promise<Readonly<Record<string, number>>> {
+  const since = new Map<string, number>();
+  await using file = await open(laterCallsPath(data));
+  for await (const line of file.readLines()) {
+    const { account, time, name, parameters } = JSON.parse(line) as LaterCall;
+    const id = parameters?.accountId;
+    if (account !== OPERATOR_ACCOUNT || typeof id !== 'string') continue;
+    if (name === 'SuspendAccount' && !since.has(id)) since.set(id, Date.parse(time));
+    if (name === 'ResumeAccount' && !parameters?.dryRun) since.delete(id);
+  }
+  return Object.fromEntries(since);
 }

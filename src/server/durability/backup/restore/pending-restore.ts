@@ -35,6 +35,11 @@ export interface PendingRestore {
    * The first start does not, so that the operator can still copy data out with a new access key.
    */
   readonly predatesTheft?: true;
+  /**
+   * `Account.suspendedSince` by account id, for the accounts that the operator suspended after the restored
+   * time. It is absent if the later calls are unknown.
+   */
+  readonly laterSuspensions?: Readonly<Record<string, number>>;
   /** The generation of the seal that can decrypt the data. It is absent if the seal was never rotated. */
   readonly seal?: number;
   /**
