@@ -32,7 +32,8 @@ export function describeRisk(risk: KeyAtRisk, now: number): string {
 
 function lossOf({ Cause, Date: date, KeyMaterialId = '' }: KeyAtRisk, now: number): string {
   if (date === undefined) return 'will be deleted after its replicas';
-  if (Cause === 'deletion') return `will be deleted at ${minuteOf(date)}`;
+  if (Cause === 'deletion')
+    return `${date > now ? 'will be deleted' : 'became due for deletion'} at ${minuteOf(date)}`;
   const verb = date > now ? 'expires' : 'expired';
   return `has imported material (${KeyMaterialId.slice(0, 8)}) that ${verb} at ${minuteOf(date)}`;
 }

@@ -150,7 +150,11 @@ test('the reset of a --dev server ends the suspension of an account that it dele
   const { rows, suspension } = await withSuspendedAccount(t);
   await overwriteRow(rows, accountTable.name, OTHER, { id: OTHER, suspendedSince: 1 });
   await suspension.load();
-  await reset({ rows, suspension, running: [], initialise: async () => undefined }).run({}, newCall({}), null);
+  await reset({ rows, suspension, running: [], initialise: async () => undefined }).run(
+    {},
+    newCall({}),
+    null,
+  );
   assert.deepEqual(suspension.suspendedByOperator, [account]);
 });
 

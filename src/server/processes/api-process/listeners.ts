@@ -104,6 +104,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
     devProtocol({
       rows,
       running: host.running,
+      suspension: apiProcess.suspension,
       initialise,
       caller,
       region,

@@ -3,10 +3,12 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
+import { accountTable } from '../../../../src/server/platform/auth/accounts.ts';
 import { findKeysAtRisk } from '../../../../src/server/services/lockholm/keys/at-risk.ts';
 import { pacedCheck } from '../../../../src/server/services/lockholm/keys/paced-check.ts';
 import { bucketsByAccount } from '../../../../src/server/services/s3/index.ts';
 import { ACCOUNT, REGION, startKms } from '../../../support/kms.ts';
+import { overwriteRow } from '../../../support/rows.ts';
 import { FOREVER, importing, NEW } from '../kms/importing.ts';
 
 const kms = await startKms();
@@ -43,6 +45,14 @@ test('a bucket whose keys are not known does not count as empty', async (t) => {
   tallies.mock.restore();
   t.mock.method(kms.rows, 'tallies', async () => []);
   assert.deepEqual(await atRisk(0), []);
+});
+
+test('the date of a deletion allows for the grace period after a suspension', async () => {
+  const { KeyId } = await emptyKey();
+  await kms.call('ScheduleKeyDeletion', { KeyId, PendingWindowInDays: 7 });
+  const deletionsHeldUntil = kms.clock.time + 10 * DAY_MS;
+  await overwriteRow(kms.rows, accountTable.name, ACCOUNT, { id: ACCOUNT, deletionsHeldUntil });
+  assert.equal((await atRisk()).find(({ KeyArn }) => KeyArn.endsWith(KeyId))?.Date, deletionsHeldUntil);
 });
 
 test('a quick check runs for every caller, and the result of a slow one is reused', async () => {

@@ -8,7 +8,9 @@ import type { KeyAtRisk, ListKeysAtRiskResponse } from '../../../../base/aws/sha
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
+import { accountTable } from '../../../platform/auth/accounts.ts';
 import { ignoreDamage } from '../../../platform/database/damage.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAllPastDamage } from '../../../platform/database/scan-all.ts';
 import type { Platform } from '../../../platform/service/platform.ts';
 import {
@@ -69,12 +71,22 @@ export async function findKeyWarnings(parts: RiskParts, account?: AccountId): Pr
   return warnings;
 }
 
+/**
+ * Returns the key's pending loss. The grace period after a suspension postpones a deletion, but no expiry.
+ */
+export async function findLoss(rows: Rows, key: KeyRecord, time: number): Promise<KeyLoss | undefined> {
+  const loss = pendingLoss(key, time);
+  if (loss?.cause !== 'deletion' || loss.date === undefined) return loss;
+  const account = await rows.get(accountTable, key.account).catch(ignoreDamage);
+  return { ...loss, date: Math.max(loss.date, account?.value.deletionsHeldUntil ?? 0) };
+}
+
 async function findCandidates({ rows, clock }: RiskParts, prefix: string) {
   const candidates: Candidate[] = [];
   let Unreadable = 0;
   for await (const { value: key } of scanAllPastDamage(rows, keyTable, prefix)) {
     if (key === undefined) Unreadable += 1;
-    const loss = key && pendingLoss(key, clock.now());
+    const loss = key && (await findLoss(rows, key, clock.now()));
     if (key === undefined || loss === undefined) continue;
     const { account, region, id, created } = key;
     candidates.push({

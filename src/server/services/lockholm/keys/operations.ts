@@ -5,9 +5,9 @@ import { validationError } from '../../../../base/errors.ts';
 import { keyArn, parseKeyId } from '../../../../base/ids.ts';
 import { isAllowed } from '../../../platform/auth/authorizer.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
-import { arnOf, inventoryPage, pendingLoss, putKey, targetOnKey } from '../../kms/index.ts';
+import { arnOf, inventoryPage, putKey, targetOnKey } from '../../kms/index.ts';
 import { operation } from '../operation.ts';
-import { findKeysAtRisk } from './at-risk.ts';
+import { findKeysAtRisk, findLoss } from './at-risk.ts';
 import { findStoredData } from './stored-data.ts';
 
 export const listKeyInventory = operation('ListKeyInventory', {
@@ -59,10 +59,10 @@ export const acknowledgeKeyLoss = operation('AcknowledgeKeyLoss', {
   accepts: 'all',
   readOnly: false,
   audit: ['KeyId', 'Date'],
-  async run(input, call, key) {
+  async run(input, call, key, { rows }) {
     if (key === undefined) throw validationError(`Your account has no key ${input.KeyId} in ${call.region}.`);
     const KeyArn = arnOf(key.value);
-    const loss = pendingLoss(key.value, call.time);
+    const loss = await findLoss(rows, key.value, call.time);
     if (loss === undefined || !isSameDate(loss.date, input.Date))
       throw validationError(`${KeyArn} has no deletion or expiry at that date. List the keys at risk again.`);
     call.record.additionalEventData = {
