@@ -8,7 +8,9 @@ import type { KeyAtRisk, ListKeysAtRiskResponse } from '../../../../base/aws/sha
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
+import { accountTable } from '../../../platform/auth/accounts.ts';
 import { ignoreDamage } from '../../../platform/database/damage.ts';
+import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAllPastDamage } from '../../../platform/database/scan-all.ts';
 import type { Platform } from '../../../platform/service/platform.ts';
 import {
@@ -39,34 +41,67 @@ interface Candidate extends Pick<KeyRecord, 'account' | 'region' | 'id' | 'creat
   readonly isIntended: boolean;
 }
 
-/** Returns the keys at risk of one account, or of all. Data that cannot be checked counts as present. */
-export async function findKeysAtRisk(parts: RiskParts, account?: AccountId): Promise<ListKeysAtRiskResponse> {
+type NeededKey = Candidate & Pick<KeyAtRisk, 'StoredData' | 'LastAttempt'>;
+
+export interface KeyWarnings {
+  readonly warnings: readonly string[];
+  /** The number of accounts with a loss that is not acknowledged. */
+  readonly accounts: number;
+}
+
+/** Returns the keys at risk of an account, the most urgent first. */
+export async function findKeysAtRisk(parts: RiskParts, account: AccountId): Promise<ListKeysAtRiskResponse> {
+  const { needed, Unreadable } = await findNeededKeys(parts, account);
+  const Keys = await Array.fromAsync(needed.slice(0, MAX_LISTED), (key) => describeLoss(key, parts.kms));
+  return { Keys, Omitted: needed.length - Keys.length, Unreadable };
+}
+
+/**
+ * Returns the warnings about the most urgent keys at risk of one account, or of all. The accounts take turns,
+ * so that one account's keys cannot displace those of the others.
+ */
+export async function findKeyWarnings(parts: RiskParts, account?: AccountId): Promise<KeyWarnings> {
+  const risks = (await findNeededKeys(parts, account)).needed.filter(({ isIntended }) => !isIntended);
+  const byAccount = Map.groupBy(risks, (key) => key.account);
+  const shown = [...byAccount.values()]
+    .flatMap((keys) => keys.slice(0, MAX_WARNINGS).map((key, turn) => ({ key, turn })))
+    .sort((a, b) => a.turn - b.turn)
+    .slice(0, MAX_WARNINGS);
+  const warnings = await Array.fromAsync(shown, async ({ key }) => {
+    const risk = await describeLoss(key, parts.kms);
+    return `${describeRisk(risk, parts.clock.now())} To keep the key: ${risk.Command}`;
+  });
+  if (risks.length > MAX_WARNINGS)
+    warnings.push('More keys are at risk. To list those of an account: lockholm key list --at-risk');
+  return { warnings, accounts: byAccount.size };
+}
+
+/** Returns the keys at risk, the most urgent first. Data that cannot be checked counts as present. */
+async function findNeededKeys(parts: RiskParts, account: AccountId | undefined) {
   const { candidates, Unreadable } = await findCandidates(parts, account === undefined ? '' : `${account}/`);
   const dataUnder = await findStoredData(
     parts.rows,
     candidates.map(({ arn }) => arn),
   );
-  const Keys: KeyAtRisk[] = [];
-  let Omitted = 0;
+  const needed: NeededKey[] = [];
   for (const key of candidates.sort(byUrgency)) {
     await yieldIfDue();
-    const needs = { StoredData: dataUnder(key.arn), LastAttempt: await recentAttempt(key, parts) };
-    if (hasStoredData(needs.StoredData) === 'no' && needs.LastAttempt === undefined) continue;
-    if (Keys.length === MAX_LISTED) Omitted += 1;
-    else Keys.push({ ...(await describeLoss(key, parts.kms)), ...needs });
+    const StoredData = dataUnder(key.arn);
+    const LastAttempt = await recentAttempt(key, parts);
+    if (hasStoredData(StoredData) !== 'no' || LastAttempt !== undefined)
+      needed.push({ ...key, StoredData, LastAttempt });
   }
-  return { Keys, Omitted, Unreadable };
+  return { needed, Unreadable };
 }
 
-/** Returns the warnings about the most urgent keys at risk of one account, or of all. */
-export async function findKeyWarnings(parts: RiskParts, account?: AccountId): Promise<readonly string[]> {
-  const risks = (await findKeysAtRisk(parts, account)).Keys.filter(({ IsAcknowledged }) => !IsAcknowledged);
-  const warnings = risks
-    .slice(0, MAX_WARNINGS)
-    .map((risk) => `${describeRisk(risk, parts.clock.now())} To keep the key: ${risk.Command}`);
-  if (risks.length > MAX_WARNINGS)
-    warnings.push('More keys are at risk. To list those of an account: lockholm key list --at-risk');
-  return warnings;
+/**
+ * Returns the key's pending loss. The grace period after a suspension postpones a deletion, but no expiry.
+ */
+export async function findLoss(rows: Rows, key: KeyRecord, time: number): Promise<KeyLoss | undefined> {
+  const loss = pendingLoss(key, time);
+  if (loss?.cause !== 'deletion' || loss.date === undefined) return loss;
+  const account = await rows.get(accountTable, key.account).catch(ignoreDamage);
+  return { ...loss, date: Math.max(loss.date, account?.value.deletionsHeldUntil ?? 0) };
 }
 
 async function findCandidates({ rows, clock }: RiskParts, prefix: string) {
@@ -74,7 +109,7 @@ async function findCandidates({ rows, clock }: RiskParts, prefix: string) {
   let Unreadable = 0;
   for await (const { value: key } of scanAllPastDamage(rows, keyTable, prefix)) {
     if (key === undefined) Unreadable += 1;
-    const loss = key && pendingLoss(key, clock.now());
+    const loss = key && (await findLoss(rows, key, clock.now()));
     if (key === undefined || loss === undefined) continue;
     const { account, region, id, created } = key;
     candidates.push({
@@ -107,7 +142,7 @@ async function recentAttempt(
   return time >= Math.max(created, parts.clock.now() - RECENT_MS) ? time : undefined;
 }
 
-async function describeLoss(key: Candidate, kms: Kms): Promise<Omit<KeyAtRisk, 'StoredData'>> {
+async function describeLoss(key: NeededKey, kms: Kms): Promise<KeyAtRisk> {
   const { id, region, loss } = key;
   const aliases = (await kms.aliases.allOfKey(key, id).catch(ignoreDamage)) ?? [];
   const remedy = { deletion: `enable ${id}`, expiry: `reimport ${id} FILE --expires-in 365` }[loss.cause];
@@ -117,6 +152,8 @@ async function describeLoss(key: Candidate, kms: Kms): Promise<Omit<KeyAtRisk, '
     Cause: loss.cause,
     Date: loss.date,
     KeyMaterialId: loss.materialId,
+    StoredData: key.StoredData,
+    LastAttempt: key.LastAttempt,
     Command: `lockholm key ${remedy} --region ${region}`,
     IsAcknowledged: key.isIntended,
   };
