@@ -173,7 +173,7 @@ test('a government that can order you only because your jurisdiction is undeclar
 
 /** Returns the sentences of an answer for which no change is advised. */
 function answerOf(standing: Standing) {
-  const outcome = outcomeOf(standing);
+  const outcome = outcomeOf(standing, standing.actor);
   return {
     ...outcome.rating,
     because: pathSentence(outcome, []),
