@@ -25,6 +25,7 @@ export async function startMinio(): Promise<Store & { stop(): Promise<void> }> {
         HOME: folder,
         MINIO_ROOT_USER: credentials.accessKeyId,
         MINIO_ROOT_PASSWORD: credentials.secretAccessKey,
+        MINIO_KMS_SECRET_KEY: `test-key:${Buffer.alloc(32).toString('base64')}`,
         MINIO_BROWSER: 'off',
         MINIO_UPDATE: 'off',
       },

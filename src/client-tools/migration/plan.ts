@@ -16,6 +16,7 @@ import { type DesiredScope, findDesired, renameItem } from './desired-state.ts';
 import { digestOf, type Item } from './items.ts';
 import { hasInterimPolicy } from './kinds.ts';
 import { addAwsPolicies, isAwsPolicyCopy } from './permissions/aws-policies.ts';
+import { findCopyEditors } from './permissions/copy-editors.ts';
 import { lacksRestriction } from './permissions/existing.ts';
 import { chooseIdentities, isIdentity } from './permissions/identities.ts';
 import { isMigrator } from './permissions/interim.ts';
@@ -87,6 +88,11 @@ export async function makePlan(
   ignoreExcepted(source, selection, keyRegions);
 
   const { copies, builtIn, uncopied } = await addAwsPolicies(sides, source, chosen);
+  const copyArns = [...copies.values()];
+  // A source that was itself migrated has its own policies under the path of the copies.
+  const earlierCopies = records
+    .findCopied()
+    .filter((arn) => isAwsPolicyCopy(arn) && !copyArns.includes(arn) && !source.items.has(arn));
   const stops = [...findAccountStops(sides), ...(await findOrganizationStops(from))];
   const scope: DesiredScope = {
     fromAccount: from.identity?.account,
@@ -95,6 +101,7 @@ export async function makePlan(
     principals: chosen,
     uniqueIds: source.uniqueIds,
     copies,
+    earlierCopies,
     note,
     stop: (decision) => stops.push(decision),
     source,
@@ -142,6 +149,7 @@ export async function makePlan(
     here: here.items,
     builtIn,
   };
+  stops.push(...findCopyEditors([...copyArns, ...earlierCopies], bothSides));
   // A selected key loses each grant and alias that it does not have at the source. That includes an alias
   // that now points to an unselected key, because policies can grant access by a key's aliases.
   const belongsToKey = (item: Item) =>

@@ -121,3 +121,42 @@ test('an AWS managed policy is copied without a decision, even if it is large or
     'arn:aws:iam::aws:policy/AdministratorAccess',
   ]);
 });
+
+test('the copy of an AWS managed policy gives no user more access without a decision', async () => {
+  const { from, to, migrate, cutOver, arn } = await newAccount('400000000004');
+  const PolicyArn = 'arn:aws:iam::aws:policy/AmazonS3FullAccess';
+  const deny = (action: string, more = {}) => allow(action, { Effect: 'Deny', ...more });
+  const users = {
+    bounded: [allow('*')],
+    editor: [allow('iam:Create*', { Resource: arn('policy/*') })],
+    team: [allow('iam:*', { Resource: arn('policy/team/*') })],
+    unrestricted: [allow('iam:*')],
+    delegate: [
+      allow('iam:*'),
+      deny('iam:*PolicyVersion', { Resource: 'arn:*:iam::*:policy/from-aws/*' }),
+      deny('iam:Attach*', { Condition: { ArnEquals: { 'iam:PolicyARN': PolicyArn } } }),
+    ],
+  };
+  for (const [UserName, statements] of Object.entries(users)) {
+    const PermissionsBoundary = UserName === 'bounded' ? 'arn:aws:iam::aws:policy/IAMFullAccess' : undefined;
+    await from.iam.createUser({ UserName, PermissionsBoundary });
+    await from.iam.putUserPolicy({ UserName, PolicyName: 'p', PolicyDocument: policy(...statements) });
+  }
+  await from.iam.attachUserPolicy({ UserName: 'team', PolicyArn });
+  const asked = await migrate(1);
+  assert.deepEqual(
+    asked.decisions.map(({ subject }) => subject).sort(),
+    ['user/bounded', 'user/editor'].map(arn),
+  );
+  await migrate(0, accepting(asked));
+
+  // The copy stays although no identity uses it any more, so the Deny must still cover it.
+  await from.iam.detachUserPolicy({ UserName: 'team', PolicyArn });
+  await cutOver(0);
+  const UserName = 'delegate';
+  const { iam } = signIn(servers[1], UserName, (await to.iam.createAccessKey({ UserName })).AccessKey);
+  await assert.rejects(
+    iam.attachUserPolicy({ UserName, PolicyArn: arn('policy/from-aws/AmazonS3FullAccess') }),
+    /explicit deny/,
+  );
+});

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { digestOf } from '../../../src/client-tools/migration/items.ts';
+import type { Translation } from '../../../src/client-tools/migration/permissions/names.ts';
 import { translatePolicy } from '../../../src/client-tools/migration/permissions/translate.ts';
 
 const OWN = '111111111111';
@@ -11,7 +12,7 @@ const app = iam(OWN, 'role/jobs/app');
 const MANAGED = iam('aws', 'policy/PowerUserAccess');
 const COPY = iam(OWN, 'policy/from-aws/PowerUserAccess');
 
-function translate(statement: object, toAccount = OWN) {
+function translate(statement: object, toAccount = OWN, more: Partial<Translation> = {}) {
   const notes: string[] = [];
   const { policy, obstacles } = translatePolicy(
     'subject',
@@ -23,7 +24,9 @@ function translate(statement: object, toAccount = OWN) {
       principals: new Set([app]),
       uniqueIds: new Map([['AROAAPP', app]]),
       copies: new Map([[MANAGED, COPY]]),
+      earlierCopies: [],
       note: (cause) => notes.push(cause),
+      ...more,
     },
   );
   return { notes, obstacles, result: policy?.Statement };
@@ -167,6 +170,33 @@ const cases: readonly (readonly [string, object, object | typeof SAME | undefine
     SAME,
   ],
   [
+    'a Deny for a managed policy in another case',
+    deny(when('StringEqualsIgnoreCase', 'iam:PolicyARN', MANAGED.toLowerCase())),
+    deny(when('StringEqualsIgnoreCase', 'iam:PolicyARN', [MANAGED.toLowerCase(), COPY])),
+  ],
+  [
+    "an Allow for the account's own policies",
+    allow(when('ArnLike', 'iam:PolicyARN', iam(OWN, 'policy/*'))),
+    SAME,
+    'obstacle',
+  ],
+  [
+    "a Deny for all but the account's own boundaries",
+    deny(when('StringNotLike', 'iam:PermissionsBoundary', iam(OWN, 'policy/*'))),
+    SAME,
+    'obstacle',
+  ],
+  [
+    "an Allow for a team's policies",
+    allow(when('ArnLike', 'iam:PolicyARN', iam(OWN, 'policy/team/*'))),
+    SAME,
+  ],
+  [
+    'an Allow for all policies',
+    allow(when('ArnLike', 'iam:PolicyARN', [iam(OWN, 'policy/*'), iam('aws', 'policy/*')])),
+    SAME,
+  ],
+  [
     "a Deny by a key's tag",
     deny({ Action: 'kms:*', ...when('StringEquals', 'aws:ResourceTag/a', 'b') }),
     SAME,
@@ -181,6 +211,16 @@ const cases: readonly (readonly [string, object, object | typeof SAME | undefine
   ],
   ["MinIO's administration", { Effect: 'Allow', Action: 'admin:*' }, undefined, 'unknown-action'],
 ];
+
+test('a Deny for a managed policy covers an earlier copy, and the policy in this partition', () => {
+  const denyFor = (...arns: readonly string[]) => deny(when('ArnEquals', 'iam:PolicyARN', arns));
+  const inGovCloud = MANAGED.replace('arn:aws:', 'arn:aws-us-gov:');
+  for (const [original, more] of [
+    [MANAGED, { copies: new Map(), earlierCopies: [COPY] }],
+    [inGovCloud, { copies: new Map([[inGovCloud, COPY]]) }],
+  ] as const)
+    assert.equal(digestOf(translate(denyFor(original), OWN, more).result), digestOf(denyFor(MANAGED, COPY)));
+});
 
 test('an issuer loses its last slash, as the names of providers do here', () => {
   const statementFor = (issuer: string) =>

@@ -44,11 +44,18 @@ test("MinIO's buckets arrive with their versions, tags and locks, and the cutove
   const { VersionId } = await old.deleteObject(ledger);
   await old.putObject({ ...ledger, Body: 'second', ObjectLockMode: 'COMPLIANCE', ObjectLockRetainUntilDate });
 
+  // MinIO's own key becomes the AWS managed key, which the cutover must not take for a difference.
+  await old.createBucket({ Bucket: 'encrypted' });
+  for (const ServerSideEncryption of ['AES256', 'aws:kms'] as const)
+    await old.putObject({ Bucket: 'encrypted', Key: ServerSideEncryption, Body: 'x', ServerSideEncryption });
+
   const change = await createLiveBuckets(old);
   const buckets = ['plain', 'locked', ...LIVE_BUCKETS];
   /** Returns a name for each version and delete marker of the source. An overwrite changes the date. */
   const listSource = async () => {
-    const listings = await Promise.all(buckets.map((Bucket) => old.listObjectVersions({ Bucket })));
+    const listings = await Promise.all(
+      [...buckets, 'encrypted'].map((Bucket) => old.listObjectVersions({ Bucket })),
+    );
     const names = listings.flatMap(({ Name, Versions = [], DeleteMarkers = [] }) =>
       [...Versions, ...DeleteMarkers].map((each) => [Name, each.Key, each.VersionId, each.LastModified]),
     );

@@ -38,6 +38,9 @@ test('random changes and deletions are mirrored, and the exports that init and s
   const undeleted = { ...object, Key: 'undeleted' };
   await old.putObject({ ...undeleted, Body: 'x' });
   const { VersionId } = await old.deleteObject(undeleted);
+  // The cutover compares the encryption of these objects too.
+  for (const ServerSideEncryption of ['AES256', 'aws:kms'] as const)
+    await old.putObject({ ...object, Key: ServerSideEncryption, Body: 'x', ServerSideEncryption });
   const change = await createLiveBuckets(old);
   const migrate = async (expected: number, env = {}, flags: readonly string[] = []) => {
     const { code, stdout, stderr } = await lockholm(

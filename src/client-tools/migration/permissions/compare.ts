@@ -5,6 +5,7 @@
 import { matchesPattern } from '../../selectors.ts';
 import { digestOf, type PolicyJson } from '../items.ts';
 import { mayOverlap } from './conditions.ts';
+import { mayMatch } from './names.ts';
 import { isAllow, statementsOf, stringsOf } from './translate.ts';
 
 type Statement = ReturnType<typeof statementsOf>[number];
@@ -23,6 +24,22 @@ export function mayAllow(statement: Statement, action: string): boolean {
     ? stringsOf(statement.Action).some((each) => mayOverlap(each, action))
     : !stringsOf(statement.NotAction).some((each) => covers(each, action));
 }
+
+/** Returns whether the resources of a statement may include this ARN. */
+export const mayApplyTo = ({ Resource, NotResource }: Statement, arn: string): boolean =>
+  NotResource === undefined
+    ? stringsOf(Resource).some((each) => mayMatch(each, arn))
+    : !stringsOf(NotResource).some((each) => matchesPattern(each, arn));
+
+/** Returns whether a statement certainly applies to every request for this action and resource. */
+export const alwaysApplies = (
+  { Action, Resource, Condition }: Statement,
+  action: string,
+  arn: string,
+): boolean =>
+  Condition === undefined &&
+  stringsOf(Action).some((each) => covers(each, action)) &&
+  stringsOf(Resource).some((each) => matchesPattern(each, arn));
 
 const isIn = (all: readonly Statement[]) => (statement: Statement) =>
   all.some((each) => digestOf({ ...each, Sid: undefined }) === digestOf({ ...statement, Sid: undefined }));

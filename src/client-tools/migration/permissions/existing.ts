@@ -39,7 +39,7 @@ export function lacksRestriction(arn: string, { wanted: desired, here, builtIn }
 }
 
 /** Returns the statements of a resource's policy, or all those that apply to an identity. */
-function statementsFor(
+export function statementsFor(
   name: string,
   items: Items,
   builtIn: BothSides['builtIn'],

@@ -17,6 +17,8 @@ export interface Translation {
   readonly uniqueIds: ReadonlyMap<string, string>;
   /** The ARNs of the copies of AWS managed policies, by the ARN of the original. */
   readonly copies: ReadonlyMap<string, string>;
+  /** The ARNs of the copies that earlier runs made of other AWS managed policies. */
+  readonly earlierCopies: readonly string[];
   readonly note: Note;
 }
 
@@ -41,17 +43,19 @@ export function rename(text: string, { fromAccount, toAccount, copies }: Account
 /**
  * Returns the ARNs to add to a restriction that names AWS managed policies by a pattern. The migration copies
  * those policies under new ARNs, which the restriction must cover too. If the pattern matches all AWS
- * managed policies, the result is one wildcard, because a policy's size is limited. A `?` is treated as `*`,
- * which can only widen the restriction.
+ * managed policies, the result is one wildcard, because a policy's size is limited.
  */
 export function findCopiesMatching(pattern: string, accounts: Accounts): readonly string[] {
-  const wide = pattern.replaceAll('?', '*');
   return [...accounts.copies].flatMap(([original, copy]) => {
-    if (!matchesPattern(wide, original) || matchesPattern(rename(pattern, accounts), copy)) return [];
+    if (!mayMatch(pattern, original) || matchesPattern(rename(pattern, accounts), copy)) return [];
     const matchesAll = pattern.endsWith('*') && matchesPattern(pattern, original.replace(/\/.*/, '/'));
     return matchesAll ? `${copy.slice(0, copy.lastIndexOf('/'))}/*` : copy;
   });
 }
+
+/** Returns whether a policy's pattern may match an ARN. A `?` or a variable is treated as `*`. */
+export const mayMatch = (pattern: string, arn: string): boolean =>
+  matchesPattern(pattern.replace(/\?|\$\{[^${}]*\}/g, '*'), arn);
 
 const accountIn = (name: string): string | undefined => {
   const account = name.startsWith('arn:') ? name.split(':')[4] : name;

@@ -9,9 +9,10 @@
  */
 import { isObject } from '../../../base/text/json.ts';
 import { variablesIn } from '../../../policy/pattern.ts';
-import type { PolicyJson } from '../items.ts';
+import { matchesPattern } from '../../selectors.ts';
+import { lastPartOf, type PolicyJson } from '../items.ts';
 import { findDifference, isOwnAction, PLACEHOLDER, proposeTest } from './conditions.ts';
-import { canExist, findCopiesMatching, otherAccountIn, rename, type Translation } from './names.ts';
+import { canExist, findCopiesMatching, mayMatch, otherAccountIn, rename, type Translation } from './names.ts';
 
 type Statement = Record<string, unknown>;
 
@@ -177,18 +178,49 @@ function translateValues(
   // Applications choose their encryption context, so its values are not renamed.
   if (/^kms:EncryptionContext:(?!aws:)/i.test(key)) return kept;
   const renamed = kept.map((value) => renameValue(key, value, place));
-  return admits ? renamed : [...renamed, ...findOtherPolicyVersions(test, place)];
+  if (!/^iam:(?:PolicyARN|PermissionsBoundary)$/i.test(key)) return renamed;
+  if (!admits) return [...new Set([...renamed, ...findOtherPolicyVersions(test, place)])];
+  if (matchesOnlyCopy(test, place))
+    place.addObstacle(
+      `A condition on ${key} also admits the copies of AWS managed policies under /from-aws/.`,
+    );
+  return renamed;
 }
+
+const hasPatterns = (operator: string): boolean => /Like|Arn/.test(operator);
 
 /**
  * Returns the further ARNs that a restriction must name. A restriction on an AWS managed policy must cover
- * both its copy and this server's own version.
+ * both its copy and this server's own version. The originals of earlier copies are unknown, so a restriction
+ * that may name any AWS managed policy covers all of those copies.
  */
-function findOtherPolicyVersions({ operator, key, values }: ConditionTest, place: Place): readonly string[] {
-  const originals = values.filter((value) => place.copies.has(value));
-  const isPattern = /Like|Arn/.test(operator) && /^iam:(?:PolicyARN|PermissionsBoundary)$/i.test(key);
-  const copies = isPattern ? values.flatMap((pattern) => findCopiesMatching(pattern, place)) : [];
-  return [...originals, ...new Set(copies)];
+function findOtherPolicyVersions({ operator, values }: ConditionTest, place: Place): readonly string[] {
+  return values.flatMap((value) => {
+    const builtIn = rename(value, { ...place, copies: new Map() });
+    const copies = hasPatterns(operator)
+      ? findCopiesMatching(value, place)
+      : [...place.copies].flatMap(([original, copy]) =>
+          original.toLowerCase() === value.toLowerCase() ? copy : [],
+        );
+    const mayNameAwsPolicy = operator !== 'Null' && !/:\d{12}:/.test(value);
+    return [builtIn, ...copies, ...(mayNameAwsPolicy ? place.earlierCopies : [])];
+  });
+}
+
+/**
+ * Returns whether a test may match the copy of an AWS managed policy but not its original, as a pattern for
+ * all of the account's own policies does.
+ */
+function matchesOnlyCopy({ operator, values }: ConditionTest, place: Place): boolean {
+  if (!hasPatterns(operator)) return false;
+  const earlier = place.earlierCopies.map(
+    (copy) => [`arn:aws:iam::aws:policy/${lastPartOf(copy)}`, copy] as const,
+  );
+  return [...place.copies, ...earlier].some(
+    ([original, copy]) =>
+      values.some((value) => mayMatch(rename(value, place), copy)) &&
+      !values.some((value) => matchesPattern(value, original)),
+  );
 }
 
 /** Removes the trailing slash from the issuer in an OIDC claim's condition key, as Lockholm does. */
