@@ -47,6 +47,8 @@ test('the first screen asks, and only the command on the server keeps the answer
   assert.equal(code, 0, stderr);
   await page.getByRole('button', { name: 'I have run the command' }).click();
   await page.getByText('This is a preview').waitFor({ state: 'detached' });
-  await page.getByText('The German government can seize a server on your premises and read the data').waitFor();
+  await page
+    .getByText('The German government can seize a server on your premises and read the data')
+    .waitFor();
   await page.getByRole('button', { name: /Who runs this server\?.*We do/ }).waitFor();
 });
