@@ -68,6 +68,10 @@ export function doubtOf(
   return { party, ...(wasOnServer ? KEPT_KEYS : KEPT_CREDENTIALS) };
 }
 
+/** An exposure of the seal outlasts a rotation, which keeps the credentials that open the seal's slots. */
+const SEAL_STAYS_EXPOSED =
+  'The report cannot verify that a rotation locks out someone who had the seal. If they can also get the server’s disk or a backup, this answer changes only on a new server.';
+
 const KEPT_MATERIAL: Doubt = {
   because: 'could once copy the key material, and may have kept it',
   settle:
@@ -75,7 +79,7 @@ const KEPT_MATERIAL: Doubt = {
 };
 const KEPT_COPY: Doubt = {
   because: 'may have kept an encrypted copy of the key material, which the seal decrypts',
-  settle: 'Rotate the seal, and re-encrypt the data under a new key.',
+  settle: `Rotate the seal, and re-encrypt the data under a new key. ${SEAL_STAYS_EXPOSED}`,
 };
 const KEPT_HSM_FILES: Doubt = {
   because: 'may have kept the files of the HSMs or their backups, which the unlock code decrypts',
@@ -83,7 +87,7 @@ const KEPT_HSM_FILES: Doubt = {
 };
 const KEPT_KEYS: Doubt = {
   because: 'once had access to the server, and may have kept keys',
-  settle: 'Rotate the seal, replace the access keys, and re-encrypt the data under a new key.',
+  settle: `Rotate the seal, replace the access keys, and re-encrypt the data under a new key. ${SEAL_STAYS_EXPOSED}`,
 };
 const KEPT_CREDENTIALS: Doubt = {
   because: 'had credentials that may still work',

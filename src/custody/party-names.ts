@@ -146,7 +146,7 @@ export function partyText(name: string): string {
 
 /** Like `partyText`, but adds the role of a declared party: `Acme (hosting provider)`. */
 export function actorText({ id, kind }: Pick<Actor, 'id' | 'kind'>): string {
-  const role = id === kind || kind === 'authority' ? undefined : known(kind)?.role;
+  const role = id === kind || id === SLOT_HOLDERS || kind === 'authority' ? undefined : known(kind)?.role;
   return role === undefined ? partyText(id) : `${id} (${role})`;
 }
 

@@ -21,7 +21,8 @@ export const ROTATE_SEAL = 'lockholm seal rotate --yes';
 /** Returns the command that moves a file to a removable disk. `path` MUST be quoted for the shell. */
 export const moveOffMachine = (path: string): string => `mv ${path} REMOVABLE_DISK/`;
 
-export const TAKE_RECOVERY_FOLDER = 'Take the recovery folder out of the machine, and put it in a safe.';
+export const TAKE_RECOVERY_FOLDER =
+  'Take the recovery folder out of the machine, and put it in a safe. A CLI that uses the credentials in that folder needs other credentials first: docs/deployment/production-setup.md#4-store-the-recovery-folder.';
 
 export const COST_OF_QUORUM =
   'After every reboot, the server serves nothing until two of the people run lockholm seal unseal.';

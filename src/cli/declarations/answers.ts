@@ -151,7 +151,10 @@ const selfHosted: Topic = (answer, { known }) => {
     // "No" is recorded too, so that a later "yes" does not count as the first answer.
     facts: isNobodys
       ? [{ fact: 'hosted' }]
-      : accounts.map((name) => ({ fact: 'selfhosted', account: known.accountId(name) })),
+      : accounts.map((name) => ({
+          fact: 'selfhosted',
+          account: known.accountId(name, 'Answer yes or no, or list your own accounts. '),
+        })),
   };
 };
 

@@ -82,12 +82,15 @@ export class DeclaredNames {
     });
   }
 
-  /** Returns the id of the account with this id or name. Throws Failure if there is none. */
-  accountId(name: string): string {
+  /**
+   * Returns the id of the account with this id or name. If there is none, throws a Failure whose message
+   * begins with `lead`.
+   */
+  accountId(name: string, lead = ''): string {
     const accounts = this.#server?.accounts;
     if (accounts === undefined && parseAccountId(name)) return name;
     const found = accounts?.find(({ AccountId, Name }) => AccountId === name || Name === name);
-    if (found === undefined) throw this.#unknown('account', name, this.#accountNames);
+    if (found === undefined) throw this.#unknown('account', name, this.#accountNames, lead);
     return found.AccountId;
   }
 
@@ -138,12 +141,12 @@ export class DeclaredNames {
     return this.#server?.accounts.flatMap(({ AccountId, Name }) => [Name, AccountId]) ?? [];
   }
 
-  #unknown(what: string, name: string, known: readonly string[]): Failure {
+  #unknown(what: string, name: string, known: readonly string[], lead = ''): Failure {
     const hint = didYouMean(name, known);
     const stopped =
       this.#server === undefined && hint === ''
         ? ' To name an account or a custodian, start the server and name its folder with --data, or use the account’s id.'
         : '';
-    return new Failure(`There is no ${what} ${JSON.stringify(name)}${hint}.${stopped}`, EXIT_USAGE);
+    return new Failure(`${lead}There is no ${what} ${JSON.stringify(name)}${hint}.${stopped}`, EXIT_USAGE);
   }
 }

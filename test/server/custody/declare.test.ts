@@ -110,7 +110,7 @@ test('a misspelled party, jurisdiction or account is refused with a suggestion, 
     [{ provider: 'Acme', jurisdiction: ['Acne=US'] }, /did you mean "Acme"/],
     [{ provider: 'nobody', providerJurisdiction: 'US' }, /needs --provider with a name/],
     [{ role: ['Ann=boss'] }, /A role is one of/],
-    [{ selfHosted: 'shop' }, /no account "shop"/],
+    [{ selfHosted: 'shop' }, /^Answer yes or no.*no account "shop"/],
   ] as const)
     await assert.rejects(declare({ ...none, config, ...options }, {}), { exitCode: 2, message });
   await assert.rejects(readFile(config), { code: 'ENOENT' });

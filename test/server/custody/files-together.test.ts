@@ -9,7 +9,7 @@ import { findFilesTogether } from '../../../src/server/custody/sources/machines/
 import type { KnownBackup } from '../../../src/server/custody/sources/sources.ts';
 import { usedSecrets } from '../../../src/server/operator/custody/setting-files.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
-import { startKms } from '../../support/kms.ts';
+import { ACCOUNT, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
 import { describedSeal } from '../../support/seal.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
@@ -83,6 +83,33 @@ test('the thief of a backup has a seal that is on its disk, also through a link'
   assert.deepEqual([next, promised?.level], ['Keep the seal apart from the backup.', 'only-through']);
   const titles = findingsOf((await server.about(arn)).subjects).map(({ title }) => title);
   assert.deepEqual(titles, ['Secrets stored with a backup', 'Server unseals automatically']);
+});
+
+test('public access alone does not make a backup a finding', { skip }, async () => {
+  const Statement = [{ Effect: 'Allow', Principal: '*', Action: 'kms:*', Resource: '*' }];
+  const { KeyMetadata } = await kms.call('CreateKey', {
+    Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
+  });
+  const backup = await repositoryAt(there('backup'));
+  for (const [seal, isFinding] of [
+    [join(data, 'keys/seal'), false],
+    [there('seal'), true],
+  ] as const) {
+    const { subjects } = await serverWith({ seal: await file(seal) }, backup).about(KeyMetadata.Arn);
+    const titles = findingsOf(subjects).map(({ title }) => title);
+    assert.deepEqual([titles[0], titles.includes('Secrets stored with a backup')], ['Public', isFinding]);
+  }
+});
+
+test('only the operator’s steps name the folder of the seal', async () => {
+  const machine = { seal: { path: '/etc/private/seal', isThere: true, inDataFolder: false } };
+  for (const [sources, path] of [
+    [{}, '/etc/private'],
+    [{ viewer: ACCOUNT }, 'SEAL_FOLDER'],
+  ] as const) {
+    const { steps } = await reporterOf(kms, { machine, sources }).ask('stolen-server', arn);
+    assert.ok(steps.join().includes(`mv ${path}/seal.generation-*`), steps.join());
+  }
 });
 
 test('a recovery folder on the disk of the backup gives away the seal', { skip }, async () => {

@@ -75,12 +75,12 @@ test('the published schemas match the code', () => {
   }
 });
 
-test('the text report of one subject fits one screen of 80 columns', async () => {
+test('the text report of one subject fits one screen of 80 columns, apart from its findings', async () => {
   const { stdout, code } = await server.custody('report', 'alias/payroll');
   assert.equal(code, 0);
   const text = reportText(await server.report('alias/payroll'), 80);
   const lines = text.split('\n');
-  assert.ok(lines.length <= 24, text);
+  assert.ok(text.replace(/^FINDINGS\n.*?\n\n/ms, '').split('\n').length <= 24, text);
   assert.ok(lines.every((line) => line.length <= 80));
   for (const shown of [stdout, text])
     for (const wanted of [
@@ -89,6 +89,7 @@ test('the text report of one subject fits one screen of 80 columns', async () =>
       /^ {2}The provider +Yes, permanently +can obtain the key undetected$/m,
       /^ {2}A government in the EU /m,
       /^ {2}External principals +No /m,
+      /^ {2}1\. Seal stored with the data: /m,
       /^The report makes assumptions about: .*^To declare more: lockholm custody declare --jurisdiction COUNTRY --provider NAME$/ms,
       /^COUNTRY is the operator’s country, such as DE\. NAME is the hosting provider\.$/m,
     ])
@@ -105,7 +106,7 @@ test('on request the report shows the details behind its verdicts', async () => 
     /^ {2}could have taken a copy: .* since\s+20/m,
     /^ {2}Release .* Yes, permanently /m,
     /Seal stored with the data/,
-    /arn:aws:iam::000000000000:root: 1 plaintext data keys, 0 plaintexts/,
+    /arn:aws:iam::000000000000:root: 1 plaintext data key, 0 plaintexts/,
     /By <b>A<\/b>, 2026-11-24: .*staff\s+is\s+under\s/s,
     /Who the hosting provider is .*\s+lockholm custody declare --machine \S+ --provider NAME/,
     /^As of 20/m,

@@ -101,8 +101,8 @@ function statedText({ resources }: AwsReport): string {
     at('not-known') > 0 ? [`the answer is not known for ${count(at('not-known'), 'resource')}`] : [];
   const access = known.length > 0 ? [`AWS has ${new Intl.ListFormat('en').format(known)}`] : [];
   return (
-    'AWS says that its staff have no access to KMS, Lambda, EKS or Nitro. If you accept that, and AWS does not ' +
-    `change its software, ${[...access, ...unknown].join('; ')}.`
+    'AWS says that its staff have no access to KMS, Lambda, EKS or Nitro. Suppose that this is true, and that ' +
+    `AWS does not change its software. Then ${[...access, ...unknown].join('; ')}.`
   );
 }
 

@@ -17,7 +17,7 @@ import {
   TENANT,
 } from '../../../../custody/facts.ts';
 import { parseJurisdiction } from '../../../../custody/jurisdictions.ts';
-import { COMMAND, earlierPartyName } from '../../../../custody/names.ts';
+import { COMMAND, credentialName, earlierPartyName, OWNER } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import { SERVER_ROLES } from '../../../../custody/placeholders.ts';
 import { type AccessPeriod, accessSpans, fillFromNext, secretHolders } from '../shared/exposures.ts';
@@ -81,7 +81,8 @@ export function formerFacts(
  * Returns facts about parties whose jurisdiction has changed since an exposure. The earlier government may
  * have obtained the secret at the time, but cannot compel the party now. So the exposure is repeated for a
  * separate party that has the earlier jurisdiction and no other access. So are the secrets and shares that
- * the party was declared to hold at the time, and the doubts about it, which have no date.
+ * the party was declared to hold at the time, and what has no date: the doubts about the party, and its
+ * shares as an HSM administrator or custodian.
  *
  * `facts` MUST have the current jurisdictions of all parties, including inherited ones.
  */
@@ -95,24 +96,12 @@ export function earlierJurisdictionFacts(
   const kinds = new Map(factsOfKind(facts, 'party').map(({ party, kind }) => [party, kind]));
   // A party without a jurisdiction is already subject to every jurisdiction.
   return [...presentJurisdictions].flatMap(([name, jurisdictions]) => {
-    if (kinds.get(name) === TENANT) return [];
-    // The first declaration of a jurisdiction also applies to the periods before it.
-    const declared = fillFromNext(
-      accessPeriods.map(({ people }) => {
-        const wasYours = people.each('selfhosted').some(({ account }) => account === selfHosted?.account);
-        return jurisdictionsOf(people, name).map((fact) => ({ fact, wasYours }));
-      }),
+    const ended = jurisdictionHistory(accessPeriods, name, kinds.get(name), selfHosted?.account).map((each) =>
+      each.filter(
+        ({ fact }) => !jurisdictions.some(({ jurisdiction }) => jurisdiction === fact.jurisdiction),
+      ),
     );
-    const ended = declared.map((each = []) =>
-      each
-        // Skip periods in which the owner ran the server, because an order would then have gone to the owner.
-        .filter(({ fact: { party }, wasYours }) => !(wasYours && (party === OPERATOR || isServerRole(party))))
-        .map(({ fact }) => fact)
-        .filter(
-          ({ jurisdiction }) => !jurisdictions.some((present) => present.jurisdiction === jurisdiction),
-        ),
-    );
-    const distinctJurisdictions = new Map(ended.flat().map((fact) => [jurisdictionKey(fact), fact]));
+    const distinctJurisdictions = new Map(ended.flat().map((each) => [jurisdictionKey(each), each]));
     return [...distinctJurisdictions].flatMap(([key, jurisdiction]) => {
       const applies = (_: AccessPeriod, index: number) =>
         ended[index]?.map(jurisdictionKey).includes(key) === true;
@@ -125,9 +114,56 @@ export function earlierJurisdictionFacts(
         ...undatedExposures(accessPeriods, facts, name, kinds.get(name)),
       ];
       const doubts = factsOfKind(facts, 'unproven').filter(({ party }) => party === name);
-      const kept = [...during(accessPeriods, applies, exposed), ...held, ...doubts];
+      // A whole group needs no shares, because its exposures include the secrets that a quorum yields.
+      const shares = factsOfKind(facts, 'share').filter(
+        ({ party, basis }) =>
+          party === name && party === jurisdiction.fact.party && basis.basis === 'enforced',
+      );
+      const kept = [...during(accessPeriods, applies, exposed), ...held, ...doubts, ...shares];
       return distinctFacts(underEarlierJurisdiction(kinds.get(name), jurisdiction, kept));
     });
+  });
+}
+
+/** A jurisdiction that applied to a party in an access period. */
+interface PastJurisdiction {
+  readonly fact: FactOf<'jurisdiction'>;
+  /** Whether it applied to the party as the data's owner, or as one of those who ran the owner's server. */
+  readonly isOwners: boolean;
+}
+
+/**
+ * Returns a party's jurisdictions in each access period. The first declaration of a jurisdiction also applies
+ * to the periods before it.
+ *
+ * @param ownAccount The owner's account, if the owner now runs the server.
+ */
+function jurisdictionHistory(
+  accessPeriods: readonly AccessPeriod[],
+  party: string,
+  kind: string | undefined,
+  ownAccount: string | undefined,
+): readonly (readonly PastJurisdiction[])[] {
+  const isTenant = kind === TENANT;
+  const isSelfHosted = (people: People) =>
+    people.each('selfhosted').some(({ account }) => account === ownAccount);
+  const own = accessPeriods.map(({ people }) =>
+    jurisdictionsOf(people, party).map((fact) => ({
+      fact,
+      isOwners: isTenant || (isSelfHosted(people) && (fact.party === OPERATOR || isServerRole(fact.party))),
+    })),
+  );
+  const ofOwner = accessPeriods.map(({ people }) => {
+    const declared = jurisdictionsOf(people, OWNER);
+    return declared.length === 0 && isSelfHosted(people) ? jurisdictionsOf(people, OPERATOR) : declared;
+  });
+  const [filledOwn, filledOfOwner] = [fillFromNext(own), fillFromNext(ofOwner)];
+  return accessPeriods.map(({ people }, index) => {
+    const declared = filledOwn[index] ?? [];
+    const runsOwnServer = isSelfHosted(people) && people.worksForOperator(party);
+    const inherits = isTenant || (runsOwnServer && declared.every(({ fact }) => fact.party !== party));
+    const inherited = inherits ? (filledOfOwner[index] ?? []) : [];
+    return [...declared, ...inherited.map((fact) => ({ fact, isOwners: true }))];
   });
 }
 
@@ -146,21 +182,24 @@ function undatedExposures(
   const people = accessPeriods.at(-1)?.people;
   const isDeclared = (secret: string) =>
     people?.each('holder').some((fact) => fact.party === party && fact.secret === secret);
-  const isFromServer = kind === 'root-credential' || people?.worksForOperator(party);
+  const isFromServer = (secret: string) =>
+    kind === 'root-credential' ||
+    (kind === TENANT && secret.startsWith(credentialName(''))) ||
+    people?.worksForOperator(party);
   return [
     ...factsOfKind(facts, 'holder'),
     ...factsOfKind(facts, 'sole').map((fact) => ({ ...fact, secret: fact.material })),
   ]
     .filter((fact) => fact.party === party && fact.secret !== COMMAND && !isDeclared(fact.secret))
     .flatMap(({ secret, basis }): readonly FactOf<'ever'>[] =>
-      isFromServer
+      isFromServer(secret)
         ? factsOfKind(facts, 'ever').flatMap((fact) => (fact.material === secret ? { ...fact, party } : []))
         : [{ fact: 'ever', party, material: secret, basis }],
     );
 }
 
-const jurisdictionKey = ({ party, jurisdiction }: FactOf<'jurisdiction'>): string =>
-  `${jurisdiction} ${party}`;
+const jurisdictionKey = ({ fact, isOwners }: PastJurisdiction): string =>
+  `${fact.jurisdiction} ${isOwners ? OWNER : fact.party}`;
 
 /**
  * Returns the parts of the exposures that lie in the selected periods. The first period includes the time
@@ -242,18 +281,19 @@ function clip(exposure: FactOf<'ever'>, from: number, to: number): readonly Fact
 
 function underEarlierJurisdiction(
   kind: string | undefined,
-  jurisdiction: FactOf<'jurisdiction'>,
+  { fact: jurisdiction, isOwners }: PastJurisdiction,
   kept: readonly (FactOf<'ever'> | FactOf<'holder'> | FactOf<'share'> | FactOf<'unproven'>)[],
 ): readonly Fact[] {
   if (kept.length === 0) return [];
   const isOperator = jurisdiction.party === OPERATOR;
-  const party = earlierPartyName(isOperator ? 'the operator' : jurisdiction.party, jurisdiction.jurisdiction);
+  const name = isOwners ? 'the owner' : isOperator ? 'the operator' : jurisdiction.party;
+  const party = earlierPartyName(name, jurisdiction.jurisdiction);
   return [
     ...withBasis(recorded('store'), {
       fact: 'party',
       party,
       kind: formerKind(kind),
-      owner: isOperator ? OPERATOR : party,
+      owner: isOwners ? TENANT : isOperator ? OPERATOR : party,
     }),
     ...[jurisdiction, ...kept].map((fact) => ({ ...fact, party })),
   ];

@@ -5,7 +5,7 @@
  * The seal is the file that protects the root key. Each of its *slots* is one way to unseal it, such as a key
  * file, a remote KMS, or a quorum of people who each hold a share.
  */
-import { basename } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { quoteForShell } from '../../../../base/text/printable.ts';
 import {
   CLEAR,
@@ -21,6 +21,7 @@ import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../../.
 import { isFromColocatedFiles, isQuorum } from '../../../../custody/server-vocabulary.ts';
 import { slotHolderFacts } from '../../collect/index.ts';
 import { type Machine, machinesOf } from '../../collect/state.ts';
+import type { Audience } from '../simulate/encryption-option-text.ts';
 
 const ON_EVERY_NODE =
   'On several nodes, each change of the seal is a new file for every node: docs/deployment/high-availability.md#change-the-seal.';
@@ -46,8 +47,11 @@ export const keyHostSealRemediation = {
  * another machine stops a thief, but not a government that can seize that machine too.
  */
 export function sealRemediation(
-  machine: Machine,
-  people: People,
+  {
+    machine,
+    people,
+    audience,
+  }: { readonly machine: Machine; readonly people: People; readonly audience: Audience },
   facts: readonly Fact[],
   isAgainstSeizure: boolean,
 ) {
@@ -63,7 +67,9 @@ export function sealRemediation(
   const isAdding = open.length === slots.length;
   const earlier = seals.flatMap(({ earlierSealSteps = [] }) => earlierSealSteps);
   const { path, inDataFolder } = machine.seal;
-  const retired = `${inDataFolder ? 'DATA_FOLDER' : 'SEAL_FOLDER'}/${quoteForShell(basename(path))}.generation-*`;
+  // A tenant must not learn the server's paths, and each node has its own.
+  const folder = audience.isOperator && !machine.nodes ? quoteForShell(dirname(path)) : 'SEAL_FOLDER';
+  const retired = `${inDataFolder ? 'DATA_FOLDER' : folder}/${quoteForShell(basename(path))}.generation-*`;
   const isRotating = open.length > 0 || earlier.includes(ROTATE_SEAL);
   const steps = [
     ...(isAdding

@@ -18,6 +18,8 @@ import { declaredSetUp } from './api-set-up.ts';
 export interface Audience {
   readonly account: AccountId;
   readonly setUp: SetUp;
+  /** Whether the reader asks as the operator, and not through an account's API. */
+  readonly isOperator: boolean;
   /** Whether the reader is a tenant who cannot work on the server's machine. */
   readonly needsOperator: boolean;
   /** Whether other machines can call the server over HTTPS. */
@@ -38,6 +40,7 @@ export async function audienceOf(
   return {
     account,
     setUp,
+    isOperator: sources.viewer === undefined,
     needsOperator: sources.viewer !== undefined && setUp.RunBy === 'provider',
     isReachable: listensBeyondHost && endpoint.startsWith('https:'),
     hasKeyHost: seal.isOnKeyHost === true,

@@ -16,6 +16,8 @@ import {
   KEY_HOST,
   KEY_HOST_KEY,
   RECOVERY_FOLDER,
+  SEAL,
+  SEAL_FILE,
   SECRETS_COPY,
   SECRETS_FOLDER,
   UNENCRYPTED,
@@ -249,6 +251,7 @@ function secretText(evaluation: EvaluatedFacts, step: Step | undefined, near?: s
   const [{ secret = '' } = {}] = step?.facts.filter((fact) => 'secret' in fact) ?? [];
   const name = secrets.get(secret.split(':')[0] ?? '') ?? 'a secret';
   const [stored, mem] = step ? [factOf(step, 'stored'), factOf(step, 'mem')] : [];
+  if (stored?.place === SEAL_FILE && secret === SEAL) return 'the seal file';
   if (stored)
     return stored.place === near
       ? `${name}, which is stored in the same place`

@@ -10,7 +10,7 @@ import { namesOf } from '../../../../custody/party-names.ts';
 import { setUpText } from '../../../../custody/set-up-text.ts';
 import type { SubjectReport } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
-import { assumptionNotes, type OverviewRow, overviewOf } from '../report/overview.ts';
+import { labeledAssumptionNotes, type OverviewRow, overviewOf } from '../report/overview.ts';
 import { shortName } from '../report/text.ts';
 import { ratingCell } from './subject.ts';
 
@@ -50,7 +50,7 @@ export function overview(subjects: readonly SubjectReport[], idOf: (subject: Sub
   return html`<section>${findingList}
 <h2>At a glance</h2><div class="wide"><table class="stacked"><thead><tr><th scope="col">Key, bucket or cluster</th>${columns.map((name) => html`<th scope="col">${name}</th>`)}</tr></thead><tbody>
 ${rows.map((alike) => row(alike, columns, idOf))}
-</tbody></table></div>${assumptionNotes(subjects).map((note) => html`<p class="soft">${note}</p>`)}</section>`;
+</tbody></table></div>${labeledAssumptionNotes(subjects).map((note) => html`<p class="soft">${note}</p>`)}</section>`;
 }
 
 function row(

@@ -44,7 +44,7 @@ export function custodianNotes(safeguards: Safeguards): readonly string[] {
 
 function sealNotes({ sealRotated: rotated, heldSlots, hasTheft }: Safeguards): readonly string[] {
   const slots = listing(
-    'The answers are based on the weakest slot of the seal, and keys in use are in the server’s memory. The holders of these slots, past or present, are assumed to act together',
+    'Keys in use are in the server’s memory. The answers are based on the weakest way to unseal the server. For the following ways, they assume that all who ever held a share or credential could act together',
     heldSlots,
   );
   if (rotated === undefined) return slots;

@@ -140,7 +140,7 @@ const checks: readonly Check[] = [
     actor: () => BACKUP_ATTACKER,
     find: (subject) =>
       when(
-        subject.facts.some(isFromColocatedFiles) && readers(subject).includes(BACKUP_ATTACKER),
+        subject.facts.some(isFromColocatedFiles) && readsWithBackup(subject),
         'the disk of a backup also has all that is needed to read',
       ),
   },
@@ -214,6 +214,12 @@ const reads = ({ isCertain }: AccessPath): string => (isCertain ? 'can read' : '
 
 const readers = ({ rows }: SubjectReport): readonly string[] =>
   rows.filter(({ cells }) => isYes(levelOf(cells))).map(({ actor }) => actor.id);
+
+/** Whether a stolen backup gives access. Anybody can read public data, so the thief must then get its key. */
+const readsWithBackup = (subject: SubjectReport): boolean =>
+  subject.paths.some((path) => isPublic(path) && path.isCertain)
+    ? subject.rows.some(({ actor, cells }) => actor.id === BACKUP_ATTACKER && cells.M.answer === 'alone')
+    : readers(subject).includes(BACKUP_ATTACKER);
 
 /**
  * Describes the external parties that have access through the API, either in another jurisdiction (`abroad`)

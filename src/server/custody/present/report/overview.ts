@@ -7,8 +7,9 @@
 import { partyGroupValues } from '../../../../base/aws/shapes/lockholm.ts';
 import { quoteForShell } from '../../../../base/text/printable.ts';
 import { compareLevels, isSafe, worstLevel } from '../../../../custody/levels.ts';
+import { namesOf } from '../../../../custody/party-names.ts';
 import type { RatedParty, Report, SubjectReport } from '../../evaluate/results.ts';
-import { arrangementText } from './text.ts';
+import { arrangementText, shortName } from './text.ts';
 
 export interface OverviewRow {
   readonly subjects: readonly SubjectReport[];
@@ -93,6 +94,15 @@ export function askHint(subject: SubjectReport): readonly string[] {
 export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] => [
   ...new Set(subjects.flatMap(({ assumptions }) => assumptions)),
 ];
+
+/**
+ * Like `assumptionNotes`, but begins each assumption with the names of its subjects, unless it concerns all.
+ */
+export const labeledAssumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] =>
+  assumptionNotes(subjects).map((note) => {
+    const concerned = subjects.filter(({ assumptions }) => assumptions.includes(note));
+    return concerned.length === subjects.length ? note : `${namesOf(concerned.map(shortName))}: ${note}`;
+  });
 
 /** Groups subjects that differ only in name and history, so that 10,000 keys need only a few sections. */
 export const groupIdentical = (subjects: readonly SubjectReport[]): readonly (readonly SubjectReport[])[] => [

@@ -3,6 +3,7 @@
  * or cluster in the report, and its "arrangement" is its encryption option.
  */
 
+import { counted } from '../../../../base/text/counted.ts';
 import { levelOfVerdict, levelText } from '../../../../custody/levels.ts';
 import { namesOf, partyText } from '../../../../custody/party-names.ts';
 import type { Question } from '../../../../custody/questions.ts';
@@ -97,7 +98,8 @@ export const received = ({
   readonly principal: string;
   readonly dataKeys: number;
   readonly plaintexts: number;
-}): string => `${principal}: ${dataKeys} plaintext data keys, ${plaintexts} plaintexts`;
+}): string =>
+  `${principal}: ${counted(dataKeys, 'plaintext data key', 'plaintext data keys')}, ${counted(plaintexts, 'plaintext', 'plaintexts')}`;
 
 /**
  * Returns lines that list who could once have copied a material, and when. Parties with the same period share
@@ -128,7 +130,7 @@ const howToDeclare = (options: readonly DeclareOption[]): readonly string[] =>
         ['To declare more: lockholm custody declare', ...options].join(' '),
         options.map((option) => optionMeanings[option]).join(' '),
       ]
-    : ['For the commands that declare the rest: lockholm custody report --details'];
+    : [];
 
 const optionMeanings: Readonly<Record<DeclareOption, string>> = {
   '--jurisdiction COUNTRY': 'COUNTRY is the operator’s country, such as DE.',
@@ -137,7 +139,10 @@ const optionMeanings: Readonly<Record<DeclareOption, string>> = {
 };
 
 /** Summarises the assumptions in one sentence, followed by the command that replaces them. */
-export const assumedText = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = false): readonly string[] =>
+export const assumedText = (
+  { unknown, declared }: Pick<Report, 'unknown' | 'declared'>,
+  isForTenant = false,
+): readonly string[] =>
   unknown.length === 0
     ? []
     : [
@@ -146,7 +151,9 @@ export const assumedText = ({ unknown }: Pick<Report, 'unknown'>, isForTenant = 
           ? [
               'Declare your own jurisdiction with lockholm custody declare --profile NAME --jurisdiction COUNTRY, and ask the operator for the rest.',
             ]
-          : howToDeclare(missingOptions(unknown).slice(0, 2))),
+          : declared.length === 0
+            ? ['To declare the facts: lockholm custody declare']
+            : howToDeclare(missingOptions(unknown).slice(0, 2))),
       ];
 
 /** Returns the line above a report that simulates a stopped server. */

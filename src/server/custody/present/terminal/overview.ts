@@ -4,7 +4,7 @@ import { paragraph, section, splitTable, textTable } from '../../../../base/text
 import { namesOf } from '../../../../custody/party-names.ts';
 import type { SubjectReport } from '../../evaluate/results.ts';
 import { type Finding, findingsOf } from '../report/findings.ts';
-import { assumptionNotes, overviewOf } from '../report/overview.ts';
+import { labeledAssumptionNotes, overviewOf } from '../report/overview.ts';
 import { shortName } from '../report/text.ts';
 
 const SSE_S3_NOTE = 'sse-s3:ACCOUNT is the key that S3 uses for that account’s default encryption (SSE-S3).';
@@ -32,6 +32,6 @@ export function overviewText(subjects: readonly SubjectReport[], width: number):
     ),
     ...splitTable(cells, 1, width).flatMap((table) => [...textTable(table, width), '']),
     ...(subjects.some(({ kind }) => kind === 's3-root') ? [...paragraph(SSE_S3_NOTE, width), ''] : []),
-    ...assumptionNotes(subjects).flatMap((note) => [...paragraph(note, width), '']),
+    ...labeledAssumptionNotes(subjects).flatMap((note) => [...paragraph(note, width), '']),
   ];
 }

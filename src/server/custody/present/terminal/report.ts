@@ -1,8 +1,7 @@
 /** Formats the custody report for a terminal. */
 
 import { paragraph, section } from '../../../../base/text/text-layout.ts';
-import { DISK_ATTACKER } from '../../../../custody/server-vocabulary.ts';
-import type { Report, SubjectReport } from '../../evaluate/results.ts';
+import type { Report } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
 import { assumedText, simulation } from '../report/text.ts';
 import { witnessSentence } from '../report/witnesses.ts';
@@ -23,7 +22,7 @@ export function formatReport(report: Report, columns: number, withDetails: boole
     ? validityLines(report)
     : [...assumedText(report, client.isTenant), ...validityLines(report), detailsHint(report)];
   return [
-    ...answerLines(report, width, withDetails, client),
+    ...answerLines(report, width, client),
     ...report.custodians.flatMap((line) => paragraph(line, width)),
     ...(withDetails ? ['', ...detailsText(report, width, client)] : []),
     ...ending.flatMap((line) => paragraph(line, width)),
@@ -31,7 +30,7 @@ export function formatReport(report: Report, columns: number, withDetails: boole
 }
 
 /** Returns the first part of a report: its warnings, its answers, and what could not be evaluated. */
-function answerLines(report: Report, width: number, withDetails: boolean, client: Client): readonly string[] {
+function answerLines(report: Report, width: number, client: Client): readonly string[] {
   const { subjects, omitted } = report;
   const [only, ...others] = subjects;
   return [
@@ -43,7 +42,7 @@ function answerLines(report: Report, width: number, withDetails: boolean, client
     ...(only === undefined ? ['There is no key, no bucket and no HSM cluster yet.', ''] : []),
     ...(others.length > 0 ? overviewText(subjects, width) : []),
     ...(only !== undefined && others.length === 0
-      ? [...subjectText(only, width, client), ...findingsText(findingsAbout(only, withDetails), width)]
+      ? [...subjectText(only, width, client), ...findingsText(findingsOf([only]), width)]
       : []),
     ...section(
       'Not evaluated',
@@ -52,13 +51,6 @@ function answerLines(report: Report, width: number, withDetails: boolean, client
     ),
   ];
 }
-
-/**
- * Returns the findings for a report on one subject. Those about a stolen server only explain a row of the
- * table of answers, so they count as details.
- */
-const findingsAbout = (subject: SubjectReport, withDetails: boolean) =>
-  findingsOf([subject]).filter(({ actor }) => withDetails || actor !== DISK_ATTACKER);
 
 const validityLines = ({ validAt }: Report): readonly string[] => [
   ...(validAt.checkpoint?.witnesses.length ? [witnessSentence(validAt)] : []),

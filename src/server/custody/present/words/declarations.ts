@@ -25,7 +25,8 @@ export const nameText = (name: string): string =>
  * argument is `-`.
  */
 const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[]) => string>>> = {
-  party: (party, kind) => `${party} takes part as ${kind}`,
+  party: (party, kind) =>
+    party === kind ? `${party} is not declared by name` : `${party} has the role of ${kind}`,
   jurisdiction: (party, jurisdiction) =>
     `${party} is under ${jurisdictionListText([parseJurisdiction(jurisdiction) ?? []].flat())}`,
   selfhosted: (account) => `account ${account} runs this server itself`,
