@@ -408,39 +408,3 @@ test('the advice about your own server does not repeat the move to it', async ()
   const { next } = await siteWith({ [SERVER]: ACME }).ask(GERMANY, 'option:own-server');
   assert.match(next, /^Protect that server against seizure/);
 });
-
-test('the owner’s earlier government counts until the keys and sessions of that time are replaced', async () => {
-  const site = siteWith();
-  site.sessionsRevoked = kms.clock.time;
-  const key = await site.createKey();
-  const later = await site.declare(SERVER, { jurisdiction: 'Japan' }).createKey();
-  for (const subject of [key, later])
-    assert.deepEqual(await site.levels(subject, GERMANY, 'external-principals', CONTROL), [
-      'not-known',
-      'no',
-      'no',
-    ]);
-  assert.match(
-    (await site.ask(GERMANY, key)).because,
-    /once had jurisdiction over the owner, who could once copy/,
-  );
-  site.sessionsRevoked = kms.clock.time;
-  assert.deepEqual(await site.levels(later, GERMANY), ['no']);
-});
-
-test('a customer’s earlier government keeps the original of an imported key', async () => {
-  const site = siteWith().declare(SERVER, { selfHosted: 'no', jurisdiction: 'owner=US' });
-  const key = await site.importKey();
-  site.declare(SERVER, { jurisdiction: 'owner=Japan' });
-  assert.deepEqual(await site.levels(key, US, CONTROL), ['not-known', 'no']);
-  assert.deepEqual(await site.levels(await site.createKey(), US), ['no']);
-});
-
-test('an earlier government keeps the shares of HSM administrators', async () => {
-  const role = ['Ann', 'Bob', 'Cem'].map((name) => `${name}=hsm-administrator`);
-  const site = siteWith().declare(SERVER, { role, jurisdiction: ['Ann=US', 'Bob=US'] });
-  const quorum = { size: 2, since: 1, hasGivenPasswords: false, holderSince: 1 };
-  const cluster = await site.createCluster(false, { quorum });
-  site.declare(SERVER, { jurisdiction: 'Ann=Germany' });
-  assert.deepEqual(await site.levels(cluster, US, CONTROL), ['permanently', 'no']);
-});

@@ -96,7 +96,12 @@ test('public access alone does not make a backup a finding', { skip }, async () 
     [there('seal'), true],
   ] as const) {
     const { subjects } = await serverWith({ seal: await file(seal) }, backup).about(KeyMetadata.Arn);
-    const titles = findingsOf(subjects).map(({ title }) => title);
+    // As for a public bucket, let every party use the key without credentials.
+    const open = subjects.map(({ rows, ...subject }) => {
+      const { U } = rows.find(({ cells }) => cells.U.answer === 'alone')?.cells ?? assert.fail();
+      return { ...subject, rows: rows.map((row) => ({ ...row, cells: { ...row.cells, U } })) };
+    });
+    const titles = findingsOf(open).map(({ title }) => title);
     assert.deepEqual([titles[0], titles.includes('Secrets stored with a backup')], ['Public', isFinding]);
   }
 });

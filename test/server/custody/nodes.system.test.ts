@@ -141,7 +141,7 @@ test('the advice on the seal is for the weakest node', async (t) => {
   };
   const { kms, join } = await setUp(t, own);
   const steps = async () =>
-    sealRemediation(await withNodes(own, kms.rows, 1), new People([]), [], false).steps.join(' ');
+    sealRemediation(await withNodes(own, kms.rows, 1), new People([]), [], {}).steps.join(' ');
   assert.match(await steps(), /^Move the earlier seals\. On several nodes/);
   await join({ host: 'kms-2', seal: machine.seal });
   assert.match(await steps(), /^lockholm seal remove file/);

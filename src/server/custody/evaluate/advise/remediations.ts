@@ -122,7 +122,7 @@ const deactivate = (id: string): string => sh`lockholm account access-key deacti
  * drop them in this order.
  */
 export function remediationsInPlace(situation: Situation, isAgainstSeizure: boolean): readonly Remediation[] {
-  const { found, collected, credentials, machine } = situation;
+  const { found, collected, credentials, machine, people } = situation;
   const { facts } = collected.facts;
   const ifExposed = (secret: string, what: string, steps: readonly string[]): readonly Remediation[] => {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
@@ -131,7 +131,14 @@ export function remediationsInPlace(situation: Situation, isAgainstSeizure: bool
   // No change to how the server is unsealed stops an attacker who has stolen the pre-shared key of a key
   // host. But a government can seize the key host too.
   const onKeyHost = isAgainstSeizure ? [keyHostSealRemediation] : [];
-  const seal = machine.seal.isOnKeyHost ? onKeyHost : [sealRemediation(situation, facts, isAgainstSeizure)];
+  const seal = machine.seal.isOnKeyHost
+    ? onKeyHost
+    : [
+        sealRemediation(machine, people, facts, {
+          isAgainstSeizure,
+          isForOperator: situation.audience.isOperator,
+        }),
+      ];
   const byOperator = [moveCredentials(situation), ...seal, ...separateFiles(facts), ...turnOnTls(facts)];
   return [
     ...removeCopies(situation),

@@ -21,7 +21,6 @@ import { ADD_QUORUM, COST_OF_QUORUM, moveOffMachine, ROTATE_SEAL } from '../../.
 import { isFromColocatedFiles, isQuorum } from '../../../../custody/server-vocabulary.ts';
 import { slotHolderFacts } from '../../collect/index.ts';
 import { type Machine, machinesOf } from '../../collect/state.ts';
-import type { Audience } from '../simulate/encryption-option-text.ts';
 
 const ON_EVERY_NODE =
   'On several nodes, each change of the seal is a new file for every node: docs/deployment/high-availability.md#change-the-seal.';
@@ -47,13 +46,10 @@ export const keyHostSealRemediation = {
  * another machine stops a thief, but not a government that can seize that machine too.
  */
 export function sealRemediation(
-  {
-    machine,
-    people,
-    audience,
-  }: { readonly machine: Machine; readonly people: People; readonly audience: Audience },
+  machine: Machine,
+  people: People,
   facts: readonly Fact[],
-  isAgainstSeizure: boolean,
+  { isAgainstSeizure = false, isForOperator = false },
 ) {
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const slots = [...new Set(seals.flatMap(({ slots: own = ['file'] }) => own))];
@@ -68,7 +64,7 @@ export function sealRemediation(
   const earlier = seals.flatMap(({ earlierSealSteps = [] }) => earlierSealSteps);
   const { path, inDataFolder } = machine.seal;
   // A tenant must not learn the server's paths, and each node has its own.
-  const folder = audience.isOperator && !machine.nodes ? quoteForShell(dirname(path)) : 'SEAL_FOLDER';
+  const folder = isForOperator && !machine.nodes ? quoteForShell(dirname(path)) : 'SEAL_FOLDER';
   const retired = `${inDataFolder ? 'DATA_FOLDER' : folder}/${quoteForShell(basename(path))}.generation-*`;
   const isRotating = open.length > 0 || earlier.includes(ROTATE_SEAL);
   const steps = [

@@ -1,0 +1,52 @@
+/**
+ * A government keeps what it could obtain from the owner and the owner's people while it had jurisdiction.
+ */
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { ACCOUNT, startKms } from '../../support/kms.ts';
+import { overwriteRow } from '../../support/rows.ts';
+import { SERVER, Site } from './changing-site.ts';
+
+const kms = await startKms();
+after(() => kms.stop());
+await overwriteRow(kms.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'company', created: 0 });
+
+const [US, GERMANY] = ['US government', 'German government'];
+/** No party is ever under this jurisdiction, so this government must always get "No". */
+const CONTROL = 'BR government';
+
+test('the owner’s earlier government counts until the keys and sessions of that time are replaced', async () => {
+  const site = new Site(kms).declareAll();
+  site.sessionsRevoked = kms.clock.time;
+  const key = await site.createKey();
+  const later = await site.declare(SERVER, { jurisdiction: 'Japan' }).createKey();
+  for (const subject of [key, later])
+    assert.deepEqual(await site.levels(subject, GERMANY, 'external-principals', CONTROL), [
+      'not-known',
+      'no',
+      'no',
+    ]);
+  assert.match(
+    (await site.ask(GERMANY, key)).because,
+    /once had jurisdiction over the owner, who could once copy/,
+  );
+  site.sessionsRevoked = kms.clock.time;
+  assert.deepEqual(await site.levels(later, GERMANY), ['no']);
+});
+
+test('a customer’s earlier government keeps the original of an imported key', async () => {
+  const site = new Site(kms).declareAll().declare(SERVER, { selfHosted: 'no', jurisdiction: 'owner=US' });
+  const key = await site.importKey();
+  site.declare(SERVER, { jurisdiction: 'owner=Japan' });
+  assert.deepEqual(await site.levels(key, US, CONTROL), ['not-known', 'no']);
+  assert.deepEqual(await site.levels(await site.createKey(), US), ['no']);
+});
+
+test('an earlier government keeps the shares of HSM administrators', async () => {
+  const role = ['Ann', 'Bob', 'Cem'].map((name) => `${name}=hsm-administrator`);
+  const site = new Site(kms).declareAll().declare(SERVER, { role, jurisdiction: ['Ann=US', 'Bob=US'] });
+  const quorum = { size: 2, since: 1, hasGivenPasswords: false, holderSince: 1 };
+  const cluster = await site.createCluster(false, { quorum });
+  site.declare(SERVER, { jurisdiction: 'Ann=Germany' });
+  assert.deepEqual(await site.levels(cluster, US, CONTROL), ['permanently', 'no']);
+});
