@@ -210,6 +210,16 @@ test('with LOCKHOLM_DATA, commands in another folder use the configuration file 
   assert.ok((await runIn(home, 0, 'serve --check', env)).includes(file));
 });
 
+test('with LOCKHOLM_DATA, serve reads the file that admin set has changed', async () => {
+  const { home, clone, data, runIn } = newUser();
+  write(clone, { 'lockholm.yaml': '' });
+  write(home, { 'lockholm.yaml': 'log-level: wrong-file\n' });
+  const env = { LOCKHOLM_DATA: data };
+  await runIn(home, 0, 'admin set listen=192.0.2.1:4566 tls=auto', env);
+  // The refusal shows which file was read, without starting a server.
+  assert.match(await runIn(home, 2, 'serve --dev', env), /may reach 192\.0\.2\.1/);
+});
+
 test('a command with invalid input creates nothing', async () => {
   for (const [line, message] of [
     ['key create k --user bobb --admin role/opps', /has no role opps.*has no user bobb/s],

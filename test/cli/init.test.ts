@@ -249,7 +249,7 @@ test('a file that appears meanwhile is not replaced', async () => {
   assert.equal(readFileSync(at('used/seal'), 'utf8'), 'precious');
 });
 
-test('commands find the installed settings, but not for a start, another data folder or another program', async () => {
+test('commands find the installed settings, but not for a new server, another data folder or another program', async () => {
   const file = at('.config/lockholm/lockholm.yaml');
   mkdirSync(at('.config/lockholm'), { recursive: true });
   writeFileSync(file, '');
@@ -268,8 +268,11 @@ test('commands find the installed settings, but not for a start, another data fo
     [at('.config/lockholm/data'), file],
     ['/other', ''],
   ] as const) {
-    const { stdout } = await inThisProcess(register, ['status'], { cwd, env: { ...env, LOCKHOLM_DATA } });
-    assert.equal(stdout.trim(), expected);
+    const fileOf = async (...words: string[]) =>
+      (await inThisProcess(register, words, { cwd, env: { ...env, LOCKHOLM_DATA } })).stdout.trim();
+    assert.equal(await fileOf('status'), expected);
+    assert.equal(await fileOf('serve'), expected);
+    assert.equal(await fileOf('serve', '--data', '/scratch'), '');
   }
   writeFileSync(unit, 'ExecStart=/bin/sh serve');
   assert.equal((await inThisProcess(register, ['status'], { cwd, env })).stdout, '\n');

@@ -34,7 +34,7 @@ This page lists every setting of the server and its hosts. You can give a settin
 \`--config\` or \`LOCKHOLM_CONFIG\` names the configuration file. The default is \`./lockholm.yaml\`, if it belongs to you or to root. Paths in the file
 are relative to its folder.
 
-If \`LOCKHOLM_DATA\` is set, commands that do not start a server prefer the file that belongs to that data folder: the one that \`lockholm init\` installed, or the \`lockholm.yaml\` next to the folder.
+If \`LOCKHOLM_DATA\` is set, \`serve\` and the other commands prefer the file that belongs to that data folder: the one that \`lockholm init\` installed, or the \`lockholm.yaml\` next to the folder.
 If there is no such file, \`admin set\` and \`custody declare\` ask the running server which file it reads.
 
 The Notes column uses these terms:

@@ -93,14 +93,16 @@ const hasOption = (command: CommandUnknownOpts, name: string): boolean =>
   command.options.some((option) => option.attributeName() === name);
 
 /**
- * Defaults `--config` to the file of the server that the command is for. `serve` is exempt, because a server
- * that is started for a test would otherwise use the production server's seal and backup.
+ * Defaults `--config` to the file of the server that the command is for. `serve` is exempt unless
+ * LOCKHOLM_DATA names the server, because a server that is started for a test would otherwise use the
+ * production server's seal and backup.
  */
 function useServerSettings(command: CommandUnknownOpts, find: FindData): void {
   const flags = givenFlags(command);
   const isStart = command.name() === 'serve' && flags.check === undefined;
+  if (isStart && !process.env.LOCKHOLM_DATA) return;
   const isNamed = (flags.config ?? process.env.LOCKHOLM_CONFIG) !== undefined;
-  if (isStart || isNamed || !hasOption(command, 'config')) return;
+  if (isNamed || !hasOption(command, 'config')) return;
   const config = findServerFile(flags, find);
   if (config !== undefined) command.setOptionValueWithSource('config', config, 'cli');
 }
