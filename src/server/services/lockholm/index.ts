@@ -79,10 +79,13 @@ const tooManyScans = () =>
     'The account has too many listings of keys in progress. Try again later.',
   );
 
-const keyParts = (parts: RiskParts) => ({
+const keyParts = (parts: RiskParts, log: Platform['log']) => ({
   ...parts,
   keyScans: new FairQueue(4, { open: { max: 3, refusal: tooManyScans } }),
-  allKeyWarnings: pacedCheck(() => findKeyWarnings(parts)),
+  allKeyWarnings: pacedCheck(
+    () => findKeyWarnings(parts),
+    (error) => log.warn('the check for keys at risk failed', { error }),
+  ),
 });
 
 export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
@@ -103,8 +106,9 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     authorizer,
     tree,
     hasRefusedRows,
+    log,
   }: Platform) => ({
-    ...keyParts({ rows, clock, kms: await use(kmsService), lastRefusedUse: audit.lastRefusedUse }),
+    ...keyParts({ rows, clock, kms: await use(kmsService), lastRefusedUse: audit.lastRefusedUse }, log),
     consoleSessions: new ConsoleSessions({
       rows,
       engine,

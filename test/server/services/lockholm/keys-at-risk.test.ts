@@ -78,12 +78,29 @@ test('the many keys of one account do not displace the warning about another acc
 
 test('a first check that is slow does not hold up the monitor', async () => {
   const { promise, resolve } = Promise.withResolvers<number>();
-  const check = pacedCheck(() => promise);
+  const check = pacedCheck(() => promise, assert.ifError);
   // The check's own timer does not keep the process alive.
   using _ = setInterval(() => undefined, 1000);
   assert.equal(await check(), 'unfinished');
   resolve(1);
   assert.equal(await check(), 1);
+});
+
+test('a failure is reported once, even if no caller is waiting for the check', async () => {
+  const { promise, reject } = Promise.withResolvers<number>();
+  const reported: unknown[] = [];
+  const check = pacedCheck(
+    () => promise,
+    (error) => reported.push(error),
+  );
+  using _ = setInterval(() => undefined, 1000);
+  assert.equal(await check(), 'unfinished');
+  const error = new Error('the scan failed');
+  reject(error);
+  await new Promise(setImmediate);
+  assert.deepEqual(reported, [error]);
+  await assert.rejects(check(), error);
+  assert.deepEqual(reported, [error]);
 });
 
 test('a quick check runs for every caller, and the result of a slow one is reused', async () => {
@@ -93,6 +110,7 @@ test('a quick check runs for every caller, and the result of a slow one is reuse
       state.time += state.duration;
       return ++state.runs;
     },
+    assert.ifError,
     () => state.time,
   );
   assert.deepEqual([await check(), await check()], [1, 2]);

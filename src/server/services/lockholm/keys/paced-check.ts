@@ -15,18 +15,26 @@ const MAX_AGE_MS = 15 * 60_000;
  * the check, and delay the detection of all other problems. `now` is a monotonic clock in milliseconds.
  *
  * If the check takes longer than `WAIT_MS`, it continues in the background. The caller gets the previous
- * result, or `unfinished` if there is none within `MAX_AGE_MS`.
+ * result, or `unfinished` if there is none within `MAX_AGE_MS`. A check can therefore fail while no caller is
+ * waiting, so `onFailure` also gets the error. It is called once for each series of consecutive failures.
  */
 export function pacedCheck<T>(
   check: () => Promise<T>,
+  onFailure: (error: unknown) => void,
   now = () => performance.now(),
 ): () => Promise<T | 'unfinished'> {
   let last: { readonly result: T; readonly ended: number; readonly pause: number } | undefined;
   let running: Promise<T> | undefined;
+  let isFailing = false;
 
   async function run(): Promise<T> {
     const began = now();
-    const result = await check();
+    const result = await check().catch((error: unknown) => {
+      if (!isFailing) onFailure(error);
+      isFailing = true;
+      throw error;
+    });
+    isFailing = false;
     const duration = now() - began;
     const pause = duration <= QUICK_MS ? 0 : Math.min(duration * PAUSE_FACTOR, MAX_PAUSE_MS);
     last = { result, ended: now(), pause };
