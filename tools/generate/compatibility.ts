@@ -309,8 +309,9 @@ or Smithy RPC v2 CBOR. To tag a resource the caller also needs permission to tag
 function cloudTrailSection(): string {
   return `## AWS CloudTrail (2013-11-01)
 
-\`LookupEvents\` reads [the account's log](../audit/audit-log.md). \`DescribeTrails\` and \`ListTrails\` return empty lists, because
-trails cannot be created. \`GetTrail\`, \`GetTrailStatus\` and \`GetEventSelectors\` return \`TrailNotFoundException\`. There are no Insights events.
+\`LookupEvents\` reads [the account's log](../audit/audit-log.md). \`DescribeTrails\`, \`ListTrails\` and \`ListPublicKeys\` return empty lists, because
+trails cannot be created. \`GetTrail\`, \`GetTrailStatus\`, \`GetEventSelectors\` and \`GetInsightSelectors\` return \`TrailNotFoundException\`,
+and \`ListTags\` returns \`ResourceNotFoundException\`. There are no Insights events.
 
 - Events are available immediately, and for the audit log's retention period instead of 90 days.
 - They are in the order in which calls finished. A page can be empty and still have a \`NextToken\`.

@@ -147,9 +147,10 @@ async function useOtherServices(key: string): Promise<void> {
   const SnapshotId = element(await firm.must('ec2:CreateSnapshot', { VolumeId }), 'snapshotId');
   const sharing = { SnapshotId, Attribute: 'createVolumePermission' };
   for (const name of ['Describe', 'Reset']) await perform(`ec2:${name}SnapshotAttribute`, sharing);
+  await perform('ec2:DescribeVolumeAttribute', { VolumeId, Attribute: 'autoEnableIO' });
   await perform('ec2:ModifyEbsDefaultKmsKeyId', { KmsKeyId: key });
   for (const action of harmless)
-    if (/^ec2:(?:Describe|Get|Enable|Disable|Reset)/.test(action) && !performed.has(action))
+    if (/^ec2:(?:Describe|Get|List|Enable|Disable|Reset)/.test(action) && !performed.has(action))
       await perform(action);
   await perform('ec2:DeleteSnapshot', { SnapshotId });
   await perform('ec2:DeleteVolume', { VolumeId });

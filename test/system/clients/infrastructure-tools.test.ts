@@ -175,9 +175,30 @@ test('a key policy can test kms:PolicyName, which is "default" if the request na
 test('a key has no AWS_RAM policy, and an account has no trail', async () => {
   const { KeyId } = JSON.parse(succeeded(await call('kms:CreateKey'))).KeyMetadata;
   assert.match((await call('kms:GetKeyPolicy', { KeyId, PolicyName: 'AWS_RAM' })).text, /NotFoundException/);
-  for (const name of ['GetTrail', 'GetTrailStatus', 'GetEventSelectors'])
+  for (const name of ['GetTrail', 'GetTrailStatus', 'GetEventSelectors', 'GetInsightSelectors'])
     assert.match(
       (await call(`cloudtrail:${name}`, { Name: 'a', TrailName: 'a' })).text,
       /TrailNotFoundException/,
     );
+});
+
+test('absent features of EBS, IAM and CloudTrail are reported as not in use', async () => {
+  const volume = await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1 });
+  const VolumeId = element(succeeded(volume), 'volumeId');
+  const trail = `arn:aws:cloudtrail:us-east-1:${ACCOUNT}:trail/a`;
+  for (const [action, input, expected] of [
+    ['ec2:DescribeVolumeAttribute', { VolumeId, Attribute: 'autoEnableIO' }, /<autoEnableIO><value>false/],
+    ['ec2:DescribeVolumeAttribute', { VolumeId, Attribute: 'productCodes' }, /<productCodes/],
+    ['ec2:DescribeVolumeAttribute', { VolumeId: 'vol-00000001', Attribute: 'productCodes' }, /NotFound/],
+    ['ec2:DescribeFastSnapshotRestores', {}, /<fastSnapshotRestoreSet/],
+    ['ec2:DescribeLockedSnapshots', {}, /<snapshotSet/],
+    ['ec2:ListSnapshotsInRecycleBin', {}, /<snapshotSet/],
+    ['ec2:ListVolumesInRecycleBin', {}, /<volumeSet/],
+    ['ec2:GetSnapshotBlockPublicAccessState', {}, /<state>block-all-sharing/],
+    ['iam:GetOutboundWebIdentityFederationInfo', {}, /<Code>FeatureDisabled</],
+    ['iam:ListOrganizationsFeatures', {}, /<Code>OrganizationNotFoundException</],
+    ['cloudtrail:ListPublicKeys', {}, /"PublicKeyList":\[\]/],
+    ['cloudtrail:ListTags', { ResourceIdList: [trail] }, /ResourceNotFoundException/],
+  ] as const)
+    assert.match((await call(action, input)).text, expected, action);
 });

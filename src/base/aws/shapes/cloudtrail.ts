@@ -131,6 +131,27 @@ export interface GetEventSelectorsResponse {
   readonly TrailARN?: string | undefined;
 }
 
+export interface GetInsightSelectorsRequest {
+  readonly EventDataStore?: string | undefined;
+  readonly TrailName?: string | undefined;
+}
+
+export type SourceEventCategory = 'Management' | 'Data';
+
+export type InsightType = 'ApiCallRateInsight' | 'ApiErrorRateInsight';
+
+export interface InsightSelector {
+  readonly EventCategories?: readonly SourceEventCategory[] | undefined;
+  readonly InsightType?: InsightType | undefined;
+}
+
+export interface GetInsightSelectorsResponse {
+  readonly EventDataStoreArn?: string | undefined;
+  readonly InsightSelectors?: readonly InsightSelector[] | undefined;
+  readonly InsightsDestination?: string | undefined;
+  readonly TrailARN?: string | undefined;
+}
+
 export type GetTrailRequest = DeleteTrailRequest;
 
 export interface GetTrailResponse {
@@ -475,6 +496,41 @@ const getEventSelectorsResponse: StructureShape = {
   required: [],
 };
 
+const eventDataStoreArn: Shape = { type: 'string', min: 3, max: 256, pattern: '^[a-zA-Z0-9._/\\-:]+$' };
+
+const getInsightSelectorsRequest: StructureShape = {
+  type: 'structure',
+  members: { EventDataStore: eventDataStoreArn, TrailName: string },
+  required: [],
+};
+
+export const sourceEventCategoryValues = ['Management', 'Data'] as const;
+const sourceEventCategory: Shape = { type: 'string', enum: sourceEventCategoryValues };
+
+const sourceEventCategories: Shape = { type: 'list', member: sourceEventCategory };
+
+export const insightTypeValues = ['ApiCallRateInsight', 'ApiErrorRateInsight'] as const;
+const insightType: Shape = { type: 'string', enum: insightTypeValues };
+
+const insightSelector: StructureShape = {
+  type: 'structure',
+  members: { EventCategories: sourceEventCategories, InsightType: insightType },
+  required: [],
+};
+
+const insightSelectors: Shape = { type: 'list', member: insightSelector };
+
+const getInsightSelectorsResponse: StructureShape = {
+  type: 'structure',
+  members: {
+    EventDataStoreArn: eventDataStoreArn,
+    InsightSelectors: insightSelectors,
+    InsightsDestination: eventDataStoreArn,
+    TrailARN: string,
+  },
+  required: [],
+};
+
 const getTrailResponse: StructureShape = { type: 'structure', members: { Trail: trail }, required: [] };
 
 const date: Shape = { type: 'timestamp' };
@@ -683,6 +739,11 @@ export const operations = {
     'GetEventSelectors',
     getEventSelectorsRequest,
     getEventSelectorsResponse,
+  ),
+  GetInsightSelectors: op<GetInsightSelectorsRequest, GetInsightSelectorsResponse>(
+    'GetInsightSelectors',
+    getInsightSelectorsRequest,
+    getInsightSelectorsResponse,
   ),
   GetTrail: op<GetTrailRequest, GetTrailResponse>('GetTrail', deleteTrailRequest, getTrailResponse),
   GetTrailStatus: op<GetTrailStatusRequest, GetTrailStatusResponse>(

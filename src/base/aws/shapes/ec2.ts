@@ -195,6 +195,35 @@ export interface DescribeAvailabilityZonesResult {
   readonly AvailabilityZones?: readonly AvailabilityZone[] | undefined;
 }
 
+export interface DescribeFastSnapshotRestoresRequest {
+  readonly DryRun?: boolean | undefined;
+  readonly Filters?: readonly Filter[] | undefined;
+  readonly MaxResults?: number | undefined;
+  readonly NextToken?: string | undefined;
+}
+
+export type FastSnapshotRestoreStateCode = 'enabling' | 'optimizing' | 'enabled' | 'disabling' | 'disabled';
+
+export interface DescribeFastSnapshotRestoreSuccessItem {
+  readonly AvailabilityZone?: string | undefined;
+  readonly AvailabilityZoneId?: string | undefined;
+  readonly DisabledTime?: number | undefined;
+  readonly DisablingTime?: number | undefined;
+  readonly EnabledTime?: number | undefined;
+  readonly EnablingTime?: number | undefined;
+  readonly OptimizingTime?: number | undefined;
+  readonly OwnerAlias?: string | undefined;
+  readonly OwnerId?: string | undefined;
+  readonly SnapshotId?: string | undefined;
+  readonly State?: FastSnapshotRestoreStateCode | undefined;
+  readonly StateTransitionReason?: string | undefined;
+}
+
+export interface DescribeFastSnapshotRestoresResult {
+  readonly FastSnapshotRestores?: readonly DescribeFastSnapshotRestoreSuccessItem[] | undefined;
+  readonly NextToken?: string | undefined;
+}
+
 export interface DescribeInstancesRequest {
   readonly DryRun?: boolean | undefined;
   readonly Filters?: readonly Filter[] | undefined;
@@ -248,6 +277,33 @@ export interface DescribeInstancesResult {
   readonly Reservations?: readonly Reservation[] | undefined;
 }
 
+export interface DescribeLockedSnapshotsRequest {
+  readonly DryRun?: boolean | undefined;
+  readonly Filters?: readonly Filter[] | undefined;
+  readonly MaxResults?: number | undefined;
+  readonly NextToken?: string | undefined;
+  readonly SnapshotIds?: readonly string[] | undefined;
+}
+
+export type LockState = 'compliance' | 'governance' | 'compliance-cooloff' | 'expired';
+
+export interface LockedSnapshotsInfo {
+  readonly CoolOffPeriod?: number | undefined;
+  readonly CoolOffPeriodExpiresOn?: number | undefined;
+  readonly LockCreatedOn?: number | undefined;
+  readonly LockDuration?: number | undefined;
+  readonly LockDurationStartTime?: number | undefined;
+  readonly LockExpiresOn?: number | undefined;
+  readonly LockState?: LockState | undefined;
+  readonly OwnerId?: string | undefined;
+  readonly SnapshotId?: string | undefined;
+}
+
+export interface DescribeLockedSnapshotsResult {
+  readonly NextToken?: string | undefined;
+  readonly Snapshots?: readonly LockedSnapshotsInfo[] | undefined;
+}
+
 export interface DescribeRegionsRequest {
   readonly AllRegions?: boolean | undefined;
   readonly DryRun?: boolean | undefined;
@@ -299,12 +355,7 @@ export interface DescribeSnapshotsResult {
   readonly Snapshots?: readonly Snapshot[] | undefined;
 }
 
-export interface DescribeTagsRequest {
-  readonly DryRun?: boolean | undefined;
-  readonly Filters?: readonly Filter[] | undefined;
-  readonly MaxResults?: number | undefined;
-  readonly NextToken?: string | undefined;
-}
+export type DescribeTagsRequest = DescribeFastSnapshotRestoresRequest;
 
 export interface TagDescription {
   readonly Key?: string | undefined;
@@ -316,6 +367,31 @@ export interface TagDescription {
 export interface DescribeTagsResult {
   readonly NextToken?: string | undefined;
   readonly Tags?: readonly TagDescription[] | undefined;
+}
+
+export type VolumeAttributeName = 'autoEnableIO' | 'productCodes';
+
+export interface DescribeVolumeAttributeRequest {
+  readonly Attribute: VolumeAttributeName;
+  readonly DryRun?: boolean | undefined;
+  readonly VolumeId: string;
+}
+
+export interface AttributeBooleanValue {
+  readonly Value?: boolean | undefined;
+}
+
+export type ProductCodeValues = 'devpay' | 'marketplace';
+
+export interface ProductCode {
+  readonly ProductCodeId?: string | undefined;
+  readonly ProductCodeType?: ProductCodeValues | undefined;
+}
+
+export interface DescribeVolumeAttributeResult {
+  readonly AutoEnableIO?: AttributeBooleanValue | undefined;
+  readonly ProductCodes?: readonly ProductCode[] | undefined;
+  readonly VolumeId?: string | undefined;
 }
 
 export interface DescribeVolumeStatusRequest {
@@ -424,6 +500,88 @@ export interface GetEbsDefaultKmsKeyIdResult {
 export type GetEbsEncryptionByDefaultRequest = DisableEbsEncryptionByDefaultRequest;
 
 export type GetEbsEncryptionByDefaultResult = DisableEbsEncryptionByDefaultResult;
+
+export type GetSnapshotBlockPublicAccessStateRequest = DisableEbsEncryptionByDefaultRequest;
+
+export type ManagedBy = 'account' | 'declarative-policy';
+
+export type SnapshotBlockPublicAccessState = 'block-all-sharing' | 'block-new-sharing' | 'unblocked';
+
+export interface GetSnapshotBlockPublicAccessStateResult {
+  readonly ManagedBy?: ManagedBy | undefined;
+  readonly State?: SnapshotBlockPublicAccessState | undefined;
+}
+
+export interface ListSnapshotsInRecycleBinRequest {
+  readonly DryRun?: boolean | undefined;
+  readonly MaxResults?: number | undefined;
+  readonly NextToken?: string | undefined;
+  readonly SnapshotIds?: readonly string[] | undefined;
+}
+
+export interface SnapshotRecycleBinInfo {
+  readonly Description?: string | undefined;
+  readonly RecycleBinEnterTime?: number | undefined;
+  readonly RecycleBinExitTime?: number | undefined;
+  readonly SnapshotId?: string | undefined;
+  readonly VolumeId?: string | undefined;
+}
+
+export interface ListSnapshotsInRecycleBinResult {
+  readonly NextToken?: string | undefined;
+  readonly Snapshots?: readonly SnapshotRecycleBinInfo[] | undefined;
+}
+
+export interface ListVolumesInRecycleBinRequest {
+  readonly DryRun?: boolean | undefined;
+  readonly MaxResults?: number | undefined;
+  readonly NextToken?: string | undefined;
+  readonly VolumeIds?: readonly string[] | undefined;
+}
+
+export type MultiAzConfigurationType = 'multi-az-1';
+
+export interface StandbyVolumeAvailabilityZone {
+  readonly AvailabilityZone?: string | undefined;
+  readonly AvailabilityZoneId?: string | undefined;
+}
+
+export interface MultiAvailabilityZoneVolumeConfiguration {
+  readonly ConfigurationType?: MultiAzConfigurationType | undefined;
+  readonly StandbyAvailabilityZones?: readonly StandbyVolumeAvailabilityZone[] | undefined;
+}
+
+export interface OperatorResponse {
+  readonly HiddenByDefault?: boolean | undefined;
+  readonly Managed?: boolean | undefined;
+  readonly Principal?: string | undefined;
+}
+
+export type VolumeType = 'standard' | 'io1' | 'io2' | 'gp2' | 'sc1' | 'st1' | 'gp3' | 'gp3a' | 'io2a';
+
+export interface VolumeRecycleBinInfo {
+  readonly AvailabilityZone?: string | undefined;
+  readonly AvailabilityZoneId?: string | undefined;
+  readonly CreateTime?: number | undefined;
+  readonly Iops?: number | undefined;
+  readonly MultiAvailabilityZoneConfiguration?: MultiAvailabilityZoneVolumeConfiguration | undefined;
+  readonly Operator?: OperatorResponse | undefined;
+  readonly OutpostArn?: string | undefined;
+  readonly RecycleBinEnterTime?: number | undefined;
+  readonly RecycleBinExitTime?: number | undefined;
+  readonly Size?: number | undefined;
+  readonly SnapshotId?: string | undefined;
+  readonly SourceVolumeId?: string | undefined;
+  readonly State?: VolumeState | undefined;
+  readonly Throughput?: number | undefined;
+  readonly VolumeId?: string | undefined;
+  readonly VolumeType?: VolumeType | undefined;
+}
+
+export interface ListVolumesInRecycleBinResult {
+  readonly NextToken?: string | undefined;
+  readonly Volumes?: readonly VolumeRecycleBinInfo[] | undefined;
+}
 
 export interface ModifyEbsDefaultKmsKeyIdRequest {
   readonly DryRun?: boolean | undefined;
@@ -757,6 +915,60 @@ const describeAvailabilityZonesResult: StructureShape = {
   wireNames: { AvailabilityZones: 'AvailabilityZoneInfo' },
 };
 
+const describeFastSnapshotRestoresMaxResults: Shape = { type: 'integer', min: 0, max: 200 };
+
+const describeFastSnapshotRestoresRequest: StructureShape = {
+  type: 'structure',
+  members: {
+    DryRun: boolean,
+    Filters: filterList,
+    MaxResults: describeFastSnapshotRestoresMaxResults,
+    NextToken: string,
+  },
+  required: [],
+  wireNames: { Filters: 'Filter' },
+};
+
+export const fastSnapshotRestoreStateCodeValues = [
+  'enabling',
+  'optimizing',
+  'enabled',
+  'disabling',
+  'disabled',
+] as const;
+const fastSnapshotRestoreStateCode: Shape = { type: 'string', enum: fastSnapshotRestoreStateCodeValues };
+
+const describeFastSnapshotRestoreSuccessItem: StructureShape = {
+  type: 'structure',
+  members: {
+    AvailabilityZone: string,
+    AvailabilityZoneId: string,
+    DisabledTime: dateTime,
+    DisablingTime: dateTime,
+    EnabledTime: dateTime,
+    EnablingTime: dateTime,
+    OptimizingTime: dateTime,
+    OwnerAlias: string,
+    OwnerId: string,
+    SnapshotId: string,
+    State: fastSnapshotRestoreStateCode,
+    StateTransitionReason: string,
+  },
+  required: [],
+};
+
+const describeFastSnapshotRestoreSuccessSet: Shape = {
+  type: 'list',
+  member: describeFastSnapshotRestoreSuccessItem,
+};
+
+const describeFastSnapshotRestoresResult: StructureShape = {
+  type: 'structure',
+  members: { FastSnapshotRestores: describeFastSnapshotRestoreSuccessSet, NextToken: string },
+  required: [],
+  wireNames: { FastSnapshotRestores: 'FastSnapshotRestoreSet' },
+};
+
 const describeInstancesRequest: StructureShape = {
   type: 'structure',
   members: {
@@ -827,6 +1039,49 @@ const describeInstancesResult: StructureShape = {
   members: { NextToken: string, Reservations: reservationList },
   required: [],
   wireNames: { Reservations: 'ReservationSet' },
+};
+
+const describeLockedSnapshotsMaxResults: Shape = { type: 'integer', min: 5, max: 1000 };
+
+const describeLockedSnapshotsRequest: StructureShape = {
+  type: 'structure',
+  members: {
+    DryRun: boolean,
+    Filters: filterList,
+    MaxResults: describeLockedSnapshotsMaxResults,
+    NextToken: string,
+    SnapshotIds: resourceIdList,
+  },
+  required: [],
+  wireNames: { Filters: 'Filter', SnapshotIds: 'SnapshotId' },
+};
+
+export const lockStateValues = ['compliance', 'governance', 'compliance-cooloff', 'expired'] as const;
+const lockState: Shape = { type: 'string', enum: lockStateValues };
+
+const lockedSnapshotsInfo: StructureShape = {
+  type: 'structure',
+  members: {
+    CoolOffPeriod: boxedInteger,
+    CoolOffPeriodExpiresOn: dateTime,
+    LockCreatedOn: dateTime,
+    LockDuration: boxedInteger,
+    LockDurationStartTime: dateTime,
+    LockExpiresOn: dateTime,
+    LockState: lockState,
+    OwnerId: string,
+    SnapshotId: string,
+  },
+  required: [],
+};
+
+const lockedSnapshotsInfoList: Shape = { type: 'list', member: lockedSnapshotsInfo };
+
+const describeLockedSnapshotsResult: StructureShape = {
+  type: 'structure',
+  members: { NextToken: string, Snapshots: lockedSnapshotsInfoList },
+  required: [],
+  wireNames: { Snapshots: 'SnapshotSet' },
 };
 
 const describeRegionsRequest: StructureShape = {
@@ -927,6 +1182,39 @@ const describeTagsResult: StructureShape = {
   members: { NextToken: string, Tags: tagDescriptionList },
   required: [],
   wireNames: { Tags: 'TagSet' },
+};
+
+export const volumeAttributeNameValues = ['autoEnableIO', 'productCodes'] as const;
+const volumeAttributeName: Shape = { type: 'string', enum: volumeAttributeNameValues };
+
+const describeVolumeAttributeRequest: StructureShape = {
+  type: 'structure',
+  members: { Attribute: volumeAttributeName, DryRun: boolean, VolumeId: string },
+  required: ['Attribute', 'VolumeId'],
+};
+
+const attributeBooleanValue: StructureShape = {
+  type: 'structure',
+  members: { Value: boolean },
+  required: [],
+};
+
+export const productCodeValuesValues = ['devpay', 'marketplace'] as const;
+const productCodeValues: Shape = { type: 'string', enum: productCodeValuesValues };
+
+const productCode: StructureShape = {
+  type: 'structure',
+  members: { ProductCodeId: string, ProductCodeType: productCodeValues },
+  required: [],
+  wireNames: { ProductCodeId: 'ProductCode', ProductCodeType: 'Type' },
+};
+
+const productCodeList: Shape = { type: 'list', member: productCode };
+
+const describeVolumeAttributeResult: StructureShape = {
+  type: 'structure',
+  members: { AutoEnableIO: attributeBooleanValue, ProductCodes: productCodeList, VolumeId: string },
+  required: [],
 };
 
 const describeVolumeStatusRequest: StructureShape = {
@@ -1068,6 +1356,134 @@ const getEbsDefaultKmsKeyIdResult: StructureShape = {
   required: [],
 };
 
+export const managedByValues = ['account', 'declarative-policy'] as const;
+const managedBy: Shape = { type: 'string', enum: managedByValues };
+
+export const snapshotBlockPublicAccessStateValues = [
+  'block-all-sharing',
+  'block-new-sharing',
+  'unblocked',
+] as const;
+const snapshotBlockPublicAccessState: Shape = { type: 'string', enum: snapshotBlockPublicAccessStateValues };
+
+const getSnapshotBlockPublicAccessStateResult: StructureShape = {
+  type: 'structure',
+  members: { ManagedBy: managedBy, State: snapshotBlockPublicAccessState },
+  required: [],
+};
+
+const listSnapshotsInRecycleBinRequest: StructureShape = {
+  type: 'structure',
+  members: {
+    DryRun: boolean,
+    MaxResults: describeLockedSnapshotsMaxResults,
+    NextToken: string,
+    SnapshotIds: resourceIdList,
+  },
+  required: [],
+  wireNames: { SnapshotIds: 'SnapshotId' },
+};
+
+const snapshotRecycleBinInfo: StructureShape = {
+  type: 'structure',
+  members: {
+    Description: string,
+    RecycleBinEnterTime: dateTime,
+    RecycleBinExitTime: dateTime,
+    SnapshotId: string,
+    VolumeId: string,
+  },
+  required: [],
+};
+
+const snapshotRecycleBinInfoList: Shape = { type: 'list', member: snapshotRecycleBinInfo };
+
+const listSnapshotsInRecycleBinResult: StructureShape = {
+  type: 'structure',
+  members: { NextToken: string, Snapshots: snapshotRecycleBinInfoList },
+  required: [],
+  wireNames: { Snapshots: 'SnapshotSet' },
+};
+
+const listVolumesInRecycleBinRequest: StructureShape = {
+  type: 'structure',
+  members: { DryRun: boolean, MaxResults: boxedInteger, NextToken: string, VolumeIds: resourceIdList },
+  required: [],
+  wireNames: { VolumeIds: 'VolumeId' },
+};
+
+export const multiAzConfigurationTypeValues = ['multi-az-1'] as const;
+const multiAzConfigurationType: Shape = { type: 'string', enum: multiAzConfigurationTypeValues };
+
+const standbyVolumeAvailabilityZone: StructureShape = {
+  type: 'structure',
+  members: { AvailabilityZone: string, AvailabilityZoneId: string },
+  required: [],
+};
+
+const standbyVolumeAvailabilityZoneList: Shape = { type: 'list', member: standbyVolumeAvailabilityZone };
+
+const multiAvailabilityZoneVolumeConfiguration: StructureShape = {
+  type: 'structure',
+  members: {
+    ConfigurationType: multiAzConfigurationType,
+    StandbyAvailabilityZones: standbyVolumeAvailabilityZoneList,
+  },
+  required: [],
+  wireNames: { StandbyAvailabilityZones: 'StandbyAvailabilityZoneSet' },
+};
+
+const operatorResponse: StructureShape = {
+  type: 'structure',
+  members: { HiddenByDefault: boolean, Managed: boolean, Principal: string },
+  required: [],
+};
+
+export const volumeTypeValues = [
+  'standard',
+  'io1',
+  'io2',
+  'gp2',
+  'sc1',
+  'st1',
+  'gp3',
+  'gp3a',
+  'io2a',
+] as const;
+const volumeType: Shape = { type: 'string', enum: volumeTypeValues };
+
+const volumeRecycleBinInfo: StructureShape = {
+  type: 'structure',
+  members: {
+    AvailabilityZone: string,
+    AvailabilityZoneId: string,
+    CreateTime: dateTime,
+    Iops: boxedInteger,
+    MultiAvailabilityZoneConfiguration: multiAvailabilityZoneVolumeConfiguration,
+    Operator: operatorResponse,
+    OutpostArn: string,
+    RecycleBinEnterTime: dateTime,
+    RecycleBinExitTime: dateTime,
+    Size: boxedInteger,
+    SnapshotId: string,
+    SourceVolumeId: string,
+    State: volumeState,
+    Throughput: boxedInteger,
+    VolumeId: string,
+    VolumeType: volumeType,
+  },
+  required: [],
+};
+
+const volumeRecycleBinInfoList: Shape = { type: 'list', member: volumeRecycleBinInfo };
+
+const listVolumesInRecycleBinResult: StructureShape = {
+  type: 'structure',
+  members: { NextToken: string, Volumes: volumeRecycleBinInfoList },
+  required: [],
+  wireNames: { Volumes: 'VolumeSet' },
+};
+
 const modifyEbsDefaultKmsKeyIdRequest: StructureShape = {
   type: 'structure',
   members: { DryRun: boolean, KmsKeyId: string },
@@ -1142,10 +1558,20 @@ export const operations = {
     describeAvailabilityZonesRequest,
     describeAvailabilityZonesResult,
   ),
+  DescribeFastSnapshotRestores: op<DescribeFastSnapshotRestoresRequest, DescribeFastSnapshotRestoresResult>(
+    'DescribeFastSnapshotRestores',
+    describeFastSnapshotRestoresRequest,
+    describeFastSnapshotRestoresResult,
+  ),
   DescribeInstances: op<DescribeInstancesRequest, DescribeInstancesResult>(
     'DescribeInstances',
     describeInstancesRequest,
     describeInstancesResult,
+  ),
+  DescribeLockedSnapshots: op<DescribeLockedSnapshotsRequest, DescribeLockedSnapshotsResult>(
+    'DescribeLockedSnapshots',
+    describeLockedSnapshotsRequest,
+    describeLockedSnapshotsResult,
   ),
   DescribeRegions: op<DescribeRegionsRequest, DescribeRegionsResult>(
     'DescribeRegions',
@@ -1166,6 +1592,11 @@ export const operations = {
     'DescribeTags',
     describeTagsRequest,
     describeTagsResult,
+  ),
+  DescribeVolumeAttribute: op<DescribeVolumeAttributeRequest, DescribeVolumeAttributeResult>(
+    'DescribeVolumeAttribute',
+    describeVolumeAttributeRequest,
+    describeVolumeAttributeResult,
   ),
   DescribeVolumeStatus: op<DescribeVolumeStatusRequest, DescribeVolumeStatusResult>(
     'DescribeVolumeStatus',
@@ -1209,6 +1640,24 @@ export const operations = {
     'GetEbsEncryptionByDefault',
     disableEbsEncryptionByDefaultRequest,
     disableEbsEncryptionByDefaultResult,
+  ),
+  GetSnapshotBlockPublicAccessState: op<
+    GetSnapshotBlockPublicAccessStateRequest,
+    GetSnapshotBlockPublicAccessStateResult
+  >(
+    'GetSnapshotBlockPublicAccessState',
+    disableEbsEncryptionByDefaultRequest,
+    getSnapshotBlockPublicAccessStateResult,
+  ),
+  ListSnapshotsInRecycleBin: op<ListSnapshotsInRecycleBinRequest, ListSnapshotsInRecycleBinResult>(
+    'ListSnapshotsInRecycleBin',
+    listSnapshotsInRecycleBinRequest,
+    listSnapshotsInRecycleBinResult,
+  ),
+  ListVolumesInRecycleBin: op<ListVolumesInRecycleBinRequest, ListVolumesInRecycleBinResult>(
+    'ListVolumesInRecycleBin',
+    listVolumesInRecycleBinRequest,
+    listVolumesInRecycleBinResult,
   ),
   ModifyEbsDefaultKmsKeyId: op<ModifyEbsDefaultKmsKeyIdRequest, ModifyEbsDefaultKmsKeyIdResult>(
     'ModifyEbsDefaultKmsKeyId',

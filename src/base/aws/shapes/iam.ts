@@ -555,6 +555,11 @@ export interface GetOpenIDConnectProviderResponse {
   readonly Url?: string | undefined;
 }
 
+export interface GetOutboundWebIdentityFederationInfoResponse {
+  readonly IssuerIdentifier?: string | undefined;
+  readonly JwtVendingEnabled?: boolean | undefined;
+}
+
 export type GetPolicyRequest = DeletePolicyRequest;
 
 export type GetPolicyResponse = CreatePolicyResponse;
@@ -790,6 +795,15 @@ export interface OpenIDConnectProviderListEntry {
 
 export interface ListOpenIDConnectProvidersResponse {
   readonly OpenIDConnectProviderList?: readonly OpenIDConnectProviderListEntry[] | undefined;
+}
+
+export type ListOrganizationsFeaturesRequest = Readonly<Record<string, never>>;
+
+export type FeatureType = 'RootCredentialsManagement' | 'RootSessions' | 'OrganizationIamResources';
+
+export interface ListOrganizationsFeaturesResponse {
+  readonly EnabledFeatures?: readonly FeatureType[] | undefined;
+  readonly OrganizationId?: string | undefined;
 }
 
 export type policyScopeType = 'All' | 'AWS' | 'Local';
@@ -2024,6 +2038,12 @@ const getOpenIDConnectProviderResponse: StructureShape = {
   required: [],
 };
 
+const getOutboundWebIdentityFederationInfoResponse: StructureShape = {
+  type: 'structure',
+  members: { IssuerIdentifier: stringType, JwtVendingEnabled: booleanType },
+  required: [],
+};
+
 const getRolePolicyResponse: StructureShape = {
   type: 'structure',
   members: {
@@ -2275,6 +2295,23 @@ const openIDConnectProviderListType: Shape = { type: 'list', member: openIDConne
 const listOpenIDConnectProvidersResponse: StructureShape = {
   type: 'structure',
   members: { OpenIDConnectProviderList: openIDConnectProviderListType },
+  required: [],
+};
+
+export const featureTypeValues = [
+  'RootCredentialsManagement',
+  'RootSessions',
+  'OrganizationIamResources',
+] as const;
+const featureType: Shape = { type: 'string', enum: featureTypeValues };
+
+const featuresListType: Shape = { type: 'list', member: featureType };
+
+const organizationIdType: Shape = { type: 'string', max: 34, pattern: '^o-[a-z0-9]{10,32}$' };
+
+const listOrganizationsFeaturesResponse: StructureShape = {
+  type: 'structure',
+  members: { EnabledFeatures: featuresListType, OrganizationId: organizationIdType },
   required: [],
 };
 
@@ -3012,6 +3049,11 @@ export const operations = {
     deleteOpenIDConnectProviderRequest,
     getOpenIDConnectProviderResponse,
   ),
+  GetOutboundWebIdentityFederationInfo: op<object, GetOutboundWebIdentityFederationInfoResponse>(
+    'GetOutboundWebIdentityFederationInfo',
+    { type: 'structure', members: {}, required: [] },
+    getOutboundWebIdentityFederationInfoResponse,
+  ),
   GetPolicy: op<GetPolicyRequest, GetPolicyResponse>('GetPolicy', deletePolicyRequest, createPolicyResponse),
   GetPolicyVersion: op<GetPolicyVersionRequest, GetPolicyVersionResponse>(
     'GetPolicyVersion',
@@ -3107,6 +3149,11 @@ export const operations = {
     'ListOpenIDConnectProviders',
     listOpenIDConnectProvidersRequest,
     listOpenIDConnectProvidersResponse,
+  ),
+  ListOrganizationsFeatures: op<ListOrganizationsFeaturesRequest, ListOrganizationsFeaturesResponse>(
+    'ListOrganizationsFeatures',
+    listOpenIDConnectProvidersRequest,
+    listOrganizationsFeaturesResponse,
   ),
   ListPolicies: op<ListPoliciesRequest, ListPoliciesResponse>(
     'ListPolicies',

@@ -18,11 +18,14 @@ export type { LogSearch } from './search.ts';
 const operation = operationsOf<typeof model, LogSearch>();
 const listing = { on: noResource, accepts: 'all', readOnly: true, audit: [] } as const;
 
+const NO_TRAILS = 'There are no trails. Use LookupEvents to read the audit log.';
+
 function throwNoTrail(): never {
-  throw new ServiceError(
-    'TrailNotFoundException',
-    'There are no trails. Use LookupEvents to read the audit log.',
-  );
+  throw new ServiceError('TrailNotFoundException', NO_TRAILS);
+}
+
+function throwNoResource(): never {
+  throw new ServiceError('ResourceNotFoundException', NO_TRAILS);
 }
 
 export const cloudTrailService = defineService({
@@ -41,8 +44,11 @@ export const cloudTrailService = defineService({
   operations: [
     lookupEvents,
     operation('DescribeTrails', { ...listing, run: () => ({ trailList: [] }) }),
+    operation('ListPublicKeys', { ...listing, run: () => ({ PublicKeyList: [] }) }),
+    operation('ListTags', { ...listing, run: throwNoResource }),
     operation('ListTrails', { ...listing, run: () => ({ Trails: [] }) }),
     operation('GetEventSelectors', { ...listing, run: throwNoTrail }),
+    operation('GetInsightSelectors', { ...listing, run: throwNoTrail }),
     operation('GetTrail', { ...listing, run: throwNoTrail }),
     operation('GetTrailStatus', { ...listing, run: throwNoTrail }),
   ],
@@ -50,8 +56,11 @@ export const cloudTrailService = defineService({
   effects: {
     LookupEvents: 'none',
     DescribeTrails: 'none',
+    ListPublicKeys: 'none',
+    ListTags: 'none',
     ListTrails: 'none',
     GetEventSelectors: 'none',
+    GetInsightSelectors: 'none',
     GetTrail: 'none',
     GetTrailStatus: 'none',
   },

@@ -35,6 +35,7 @@ const WITH_ONE_PERMISSION: Readonly<Record<string, string>> = {
   'ec2:DeleteSnapshot': ONE_VIEW,
   'ec2:DeleteVolume': ONE_VIEW,
   'ec2:DescribeSnapshotAttribute': ONE_VIEW,
+  'ec2:DescribeVolumeAttribute': ONE_VIEW,
   'ec2:ResetSnapshotAttribute': ONE_VIEW,
   'kms:PutKeyPolicy': 'The lockout check simulates the same permission under the new policy.',
   'lockholm:ListKeyInventory': 'Its other checks only select members: see test/cli/key-care.system.test.ts.',

@@ -24,6 +24,7 @@ const common: ReadonlyMap<string, readonly [number, string]> = new Map([
   ['ExpiredIdentityToken', [400, 'ExpiredTokenException']],
   ['IDPRejectedClaim', [403, 'IDPRejectedClaim']],
   ['NoSuchEntity', [404, 'NoSuchEntity']],
+  ['FeatureDisabled', [404, 'FeatureDisabled']],
   ['EntityAlreadyExists', [409, 'EntityAlreadyExists']],
   ['DeleteConflict', [409, 'DeleteConflict']],
   ['LimitExceeded', [409, 'LimitExceeded']],

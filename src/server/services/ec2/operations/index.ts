@@ -1,5 +1,13 @@
 /** Exports every EC2 operation that Lockholm implements. */
 
+export {
+  describeFastSnapshotRestores,
+  describeLockedSnapshots,
+  describeVolumeAttribute,
+  getSnapshotBlockPublicAccessState,
+  listSnapshotsInRecycleBin,
+  listVolumesInRecycleBin,
+} from './absent-features.ts';
 export { attachVolume } from './attach-volume.ts';
 export { copySnapshot } from './copy-snapshot.ts';
 export { createSnapshot } from './create-snapshot.ts';

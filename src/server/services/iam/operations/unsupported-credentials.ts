@@ -2,6 +2,7 @@
  * The IAM operations on credentials that Lockholm does not support, such as passwords and MFA devices. They
  * respond as AWS does for a user who has none, because Terraform calls them all before it deletes a user.
  */
+import { ServiceError } from '../../../../base/errors.ts';
 import type { StoredEntity } from '../../../platform/auth/directory/entity.ts';
 import { noSuchEntity } from '../../../platform/auth/directory/errors.ts';
 import type { IamCall } from '../iam.ts';
@@ -63,5 +64,25 @@ export const getAccountPasswordPolicy = operation('GetAccountPasswordPolicy', {
   readOnly: true,
   run(_input, { account }) {
     throw noSuchEntity(`The Password Policy with domain name ${account} cannot be found.`);
+  },
+});
+
+export const getOutboundWebIdentityFederationInfo = operation('GetOutboundWebIdentityFederationInfo', {
+  on: wholeAccount,
+  readOnly: true,
+  run() {
+    throw new ServiceError('FeatureDisabled', 'Outbound identity federation is disabled for this account.');
+  },
+});
+
+/** Scanners call this to find out whether an organization manages the credentials of the account's root. */
+export const listOrganizationsFeatures = operation('ListOrganizationsFeatures', {
+  on: wholeAccount,
+  readOnly: true,
+  run() {
+    throw new ServiceError(
+      'OrganizationNotFoundException',
+      'The account does not belong to an organization.',
+    );
   },
 });
