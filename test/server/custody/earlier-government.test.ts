@@ -1,5 +1,5 @@
 /**
- * A government keeps what it could obtain from the owner and the owner's people while it had jurisdiction.
+ * A government keeps what it could obtain from a party while it had jurisdiction.
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -11,7 +11,7 @@ const kms = await startKms();
 after(() => kms.stop());
 await overwriteRow(kms.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'company', created: 0 });
 
-const [US, GERMANY] = ['US government', 'German government'];
+const [US, JAPAN, GERMANY] = ['US government', 'JP government', 'German government'];
 /** No party is ever under this jurisdiction, so this government must always get "No". */
 const CONTROL = 'BR government';
 
@@ -49,4 +49,29 @@ test('an earlier government keeps the shares of HSM administrators', async () =>
   const cluster = await site.createCluster(false, { quorum });
   site.declare(SERVER, { jurisdiction: 'Ann=Germany' });
   assert.deepEqual(await site.levels(cluster, US, CONTROL), ['permanently', 'no']);
+});
+
+test('a government keeps the credentials of a partner that has left its jurisdiction', async () => {
+  const id = '444455556666';
+  await overwriteRow(kms.rows, 'account', id, { id, name: 'partner', created: 0 });
+  const site = new Site(kms)
+    .declareAll()
+    .declare(SERVER, { role: 'partner=other-account', jurisdiction: 'partner=US' });
+  site.declare(SERVER, { jurisdiction: 'partner=Japan' });
+  const Statement = [{ Effect: 'Allow', Principal: { AWS: [ACCOUNT, id] }, Action: 'kms:*', Resource: '*' }];
+  const shared = await site.createKey({ Policy: JSON.stringify({ Version: '2012-10-17', Statement }) });
+  assert.deepEqual(await site.levels(shared, US, JAPAN, CONTROL), ['not-known', 'until-revoked', 'no']);
+  assert.deepEqual(await site.levels(await site.createKey(), US), ['no']);
+  assert.equal(
+    (await site.ask(US, shared)).because,
+    'The US government once had jurisdiction over partner, who had credentials that may still work.',
+  );
+});
+
+test('a government keeps the backup of a holder who has left its jurisdiction', async () => {
+  const site = new Site(kms).declareAll().declare(SERVER, { holder: 'seal=Kim', jurisdiction: 'Kim=US' });
+  const key = await site.createKey();
+  site.createBackup({ where: 'moved', holders: ['Kim'] });
+  site.declare(SERVER, { jurisdiction: 'Kim=Japan' });
+  assert.deepEqual(await site.levels(key, US, JAPAN, CONTROL), ['not-known', 'permanently', 'no']);
 });

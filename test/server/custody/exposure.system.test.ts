@@ -381,29 +381,6 @@ test('a government seizes only the machines whose holder is in its jurisdiction'
   assert.match((await own.ask(GERMANY, key)).next, /two people to unseal/);
 });
 
-test('a government keeps the credentials of a partner that has left its jurisdiction', async () => {
-  const id = '444455556666';
-  await overwriteRow(kms.rows, 'account', id, { id, name: 'partner', created: 0 });
-  const site = siteWith().declare(SERVER, { role: 'partner=other-account', jurisdiction: 'partner=US' });
-  site.declare(SERVER, { jurisdiction: 'partner=Japan' });
-  const Statement = [{ Effect: 'Allow', Principal: { AWS: [ACCOUNT, id] }, Action: 'kms:*', Resource: '*' }];
-  const shared = await site.createKey({ Policy: JSON.stringify({ Version: '2012-10-17', Statement }) });
-  assert.deepEqual(await site.levels(shared, US, JAPAN, CONTROL), ['not-known', 'until-revoked', 'no']);
-  assert.deepEqual(await site.levels(await site.createKey(), US), ['no']);
-  assert.equal(
-    (await site.ask(US, shared)).because,
-    'The US government once had jurisdiction over partner, who had credentials that may still work.',
-  );
-});
-
-test('a government keeps the backup of a holder who has left its jurisdiction', async () => {
-  const site = siteWith().declare(SERVER, { holder: 'seal=Kim', jurisdiction: 'Kim=US' });
-  const key = await site.createKey();
-  site.createBackup({ where: 'moved', holders: ['Kim'] });
-  site.declare(SERVER, { jurisdiction: 'Kim=Japan' });
-  assert.deepEqual(await site.levels(key, US, JAPAN, CONTROL), ['not-known', 'permanently', 'no']);
-});
-
 test('the advice about your own server does not repeat the move to it', async () => {
   const { next } = await siteWith({ [SERVER]: ACME }).ask(GERMANY, 'option:own-server');
   assert.match(next, /^Protect that server against seizure/);
