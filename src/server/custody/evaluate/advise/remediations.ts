@@ -133,7 +133,12 @@ export function remediationsInPlace(situation: Situation, isAgainstSeizure: bool
   const onKeyHost = isAgainstSeizure ? [keyHostSealRemediation] : [];
   const seal = machine.seal.isOnKeyHost
     ? onKeyHost
-    : [sealRemediation(machine, people, facts, isAgainstSeizure)];
+    : [
+        sealRemediation(machine, people, facts, {
+          isAgainstSeizure,
+          isForOperator: situation.audience.isOperator,
+        }),
+      ];
   const byOperator = [moveCredentials(situation), ...seal, ...separateFiles(facts), ...turnOnTls(facts)];
   return [
     ...removeCopies(situation),

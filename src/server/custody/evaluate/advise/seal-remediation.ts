@@ -5,7 +5,7 @@
  * The seal is the file that protects the root key. Each of its *slots* is one way to unseal it, such as a key
  * file, a remote KMS, or a quorum of people who each hold a share.
  */
-import { basename } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { quoteForShell } from '../../../../base/text/printable.ts';
 import {
   CLEAR,
@@ -49,7 +49,7 @@ export function sealRemediation(
   machine: Machine,
   people: People,
   facts: readonly Fact[],
-  isAgainstSeizure: boolean,
+  { isAgainstSeizure = false, isForOperator = false },
 ) {
   const seals = machinesOf(machine).map(({ seal }) => seal);
   const slots = [...new Set(seals.flatMap(({ slots: own = ['file'] }) => own))];
@@ -63,7 +63,9 @@ export function sealRemediation(
   const isAdding = open.length === slots.length;
   const earlier = seals.flatMap(({ earlierSealSteps = [] }) => earlierSealSteps);
   const { path, inDataFolder } = machine.seal;
-  const retired = `${inDataFolder ? 'DATA_FOLDER' : 'SEAL_FOLDER'}/${quoteForShell(basename(path))}.generation-*`;
+  // A tenant must not learn the server's paths, and each node has its own.
+  const folder = isForOperator && !machine.nodes ? quoteForShell(dirname(path)) : 'SEAL_FOLDER';
+  const retired = `${inDataFolder ? 'DATA_FOLDER' : folder}/${quoteForShell(basename(path))}.generation-*`;
   const isRotating = open.length > 0 || earlier.includes(ROTATE_SEAL);
   const steps = [
     ...(isAdding
