@@ -66,6 +66,7 @@ const single = await start('single');
 let credentials = await createRootKey(single.data);
 const settingsOf = ({ endpoint }: TestServer) => ({
   endpoint,
+  region: 'us-east-1',
   credentials,
   maxAttempts: 1,
 });
