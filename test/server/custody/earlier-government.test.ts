@@ -75,3 +75,25 @@ test('a government keeps the backup of a holder who has left its jurisdiction', 
   site.declare(SERVER, { jurisdiction: 'Kim=Japan' });
   assert.deepEqual(await site.levels(key, US, JAPAN, CONTROL), ['not-known', 'permanently', 'no']);
 });
+
+test('a jurisdiction that an account has removed counts until its removal', async (t) => {
+  const account = { id: ACCOUNT, name: 'company', created: 0 };
+  t.after(() => overwriteRow(kms.rows, 'account', ACCOUNT, account));
+  const site = new Site(kms).declareAll();
+  const key = await site.createKey();
+  const formerJurisdictions = [{ jurisdiction: 'US', until: kms.clock.time + 1 }];
+  await overwriteRow(kms.rows, 'account', ACCOUNT, { ...account, formerJurisdictions });
+  const later = await site.createKey();
+  assert.deepEqual(await site.levels(key, US, CONTROL), ['not-known', 'no']);
+  assert.deepEqual(await site.levels(later, US), ['no']);
+});
+
+test('a jurisdiction that another account of the owner has removed keeps that account’s credentials', async () => {
+  const id = '777788889999';
+  const site = new Site(kms).declareAll().declare(SERVER, { selfHosted: `${ACCOUNT},${id}` });
+  const formerJurisdictions = [{ jurisdiction: 'US', until: kms.clock.time }];
+  await overwriteRow(kms.rows, 'account', id, { id, name: 'branch', created: 0, formerJurisdictions });
+  const Statement = [{ Effect: 'Allow', Principal: { AWS: [ACCOUNT, id] }, Action: 'kms:*', Resource: '*' }];
+  const shared = await site.createKey({ Policy: JSON.stringify({ Version: '2012-10-17', Statement }) });
+  assert.deepEqual(await site.levels(shared, US, CONTROL), ['not-known', 'no']);
+});

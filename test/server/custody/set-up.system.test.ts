@@ -93,6 +93,23 @@ test('a partner cannot improve another account’s answer by declaring its own j
   const ask = async () =>
     (await callOperator(server.data, 'AskCustody', { Who: 'US government', Subject })).Level;
   assert.equal(await ask(), 'until-revoked');
-  await declareSetUp({ jurisdiction: ['guest=CH'] });
+  await declareSetUp({ jurisdiction: ['guest=JP'] });
   assert.equal(await ask(), 'no');
+});
+
+test('a tenant’s earlier government keeps the account’s access keys', async () => {
+  await guest.call('lockholm:PutAccountJurisdiction', { Jurisdictions: [] });
+  await guest.call('lockholm:PutAccountJurisdiction', { Jurisdictions: ['JP'] });
+  assert.equal(await level('CH government', guest), 'not-known');
+  assert.equal(await level('BR government', guest), 'no');
+});
+
+test('former jurisdictions count once towards an account’s limit', async () => {
+  const { call } = await newAccount('mover');
+  const put = (codes: string) => call('lockholm:PutAccountJurisdiction', { Jurisdictions: codes.split(' ') });
+  await put('AT BE BG CY CZ DE DK EE');
+  await put('FR GR HR HU IE IT LT LU');
+  await put('ES FI LV MT');
+  await assert.rejects(put('NL'), /20 jurisdictions, including former ones/);
+  await put('DE');
 });

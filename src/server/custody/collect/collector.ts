@@ -192,8 +192,10 @@ function accountsOf({ related: { question, keys }, accounts, sources }: SubjectC
   const { bucketKeys = [], disk } = question;
   const ids = new Set([...keys, ...bucketKeys, ...(disk ? [disk] : [])].map(({ account }) => account));
   return Array.from(ids, (id) => {
-    const { name = '', jurisdictions = [] } = accounts.get(id) ?? {};
-    return { id, name, jurisdictions: sources.supposedJurisdictions ?? jurisdictions };
+    const { name = '', jurisdictions = [], formerJurisdictions = [] } = accounts.get(id) ?? {};
+    return sources.supposedJurisdictions
+      ? { id, name, jurisdictions: sources.supposedJurisdictions }
+      : { id, name, jurisdictions, formerJurisdictions };
   });
 }
 

@@ -14,6 +14,13 @@ import { scanAll, scanAllPastDamage } from '../database/scan-all.ts';
 import { defineTable, joinChanges } from '../database/table.ts';
 import { type NewAccessKey, newRootAccessKey } from './access-keys.ts';
 
+/** A jurisdiction that an account has declared and then removed. */
+export interface FormerJurisdiction {
+  readonly jurisdiction: Jurisdiction;
+  /** When it was last removed, in milliseconds since the epoch. It counts for all the time before. */
+  readonly until: number;
+}
+
 export interface Account {
   readonly id: AccountId;
   readonly name: string;
@@ -21,6 +28,8 @@ export interface Account {
   readonly alias?: string | null;
   /** The jurisdictions that the account has declared for itself, for the custody report. */
   readonly jurisdictions?: readonly Jurisdiction[];
+  /** The jurisdictions that are no longer in `jurisdictions`, each once. */
+  readonly formerJurisdictions?: readonly FormerJurisdiction[];
   /**
    * The storage limit in bytes, or null for no limit. If this or `hsmLimit` is absent, its default applies.
    */

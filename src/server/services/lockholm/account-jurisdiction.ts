@@ -9,6 +9,9 @@ import { accountTable, getAccount } from '../../platform/auth/accounts.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
 import { operation } from './operation.ts';
 
+/** The limit on an account's current and former jurisdictions. Each adds a government to evaluate. */
+const MAX_JURISDICTIONS = 20;
+
 export const getAccountJurisdiction = operation('GetAccountJurisdiction', {
   on: noResource,
   accepts: 'all',
@@ -33,7 +36,15 @@ export const putAccountJurisdiction = operation('PutAccountJurisdiction', {
     const jurisdictions = [...new Set(parsed)];
     const stored = await rows.get(accountTable, call.account);
     if (stored === undefined) throw validationError(`There is no account ${call.account}.`);
-    await call.commit(accountTable.update(stored, { ...stored.value, jurisdictions }));
+    const formerJurisdictions = [
+      ...(stored.value.formerJurisdictions ?? []),
+      ...(stored.value.jurisdictions ?? []).map((jurisdiction) => ({ jurisdiction, until: call.time })),
+    ].filter(({ jurisdiction }) => !jurisdictions.includes(jurisdiction));
+    if (jurisdictions.length + formerJurisdictions.length > MAX_JURISDICTIONS)
+      throw validationError(
+        `An account can declare ${MAX_JURISDICTIONS} jurisdictions, including former ones. Ask the operator to declare more.`,
+      );
+    await call.commit(accountTable.update(stored, { ...stored.value, jurisdictions, formerJurisdictions }));
     return { Jurisdictions: jurisdictions };
   },
 });

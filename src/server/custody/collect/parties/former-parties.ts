@@ -20,6 +20,7 @@ import { parseJurisdiction } from '../../../../custody/jurisdictions.ts';
 import { COMMAND, credentialName, earlierPartyName, OWNER } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import { SERVER_ROLES } from '../../../../custody/placeholders.ts';
+import type { FormerJurisdiction } from '../../../platform/auth/accounts.ts';
 import { type AccessPeriod, accessSpans, fillFromNext, secretHolders } from '../shared/exposures.ts';
 
 /** A former party of these kinds keeps its kind, so that a question about the provider includes it. */
@@ -85,10 +86,14 @@ export function formerFacts(
  * shares as an HSM administrator or custodian.
  *
  * `facts` MUST have the current jurisdictions of all parties, including inherited ones.
+ *
+ * @param removed The jurisdictions that accounts have removed from their own declarations, by party or
+ * `OWNER`.
  */
 export function earlierJurisdictionFacts(
   accessPeriods: readonly AccessPeriod[],
   facts: readonly Fact[],
+  removed: ReadonlyMap<string, readonly FormerJurisdiction[]>,
 ): readonly Fact[] {
   const presentJurisdictions = Map.groupBy(factsOfKind(facts, 'jurisdiction'), ({ party }) => party);
   const exposures = Map.groupBy(factsOfKind(facts, 'ever'), ({ party }) => party);
@@ -96,7 +101,8 @@ export function earlierJurisdictionFacts(
   const kinds = new Map(factsOfKind(facts, 'party').map(({ party, kind }) => [party, kind]));
   // A party without a jurisdiction is already subject to every jurisdiction.
   return [...presentJurisdictions].flatMap(([name, jurisdictions]) => {
-    const ended = jurisdictionHistory(accessPeriods, name, kinds.get(name), selfHosted?.account).map((each) =>
+    const history = jurisdictionHistory(accessPeriods, name, kinds.get(name), selfHosted?.account, removed);
+    const ended = history.map((each) =>
       each.filter(
         ({ fact }) => !jurisdictions.some(({ jurisdiction }) => jurisdiction === fact.jurisdiction),
       ),
@@ -112,7 +118,7 @@ export function earlierJurisdictionFacts(
       const exposed = [
         ...(exposures.get(name) ?? []),
         ...undatedExposures(accessPeriods, facts, name, kinds.get(name)),
-      ];
+      ].flatMap((each) => (jurisdiction.until === undefined ? each : clip(each, 0, jurisdiction.until)));
       const doubts = factsOfKind(facts, 'unproven').filter(({ party }) => party === name);
       // A whole group needs no shares, because its exposures include the secrets that a quorum yields.
       const shares = factsOfKind(facts, 'share').filter(
@@ -130,6 +136,8 @@ interface PastJurisdiction {
   readonly fact: FactOf<'jurisdiction'>;
   /** Whether it applied to the party as the data's owner, or as one of those who ran the owner's server. */
   readonly isOwners: boolean;
+  /** When an account removed it, which can be within a period. In milliseconds since the epoch. */
+  readonly until?: number;
 }
 
 /**
@@ -143,6 +151,7 @@ function jurisdictionHistory(
   party: string,
   kind: string | undefined,
   ownAccount: string | undefined,
+  removed: ReadonlyMap<string, readonly FormerJurisdiction[]>,
 ): readonly (readonly PastJurisdiction[])[] {
   const isTenant = kind === TENANT;
   const isSelfHosted = (people: People) =>
@@ -158,12 +167,22 @@ function jurisdictionHistory(
     return declared.length === 0 && isSelfHosted(people) ? jurisdictionsOf(people, OPERATOR) : declared;
   });
   const [filledOwn, filledOfOwner] = [fillFromNext(own), fillFromNext(ofOwner)];
-  return accessPeriods.map(({ people }, index) => {
+  return accessPeriods.map(({ people, from }, index) => {
     const declared = filledOwn[index] ?? [];
     const runsOwnServer = isSelfHosted(people) && people.worksForOperator(party);
     const inherits = isTenant || (runsOwnServer && declared.every(({ fact }) => fact.party !== party));
     const inherited = inherits ? (filledOfOwner[index] ?? []) : [];
-    return [...declared, ...inherited.map((fact) => ({ fact, isOwners: true }))];
+    const name = inherits ? OWNER : party;
+    const ofAccounts = (removed.get(name) ?? [])
+      .filter(({ until }) => index === 0 || from < until)
+      .map(
+        ({ jurisdiction, until }): PastJurisdiction => ({
+          fact: { fact: 'jurisdiction', party: name, jurisdiction, basis: recorded('store') },
+          isOwners: true,
+          until,
+        }),
+      );
+    return [...declared, ...inherited.map((fact) => ({ fact, isOwners: true })), ...ofAccounts];
   });
 }
 
@@ -198,8 +217,8 @@ function undatedExposures(
     );
 }
 
-const jurisdictionKey = ({ fact, isOwners }: PastJurisdiction): string =>
-  `${fact.jurisdiction} ${isOwners ? OWNER : fact.party}`;
+const jurisdictionKey = ({ fact, isOwners, until = Infinity }: PastJurisdiction): string =>
+  `${fact.jurisdiction} ${isOwners ? OWNER : fact.party} ${until}`;
 
 /**
  * Returns the parts of the exposures that lie in the selected periods. The first period includes the time

@@ -24,7 +24,7 @@ import {
 import { accountAliases, externalParty, OWNER, SLOT_HOLDERS } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import { deviceWith, isQuorum } from '../../../../custody/server-vocabulary.ts';
-import type { Account } from '../../../platform/auth/accounts.ts';
+import type { Account, FormerJurisdiction } from '../../../platform/auth/accounts.ts';
 import type { Machine } from '../../sources/index.ts';
 import type { AccessPeriod } from '../shared/exposures.ts';
 import { machinesOf } from '../shared/nodes.ts';
@@ -32,7 +32,7 @@ import { earlierJurisdictionFacts, earlierOperatorFacts } from './former-parties
 
 export interface Owners {
   /** The accounts of the subject and of its keys. */
-  readonly accounts: readonly Pick<Account, 'id' | 'name' | 'jurisdictions'>[];
+  readonly accounts: readonly Pick<Account, 'id' | 'name' | 'jurisdictions' | 'formerJurisdictions'>[];
   /** The parties that stand for the owners of these accounts. */
   readonly tenants: readonly string[];
 }
@@ -65,9 +65,33 @@ export function applyDeployment(given: readonly Fact[], context: Context, owners
     owners.accounts.every((account) => declarationOf(declared, account));
   return [
     ...withJurisdictions,
-    ...earlierJurisdictionFacts(accessPeriods, withJurisdictions),
+    ...earlierJurisdictionFacts(
+      accessPeriods,
+      withJurisdictions,
+      formerJurisdictionsByParty(owned, context, owners),
+    ),
     ...(selfHosted ? earlierOperatorFacts(accessPeriods, withJurisdictions, isSelfHostedIn) : []),
   ];
+}
+
+/**
+ * Returns the jurisdictions that accounts have removed from their own declarations. Those of the subject's
+ * accounts are listed under `OWNER`, and those of the owner's other accounts under each account's party.
+ */
+function formerJurisdictionsByParty(
+  facts: readonly Fact[],
+  { accounts }: Context,
+  owners: Owners,
+): ReadonlyMap<string, readonly FormerJurisdiction[]> {
+  const formerOf = (selected: Owners['accounts']) =>
+    selected.flatMap(({ formerJurisdictions = [] }) => formerJurisdictions);
+  const byParty = new Map<string, readonly FormerJurisdiction[]>();
+  for (const { party, kind, owner } of factsOfKind(facts, 'party')) {
+    if (kind !== 'other-account' || owner !== TENANT) continue;
+    const named = [...accounts.values()].filter(({ id, name }) => accountAliases(id, name).includes(party));
+    byParty.set(party, formerOf(named));
+  }
+  return byParty.set(OWNER, formerOf(owners.accounts));
 }
 
 /** Returns the declaration that the owners of the account run the server, if there is one. */
