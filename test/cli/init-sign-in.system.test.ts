@@ -31,6 +31,7 @@ const [first = '', later = ''] = shellBlocks('docs/deployment/production-setup.m
     flags.replace('https://id.example.com', `${provider.url}/honest --sign-in-ca ${authorityPath(folder)}`),
   ),
 );
+const providerFlags = later.replace(' --administrators admins', '');
 
 /** Returns the ARN of the session that a token with these claims gets, or else the error. */
 async function signIn(url: string, { ca }: ProductionServer, account: string, claims: JWTPayload) {
@@ -91,7 +92,7 @@ test('a running server gets sign-in without a restart, and no role is overwritte
   t.after(server.stop);
   const safe = dirname(server.credentialsFile);
   const init = (flags: string, env = {}) =>
-    lockholm(`init --folder ${dirname(server.config)} ${later} ${flags}`.split(' '), { env });
+    lockholm(`init --folder ${dirname(server.config)} ${providerFlags} ${flags}`.split(' '), { env });
   const people = '--administrators admins,Ben@Example.com';
 
   const added = await init(people);
@@ -163,7 +164,7 @@ test('an interrupted run that had only the flags for sign-in asks for its other 
 test('init prints how it has interpreted each administrator, and asks for the claim of Entra ID', async () => {
   const site = `--folder ${join(folder, 'planned')} --jurisdiction DE --provider nobody --dry-run`;
   const ports = '--listen 127.0.0.1:0 --admin-listen 127.0.0.1:0 --console-listen off';
-  const init = (flags: string) => lockholm(`init ${site} ${ports} ${later} ${flags}`.split(' '));
+  const init = (flags: string) => lockholm(`init ${site} ${ports} ${providerFlags} ${flags}`.split(' '));
   const planned = await init('--administrators admins,ana@example.com,group:ops@example.com,user:ben');
   assert.match(
     planned.stdout + planned.stderr,
@@ -172,7 +173,10 @@ test('init prints how it has interpreted each administrator, and asks for the cl
   assert.match((await init('--administrators group:')).stderr, /group: has no name/);
   const entra =
     'https://login.microsoftonline.com/1/v2.0 --sign-in-operator Microsoft --sign-in-jurisdiction US';
-  assert.match((await init(`--sign-in ${entra}`)).stderr, /--sign-in-claim preferred_username/);
+  assert.match(
+    (await init(`--sign-in ${entra} --administrators admins`)).stderr,
+    /--sign-in-claim preferred_username/,
+  );
 });
 
 test('doctor names an expired sign-in-ca, and an issuer whose other clients need no person', async () => {

@@ -239,8 +239,7 @@ test('connections without the key block neither the server nor a stop', async ()
 });
 
 test('connections without TLS do not disturb the host', async () => {
-  const [, address = ''] = flags;
-  const [host, port] = address.split(':');
+  const [host, port] = machine.address.split(':');
   for (let n = 0; n < 50; n += 1) {
     const socket = connect(Number(port), host).on('error', () => undefined);
     socket.end('GET / HTTP/1.1\r\n\r\n'.repeat(n));

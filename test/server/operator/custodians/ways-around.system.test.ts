@@ -112,10 +112,10 @@ test('a restart applies neither an init file nor guarded settings, and a kill re
   await assert.rejects(encryptFromOffice(), { name: 'AccessDeniedException' });
   const refusal = (await eventsOf(data)).findLast(({ name }) => name === 'SettingsRefused');
   assert.deepEqual(refusal?.additionalEventData?.settings, [
-    'devices',
     'objects-grace-days',
-    'attestation-roots',
     'trusted-proxies',
+    'attestation-roots',
+    'devices',
     'init',
   ]);
 
