@@ -1,25 +1,31 @@
 /**
  * The jobs that `--skip-long` leaves out, so that a run fits the time of CI on two slow cores. Each one
- * repeats under load, on another platform, with another client or on other data what other tests check, or
- * tests a tool for developers. The gate selects them as usual, and `--all` alone runs them all, as the shards
- * on GitHub do.
+ * repeats under load, on another platform, with another client or on other data what other tests check,
+ * needs a heavy outside program, or tests a tool for developers. The gate selects them as usual, and `--all`
+ * alone runs them all, as the shards on GitHub do.
  */
 import type { Job } from './plan.ts';
 
 const LONG_STAGES = ['two nodes'];
 
 const LONG_FILES = [
+  'test/client-tools/aws-report/moto.system.test.ts',
   'test/console/tour.system.test.ts',
-  'test/server/durability/backup/volume-host.system.test.ts',
   'test/server/custody/set-ups.system.test.ts',
+  'test/server/durability/backup/bucket.system.test.ts',
+  'test/server/durability/backup/volume-host.system.test.ts',
   'test/server/platform/bucket/objects.system.test.ts',
   'test/system/clients/bun-and-cli-v2.system.test.ts',
   'test/system/docs/install.system.test.ts',
   'test/system/docs/new-service.system.test.ts',
   'test/system/docs/recipes.system.test.ts',
+  'test/system/docs/seaweedfs.system.test.ts',
   'test/system/events/events.system.test.ts',
+  'test/system/examples/memory.system.test.ts',
   'test/system/examples/terraform.system.test.ts',
   'test/system/fixtures/current.system.test.ts',
+  'test/system/migrate/moto.system.test.ts',
+  'test/system/platforms/production.platform.test.ts',
   'test/tools/cluster/command.system.test.ts',
   'test/verify/verify-log.system.test.ts',
 ];
