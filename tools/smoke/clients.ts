@@ -56,6 +56,7 @@ function replyTo(path: string, operation: string, origin: string): object | stri
     '/': `<${action}Response><${action}Result><Credentials>${session}</Credentials></${action}Result></${action}Response>`,
     CreateSignInLink: { Url: `${origin}/console`, Expiration: claims.exp },
     ListKeys: { Keys: [] },
+    ListKeysAtRisk: { Keys: [] },
     ListAliases: { Aliases: [] },
   };
   return replies[operation || path] ?? {};
