@@ -1,10 +1,11 @@
 # A container image that holds the output of `npm run package`. docs/getting-started/docker.md says how to build and run it.
+# tools/release/build-image.sh replaces the stage `build` with the files of a finished tarball.
 FROM docker.io/library/node:24-trixie-slim AS build
 # The Node that Lockholm is built with, and runs on, needs libatomic.
 RUN apt-get update && apt-get install -y --no-install-recommends libatomic1
 WORKDIR /build
 COPY . .
-RUN npm run package -- --compression 0 \
+RUN npm run package -- --arch "$(node --print process.arch)" --no-deb --compression 0 \
  && mkdir /lockholm \
  && tar -xzf release/lockholm-*-linux-*.tgz --strip-components 1 -C /lockholm \
  && rm -rf release node_modules console/node_modules /root/.npm

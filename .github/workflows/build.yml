@@ -1,4 +1,4 @@
-# Tests and builds every change. A tag such as v1.2.3 also publishes the packages, the image and the chart, with
+# Tests and builds every change. A tag such as v1.2.3 also publishes the packages, the images and the chart, with
 # provenance. docs/internals/releasing.md lists what the repository's owner must set first.
 # This workflow passes actionlint, but has never run on GitHub.
 name: Build
@@ -17,7 +17,37 @@ defaults:
     shell: bash
 
 jobs:
+  # Every job that runs the locked Node waits for this one.
+  verify-node:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Compare the locked Node with Node's signed checksums
+        run: bash tools/release/verify-node.sh ${{ github.ref_type != 'tag' && '--allow-outdated' || '' }}
+
+  # Any advisory for a shipped library fails. For a development tool, only a high or critical one does.
+  audit:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    strategy:
+      fail-fast: false
+      matrix:
+        folder: [., console, site, examples/ci/vitest]
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - name: Run npm audit
+        working-directory: ${{ matrix.folder }}
+        run: |
+          npm audit --omit=dev
+          npm audit --audit-level=high
+
   test:
+    needs: verify-node
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     strategy:
@@ -45,6 +75,7 @@ jobs:
             docker.io/library/node:24-bookworm sh -c 'cp -R /source /checkout && /checkout/.ci/run --shard "$SHARD"'
 
   build:
+    needs: verify-node
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -74,44 +105,65 @@ jobs:
           cd "$RUNNER_TEMP/second"
           TZ=Asia/Tokyo npm run package
           diff release/SHA256SUMS "$GITHUB_WORKSPACE/release/SHA256SUMS"
-      - name: Build the image, and check that it holds the package and that its server starts
-        run: |
-          docker build -f Containerfile -t lockholm --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" .
-          docker run --detach --name server --read-only -e LOCKHOLM_DEV_OPEN=1 lockholm
-          docker cp server:/opt/lockholm "$RUNNER_TEMP/in-image"
-          mkdir "$RUNNER_TEMP/in-package"
-          tar -xzf release/lockholm-*-linux-x64.tgz -C "$RUNNER_TEMP/in-package" --strip-components 1
-          diff --recursive "$RUNNER_TEMP/in-package" "$RUNNER_TEMP/in-image"
-          docker exec server lockholm admin wait --timeout 60
-          docker save --output image.tar lockholm
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
-        if: github.ref_type == 'tag'
         with:
           name: built
           path: |
             release/
-            image.tar
             packaging/helm/
+          retention-days: 7
           if-no-files-found: error
 
-  # This is a separate job, because the Node that it verifies has already run in the job `build`.
-  verify-node:
-    if: github.ref_type == 'tag'
-    needs: [build]
-    runs-on: ubuntu-24.04
-    timeout-minutes: 20
+  # Tests the built files, and builds the image from them, on a machine of each architecture.
+  packages:
+    needs: build
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {system: ubuntu-24.04, arch: x64}
+          - {system: ubuntu-24.04-arm, arch: arm64}
+    env:
+      ARCH: ${{ matrix.arch }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      # The artifact gets its own folder, so that it cannot replace the script or the list of keys.
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: built
-          path: ${{ runner.temp }}/built
-      - run: mv -T "$RUNNER_TEMP/built/release" release
-      - name: Compare the bundled Node with Node's signed checksums
-        run: bash tools/release/verify-node.sh
+      - name: Test the tarball
+        run: |
+          tar -xzf release/lockholm-*-linux-"$ARCH".tgz -C "$RUNNER_TEMP"
+          bash tools/smoke/server.sh "$RUNNER_TEMP"/lockholm-*/bin/lockholm
+      - name: Test the Debian package
+        run: |
+          sudo apt-get install --yes ./release/lockholm_*_"$(dpkg --print-architecture)".deb
+          bash tools/smoke/server.sh lockholm
+      - name: Test the npm package
+        run: |
+          package=$(realpath release/*-without-node.tgz)
+          PATH="/opt/lockholm/libexec:$PATH" bash tools/smoke/server.sh npx --yes "file:$package"
+      - name: Build the image, and check that its server starts
+        run: |
+          bash tools/release/build-image.sh docker release/lockholm-*-linux-"$ARCH".tgz --tag "lockholm:$ARCH" \
+            --provenance=false --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+          docker run --detach --name server --read-only -e LOCKHOLM_DEV_OPEN=1 "lockholm:$ARCH"
+          docker exec server lockholm admin wait --timeout 60
+          docker save --output "image-$ARCH.tar" "lockholm:$ARCH"
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        if: github.ref_type == 'tag'
+        with:
+          name: image-${{ matrix.arch }}
+          path: image-${{ matrix.arch }}.tar
+          retention-days: 7
+          if-no-files-found: error
+      # These tests skip themselves without Landlock, but server.sh has then failed already.
+      - name: Attack the sandboxes
+        if: matrix.arch == 'arm64'
+        run: npm test -- 'test/keys/*/sandbox.test.ts' 'test/server/processes/supervisor/*sandbox.system.test.ts'
 
   # A server needs Linux, so the client commands run against a stub here.
   clients:
@@ -144,7 +196,7 @@ jobs:
   # Only this job may write or attest, and it runs no code of Lockholm or its dependencies.
   publish:
     if: github.ref_type == 'tag'
-    needs: [test, build, verify-node, clients]
+    needs: [audit, test, packages, clients]
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:
@@ -156,23 +208,31 @@ jobs:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: built
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: image-*
+          merge-multiple: true
+          path: images
       - name: Attest the packages
         uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
         with:
           subject-path: release/*
-      - name: Push the image
+      - name: Push the images, and the index that gives them one name
         id: image
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
           name="ghcr.io/${GITHUB_REPOSITORY,,}"
           image="$name:${GITHUB_REF_NAME#v}"
-          docker load --input image.tar
-          docker tag lockholm "$image"
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<< "$GH_TOKEN"
-          docker push "$image"
-          pushed=$(docker inspect --format '{{index .RepoDigests 0}}' "$image")
-          printf 'name=%s\ndigest=%s\n' "$name" "${pushed#*@}" >> "$GITHUB_OUTPUT"
+          for arch in x64 arm64; do
+            docker load --input "images/image-$arch.tar"
+            docker tag "lockholm:$arch" "$image-linux-$arch"
+            docker push "$image-linux-$arch"
+          done
+          docker buildx imagetools create --tag "$image" "$image-linux-x64" "$image-linux-arm64"
+          digest=$(docker buildx imagetools inspect "$image" --format '{{json .Manifest}}' | jq --exit-status --raw-output .digest)
+          printf 'name=%s\ndigest=%s\n' "$name" "$digest" >> "$GITHUB_OUTPUT"
       - name: Attest the image
         uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
         with:

@@ -43,7 +43,7 @@ const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
  * Await this after a file's imports. Without root or a program, it skips the file and says what is missing.
  */
 export async function requireMachines(): Promise<void> {
-  await requireNamespaces('git', 'mkfs.ext4', 'mmdebstrap', 'nsenter', 'systemd-nspawn');
+  await requireNamespaces('dpkg-deb', 'git', 'mkfs.ext4', 'mmdebstrap', 'nsenter', 'systemd-nspawn');
 }
 
 /** Collects the output of a program until it ends. */
@@ -176,6 +176,7 @@ export const installScript = (): string =>
     .split('\n')
     .filter((line) => !/npm run package|lockholm init/.test(line))
     .join('\n')
+    .replace('linux-x64', `linux-${process.arch}`)
     .replace(' release/', ' /srv/release/');
 
 export interface RunOptions {

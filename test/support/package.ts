@@ -22,8 +22,8 @@ async function hashSources(): Promise<string> {
 
 /**
  * Returns the path of the package with Node that `npm run package` writes, such as
- * `lockholm-1.2.3-linux-x64.tgz`. The other files of the release are beside it. They are built again only if
- * the clone's files have changed.
+ * `lockholm-1.2.3-linux-x64.tgz`. The other files for this architecture are beside it. They are built again
+ * only if the clone's files have changed.
  */
 export async function builtPackage(): Promise<string> {
   const sources = await hashSources();
@@ -31,6 +31,7 @@ export async function builtPackage(): Promise<string> {
     rmSync(folder, { recursive: true, force: true });
     await execute(process.execPath, [
       join(root, 'tools/release/package.ts'),
+      `--arch=${process.arch}`,
       '--out',
       folder,
       '--compression',

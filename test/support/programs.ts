@@ -73,6 +73,7 @@ const sources = {
   containerd: { command: 'use Debian, then npm run test:platforms', debian: 'containerd' },
   coredns: { command: 'install micromamba, then npm run test:platforms', conda: 'coredns' },
   curl: { command: 'apt-get install curl', conda: 'curl' },
+  'dpkg-deb': { command: 'apt-get install dpkg' },
   'docker-compose': {
     command: 'install micromamba, then npm run test:platforms',
     conda: 'docker-compose=5.5',

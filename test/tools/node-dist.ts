@@ -1,4 +1,7 @@
-/** A local stand-in for nodejs.org/dist, with real OpenPGP keys. A test first requires `gpg` and `gpgv`. */
+/**
+ * A local stand-in for nodejs.org/dist, with real OpenPGP keys, and for npm's registry. A test first requires
+ * `gpg`, `gpgv`, `jq` and `openssl`.
+ */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,15 +11,34 @@ import { programEnvironment } from '../support/environment.ts';
 
 export const NODE_VERSION = '26.10.0';
 export const NODE_ARCHIVE = `node-v${NODE_VERSION}-linux-x64`;
+const ARM_ARCHIVE = `node-v${NODE_VERSION}-linux-arm64`;
 
-/** Returns a shell command that writes a package of Lockholm 1.2.0 with this content as its Node. */
-export const packageCommand = (content = 'official', platform = 'linux-x64'): string =>
-  `mkdir -p release/package/libexec && echo ${content} > release/package/libexec/node && ` +
-  `tar -czf release/lockholm-1.2.0-${platform}.tgz -C release --mtime=@0 --mode=755 package && rm -r release/package`;
+/**
+ * Returns a shell script that puts an npm package with this `content` as its Node into `dist`, and adds the
+ * package to package-lock.json. `change` runs in the package's files before they are archived.
+ */
+export const lockNode = ({
+  content = 'official',
+  arch = 'x64',
+  version = NODE_VERSION,
+  change = '',
+} = {}) => `
+  name=node-linux-${arch}
+  archive=$PWD/dist/$name/-/$name-${version}.tgz
+  mkdir -p files/package/bin dist/$name/- && cd files
+  echo ${content} > package/bin/node
+  echo '{"bin": {"node": "bin/node"}}' > package/package.json
+  ${change}
+  tar -czf "$archive" * && cd .. && rm -r files
+  integrity=sha512-$(openssl dgst -sha512 -binary "$archive" | openssl base64 -A)
+  jq --arg path node_modules/$name --arg integrity "$integrity" \\
+    '.packages[$path] = {version: "${version}", integrity: $integrity}' package-lock.json > next.json
+  mv next.json package-lock.json`;
 
 /**
  * Creates the folder `dist`, whose checksums are signed by the key `releaser`, and a keyring that also has
- * the key `stranger`. `sh` runs a script in the folder above `dist`, where GnuPG has both private keys.
+ * the key `stranger`. Beside `dist` is a package-lock.json that pins the official Node. `sh` runs a script in
+ * the folder above `dist`, where GnuPG has both private keys.
  */
 export function createNodeDist() {
   const folder = mkdtempSync(join(tmpdir(), 'node-dist-'));
@@ -34,9 +56,13 @@ export function createNodeDist() {
     for name in releaser stranger; do gpg --batch --passphrase '' --quick-generate-key $name ed25519; done
     mkdir -p dist/v${NODE_VERSION} ${NODE_ARCHIVE}/bin
     cp pubring.kbx dist/
+    echo '{"version": "1.2.0"}' > package-lock.json
+    ${lockNode()}
     echo '${JSON.stringify(index)}' > dist/index.json
     echo official > ${NODE_ARCHIVE}/bin/node
     tar -czf dist/v${NODE_VERSION}/${NODE_ARCHIVE}.tar.gz ${NODE_ARCHIVE}
+    cp -r ${NODE_ARCHIVE} ${ARM_ARCHIVE}
+    tar -czf dist/v${NODE_VERSION}/${ARM_ARCHIVE}.tar.gz ${ARM_ARCHIVE}
     cd dist/v${NODE_VERSION}
     sha256sum *.tar.gz | gpg --local-user releaser --clearsign > SHASUMS256.txt.asc`);
   return {
@@ -47,6 +73,7 @@ export function createNodeDist() {
     /** The variables that make verify-node.sh download from a folder such as `dist`. */
     variablesFor: (name = 'dist') => ({
       RELEASE_NODE_DIST_URL: pathToFileURL(join(folder, name)).href,
+      RELEASE_NPM_REGISTRY_URL: pathToFileURL(join(folder, name)).href,
       RELEASE_NODE_KEYRING_URL: pathToFileURL(join(folder, name, 'pubring.kbx')).href,
     }),
     remove() {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { licenceNotices } from '../../tools/release/dependencies.ts';
+import { licenceNotices, shippedLibraries } from '../../tools/release/dependencies.ts';
 
 test('each shipped library has a notice, even if its package has no licence file', () => {
-  const sections = licenceNotices()
+  const sections = licenceNotices(shippedLibraries())
     .split(/^===== /m)
     .slice(1);
   assert.deepEqual(

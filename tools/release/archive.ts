@@ -8,12 +8,12 @@ import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { packTar, type TarSource } from 'modern-tar/fs';
+import { FILE_TIME, normalizeMode } from './file-metadata.ts';
 
 const [folder, archive, level] = process.argv.slice(2);
 if (!folder || !archive || !level) throw new Error('Give a folder, a target and a gzip level.');
 
-/** The time is the one that `npm pack` uses. Some programs treat a time of zero as missing. */
-const fixed = { uid: 0, gid: 0, uname: '', gname: '', mtime: new Date('1985-10-26T08:15:00Z') };
+const fixed = { uid: 0, gid: 0, uname: '', gname: '', mtime: FILE_TIME };
 
 const entries = ['', ...readdirSync(folder, { recursive: true, encoding: 'utf8' })]
   .sort()
@@ -24,7 +24,7 @@ const entries = ['', ...readdirSync(folder, { recursive: true, encoding: 'utf8' 
     // The type 'directory' would add the folder's files again, in the file system's order.
     return stat.isDirectory()
       ? { ...fixed, type: 'content', content: null, target: `${target}/`, mode: 0o755 }
-      : { ...fixed, type: 'file', source, target, mode: stat.mode & 0o100 ? 0o755 : 0o644 };
+      : { ...fixed, type: 'file', source, target, mode: normalizeMode(stat) };
   });
 
 await pipeline(

@@ -1,8 +1,9 @@
 /**
- * Describes the third-party code in a package: the run-time dependencies of the lock files, and this
- * platform's Node.
+ * Describes the third-party code in a package: the run-time dependencies of the lock files, and Node if the
+ * package has it.
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { inRoot } from '../bootstrap/project.mjs';
 
 interface Component {
@@ -18,22 +19,29 @@ interface Locked extends Omit<Component, 'name'> {
   readonly bin?: { readonly node?: string };
 }
 
+/** A locked package whose files are in the folder `path`. */
+export interface Dependency extends Locked {
+  readonly name: string;
+  readonly path: string;
+}
+
 /** A clone needs the bundler to run. A package has only the helpers that `rolldown` adds to a bundle. */
 const isBundlerPart = (path: string) => /node_modules\/@(?:rolldown|oxc-project)\//.test(path);
 
-const lockedIn = (folder: string) =>
+const lockedIn = (folder: string): readonly Dependency[] =>
   Object.entries<Locked>(JSON.parse(readFileSync(inRoot(folder, 'package-lock.json'), 'utf8')).packages)
     .filter(
-      ([path, { dev }]) => path !== '' && !dev && !isBundlerPart(path) && existsSync(inRoot(folder, path)),
+      ([path, { dev, bin }]) =>
+        path !== '' && !dev && !bin?.node && !isBundlerPart(path) && existsSync(inRoot(folder, path)),
     )
     .map(([path, locked]) => ({
       ...locked,
-      path: `${folder}/${path}`,
+      path: inRoot(folder, path),
       name: path.split('node_modules/').at(-1) ?? path,
     }));
 
-/** Those of the server and of the console. A package that both use is listed once. */
-const shipped = () => [
+/** Returns the libraries of the server and of the console. A library that both use is listed once. */
+export const shippedLibraries = () => [
   ...new Map(
     ['.', 'console'].flatMap(lockedIn).map((each) => [`${each.name}@${each.version}`, each]),
   ).values(),
@@ -41,8 +49,8 @@ const shipped = () => [
 
 /** A few packages have no licence file. Their README has the text, or else only their manifest an author. */
 function noticesIn(path: string): readonly string[] {
-  const read = (file: string) => readFileSync(inRoot(path, file), 'utf8');
-  const files = readdirSync(inRoot(path), { withFileTypes: true })
+  const read = (file: string) => readFileSync(join(path, file), 'utf8');
+  const files = readdirSync(path, { withFileTypes: true })
     .flatMap((entry) => (entry.isFile() ? [entry.name] : []))
     .sort();
   const own = files.filter((file) => /^(?:licen[cs]e|notice|copy|third-party)/i.test(file));
@@ -55,8 +63,8 @@ function noticesIn(path: string): readonly string[] {
 }
 
 /** Returns the licence texts, which must accompany the bundled code. */
-export const licenceNotices = () =>
-  shipped()
+export const licenceNotices = (shipped: readonly Dependency[]) =>
+  shipped
     .flatMap(({ path, name, version, license }) => [
       `===== ${name} ${version} (${license}) =====`,
       ...noticesIn(path),
@@ -71,12 +79,12 @@ const component = (type: 'application' | 'library', { name, version, license }: 
 });
 
 /** Returns a CycloneDX 1.5 document. The hashes are those of the registry's tarballs. */
-export const billOfMaterials = (product: Component) => ({
+export const billOfMaterials = (product: Component, shipped: readonly Dependency[]) => ({
   bomFormat: 'CycloneDX',
   specVersion: '1.5',
   version: 1,
   metadata: { component: component('application', product) },
-  components: shipped().map((locked) => ({
+  components: shipped.map((locked) => ({
     ...component('library', locked),
     purl: `pkg:npm/${locked.name.replace('@', '%40')}@${locked.version}`,
     // Scanners find Node's vulnerabilities by this name, not by that of its npm package.

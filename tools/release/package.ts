@@ -1,33 +1,35 @@
 /**
- * npm run package: writes the packages, their bill of materials and their checksums
+ * npm run package: writes the packages, their bills of materials and their checksums
  * (docs/getting-started/installation.md). Clean clones of one commit give the same bytes on the same
  * platform.
  */
-import { createHash } from 'node:crypto';
+import { spawnSync } from 'node:child_process';
+import { hash } from 'node:crypto';
 import {
   cpSync,
   mkdirSync,
-  mkdtempSync,
+  mkdtempDisposableSync,
   readFileSync,
-  realpathSync,
   rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, relative, resolve } from 'node:path';
+import { dirname, join, relative, resolve } from 'node:path';
 import ignore from 'ignore';
 import { readArguments } from '../bootstrap/arguments.ts';
 import { consoleFiles, ensureConsoleBuilt, ensureConsoleInstalled } from '../bootstrap/console.mjs';
 import { Failure, inRoot, main, pinnedNode, root, run } from '../bootstrap/project.mjs';
 import { build } from './build.ts';
-import { billOfMaterials, licenceNotices } from './dependencies.ts';
+import { debianFileName, writeDebianPackage } from './debian.ts';
+import { billOfMaterials, licenceNotices, shippedLibraries } from './dependencies.ts';
+import { ARCHITECTURES, type Architecture, fetchLockedNode } from './locked-node.ts';
 
 const { name, version, description, license, type, bin, exports, files } = JSON.parse(
   readFileSync(inRoot('package.json'), 'utf8'),
 );
 const release = `${name}-${version}`;
-const { platform, arch } = process;
+const tarballName = (arch: Architecture) => `${release}-linux-${arch}.tgz`;
 
 const writeJson = (path: string, value: unknown) =>
   writeFileSync(path, `${JSON.stringify(value, null, 2)}\n`);
@@ -59,54 +61,107 @@ async function pack(folder: string, requirements: object, target: string, level:
   if (code !== 0) throw new Failure(`${target} could not be written:\n${output}`);
 }
 
-async function writeRelease(folder: string, out: string, level: string) {
-  const names = {
-    portable: `${release}-without-node.tgz`,
-    complete: `${release}-${platform}-${arch}.tgz`,
-    sbom: `${release}-${platform}-${arch}.cdx.json`,
-  };
+/** Fills `folder` with the files that all packages have in common. */
+async function assemble(folder: string) {
   for (const file of files)
     cpSync(inRoot(file), join(folder, file), { recursive: true, filter: isProjectFile });
   await build(join(folder, 'dist'));
   await ensureConsoleBuilt();
   cpSync(consoleFiles, join(folder, 'console', 'dist'), { recursive: true });
-  writeFileSync(join(folder, 'THIRD-PARTY-NOTICES'), licenceNotices());
+}
+
+/** Writes the package for npm, which runs on the user's Node. Returns the name of its file. */
+async function writeNpmPackage(folder: string, { out, level }: Options) {
+  const file = `${release}-without-node.tgz`;
+  writeFileSync(join(folder, 'THIRD-PARTY-NOTICES'), licenceNotices(shippedLibraries()));
+  await pack(folder, { engines: { node: '>=26' } }, join(out, file), level);
+  return file;
+}
+
+/** Puts the Node for `arch` into `folder`, and writes the packages. Returns the names of their files. */
+async function writeLinuxPackages(folder: string, arch: Architecture, { out, level, hasDebian }: Options) {
+  const node = await fetchLockedNode(arch, dirname(folder));
+  const shipped = [...shippedLibraries(), node];
+  cpSync(join(node.path, 'bin', 'node'), join(folder, 'libexec', 'node'));
+  writeFileSync(join(folder, 'THIRD-PARTY-NOTICES'), licenceNotices(shipped));
+  await pack(folder, { os: ['linux'], cpu: [arch] }, join(out, tarballName(arch)), level);
+  const sbom = `${release}-linux-${arch}.cdx.json`;
+  writeJson(join(out, sbom), billOfMaterials({ name, version, license }, shipped));
+  if (!hasDebian) return [tarballName(arch), sbom];
+
+  const debian = { folder, version, arch };
+  const deb = debianFileName(debian);
+  console.log(`Writing ${join(out, deb)} ...`);
+  writeDebianPackage(debian, join(out, deb), level);
+  return [tarballName(arch), sbom, deb];
+}
+
+async function writeRelease(options: Options) {
+  const { out, architectures } = options;
+  using work = mkdtempDisposableSync(join(tmpdir(), 'lockholm-package-'));
+  const folder = join(work.path, release);
+  await assemble(folder);
   mkdirSync(out, { recursive: true });
   // The signature of an earlier build would not match the new checksums.
   rmSync(join(out, 'SHA256SUMS.sig'), { force: true });
-  await pack(folder, { engines: { node: '>=26' } }, join(out, names.portable), level);
-  cpSync(realpathSync(pinnedNode), join(folder, 'libexec', 'node'));
-  await pack(folder, { os: [platform], cpu: [arch] }, join(out, names.complete), level);
-  writeJson(join(out, names.sbom), billOfMaterials({ name, version, license }));
-  const sumOf = (file: string) =>
-    createHash('sha256')
-      .update(readFileSync(join(out, file)))
-      .digest('hex');
-  writeFileSync(
-    join(out, 'SHA256SUMS'),
-    Object.values(names)
-      .map((file) => `${sumOf(file)}  ${file}\n`)
-      .join(''),
-  );
-  console.log(`Wrote ${names.sbom} and SHA256SUMS. To install, see docs/getting-started/installation.md.`);
+  const written = [await writeNpmPackage(folder, options)];
+  for (const arch of architectures) written.push(...(await writeLinuxPackages(folder, arch, options)));
+  const checksums = written.map((file) => `${hash('sha256', readFileSync(join(out, file)))}  ${file}\n`);
+  writeFileSync(join(out, 'SHA256SUMS'), checksums.join(''));
 }
 
-const USAGE = `npm run package -- [--out FOLDER] [--compression N]
+async function buildImages(engine: string, { out, architectures }: Options) {
+  for (const arch of architectures) {
+    const { code } = await run('bash', [
+      'tools/release/build-image.sh',
+      engine,
+      join(out, tarballName(arch)),
+    ]);
+    if (code !== 0)
+      throw new Failure(`The image for ${arch} failed. If ${engine} cannot emulate ${arch}, use --arch.`);
+  }
+}
 
-Writes the packages, their bill of materials and their checksums.
+const USAGE = `npm run package -- [OPTION...]
 
-  --out FOLDER        the folder for these files; default: release/
-  --compression N     gzip's level, from 0 to 9; default: 6`;
+Writes the npm package, the Linux tarballs and Debian packages, their bills of materials and their checksums.
+
+  --arch x64|arm64          build for one architecture; default: both
+  --no-deb                  leave out the Debian packages, which need dpkg-deb
+  --images docker|podman    also build a container image from each tarball
+  --out FOLDER              the folder for the files; default: release/
+  --compression N           gzip's level, from 0 to 9; default: 6`;
+
+const isInstalled = (program: string) => spawnSync(program, ['--version']).status === 0;
+
+function readOptions() {
+  const values = readArguments(USAGE, {
+    arch: { type: 'string' },
+    'no-deb': { type: 'boolean' },
+    images: { type: 'string' },
+    out: { type: 'string' },
+    compression: { type: 'string' },
+  });
+  const { arch, images: engine, out = inRoot('release'), compression: level = '6' } = values;
+  const architectures = ARCHITECTURES.filter((each) => arch === undefined || each === arch);
+  const hasDebian = !values['no-deb'];
+  if (architectures.length === 0) throw new Failure(`--arch takes ${ARCHITECTURES.join(' or ')}.`);
+  if (!/^[0-9]$/.test(level)) throw new Failure('--compression takes a number from 0 to 9.');
+  if (hasDebian && !isInstalled('dpkg-deb'))
+    throw new Failure('The Debian packages need dpkg-deb. Install dpkg, or run: npm run package -- --no-deb');
+  if (engine !== undefined && !isInstalled(engine))
+    throw new Failure(`--images takes docker or podman, and ${engine} is not installed.`);
+  return { architectures, hasDebian, engine, out: resolve(out), level };
+}
+
+type Options = ReturnType<typeof readOptions>;
 
 await main(async () => {
-  const values = readArguments(USAGE, { out: { type: 'string' }, compression: { type: 'string' } });
-  const { out = inRoot('release'), compression = '6' } = values;
-  if (!/^[0-9]$/.test(compression)) throw new Failure('--compression takes a number from 0 to 9.');
+  const options = readOptions();
   await ensureConsoleInstalled();
-  const work = mkdtempSync(join(tmpdir(), 'lockholm-package-'));
-  try {
-    await writeRelease(join(work, release), resolve(out), compression);
-  } finally {
-    rmSync(work, { recursive: true, force: true });
-  }
+  await writeRelease(options);
+  if (options.engine !== undefined) await buildImages(options.engine, options);
+  console.log(
+    'Wrote the bills of materials and SHA256SUMS. To install, see docs/getting-started/installation.md.',
+  );
 });

@@ -136,8 +136,8 @@ await main(async () => {
     "the repository's settings on GitHub: docs/internals/releasing.md#set-once",
   ];
   run(process.execPath, ['tools/release/botocore.ts'], { stdio: 'inherit' });
-  const checksums = buildTwice(commit);
   const verifiedNode = run('bash', [join(import.meta.dirname, 'verify-node.sh')]);
+  const checksums = buildTwice(commit);
   run('ssh-keygen', ['-Y', 'sign', '-n', 'lockholm-release', '-f', key, 'release/SHA256SUMS'], {
     stdio: 'inherit',
   });
@@ -149,7 +149,7 @@ await main(async () => {
     `Two clones of ${commit} gave these packages:\n${checksums}`,
     verifiedNode,
     `Not checked:\n  ${unchecked.join('\n  ')}\n`,
-    `Pushing ${tag} to ${git('remote', 'get-url', '--push', REMOTE)} publishes the packages, the image and the chart.`,
+    `Pushing ${tag} to ${git('remote', 'get-url', '--push', REMOTE)} publishes the packages, the images and the chart.`,
     'That cannot be undone.',
   ];
   await requireWord(question.join('\n'), tag, NOTHING);
@@ -157,5 +157,7 @@ await main(async () => {
   requireNone(findProblems(commit));
   pushTag(commit, checksums);
   console.log(`${tag} is pushed. When its workflow has ended, this compares the packages, and adds your signature:
-  gh release download ${tag} --pattern SHA256SUMS --output - | diff - release/SHA256SUMS && gh release upload ${tag} release/SHA256SUMS.sig`);
+  gh release download ${tag} --pattern SHA256SUMS --output - | diff - release/SHA256SUMS && gh release upload ${tag} release/SHA256SUMS.sig
+If that succeeds, this publishes the npm package:
+  npm publish ./release/lockholm-${version}-without-node.tgz`);
 });

@@ -1,20 +1,22 @@
 #!/bin/bash
-# Verifies the Node in each package of release/, and exits with 1 unless every check has passed. Run it in
-# the root of the project. See docs/internals/releasing.md, "The bundled Node".
+# verify-node.sh [--allow-outdated]: verifies each Node for Linux that package-lock.json pins, without running
+# it, and exits with 1 unless every check has passed. Run it in the root of the project. See
+# docs/internals/releasing.md, "The bundled Node".
 #
 # The bundled Node comes from an npm package that the Node.js project does not publish. This script checks:
 #   1. Node's checksum file has a valid signature by a key in node-release-keys.txt.
 #   2. Node's official archive has the checksum that this file lists.
-#   3. The package's libexec/node is identical to bin/node of that archive.
-#   4. Node's release index lists no later security release of the same major version.
+#   3. The npm package has the hash in the lock file, and its only command is bin/node of that archive.
+#   4. Node's release index lists no later security release of the same major version. --allow-outdated
+#      omits this check, for builds that are not published.
 #
 # It is a shell script so that the Node that is being verified does not run the verification.
-# RELEASE_NODE_DIST_URL and RELEASE_NODE_KEYRING_URL replace the download locations, for tests and mirrors.
+# The variables RELEASE_*_URL replace the download locations, for tests and mirrors.
 set -euo pipefail
-shopt -s nullglob
 
 dist=${RELEASE_NODE_DIST_URL:-https://nodejs.org/dist}
 keyring=${RELEASE_NODE_KEYRING_URL:-https://github.com/nodejs/release-keys/raw/HEAD/gpg/pubring.kbx}
+registry=${RELEASE_NPM_REGISTRY_URL:-$(npm config get registry)}
 trusted=tools/release/node-release-keys.txt
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -46,16 +48,31 @@ fetch_checksums() {
     fail "The checksums of Node $version were signed by $signer, which is not in $trusted."
 }
 
+# Unpacks a locked npm package into $work/locked. Like npm, it ignores the name of each file's top folder.
+fetch_locked() {
+  local package=$1 version=$2 integrity=$3
+  download "${registry%/}/$package/-/$package-$version.tgz" locked.tgz
+  [ "sha512-$(openssl dgst -sha512 -binary "$work/locked.tgz" | openssl base64 -A)" = "$integrity" ] ||
+    fail "$package $version does not match package-lock.json."
+  rm -rf "$work/locked"
+  mkdir "$work/locked"
+  # npm skips links, so a link could show this script another file than npm installs.
+  tar -tvzf "$work/locked.tgz" > "$work/entries"
+  if grep -q '^[^-d]' "$work/entries"; then fail "$package $version contains a link or a special file."; fi
+  tar -xzf "$work/locked.tgz" --strip-components 1 -C "$work/locked"
+  [ "$(jq '.bin == {node: "bin/node"}' "$work/locked/package.json")" = true ] ||
+    fail "$package $version installs another command than bin/node."
+}
+
 compare_with_official() {
-  local package=$1 version=$2 platform=$3
+  local package=$1 version=$2 platform=${1#node-}
   local name=node-v$version-$platform sum
   download "$dist/v$version/$name.tar.gz" official.tar.gz
   sum=$(sha256sum < "$work/official.tar.gz")
   grep -qxF "${sum%% *}  $name.tar.gz" "$work/checksums" ||
     fail "$name.tar.gz does not match Node's signed checksums."
   tar -xzOf "$work/official.tar.gz" "$name/bin/node" > "$work/official"
-  tar -xzOf "$package" --wildcards '*/libexec/node' > "$work/bundled"
-  cmp --silent "$work/official" "$work/bundled" ||
+  cmp --silent "$work/official" "$work/locked/bin/node" ||
     fail "The Node in $package differs from the official Node $version for $platform."
 }
 
@@ -75,19 +92,14 @@ require_security_releases() {
 
 download "$keyring" keyring.kbx
 download "$dist/index.json" index.json
-release=lockholm-$(jq --raw-output .version package.json)
-verified=0
-for package in release/*.tgz; do
-  platform=${package#"release/$release-"}
-  platform=${platform%.tgz}
-  if [ "$platform" = without-node ]; then continue; fi
-  version=$(jq --exit-status --raw-output --arg platform "$platform" \
-    '.optionalDependencies | .["node-" + $platform] // .["node-bin-" + $platform]' package.json) ||
-    fail "package.json pins no Node for $package."
-  require_security_releases "$package" "$version"
+locked=$(jq --raw-output '
+  .packages | to_entries[] | select(.key | startswith("node_modules/node-linux-"))
+  | "\(.key | ltrimstr("node_modules/")) \(.value.version) \(.value.integrity)"' package-lock.json)
+[ -n "$locked" ] || fail "package-lock.json pins no Node for Linux."
+while read -r package version integrity; do
+  [ "${1:-}" = --allow-outdated ] || require_security_releases "$package" "$version"
   fetch_checksums "$version"
-  compare_with_official "$package" "$version" "$platform"
-  echo "$package has the official Node $version, with every security release."
-  verified=$((verified + 1))
-done
-[ "$verified" -gt 0 ] || fail "release/ has no package with Node. Run npm run package first."
+  fetch_locked "$package" "$version" "$integrity"
+  compare_with_official "$package" "$version"
+  echo "$package has the official Node $version."
+done <<< "$locked"

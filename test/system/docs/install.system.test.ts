@@ -1,6 +1,6 @@
 /**
  * Runs docs/getting-started/installation.md as an ordinary user without a registry. It packs once, and
- * without compression.
+ * without compression. packages.platform.test.ts tests the Debian package and npx.
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
@@ -31,7 +31,7 @@ import { endpointOf } from '../../support/server.ts';
 import { root } from '../clients/environment.ts';
 
 // Subjects: tools/release/ bin/ lib/ package.json
-await requirePrograms('tar', 'sha256sum', 'ssh-keygen');
+await requirePrograms('dpkg-deb', 'tar', 'sha256sum', 'ssh-keygen');
 
 const work = mkdtempSync(join(tmpdir(), 'lockholm-install-'));
 const release = join(work, 'release');
@@ -41,7 +41,9 @@ const noNode = join(work, 'no-node');
 const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
 const [pack = '', sign = '', verify = '', compare = '', ...installs] = shellBlocks(
   'docs/getting-started/installation.md',
-).map((block) => block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`));
+)
+  .filter((block) => !/^(?:sudo|npx) /m.test(block))
+  .map((block) => block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`));
 const inRelease = (ending: string): string =>
   join(release, readdirSync(release).find((name) => name.endsWith(ending)) ?? '');
 
@@ -105,7 +107,7 @@ test('signed checksums verify, but not with another key, a changed file or chang
   expect(0, sign);
   assert.match(expect(255, verify), /Could not verify signature/);
   expect(0, 'cp .ssh/id_ed25519.pub builder.pub');
-  assert.equal(expect(0, verify).match(/: OK$/gm)?.length, 3);
+  assert.equal(expect(0, verify).match(/: OK$/gm)?.length, 7);
 
   // The files are hard links to those of the other tests, so they are replaced and not rewritten.
   expect(0, 'for file in *.tgz; do rm $file && echo changed > $file; done');
@@ -136,7 +138,7 @@ test('the package has the examples, but nothing that running them has left in th
 
 test('the bill of materials has every dependency and Node', () => {
   const { components }: { components: Record<string, string>[] } = JSON.parse(
-    readFileSync(inRelease('.cdx.json'), 'utf8'),
+    readFileSync(inRelease(`${process.arch}.cdx.json`), 'utf8'),
   );
   // A package can be there in several versions.
   const listed = components.map(({ name, version }) => `${name}@${version}`);
@@ -151,6 +153,13 @@ test('the bill of materials has every dependency and Node', () => {
     [process.versions.node],
   );
 });
+
+// The numbers are EM_X86_64 and EM_AARCH64 of elf(5).
+for (const [arch, machine] of Object.entries({ x64: 62, arm64: 183 }))
+  test(`the tarball for ${arch} has the Node of that architecture`, () => {
+    const start = `tar -xzOf "$0" --wildcards '*/libexec/node' | head -c 20`;
+    assert.equal(execFileSync('sh', ['-c', start, inRelease(`${arch}.tgz`)]).readUInt16LE(18), machine);
+  });
 
 for (const [install = '', serve = ''] of installs.map((block) => block.split('\n'))) {
   test(`the server works after ${install}`, async (t) => {

@@ -28,7 +28,7 @@ const [server, keyHost, tenant] = await Promise.all([
 const tenantSession = await logIn(tenant, 'root');
 
 const GUIDE = 'docs/operations/upgrading.md';
-const UNPACK = `cd /srv/next\n${blockWith(GUIDE, 'tar -xzf')}`;
+const UNPACK = `cd /srv/next\n${blockWith(GUIDE, 'tar -xzf').replace('x64', process.arch)}`;
 const SWAP = blockWith(GUIDE, '> /opt/lockholm/stopped-at');
 const CHECK_WITH_PREVIOUS = blockWith(GUIDE, '/opt/lockholm-previous/bin/lockholm');
 const ROLL_BACK = blockWith(GUIDE, 'mv -T /opt/lockholm-previous /opt/lockholm');

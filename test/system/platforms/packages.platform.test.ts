@@ -1,0 +1,103 @@
+/**
+ * Installs each built package on a Debian machine without Node or a network, and follows the Debian package
+ * from its installation to its removal. The tests run in their order.
+ */
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { after, test } from 'node:test';
+import { read } from '../../architecture/source.ts';
+import { createNetwork, requireMachines } from '../../support/machines.ts';
+import { NEXT_VERSION } from '../../support/next-version.ts';
+
+await requireMachines();
+// These are the packages of production.platform.test.ts, so that both tests share one Debian.
+const network = await createNetwork(['age', 'awscli', 'openssh-client', 'openssl']);
+after(() => network[Symbol.asyncDispose]());
+const machine = await network.startMachine('keys');
+await machine.run('useradd --create-home ana; cat > /srv/smoke.sh', { input: read('tools/smoke/server.sh') });
+
+const INSTALL = 'apt-get install --yes /srv/release/*.deb';
+const CLIENT = { env: { AWS_SHARED_CREDENTIALS_FILE: '/var/lib/lockholm-recovery/credentials' } };
+const stateOf = async (unit: string) => (await machine.attempt(`systemctl is-active ${unit}`)).stdout.trim();
+const assertReadable = async () =>
+  assert.equal(await machine.run('aws s3 cp s3://papers/plan -', CLIENT), 'attack at dawn\n');
+
+test('the tarball stores an encrypted object', async () => {
+  await machine.run(
+    `mkdir unpacked
+    tar -xzf /srv/release/*-linux-*.tgz --strip-components 1 -C unpacked
+    bash /srv/smoke.sh ~/unpacked/bin/lockholm`,
+    { user: 'ana' },
+  );
+});
+
+test('the npm package stores an encrypted object through npx', async () => {
+  const copyNpm = 'tar -ch -C "$(dirname "$(realpath "$(command -v npm)")")/.." .';
+  await machine.run(
+    `mkdir npm bin
+    tar -x -C npm
+    ln -s ~/unpacked/libexec/node bin/node
+    ln -s ~/npm/bin/npx-cli.js bin/npx
+    PATH=~/bin:$PATH bash /srv/smoke.sh npx --offline --yes "file:$(ls /srv/release/*-without-node.tgz)"`,
+    { user: 'ana', input: execFileSync('sh', ['-c', copyNpm], { maxBuffer: 1 << 27 }) },
+  );
+});
+
+test('the Debian package does not overwrite an unpacked tarball', async () => {
+  await machine.run('mkdir -p /opt/lockholm/bin; echo mine > /opt/lockholm/bin/lockholm');
+  assert.notEqual((await machine.attempt(INSTALL)).code, 0);
+  assert.equal(await machine.run('cat /opt/lockholm/bin/lockholm; rm -r /opt/lockholm'), 'mine\n');
+});
+
+test("the Debian package has the tarball's files, and starts nothing", async () => {
+  assert.match(await machine.run(INSTALL), /lockholm init/);
+  assert.equal((await machine.attempt('pgrep --full /opt/lockholm/[l]ibexec')).code, 1);
+  assert.equal(
+    await machine.run('find /etc /var/lib /usr/lib/systemd -name "lockholm*" ! -path "*/dpkg/*"'),
+    '',
+  );
+  assert.equal(await machine.run('diff --recursive ~ana/unpacked /opt/lockholm; dpkg --verify lockholm'), '');
+  await machine.run('bash /srv/smoke.sh lockholm', { user: 'ana' });
+});
+
+test('an upgrade restarts the service, keeps the data, and names other processes', async () => {
+  await machine.mount(network.createDisk(), '/mnt/backups');
+  await machine.run(
+    `lockholm init --public-url https://keys.example.com:4566 --backup /mnt/backups/lockholm \\
+      --seal /var/lib/lockholm-seal/seal --recovery-folder /var/lib/lockholm-recovery \\
+      --jurisdiction DE --provider nobody
+    systemctl enable --now lockholm
+    aws s3 mb s3://papers
+    echo 'attack at dawn' | aws s3 cp - s3://papers/plan --sse aws:kms
+    dpkg-deb --raw-extract /srv/release/*.deb next
+    sed -i 's/^Version: .*/Version: ${NEXT_VERSION}/' next/DEBIAN/control
+    sed -i 's/"version": ".*"/"version": "${NEXT_VERSION}"/' next/opt/lockholm/package.json
+    dpkg-deb -Znone --build next /srv/next.deb
+    systemd-run --unit other --service-type exec /opt/lockholm/libexec/node --eval 'setInterval(() => {}, 1e6)'`,
+    CLIENT,
+  );
+  const other = (await machine.run('systemctl show --property MainPID --value other')).trim();
+  const output = await machine.run('apt-get install --yes /srv/next.deb 2>&1; systemctl stop other');
+  assert.equal(/Restart their services: (.*)/.exec(output)?.[1], other);
+  await machine.waitFor(`journalctl --unit lockholm | grep 'Lockholm ${NEXT_VERSION} serves'`);
+  await assertReadable();
+});
+
+test('removing and purging stop the service, and keep every file of the server', async () => {
+  await machine.run('echo mine > /opt/lockholm/notes; apt-get remove --yes lockholm');
+  for (const unit of ['lockholm', 'lockholm-check.timer']) assert.equal(await stateOf(unit), 'inactive');
+  assert.equal((await machine.attempt('systemctl is-enabled lockholm')).stdout, 'disabled\n');
+  await machine.run(`
+    ls /var/lib/lockholm/data/* /var/lib/lockholm-seal/seal /var/lib/lockholm-recovery/* /mnt/backups/lockholm/*
+    find /etc/lockholm* /var/lib/lockholm* /mnt/backups /opt/lockholm/notes -type f -exec sha256sum {} + > kept
+    ${INSTALL}
+    apt-get purge --yes lockholm
+    sha256sum --check kept`);
+});
+
+test('a stopped service stays stopped through an installation and an upgrade, and then has its data', async () => {
+  await machine.run(`${INSTALL}; apt-get install --yes /srv/next.deb`);
+  assert.equal(await stateOf('lockholm'), 'inactive');
+  await machine.run('systemctl enable --now lockholm');
+  await assertReadable();
+});
