@@ -108,7 +108,7 @@ async function alternate(title: string, now: Subject, then: Subject, { rounds, s
  * Returns the figure of `now` divided by that of `then`, for each pair of turns. It swaps the order in each
  * pair, so that a machine that is slowing down favours neither build.
  */
-export async function measurePairs<T>(
+async function measurePairs<T>(
   title: string,
   rounds: number,
   now: T,

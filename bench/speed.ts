@@ -12,14 +12,12 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
-import { assertDefined } from '../src/base/ids.ts';
 import { skipWithout } from '../test/support/programs.ts';
-import { runToEnd } from './harness/child.ts';
-import { cpuSeconds } from './harness/cpu.ts';
 import { benchPath } from './harness/paths.ts';
-import { currentMachine, quantile } from './harness/results.ts';
+import { currentMachine } from './harness/results.ts';
 import { logProgress } from './harness/workbench.ts';
 import { renderChart } from './speed/chart.ts';
+import { measureLoad } from './speed/measure.ts';
 import { isLockholm, type Results, type Sample } from './speed/results.ts';
 import { PART_MIB, type PreparedLoad } from './speed/s3-client.ts';
 import { type MeasuredServer, startServers } from './speed/servers.ts';
@@ -57,10 +55,14 @@ interface Workload {
 
 /** Each download must follow its upload. */
 const workloads: readonly Workload[] = [
-  { title: 'Encrypt, 64 in flight', needsJit: true, prepare: ({ encrypt }, time) => encrypt?.(64, time) },
-  { title: 'Encrypt, one at a time', prepare: ({ encrypt }, time) => encrypt?.(1, time) },
+  { title: 'Encrypt, 64 in flight', needsJit: true, prepare: ({ kms }, time) => kms?.('Encrypt', 64, time) },
+  { title: 'Encrypt, one at a time', prepare: ({ kms }, time) => kms?.('Encrypt', 1, time) },
+  { title: 'Sign a digest', needsJit: true, prepare: ({ kms }, time) => kms?.('Sign', 16, time) },
+  { title: 'Verify a digest', prepare: ({ kms }, time) => kms?.('Verify', 16, time) },
   { title: 'Upload 4 KiB objects', needsJit: true, prepare: ({ s3 }, time) => s3?.uploadSmall(time) },
+  { title: 'Upload 4 KiB, one at a time', prepare: ({ s3 }, time) => s3?.uploadSmall(time, 1) },
   { title: 'Download 4 KiB objects', needsJit: true, prepare: ({ s3 }, time) => s3?.downloadSmall(time) },
+  { title: 'Download 4 KiB, one at a time', prepare: ({ s3 }, time) => s3?.downloadSmall(time, 1) },
   { title: 'Upload large files', mibPerRequest: PART_MIB, prepare: ({ s3 }, time) => s3?.uploadLarge(time) },
   {
     title: 'Download large files',
@@ -69,34 +71,11 @@ const workloads: readonly Workload[] = [
   },
 ];
 
-const round = (value: number): number => Number(value.toFixed(3));
-
 async function measure(workload: Workload, server: MeasuredServer): Promise<Sample | undefined> {
   const warmUpSeconds = workload.needsJit && isLockholm(server.name) ? jitSeconds : SHORT_WARM_UP_SECONDS;
   await (await workload.prepare(server, warmUpSeconds))?.();
   const load = await workload.prepare(server, seconds);
-  if (load === undefined) return undefined;
-  // Neither the backup of the warm-up nor another server's dirty pages may slow the measurement down.
-  await server.waitForBackup?.();
-  await runToEnd('sync', []);
-
-  const cpu = () => assertDefined(cpuSeconds(server.pid), 'the CPU time');
-  const cpuBefore = cpu();
-  const began = performance.now();
-  const latencies = await load();
-  const answered = performance.now();
-  await server.waitForBackup?.();
-  return {
-    workload: workload.title,
-    server: server.name,
-    requests: latencies.length,
-    ...(workload.mibPerRequest && { mib: latencies.length * workload.mibPerRequest }),
-    seconds: round((answered - began) / 1000),
-    backupSeconds: round((performance.now() - answered) / 1000),
-    cpuSeconds: round(cpu() - cpuBefore),
-    p50Ms: round(quantile(latencies, 0.5)),
-    p99Ms: round(quantile(latencies, 0.99)),
-  };
+  return load && measureLoad(workload, server, load);
 }
 
 async function measureRun(interrupt: AbortSignal): Promise<Sample[]> {

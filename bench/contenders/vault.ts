@@ -42,27 +42,47 @@ export const vault: Contender = {
   credentials: undefined,
 };
 
-/** Adds an audit device and a key. Returns a request that encrypts `size` bytes, as HTTP/1.1. */
-export async function prepareTransit({ port, folder }: Server, size: number): Promise<Buffer> {
-  const deadline = performance.now() + START_MS;
-  const post = async (path: string, input: object): Promise<void> => {
-    const request = { method: 'POST', headers: { 'x-vault-token': TOKEN }, body: JSON.stringify(input) };
+/** Makes an unmeasured call, and returns the body of the response. */
+async function post(port: number, path: string, input: object): Promise<string> {
+  const request = { method: 'POST', headers: { 'x-vault-token': TOKEN }, body: JSON.stringify(input) };
+  // The server is healthy shortly before it knows its token.
+  for (const deadline = performance.now() + START_MS; ; await sleep(200)) {
     const answer = await fetch(`http://127.0.0.1:${port}/v1/${path}`, request);
     const text = await answer.text();
-    if (answer.ok) return;
-    // The server is healthy shortly before it knows its token.
+    if (answer.ok) return text;
     if (performance.now() > deadline) throw new Error(`${path} answered ${answer.status}: ${text}`);
-    await sleep(200).then(() => post(path, input));
-  };
-  await post('sys/audit/file', { type: 'file', options: { file_path: auditFile(folder) } });
-  await post('sys/mounts/transit', { type: 'transit' });
-  await post('transit/keys/bench', {});
-  const body = JSON.stringify({ plaintext: randomBytes(size).toString('base64') });
+  }
+}
+
+function serialize(port: number, path: string, input: object): Buffer {
+  const body = JSON.stringify(input);
   const headers = [
     `host: 127.0.0.1:${port}`,
     `x-vault-token: ${TOKEN}`,
     'content-type: application/json',
     `content-length: ${body.length}`,
   ];
-  return Buffer.from(['POST /v1/transit/encrypt/bench HTTP/1.1', ...headers, '', body].join('\r\n'));
+  return Buffer.from([`POST /v1/${path} HTTP/1.1`, ...headers, '', body].join('\r\n'));
+}
+
+/** Adds an audit device and a key. Returns a request that encrypts `size` bytes, as HTTP/1.1. */
+export async function prepareTransit({ port, folder }: Server, size: number): Promise<Buffer> {
+  await post(port, 'sys/audit/file', { type: 'file', options: { file_path: auditFile(folder) } });
+  await post(port, 'sys/mounts/transit', { type: 'transit' });
+  await post(port, 'transit/keys/bench', {});
+  return serialize(port, 'transit/encrypt/bench', { plaintext: randomBytes(size).toString('base64') });
+}
+
+/**
+ * Adds a P-256 key, after `prepareTransit`. Returns requests that sign and verify a SHA-256 digest, which is
+ * given in base64.
+ */
+export async function prepareSigning({ port }: Server, digest: string) {
+  await post(port, 'transit/keys/signing', { type: 'ecdsa-p256' });
+  const input = { input: digest, prehashed: true, hash_algorithm: 'sha2-256' };
+  const { signature } = JSON.parse(await post(port, 'transit/sign/signing', input)).data;
+  return {
+    Sign: serialize(port, 'transit/sign/signing', input),
+    Verify: serialize(port, 'transit/verify/signing', { ...input, signature }),
+  };
 }

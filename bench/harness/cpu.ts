@@ -26,9 +26,8 @@ const readProcess = (pid: number): ProcessTime | undefined => {
   }
 };
 
-/** Returns the CPU seconds used by these processes and their descendants, or undefined without /proc. */
-export const cpuSeconds = (...roots: readonly number[]): number | undefined => {
-  if (!existsSync('/proc/self/stat')) return undefined;
+/** Returns these processes and their descendants. */
+const readTree = (roots: readonly number[]): ProcessTime[] => {
   const processes = readdirSync('/proc')
     .filter((name) => /^[0-9]+$/.test(name))
     .flatMap((name) => readProcess(Number(name)) ?? []);
@@ -37,10 +36,14 @@ export const cpuSeconds = (...roots: readonly number[]): number | undefined => {
     size = tree.size;
     for (const { pid, parent } of processes) if (tree.has(parent)) tree.add(pid);
   }
+  return processes.filter(({ pid }) => tree.has(pid));
+};
+
+/** Returns the CPU seconds used by these processes and their descendants, or undefined without /proc. */
+export const cpuSeconds = (...roots: readonly number[]): number | undefined => {
+  if (!existsSync('/proc/self/stat')) return undefined;
   // PostgreSQL's processes end when their connections are idle, and their time then moves to their parent.
-  const ticks = processes
-    .filter(({ pid }) => tree.has(pid))
-    .reduce((sum, process) => sum + process.ticks + process.reapedTicks, 0);
+  const ticks = readTree(roots).reduce((sum, process) => sum + process.ticks + process.reapedTicks, 0);
   return ticks / TICKS_PER_SECOND;
 };
 
@@ -49,6 +52,10 @@ export function peakMibOfProcess(pid: number): number {
   const peak = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'));
   return Math.round(Number(peak?.[1]) / 1024);
 }
+
+/** Returns the sum of the peaks of a process and its running descendants. The peaks need not coincide. */
+export const peakMibOfTree = (root: number): number =>
+  readTree([root]).reduce((sum, { pid }) => sum + peakMibOfProcess(pid), 0);
 
 /** Returns the peak resident memory of the largest child of the supervisor, which is the API process. */
 export function peakMib(pid: number): number {

@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { json } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
@@ -13,20 +14,30 @@ import type { BucketSettings } from '../../src/server/platform/bucket/settings.t
 import type { OperatorOutput } from '../../src/server/platform/service/operator/api.ts';
 import { bucketFlags } from '../../test/support/buckets.ts';
 import { freeAddress } from '../../test/support/free-address.ts';
-import { createBackoff } from '../../test/support/polling.ts';
 import { processesOf } from '../../test/support/processes.ts';
 import { sdkSettings, startProductionServer } from '../../test/support/production-server.ts';
 import { python } from '../../test/system/clients/environment.ts';
+import { assumeApplicationRole } from './application-role.ts';
 import { peakMibOfProcess } from './cpu.ts';
 import type { Target } from './requests.ts';
 
 export const BUCKET = 'bench';
+/** The time until a backup is complete is measured with this resolution. */
+const POLL_MS = 100;
+
+export interface Storage {
+  readonly backup: 'none' | 'directory' | BucketSettings;
+  /** The bucket for the objects' content, which is otherwise in the data folder. */
+  readonly objects?: BucketSettings;
+}
 
 export interface Deployment {
   /** The supervisor, which is the ancestor of all the server's processes. */
   readonly pid: number;
+  readonly root: Target;
+  /** A session of the application's role, which `s3` and `copy` also use. */
+  readonly role: Target;
   readonly s3: S3;
-  readonly target: Target;
   /** Runs `aws s3 cp` with default settings. */
   copy(from: string, to: string, signal: AbortSignal): Promise<void>;
   /** Resolves when the backup, if there is one, has all content. Rejects if the backup reports a problem. */
@@ -56,12 +67,13 @@ async function jurisdictionFlagOf(program: string): Promise<string> {
 export async function deploy(
   closing: AsyncDisposableStack,
   program: string,
-  backup: 'none' | 'directory' | BucketSettings,
+  { backup, objects }: Storage,
 ): Promise<Deployment> {
   const address = await freeAddress();
   const endpoint = `https://${address}`;
   const flags = ['--public-url', endpoint, '--listen', address];
   if (typeof backup === 'object') flags.push('--backup', backup.url, ...bucketFlags('backup', backup));
+  if (objects !== undefined) flags.push('--objects', objects.url, ...bucketFlags('objects', objects));
   const hasBackup = backup !== 'none';
   const jurisdictionFlag = await jurisdictionFlagOf(program);
   const server = await startProductionServer(flags.join(' '), { program, hasBackup, jurisdictionFlag });
@@ -79,9 +91,12 @@ export async function deploy(
     Bucket: BUCKET,
     ServerSideEncryptionConfiguration: { Rules: [{ ApplyServerSideEncryptionByDefault: encryption }] },
   });
+  const credentials = await assumeApplicationRole(settings, BUCKET);
+  const root = { port: Number(new URL(endpoint).port), credentials: server.credentials, ca: server.ca };
   const env = {
-    AWS_ACCESS_KEY_ID: server.credentials.accessKeyId,
-    AWS_SECRET_ACCESS_KEY: server.credentials.secretAccessKey,
+    AWS_ACCESS_KEY_ID: credentials.accessKeyId,
+    AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
+    AWS_SESSION_TOKEN: credentials.sessionToken,
     AWS_DEFAULT_REGION: settings.region,
     AWS_ENDPOINT_URL: endpoint,
     AWS_CA_BUNDLE: authorityPath(server.data),
@@ -91,8 +106,9 @@ export async function deploy(
 
   return {
     pid: server.pid,
-    s3,
-    target: { port: Number(new URL(endpoint).port), credentials: server.credentials, ca: server.ca },
+    root,
+    role: { ...root, credentials },
+    s3: closing.adopt(new S3({ ...settings, credentials }), (client) => client.destroy()),
     async copy(from, to, signal) {
       // The `aws` script of the tests would hand the command to their long-lived Python, if they are running.
       await promisify(execFile)(python, ['-m', 'awscli', 's3', 'cp', '--no-progress', from, to], {
@@ -105,7 +121,7 @@ export async function deploy(
       const since = Date.now();
       // A new key starts a recovery point at once. Otherwise, the next one could be five seconds away.
       await kms.createKey({});
-      for (const pause = createBackoff(); ; await pause()) {
+      for (; ; await sleep(POLL_MS)) {
         const { Problem, NewestPoint = '', IncompletePoints } = await backupStatus();
         if (Problem !== undefined) throw new Error(`The backup has failed: ${Problem}`);
         if (Date.parse(NewestPoint) >= since && IncompletePoints === 0) return;

@@ -18,9 +18,10 @@ const IN_FLIGHT = 10;
 export const PART_MIB = 8;
 
 const PARTS_PER_FILE = 16;
+export const FILE_MIB = PARTS_PER_FILE * PART_MIB;
 const SMALL_BYTES = 4096;
 /** Small uploads are signed beforehand, this many for each second. A faster server finishes early. */
-const SIGNED_PER_SECOND = 4000;
+const SIGNED_PER_SECOND = 2000;
 const SMALL_OBJECTS_TO_READ = 1000;
 
 /** A load whose preparation is done. It resolves with the latency of each request in milliseconds. */
@@ -43,7 +44,7 @@ function createBody(chunkBytes: number, times: number) {
 const smallBody = createBody(SMALL_BYTES, 1);
 const partBody = createBody(MIB, PART_MIB);
 
-const newPath = (): string => `/${BUCKET}/${randomUUID()}`;
+export const newPath = (): string => `/${BUCKET}/${randomUUID()}`;
 
 const message = (method: string, path: string, headers: Message['headers'] = {}): Message => ({
   service: 's3',
@@ -65,7 +66,7 @@ export class S3Client {
     this.#encryption = encryption;
   }
 
-  async uploadSmall(seconds: number): Promise<PreparedLoad> {
+  async uploadSmall(seconds: number, inFlight = IN_FLIGHT): Promise<PreparedLoad> {
     const requests: Request[] = [];
     while (requests.length < seconds * SIGNED_PER_SECOND) {
       const path = newPath();
@@ -73,19 +74,19 @@ export class S3Client {
       const first = Buffer.concat([await this.#putHead(path, SMALL_BYTES, this.#encryption), piece, last]);
       requests.push({ first, onAnswer: () => this.#smallObjects.push(path) });
     }
-    return () => sendAll(this.#target, IN_FLIGHT, during(seconds, requests));
+    return () => sendAll(this.#target, inFlight, during(seconds, requests));
   }
 
-  async downloadSmall(seconds: number): Promise<PreparedLoad> {
+  async downloadSmall(seconds: number, inFlight = IN_FLIGHT): Promise<PreparedLoad> {
     const paths = this.#smallObjects.slice(-SMALL_OBJECTS_TO_READ);
     const requests = await Promise.all(paths.map((path) => this.#get(path, SMALL_BYTES)));
-    return () => sendAll(this.#target, IN_FLIGHT, during(seconds, cycle(requests)));
+    return () => sendAll(this.#target, inFlight, during(seconds, cycle(requests)));
   }
 
   uploadLarge(seconds: number): PreparedLoad {
     return async () => {
       const latencies: number[] = [];
-      for (const _ of during(seconds, cycle([0]))) latencies.push(...(await this.#uploadFile(newPath())));
+      for (const _ of during(seconds, cycle([0]))) latencies.push(...(await this.uploadFile(newPath())));
       return latencies;
     };
   }
@@ -94,12 +95,13 @@ export class S3Client {
     return async () => {
       const latencies: number[] = [];
       for (const path of during(seconds, cycle(this.#largeObjects)))
-        latencies.push(...(await this.#downloadFile(path)));
+        latencies.push(...(await this.downloadFile(path)));
       return latencies;
     };
   }
 
-  async #uploadFile(path: string): Promise<number[]> {
+  /** Uploads a file of `FILE_MIB`. Resolves with the latency of each part in milliseconds. */
+  async uploadFile(path: string): Promise<number[]> {
     const headers = { ...this.#encryption, 'x-amz-checksum-algorithm': 'CRC32' };
     const created = await textOf(await send(this.#target, message('POST', `${path}?uploads=`, headers)));
     const upload = `${path}?uploadId=${assertDefined(/<UploadId>([^<]+)</.exec(created)?.[1], 'the upload ID')}`;
@@ -126,7 +128,8 @@ export class S3Client {
     return latencies;
   }
 
-  async #downloadFile(path: string): Promise<number[]> {
+  /** Downloads a file that `uploadFile` has written. Resolves with the latency of each range. */
+  async downloadFile(path: string): Promise<number[]> {
     const { headers } = (await send(this.#target, message('HEAD', path))).resume();
     assertDefined(headers['x-amz-server-side-encryption'], 'the encryption of the object');
     const etag = assertDefined(headers.etag, 'the ETag');

@@ -1,43 +1,64 @@
-/** Starts the servers that the speed benchmark compares. */
+/**
+ * Starts the measured servers with empty data folders. Each function registers its cleanup with `closing`.
+ */
+import { randomBytes } from 'node:crypto';
 import { assertDefined } from '../../src/base/ids.ts';
 import { lockholmMain } from '../../test/support/environment.ts';
 import { localKms } from '../contenders/local-kms.ts';
-import { prepareTransit, vault } from '../contenders/vault.ts';
+import { prepareSigning, prepareTransit, vault } from '../contenders/vault.ts';
 import { otherBucket, SSE_S3_HEADERS } from '../groups/s3.ts';
 import { minioWithTls, seaweedFsWithTls } from '../groups/s3-tls.ts';
 import type { Contender } from '../harness/contender.ts';
-import { BUCKET, deploy } from '../harness/deployment.ts';
-import { s3Message, send, type Target } from '../harness/requests.ts';
+import { BUCKET, deploy, type Storage } from '../harness/deployment.ts';
+import { call, s3Message, send, type Target } from '../harness/requests.ts';
 import { logProgress, Workbench } from '../harness/workbench.ts';
 import { encryptsWith, makeKey, PLAINTEXT_BYTES, signedRequests } from '../harness/workload.ts';
 import { PRODUCTION, WITHOUT_BACKUP } from './results.ts';
 import { type PreparedLoad, S3Client } from './s3-client.ts';
 import { type Address, cycle, during, sendAll } from './send.ts';
 
+type KeyOperation = 'Encrypt' | 'Sign' | 'Verify';
+type KeyLoad = (operation: KeyOperation, connections: number, seconds: number) => Promise<PreparedLoad>;
+
 export interface MeasuredServer {
   readonly name: string;
   /** The process whose CPU time counts, with its descendants. */
   readonly pid: number;
-  readonly encrypt?: (connections: number, seconds: number) => Promise<PreparedLoad>;
+  readonly kms?: KeyLoad;
   readonly s3?: S3Client;
   readonly waitForBackup?: () => Promise<void>;
 }
 
-const encryptLoad =
-  (address: Address, serialize: () => Promise<readonly Buffer[]>) =>
-  async (connections: number, seconds: number): Promise<PreparedLoad> => {
-    const requests = (await serialize()).map((first) => ({ first }));
+export type ObjectStore = MeasuredServer & { readonly s3: S3Client };
+
+/** `kms` and `s3` send their requests as an application's role. */
+export type LockholmServer = Required<MeasuredServer> & { readonly kmsAsRoot: KeyLoad };
+
+/** Stands for the SHA-256 digest of a message. */
+const DIGEST = randomBytes(32).toString('base64');
+
+const keyLoad =
+  (address: Address, serialize: (operation: KeyOperation) => Promise<readonly Buffer[]>): KeyLoad =>
+  async (operation, connections, seconds) => {
+    const requests = (await serialize(operation)).map((first) => ({ first }));
     return () => sendAll(address, connections, during(seconds, cycle(requests)));
   };
 
-async function kmsEncryptLoad(target: Target) {
-  const inputs = encryptsWith(await makeKey(target));
-  return encryptLoad(target, () => signedRequests(target, 'Encrypt', inputs));
+/** Creates KMS keys as `owner`, and returns the load with which `caller` uses them. */
+async function prepareKms(owner: Target, caller: Target): Promise<KeyLoad> {
+  const KeyId = await makeKey(owner, { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });
+  const sign = { KeyId, Message: DIGEST, MessageType: 'DIGEST', SigningAlgorithm: 'ECDSA_SHA_256' };
+  const { Signature } = await call(caller, 'Sign', sign);
+  const inputs = {
+    Encrypt: encryptsWith(await makeKey(owner)),
+    Sign: [sign],
+    Verify: [{ ...sign, Signature }],
+  };
+  return keyLoad(caller, (operation) => signedRequests(caller, operation, inputs[operation]));
 }
 
-/** Starts all servers with empty data folders, and registers their cleanup with `closing`. */
-export async function startServers(closing: AsyncDisposableStack): Promise<MeasuredServer[]> {
-  // The workbench only starts and stops servers here, so its options select nothing.
+/** The workbench only starts and stops servers here, so its options select nothing. */
+function openWorkbench(closing: AsyncDisposableStack): Workbench {
   const bench = new Workbench({
     seconds: 0,
     rounds: 0,
@@ -48,36 +69,53 @@ export async function startServers(closing: AsyncDisposableStack): Promise<Measu
     against: undefined,
     json: false,
   });
-  closing.defer(() => bench.close());
-
-  const startLockholm = async (name: string, backup: 'none' | 'directory'): Promise<MeasuredServer> => {
-    logProgress(`${name}: a server from lockholm init`);
-    const { pid, target, waitForBackup } = await deploy(closing, lockholmMain, backup);
-    return { name, pid, encrypt: await kmsEncryptLoad(target), s3: new S3Client(target), waitForBackup };
-  };
-  const startVault = async (): Promise<MeasuredServer> => {
-    const server = await bench.start(vault);
-    const request = await prepareTransit(server, PLAINTEXT_BYTES);
-    return { name: 'Vault', pid: server.pid, encrypt: encryptLoad(server, async () => [request]) };
-  };
-  const startLocalKms = async (): Promise<MeasuredServer> => {
-    const { pid, port, folder } = await bench.start(localKms);
-    const credentials = assertDefined(localKms.credentials, 'credentials')(folder);
-    return { name: 'local-kms', pid, encrypt: await kmsEncryptLoad({ port, credentials }) };
-  };
-  const startObjectStore = async (name: string, contender: Contender): Promise<MeasuredServer> => {
-    const bucket = await otherBucket(contender, bench);
-    if (bucket === undefined) throw new Error(`${name} did not start: ${bench.skipped[contender.name]}`);
-    (await send(bucket.target, s3Message('PUT', `/${BUCKET}`))).resume();
-    return { name, pid: bucket.pid, s3: new S3Client(bucket.target, SSE_S3_HEADERS) };
-  };
-
-  return [
-    await startLockholm(PRODUCTION, 'directory'),
-    await startLockholm(WITHOUT_BACKUP, 'none'),
-    await startVault(),
-    await startLocalKms(),
-    await startObjectStore('MinIO', minioWithTls),
-    await startObjectStore('SeaweedFS', seaweedFsWithTls),
-  ];
+  return closing.adopt(bench, () => bench.close());
 }
+
+/** Starts the build of Lockholm whose main file is `program`. */
+export async function startLockholm(
+  closing: AsyncDisposableStack,
+  name: string,
+  program: string,
+  storage: Storage,
+): Promise<LockholmServer> {
+  logProgress(`${name}: a server from lockholm init`);
+  const { pid, root, role, waitForBackup } = await deploy(closing, program, storage);
+  const kms = await prepareKms(root, role);
+  return { name, pid, kms, kmsAsRoot: await prepareKms(root, root), s3: new S3Client(role), waitForBackup };
+}
+
+async function startVault(closing: AsyncDisposableStack): Promise<MeasuredServer> {
+  const server = await openWorkbench(closing).start(vault);
+  const Encrypt = await prepareTransit(server, PLAINTEXT_BYTES);
+  const requests = { Encrypt, ...(await prepareSigning(server, DIGEST)) };
+  return { name: 'Vault', pid: server.pid, kms: keyLoad(server, async (operation) => [requests[operation]]) };
+}
+
+async function startLocalKms(closing: AsyncDisposableStack): Promise<MeasuredServer> {
+  const { pid, port, folder } = await openWorkbench(closing).start(localKms);
+  const target = { port, credentials: assertDefined(localKms.credentials, 'credentials')(folder) };
+  return { name: 'local-kms', pid, kms: await prepareKms(target, target) };
+}
+
+export async function startObjectStore(
+  closing: AsyncDisposableStack,
+  name: string,
+  contender: Contender,
+): Promise<ObjectStore> {
+  const bench = openWorkbench(closing);
+  const bucket = await otherBucket(contender, bench);
+  if (bucket === undefined) throw new Error(`${name} did not start: ${bench.skipped[contender.name]}`);
+  (await send(bucket.target, s3Message('PUT', `/${BUCKET}`))).resume();
+  return { name, pid: bucket.pid, s3: new S3Client(bucket.target, SSE_S3_HEADERS) };
+}
+
+/** Starts all servers that the speed benchmark compares. */
+export const startServers = async (closing: AsyncDisposableStack): Promise<MeasuredServer[]> => [
+  await startLockholm(closing, PRODUCTION, lockholmMain, { backup: 'directory' }),
+  await startLockholm(closing, WITHOUT_BACKUP, lockholmMain, { backup: 'none' }),
+  await startVault(closing),
+  await startLocalKms(closing),
+  await startObjectStore(closing, 'MinIO', minioWithTls),
+  await startObjectStore(closing, 'SeaweedFS', seaweedFsWithTls),
+];

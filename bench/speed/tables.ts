@@ -16,7 +16,7 @@ import {
   throughput,
 } from './results.ts';
 
-const renderTable = (headings: readonly string[], rows: readonly (readonly string[])[]): string => {
+export const renderTable = (headings: readonly string[], rows: readonly (readonly string[])[]): string => {
   const line = (cells: readonly string[]) => `| ${cells.join(' | ')} |`;
   return [line(headings), `${'|---'.repeat(headings.length)}|`, ...rows.map(line)].join('\n');
 };
