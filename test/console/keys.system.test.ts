@@ -141,7 +141,7 @@ test("the policy editor shows the server's errors, keeps its text, and notices a
   const lockout = original.replace('kms:*', 'kms:Encrypt');
   await editor.fill(lockout);
   await button(page, 'Save policy').click();
-  await sees(page.getByRole('alert'), 'MalformedPolicyDocumentException');
+  await sees(page, 'The new key policy will not allow you to update the key policy in the future');
   assert.equal(await editor.inputValue(), lockout);
   await checkPage(page, 'key-policy');
 

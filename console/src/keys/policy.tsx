@@ -5,9 +5,7 @@
 
 import Button from '@cloudscape-design/components/button';
 import Container from '@cloudscape-design/components/container';
-import FormField from '@cloudscape-design/components/form-field';
 import Header from '@cloudscape-design/components/header';
-import Textarea from '@cloudscape-design/components/textarea';
 import { useRef, useState } from 'react';
 import { sha256 } from '../api/codecs.ts';
 import { hasCode } from '../api/error.ts';
@@ -15,9 +13,9 @@ import { kms } from '../api/kms.ts';
 import { useCall } from '../api/queries.ts';
 import { CodeBlock } from '../components/code.tsx';
 import type { DialogProps } from '../components/dialogs.tsx';
-import { ActionForm } from '../components/form.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { notify } from '../components/notifications.tsx';
+import { indent, PolicyEditor } from '../components/policy-editor.tsx';
 import type { KeyProps } from './key.tsx';
 
 /** The name of a key policy, which is always `default` in KMS. */
@@ -67,30 +65,15 @@ export function KeyPolicy({ metadata }: KeyProps) {
   );
 }
 
-/** Pretty-prints a policy, unless it already has line breaks. */
-const indent = (policy: string): string =>
-  policy.includes('\n') ? policy : JSON.stringify(JSON.parse(policy), null, 2);
-
-function syntaxErrorOf(text: string): string | undefined {
-  try {
-    JSON.parse(text);
-    return undefined;
-  } catch (error) {
-    return `This is not valid JSON. ${(error as Error).message}`;
-  }
-}
-
 function Editor({
   metadata: { KeyId },
   stored,
   onClose,
 }: KeyProps & DialogProps & { readonly stored: string }) {
-  const [Policy, setPolicy] = useState(() => indent(stored));
   // The version of the policy that a save expects to replace.
   const base = useRef(stored);
-  const command = kms.command('PutKeyPolicy', { KeyId, PolicyName, Policy });
 
-  async function save(): Promise<void> {
+  async function save(Policy: string): Promise<void> {
     if (!(await replacePolicy(KeyId, base.current, Policy))) {
       base.current = (await kms.call('GetKeyPolicy', { KeyId, PolicyName })).Policy ?? '';
       throw new Error(
@@ -101,23 +84,12 @@ function Editor({
   }
 
   return (
-    <ActionForm submitText="Save policy" command={command} onSubmit={save} onCancel={onClose}>
-      <FormField
-        stretch
-        label="Policy document"
-        constraintText="The server refuses a policy that would stop you from changing it again."
-        errorText={syntaxErrorOf(Policy)}
-      >
-        <div className="code-input">
-          <Textarea
-            autoFocus
-            rows={22}
-            spellcheck={false}
-            value={Policy}
-            onChange={({ detail }) => setPolicy(detail.value)}
-          />
-        </div>
-      </FormField>
-    </ActionForm>
+    <PolicyEditor
+      initial={stored}
+      constraintText="The server refuses a policy that would stop you from changing it again."
+      command={(Policy) => kms.command('PutKeyPolicy', { KeyId, PolicyName, Policy })}
+      onSubmit={save}
+      onCancel={onClose}
+    />
   );
 }

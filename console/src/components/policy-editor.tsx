@@ -1,0 +1,88 @@
+/** The editor for every kind of JSON policy: key policies, bucket policies, and IAM's policies. */
+
+import FormField from '@cloudscape-design/components/form-field';
+import Textarea from '@cloudscape-design/components/textarea';
+import { type ReactNode, useState } from 'react';
+import { hasCode } from '../api/error.ts';
+import { ActionForm, type ActionFormProps } from './form.tsx';
+
+/** Pretty-prints a policy, unless it already has line breaks. */
+export const indent = (policy: string): string =>
+  policy.includes('\n') ? policy : JSON.stringify(JSON.parse(policy), null, 2);
+
+function syntaxErrorOf(text: string): string | undefined {
+  try {
+    JSON.parse(text);
+    return undefined;
+  } catch (error) {
+    return `This is not valid JSON. ${(error as Error).message}`;
+  }
+}
+
+/** The codes with which KMS, IAM and S3 reject the text of a policy. */
+const MALFORMED = ['MalformedPolicyDocumentException', 'MalformedPolicyDocument', 'MalformedPolicy'];
+
+interface PolicyEditorProps {
+  /** The JSON text that the editor starts with. */
+  readonly initial: string;
+  readonly submitText?: string;
+  /** A hint below the text. */
+  readonly constraintText?: ReactNode;
+  readonly disabled?: boolean;
+  /** Returns the command that saves the given text. */
+  readonly command: (policy: string) => ActionFormProps['command'];
+  /** Saves the text, and closes the editor. If it rejects, the editor shows the error and keeps the text. */
+  readonly onSubmit: (policy: string) => Promise<unknown>;
+  readonly onCancel: () => void;
+  /** Other fields of the form, shown above the text. */
+  readonly children?: ReactNode;
+}
+
+/**
+ * A form that edits a policy. Syntax errors appear beside the text as the user types. The server's reason for
+ * rejecting the text appears in the same place, until the text changes.
+ */
+export function PolicyEditor({
+  initial,
+  submitText = 'Save policy',
+  constraintText,
+  command,
+  onSubmit,
+  children,
+  ...form
+}: PolicyEditorProps) {
+  const [text, setText] = useState(() => indent(initial));
+  const [rejected, setRejected] = useState<{ readonly text: string; readonly reason: string }>();
+
+  async function submit(): Promise<void> {
+    setRejected(undefined);
+    try {
+      await onSubmit(text);
+    } catch (error) {
+      if (!hasCode(error, ...MALFORMED)) throw error;
+      setRejected({ text, reason: (error as Error).message });
+    }
+  }
+
+  return (
+    <ActionForm {...form} submitText={submitText} command={command(text)} onSubmit={submit}>
+      {children}
+      <FormField
+        stretch
+        label="Policy document"
+        constraintText={constraintText}
+        errorText={syntaxErrorOf(text) ?? (rejected?.text === text && rejected.reason)}
+      >
+        <div className="code-input">
+          <Textarea
+            autoFocus={!children}
+            rows={22}
+            spellcheck={false}
+            value={text}
+            onChange={({ detail }) => setText(detail.value)}
+          />
+        </div>
+      </FormField>
+    </ActionForm>
+  );
+}
