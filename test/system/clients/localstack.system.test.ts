@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { createHmac, generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { Agent } from 'node:https';
 import { tmpdir } from 'node:os';
@@ -21,6 +21,7 @@ import { shellScript } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { startServer } from '../../support/server.ts';
+import { readFiles } from '../chaos/files.ts';
 import { readCredentials } from './environment.ts';
 
 // Subjects: src/server/operator/dev/ src/server/operator/init/
@@ -113,9 +114,7 @@ test('chosen material is neither a tag of the key, nor in the data folder', asyn
   const { KeyMetadata: key } = await kms.createKey({ Tags: [tag, kept] });
   assert.equal(key?.Origin, 'AWS_KMS');
   assert.deepEqual((await kms.listResourceTags({ KeyId: key?.KeyId })).Tags, [kept]);
-  const stored = readdirSync(dev.data, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile())
-    .map((entry) => readFileSync(join(entry.parentPath, entry.name)));
+  const stored = Array.from(readFiles(dev.data), ([, bytes]) => bytes);
   assert.ok(stored.some((bytes) => bytes.includes(kept.TagValue)));
   assert.ok(!stored.some((bytes) => bytes.includes(tag.TagValue)));
 });

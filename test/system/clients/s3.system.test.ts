@@ -227,7 +227,7 @@ describe('the AWS SDK for JavaScript', () => {
     const objects = join(server.data, 'objects');
     const path = readdirSync(objects, { recursive: true })
       .map((name) => join(objects, String(name)))
-      .find((each) => statSync(each).size >> 10 === 120);
+      .find((each) => (statSync(each, { throwIfNoEntry: false })?.size ?? 0) >> 10 === 120);
     assert.ok(path);
     truncateSync(path, 100_000);
     await assert.rejects(s3.send(new GetObjectCommand(object('altered'))), (error: unknown) => {

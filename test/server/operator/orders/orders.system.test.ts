@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { hash, randomBytes } from 'node:crypto';
-import { appendFileSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
@@ -238,9 +238,10 @@ test('a damaged object yields its intact start and a statement; a changed archiv
   const body = randomBytes(3 * MIB);
   await s3('PUT', '/mail/damaged/a', { body });
   await s3('PUT', '/mail/damaged/b', { body: 'intact' });
-  const file =
-    files().find((path) => /objects\/\w\w\//.test(path) && statSync(path).size > body.length) ?? '';
-  writeFileSync(file, readFileSync(file).fill(0, 2.5 * MIB, 2.5 * MIB + 99));
+  const [file, stored] =
+    readFiles(data).find(([path, bytes]) => /objects\/\w\w\//.test(path) && bytes.length > body.length) ??
+    assert.fail();
+  writeFileSync(file, stored.fill(0, 2.5 * MIB, 2.5 * MIB + 99));
   const order = await open(['s3://mail/damaged/']);
   const { summary, items } = await produce(order);
   assert.deepEqual(summary, ['a: impossible', 'b: intact']);
