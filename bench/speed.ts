@@ -1,10 +1,10 @@
 /**
  * Measures throughput, latency and CPU time of a server from `lockholm init`, and of other servers, on Linux.
- * It prints the tables of the README and of docs/internals/measurements.md, saves the results as JSON, and
- * draws the README's chart in an SVG file beside them.
+ * It prints tables, saves the results as JSON, and draws a chart in an SVG file beside them.
  *
- * Usage: npm run bench -- speed [--results FILE.json] [--runs N] [--seconds N] [--warm-up N] [--redraw]
+ * Usage: npm run bench -- speed [--publish] [--runs N] [--seconds N] [--warm-up N] [--redraw]
  *
+ * `--publish` uses the files in docs/images/ instead of bench/results/, and updates the pages' tables.
  * `--redraw` reads the results instead of measuring. Each run starts its own servers, because two processes
  * of one program differ more than two measurements of one process. The results are saved after every run.
  */
@@ -13,22 +13,22 @@ import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'n
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { skipWithout } from '../test/support/programs.ts';
-import { benchPath } from './harness/paths.ts';
+import { benchPath, projectPath } from './harness/paths.ts';
 import { currentMachine } from './harness/results.ts';
 import { logProgress } from './harness/workbench.ts';
 import { renderChart } from './speed/chart.ts';
 import { measureLoad } from './speed/measure.ts';
-import { isLockholm, type Results, type Sample } from './speed/results.ts';
+import { isLockholm, type Results, type Sample, WITHOUT_BACKUP } from './speed/results.ts';
 import { PART_MIB, type PreparedLoad } from './speed/s3-client.ts';
 import { type MeasuredServer, startServers } from './speed/servers.ts';
-import { renderTables } from './speed/tables.ts';
+import { renderPages, renderTables } from './speed/tables.ts';
 
 const { values: options } = parseArgs({
   options: {
-    results: { type: 'string', default: benchPath('results', 'speed.json') },
+    publish: { type: 'boolean', default: false },
     runs: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '3' },
-    'warm-up': { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '2' },
+    'warm-up': { type: 'string', default: '5' },
     redraw: { type: 'boolean', default: false },
   },
 });
@@ -39,7 +39,9 @@ assert.ok(
   runs >= 1 && seconds > 0 && jitSeconds > 0,
   '--runs, --seconds and --warm-up take positive numbers.',
 );
-assert.ok(options.results.endsWith('.json'), '--results takes a file name that ends in .json.');
+const resultsFile = options.publish
+  ? projectPath('docs/images/speed.json')
+  : benchPath('results', 'speed.json');
 
 /** The warm-up of a server that has nothing to compile. */
 const SHORT_WARM_UP_SECONDS = 0.3;
@@ -49,6 +51,8 @@ interface Workload {
   readonly mibPerRequest?: number;
   /** Lockholm first runs this workload for `--warm-up` seconds, so that V8 optimizes its code. */
   readonly needsJit?: true;
+  /** Lockholm is also measured without a backup. In other workloads, the difference is within the noise. */
+  readonly showsBackupCost?: true;
   /** Returns undefined if the server lacks the API. */
   prepare(server: MeasuredServer, seconds: number): Promise<PreparedLoad> | PreparedLoad | undefined;
 }
@@ -63,7 +67,12 @@ const workloads: readonly Workload[] = [
   { title: 'Upload 4 KiB, one at a time', prepare: ({ s3 }, time) => s3?.uploadSmall(time, 1) },
   { title: 'Download 4 KiB objects', needsJit: true, prepare: ({ s3 }, time) => s3?.downloadSmall(time) },
   { title: 'Download 4 KiB, one at a time', prepare: ({ s3 }, time) => s3?.downloadSmall(time, 1) },
-  { title: 'Upload large files', mibPerRequest: PART_MIB, prepare: ({ s3 }, time) => s3?.uploadLarge(time) },
+  {
+    title: 'Upload large files',
+    showsBackupCost: true,
+    mibPerRequest: PART_MIB,
+    prepare: ({ s3 }, time) => s3?.uploadLarge(time),
+  },
   {
     title: 'Download large files',
     mibPerRequest: PART_MIB,
@@ -72,6 +81,7 @@ const workloads: readonly Workload[] = [
 ];
 
 async function measure(workload: Workload, server: MeasuredServer): Promise<Sample | undefined> {
+  if (server.name === WITHOUT_BACKUP && !workload.showsBackupCost) return undefined;
   const warmUpSeconds = workload.needsJit && isLockholm(server.name) ? jitSeconds : SHORT_WARM_UP_SECONDS;
   await (await workload.prepare(server, warmUpSeconds))?.();
   const load = await workload.prepare(server, seconds);
@@ -101,17 +111,18 @@ if (!options.redraw) {
   // An interrupt fails the run, so that the servers stop and their gigabytes of data are removed.
   const interrupt = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interrupt.abort());
-  mkdirSync(dirname(options.results), { recursive: true });
+  mkdirSync(dirname(resultsFile), { recursive: true });
   const samples: Sample[] = [];
   for (let run = 1; run <= runs; run++) {
     logProgress(`Run ${run} of ${runs}`);
     samples.push(...(await measureRun(interrupt.signal)));
-    const results: Results = { machine: currentMachine(), runs: run, samples };
-    writeFileSync(options.results, `${JSON.stringify(results, undefined, 2)}\n`);
+    const results: Results = { machine: currentMachine(), caller: 'an IAM role', runs: run, samples };
+    writeFileSync(resultsFile, `${JSON.stringify(results, undefined, 2)}\n`);
   }
 }
 
-const results: Results = JSON.parse(readFileSync(options.results, 'utf8'));
-const chartFile = options.results.replace(/json$/, 'svg');
+const results: Results = JSON.parse(readFileSync(resultsFile, 'utf8'));
+const chartFile = resultsFile.replace(/json$/, 'svg');
 writeFileSync(chartFile, renderChart(results));
-console.log(`${renderTables(results)}\n\nResults: ${options.results}\nChart: ${chartFile}`);
+if (options.publish) for (const [path, text] of renderPages(results)) writeFileSync(path, text);
+console.log(`${renderTables(results)}\n\nResults: ${resultsFile}\nChart: ${chartFile}`);

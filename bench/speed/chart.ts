@@ -18,7 +18,7 @@ import {
 
 const METRICS = [throughput, p99Latency, cpuTime];
 const MARGIN = 16;
-const LABEL_WIDTH = 176;
+const LABEL_WIDTH = 216;
 const COLUMN_WIDTH = 196;
 const LONGEST_BAR = 132;
 const LINE_HEIGHT = 17;

@@ -25,6 +25,8 @@ export interface Sample {
 
 export interface Results {
   readonly machine: Report['machine'];
+  /** The identity with which Lockholm was called. */
+  readonly caller: 'an IAM role' | 'the root user';
   readonly runs: number;
   readonly samples: readonly Sample[];
 }

@@ -1,4 +1,6 @@
 /** Formats the results of the speed benchmark as Markdown tables. */
+import { readFileSync } from 'node:fs';
+import { projectPath } from '../harness/paths.ts';
 import {
   backedUpThroughput,
   cpuTime,
@@ -75,12 +77,27 @@ function renderCeilings(results: Results): string {
   return renderTable(['Workload', ...metrics.map(({ title }) => title)], rows);
 }
 
+const renderCaption = (results: Results): string =>
+  `Measured in ${results.runs} runs, as ${results.caller}, on ${describeMachine(results)}:`;
+
 export const renderTables = (results: Results): string =>
-  [
-    `${describeMachine(results)}. Runs: ${results.runs}.`,
-    'Medians of the production configuration:',
-    renderSummary(results),
-    renderCeilings(results),
-    'Ranges of all servers:',
-    renderRanges(results),
-  ].join('\n\n');
+  [renderCaption(results), renderSummary(results), renderCeilings(results), renderRanges(results)].join(
+    '\n\n',
+  );
+
+const TABLES_BY_PAGE = {
+  'README.md': renderSummary,
+  'docs/deployment/sizing.md': renderCeilings,
+  'docs/internals/measurements.md': renderRanges,
+};
+const CAPTION_AND_TABLE = /^Measured in \d+ runs.*\n(?:\n\|.*)+/m;
+
+/** Returns the path and text of each page that publishes a table, with that table showing these results. */
+export const renderPages = (results: Results): [path: string, text: string][] =>
+  Object.entries(TABLES_BY_PAGE).map(([page, render]) => {
+    const path = projectPath(page);
+    const text = readFileSync(path, 'utf8');
+    if (!CAPTION_AND_TABLE.test(text))
+      throw new Error(`${page} has no table after a line "Measured in N runs".`);
+    return [path, text.replace(CAPTION_AND_TABLE, () => `${renderCaption(results)}\n\n${render(results)}`)];
+  });

@@ -14,6 +14,7 @@ import {
   compileArnPattern,
   compileWildcards,
   type Evaluation,
+  hasPrefix,
   lowerCase,
   matches,
   matchesArn,
@@ -165,8 +166,12 @@ function compileResource(text: string, variables: boolean): Comparison {
   // Whether the pattern has a `*` at the end of a segment, and so is also tried against the whole ARN.
   const reaches = /\*:/.test(text) && !text.includes('${');
   const whole = compileWildcards(text);
+  // Most patterns are for other resources, and one comparison with the text before the first wildcard rules
+  // them out. A pattern with a variable has no such shortcut, because an unresolved variable must be
+  // reported.
+  const prefix = text.includes('${') ? '' : text.slice(0, whole.plain.length);
   return (arn, evaluation) => {
-    if (arn === '*') return false;
+    if (arn === '*' || !hasPrefix(arn, prefix, evaluation.budget)) return false;
     const matched = matchesArn(parts, arn, evaluation);
     return matched === false && reaches ? matches(whole, arn, evaluation.budget) : matched;
   };

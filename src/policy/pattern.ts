@@ -26,6 +26,7 @@ export interface Evaluation {
 const LOOKUP_STEPS = 200;
 export const VALUE_STEPS = 30;
 const MATCH_STEPS = 8;
+const BULK_CHARACTERS_PER_STEP = 4;
 
 /** Returns the values of a condition key, and charges for computing them. */
 export function valuesOfKey(key: string, { context, budget }: Evaluation): ConditionValues {
@@ -143,6 +144,12 @@ function resolve({ key, fallback }: Variable, evaluation: Evaluation): string | 
   const [value] = values;
   evaluation.budget.spend(value?.length ?? 0);
   return values.length === 1 && value !== undefined && !WILDCARDS.test(value) ? value : undefined;
+}
+
+/** Whether `text` begins with `prefix`. V8 compares whole strings in bulk, but `startsWith` does not. */
+export function hasPrefix(text: string, prefix: string, budget: StepBudget): boolean {
+  budget.spend(Math.ceil(prefix.length / BULK_CHARACTERS_PER_STEP));
+  return text.slice(0, prefix.length) === prefix;
 }
 
 /**

@@ -51,6 +51,16 @@ test('the largest set of ordinary policies that a user can have fits the budget'
   assert.equal(decide(request, subject, { identity: Array(110).fill(policy) }).outcome, 'implicitDeny');
 });
 
+test('a pattern for another resource is ruled out without comparing each part of the ARN', (t) => {
+  const Resource = Array.from({ length: 100 }, (_, i) => `arn:aws:s3:::team-${i}/*`);
+  const resource = compilePolicy(readPolicy({ Statement: statement('Allow', Resource) }, 'resource'), '');
+  const request = { ...asked, principal: caller.principal, context: new Map(), budget: new StepBudget() };
+  const { mock } = t.mock.method(request.budget, 'spend');
+  assert.equal(decide(request, subject, { resource }).outcome, 'implicitDeny');
+  const steps = mock.calls.reduce((sum, call) => sum + call.arguments[0], 0);
+  assert.ok(steps < 50 * Resource.length, `${steps} steps`);
+});
+
 test('a batch yields to the event loop, and ends when its total is spent', async () => {
   const budget = new StepBudget();
   await assert.rejects(async () => {

@@ -3,8 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { StepBudget } from '../../src/base/scheduling/step-budget.ts';
+import { anonymousCaller } from '../../src/policy/caller.ts';
+import { compileResources } from '../../src/policy/compile.ts';
 import { PolicyError, parsePolicy } from '../../src/policy/document.ts';
-import { compileWildcards, matches } from '../../src/policy/pattern.ts';
+import { compileArnPattern, compileWildcards, matches, matchesArn } from '../../src/policy/pattern.ts';
 import { type DecisionResult, decideCase } from '../../src/server/platform/auth/decision-case.ts';
 
 const ACCOUNT = '123456789012';
@@ -139,6 +141,47 @@ test('wildcards match as an equivalent regular expression does', async () => {
       assert.equal(matches(compileWildcards(pattern), text, new StepBudget()), expression.test(text));
     }),
     { numRuns: 3000 },
+  );
+});
+
+test('ruling resources out by their prefix never changes whether a statement applies', async () => {
+  const arnOf = (...units: string[]) =>
+    fc
+      .tuple(
+        oneOf('arn:aws:s3:::', 'arn:aws:s3:::', 'arn:aws:s3:', 'arn:aws:s3', ''),
+        fc.string({ unit: oneOf(...units), maxLength: 3 }),
+      )
+      .map((parts) => parts.join(''));
+  const pattern = arnOf('a', '😀', ':', '*', '*:', '?', '\ufffe', ...['set', 'unset', '*'].map(variable));
+  const element = fc.record({
+    not: fc.boolean(),
+    values: fc.array(
+      pattern.filter((text) => text !== '*'),
+      { minLength: 1, maxLength: 2 },
+    ),
+  });
+  const { principal } = anonymousCaller;
+  const context = new Map([['set', ['a']]]);
+  await fc.assert(
+    fc.property(
+      element,
+      oneOf<'Allow' | 'Deny'>('Allow', 'Deny'),
+      fc.boolean(),
+      arnOf('a', 'A', '😀', ':'),
+      (written, effect, variables, resource) => {
+        const asked = { principal, action: 's3:getobject', resource, context, budget: new StepBudget() };
+        // The reference compares every pattern in full.
+        const results = written.values.map((text) => {
+          const crossesColons = text.includes('*:') && !text.includes('${');
+          if (crossesColons && matches(compileWildcards(text), resource, asked.budget)) return true;
+          return matchesArn(compileArnPattern(text, variables), resource, asked);
+        });
+        const isExcluded = results.includes(true) || (effect === 'Allow' && results.includes(undefined));
+        const expected = written.not ? !isExcluded : results.includes(true);
+        assert.equal(compileResources(written, effect, variables)(asked), expected);
+      },
+    ),
+    { numRuns: 5000 },
   );
 });
 

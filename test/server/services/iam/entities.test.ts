@@ -309,3 +309,37 @@ test('a simulation names each context key that it lacks once', async () => {
     'allowed',
   ]);
 });
+
+test("each change to a role's policies applies to the next request of its session", async () => {
+  const user = await create('User', 'application');
+  await call('AttachUserPolicy', { ...user, PolicyArn: AWS_POLICY });
+  const { accessKeyId, secretAccessKey } = credentialsIn(await call('CreateAccessKey', user));
+  const role = await create('Role', 'application');
+  const RoleArn = `${ARN}:role/application`;
+  const sts = callsOf(send, 'sts', { credentials: { accessKeyId, secretAccessKey } });
+  const credentials = credentialsIn(await sts.call('AssumeRole', { RoleArn, RoleSessionName: 'run' }));
+  const session = callsOf(send, 'iam', { credentials });
+
+  const documentOf = (Effect: string, Resource: string) => ({
+    PolicyDocument: policyOf({ Effect, Action: 'iam:GetRole', Resource }),
+  });
+  const forOthers = documentOf('Allow', `${ARN}:role/other*`);
+  const PolicyArn = await createPolicy('application', documentOf('Allow', RoleArn));
+  const PermissionsBoundary = await createPolicy('for-others', forOthers);
+  const inline = { ...role, PolicyName: 'inline' };
+  for (const [change, input, isAllowed] of [
+    ['AttachRolePolicy', { ...role, PolicyArn }, true],
+    ['CreatePolicyVersion', { PolicyArn, ...forOthers, SetAsDefault: true }, false],
+    ['SetDefaultPolicyVersion', { PolicyArn, VersionId: 'v1' }, true],
+    ['PutRolePolicy', { ...inline, ...documentOf('Deny', `${ARN}:role/app*`) }, false],
+    ['DeleteRolePolicy', inline, true],
+    ['PutRolePermissionsBoundary', { ...role, PermissionsBoundary }, false],
+    ['DeleteRolePermissionsBoundary', role, true],
+    ['DetachRolePolicy', { ...role, PolicyArn }, false],
+  ] as const) {
+    await call(change, input);
+    // The second request finds the session and its policies in the caches.
+    for (let request = 0; request < 2; request++)
+      await (isAllowed ? session.call('GetRole', role) : session.refuses('AccessDenied', 'GetRole', role));
+  }
+});

@@ -113,7 +113,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
       return this.#authenticateQuery(head, service, payloadHash, now, policy);
     const header = authorizationHeader(head);
     const time = signatureTime(head);
-    const { terms, signature, seen } = this.#parse(header, time !== undefined);
+    const { terms, signature } = this.#parse(header, time !== undefined);
     if (time === undefined) throw incomplete('the signature has no time');
     const region = this.#checkScope(terms.credential, service, time, policy);
     checkSkew(time, signedAt ?? now);
@@ -135,7 +135,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
     const key = this.#keys.cached(terms.credential, now);
     if (key === undefined) return this.#load(signed, region, now);
     const sender = verifySignature(signed, key, region);
-    if (!seen) this.#remember(terms);
+    this.#remember(terms);
     return sender;
   }
 
@@ -224,6 +224,7 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
       throw await refusalOf(this.#keys.loadSession(credential, token, claims, 'removed'), verify);
     const sender = verify(key);
     if (cached === undefined) this.#keys.cacheSession(credential, token, key);
+    this.#remember(signed.terms);
     return sender;
   }
 
@@ -244,14 +245,16 @@ export class SigV4Verifier implements Authenticator, FormAuthenticator {
 
   /** Caches only headers with a valid signature, so that attackers cannot evict them. */
   #remember(terms: SignatureTerms): void {
-    if (terms.prefix !== undefined && terms.prefix.length <= MAX_PREFIX) this.#terms.set(terms.prefix, terms);
+    const { prefix } = terms;
+    if (prefix !== undefined && prefix.length <= MAX_PREFIX && !this.#terms.has(prefix))
+      this.#terms.set(prefix, terms);
   }
 
-  #parse(header: string, dated: boolean): ParsedAuthorization & { readonly seen: boolean } {
+  #parse(header: string, dated: boolean): ParsedAuthorization {
     const prefix = termsPrefix(header);
     const terms = prefix === undefined || !dated ? undefined : this.#terms.get(prefix);
-    if (terms !== undefined) return { terms, signature: header.slice(-SIGNATURE_LENGTH), seen: true };
-    return { ...parseAuthorization(header, dated), seen: false };
+    if (terms !== undefined) return { terms, signature: header.slice(-SIGNATURE_LENGTH) };
+    return parseAuthorization(header, dated);
   }
 
   #checkScope(credential: Credential, service: string, time: SignatureTime, policy: SigV4Policy): Region {
