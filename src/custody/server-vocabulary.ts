@@ -40,7 +40,7 @@ export const REMOTE_SERVICE = 'remote service';
 /** The command that ends a thief's access to an account. */
 export const SECURE_ACCOUNT = 'lockholm account secure';
 
-/** What an answer assumes about a PKCS#11 token that is declared to be hardware. */
+/** An answer's assumption about a PKCS#11 token that is declared to be hardware. */
 export const HARDWARE_ASSUMPTION =
   'the key was generated in the declared hardware, which stays where it is, and whose PIN cannot extract a key or make a backup';
 

@@ -89,7 +89,7 @@ export interface WebIdentity {
   readonly claims: ReadonlyMap<string, NonNullable<ConditionValues>>;
   /** If the token is a person's sign-in: when that sign-in ends, in seconds since the epoch. */
   readonly signInEnds?: number;
-  /** What the issuer sets on the sessions of this token. */
+  /** The attributes that the issuer sets on the sessions of this token. */
   readonly attributes: SessionAttributes;
   /** The ARNs of the only roles that the token may assume. Absent if the issuer does not limit them. */
   readonly roles?: readonly string[];

@@ -15,7 +15,7 @@ import { needsTags, type Selection } from './evaluate/selection.ts';
 
 export { type AwsCheck, type AwsReport, runAwsCheck } from './evaluate/report.ts';
 
-/** What to examine. Without `demo` or `from`, live accounts are read. */
+/** The source of the accounts to examine. Without `demo` or `from`, live accounts are read. */
 interface ExamineOptions extends LiveOptions {
   readonly demo?: boolean | undefined;
   /** The path of a recording to evaluate. */

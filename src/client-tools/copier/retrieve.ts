@@ -17,7 +17,9 @@ import { withRetrievalAdvice } from './retrieval/problems.ts';
 
 export { readRules } from './retrieval/bucket.ts';
 
-/** What to retrieve. `prefix` is empty for a bucket, ends in `/` for a folder, or is an object's key. */
+/**
+ * The objects to retrieve. `prefix` is empty for a bucket, ends in `/` for a folder, or is an object's key.
+ */
 interface Retrieval extends Pick<CopyJob, 'bucket' | 'toBucket' | 'prefix' | 'signal'> {
   /** The Unix socket of the temporary copy. */
   readonly socketPath: string;

@@ -34,7 +34,7 @@ export interface MigrationOptions {
   readonly versionIds?: string | undefined;
 }
 
-/** What a run is doing with a bucket. */
+/** A run's current task in a bucket. */
 export type Progress =
   | { readonly task: 'listing' | 'comparing'; readonly bucket: string }
   | {

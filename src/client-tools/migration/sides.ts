@@ -37,7 +37,7 @@ export interface Sides {
   readonly to: Destination;
 }
 
-/** What the migration needs from its caller to sign in to the source. */
+/** The means with which the migration signs in to the source. */
 interface SourceAccess {
   /** The name of the source's profile. */
   readonly from: string;

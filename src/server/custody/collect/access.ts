@@ -1,6 +1,6 @@
 /** Answers questions about IAM permissions alone, without the custody rules. */
 
-// Who can perform an action, and which caller a name means.
+// These find the principals that can perform an action, and the caller that a name refers to.
 
 export { findNamedCaller } from './callers/named-caller.ts';
 export type { NamedCaller } from './shared/question.ts';

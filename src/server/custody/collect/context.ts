@@ -137,7 +137,7 @@ function otherAccount({ callers, credentials, proxies }: Common, id: string): Ac
   };
 }
 
-/** What the HSMs have, or have had, of the subject's materials. */
+/** The subject's materials that the HSMs hold, or have held. */
 interface Holdings extends Pick<SubjectContext, 'holdings' | 'formerHoldings' | 'hsmExports'> {
   /**
    * The lineage IDs (identifiers that all copies in HSMs share) of the materials that come from this server's

@@ -39,7 +39,7 @@ export type NoAdviceReason =
   | 'key-host-access'
   | 'no-change-helps';
 
-/** What an answer assumes, and the user may be able to correct with a declaration. */
+/** An answer's assumptions that the user may be able to correct with a declaration. */
 export interface Assumed {
   /** The deployment, if the answer depends on parts of it that are not declared. */
   readonly setUp?: SetUp | undefined;
