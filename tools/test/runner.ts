@@ -31,6 +31,8 @@ const OWN_OPTIONS = [
   '--file-timeout',
   '--test-concurrency',
 ];
+/** The time that a whole tier needs on two slow cores, by the name of the selection. */
+const EXPECTED_TIME: Readonly<Record<string, string>> = { test: 'about 4 minutes', system: 'over an hour' };
 
 const isSystemTest = (file: string) => tierOf(file) === 'system';
 const isPlatformTest = (file: string) => tierOf(file) === 'platforms';
@@ -98,6 +100,8 @@ await main(async () => {
   const isWholeTier = name !== 'named' || option('--results') !== undefined;
   const resultsFile = option('--results') ?? inRoot('test', '.cache', `results-${name}.tsv`);
   mkdirSync(dirname(resultsFile), { recursive: true });
+  if (name in EXPECTED_TIME)
+    console.log(`Running ${files.length} test files. This takes ${EXPECTED_TIME[name]} on two slow cores.`);
 
   if (files.some((file) => isSystemTest(file) && file.includes('test/console/'))) await ensureConsoleBuilt();
   // Some system tests run bin/lockholm, and should not wait for its build.

@@ -12,7 +12,7 @@
 import { join, relative } from 'node:path';
 import { type Node, NodeFlags, SyntaxKind } from 'typescript/ast';
 import * as is from 'typescript/ast/is';
-import { API, type Checker, SymbolFlags } from 'typescript/sync';
+import { API, type Checker, type Symbol as CompilerSymbol, SymbolFlags } from 'typescript/sync';
 import { root } from '../../../architecture/source.ts';
 
 /** The functions that ask the authorizer, or make a call to another service on the caller's behalf. */
@@ -55,8 +55,10 @@ function valuesIn(node: Node, found: Node[] = []): readonly Node[] {
   return found;
 }
 
+const isName = (node: Node) => is.isIdentifier(node) || is.isPrivateIdentifier(node);
+
 function nameOf(node: Node): string | undefined {
-  if (is.isIdentifier(node) || is.isPrivateIdentifier(node)) return node.text;
+  if (isName(node)) return node.text;
   return is.isPropertyAccessExpression(node) ? node.name.text : undefined;
 }
 
@@ -127,11 +129,24 @@ class References {
   /** The members of object literals by name. They stand for the implementations of an interface's methods. */
   readonly #members: ReadonlyMap<string | undefined, readonly Node[]>;
   readonly #cache = new Map<Node, readonly Node[]>();
+  /** Each question to the checker is a request to another process, so all names are resolved in one. */
+  readonly #symbols: ReadonlyMap<Node, CompilerSymbol | undefined>;
+  readonly #code = new Map<CompilerSymbol, readonly Node[]>();
 
   constructor(checker: Checker, nodes: readonly Node[], adapters: readonly string[]) {
     this.#checker = checker;
     this.#adapters = adapters;
     this.#members = Map.groupBy(nodes.filter(isMember), ({ name }) => nameOf(name));
+    const names = nodes.filter(isName);
+    const symbols = checker.getSymbolAtLocation(names);
+    this.#symbols = new Map(
+      names.map((name, index) => [
+        name,
+        is.isShorthandPropertyAssignment(name.parent)
+          ? checker.getShorthandAssignmentValueSymbol(name.parent)
+          : symbols[index],
+      ]),
+    );
   }
 
   /** Returns the sites in a declaration, and in everything that it refers to. */
@@ -144,18 +159,16 @@ class References {
   }
 
   #referredBy(node: Node): readonly Node[] {
-    const names = valuesIn(node).filter((each) => is.isIdentifier(each) || is.isPrivateIdentifier(each));
-    const symbols = this.#checker.getSymbolAtLocation(names).map((symbol, index) => {
-      const { parent } = names[index] ?? node;
-      return is.isShorthandPropertyAssignment(parent)
-        ? this.#checker.getShorthandAssignmentValueSymbol(parent)
-        : symbol;
-    });
-    return [...new Set(symbols)]
-      .map((symbol) =>
-        symbol && symbol.flags & SymbolFlags.Alias ? this.#checker.getAliasedSymbol(symbol) : symbol,
-      )
-      .flatMap((symbol) => symbol?.declarations ?? [])
+    const symbols = new Set(valuesIn(node).flatMap((each) => this.#symbols.get(each) ?? []));
+    return [...symbols].flatMap((symbol) =>
+      this.#code.getOrInsertComputed(symbol, () => this.#declaredAs(symbol)),
+    );
+  }
+
+  /** Returns the code of a symbol's declarations. */
+  #declaredAs(symbol: CompilerSymbol): readonly Node[] {
+    const original = symbol.flags & SymbolFlags.Alias ? this.#checker.getAliasedSymbol(symbol) : symbol;
+    return original.declarations
       .filter(({ path }) => isOperationCode(relative(root, path)))
       .flatMap((handle) => handle.resolve() ?? [])
       .flatMap((declaration) => this.#codeOf(declaration))
