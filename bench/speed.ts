@@ -1,10 +1,10 @@
 /**
  * Measures throughput, latency and CPU time of a server from `lockholm init`, and of other servers, on Linux.
- * It prints the tables of the README and of docs/internals/measurements.md, saves the results as JSON, and
- * draws the README's chart in an SVG file beside them.
+ * It prints tables, saves the results as JSON, and draws a chart in an SVG file beside them.
  *
- * Usage: npm run bench -- speed [--results FILE.json] [--runs N] [--seconds N] [--warm-up N] [--redraw]
+ * Usage: npm run bench -- speed [--publish] [--runs N] [--seconds N] [--warm-up N] [--redraw]
  *
+ * `--publish` uses the files in docs/images/ instead of bench/results/, and updates the pages' tables.
  * `--redraw` reads the results instead of measuring. Each run starts its own servers, because two processes
  * of one program differ more than two measurements of one process. The results are saved after every run.
  */
@@ -12,25 +12,23 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
-import { assertDefined } from '../src/base/ids.ts';
 import { skipWithout } from '../test/support/programs.ts';
-import { runToEnd } from './harness/child.ts';
-import { cpuSeconds } from './harness/cpu.ts';
-import { benchPath } from './harness/paths.ts';
-import { currentMachine, quantile } from './harness/results.ts';
+import { benchPath, projectPath } from './harness/paths.ts';
+import { currentMachine } from './harness/results.ts';
 import { logProgress } from './harness/workbench.ts';
 import { renderChart } from './speed/chart.ts';
-import { isLockholm, type Results, type Sample } from './speed/results.ts';
+import { measureLoad } from './speed/measure.ts';
+import { isLockholm, type Results, type Sample, WITHOUT_BACKUP } from './speed/results.ts';
 import { PART_MIB, type PreparedLoad } from './speed/s3-client.ts';
 import { type MeasuredServer, startServers } from './speed/servers.ts';
-import { renderTables } from './speed/tables.ts';
+import { renderPages, renderTables } from './speed/tables.ts';
 
 const { values: options } = parseArgs({
   options: {
-    results: { type: 'string', default: benchPath('results', 'speed.json') },
+    publish: { type: 'boolean', default: false },
     runs: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '3' },
-    'warm-up': { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '2' },
+    'warm-up': { type: 'string', default: '5' },
     redraw: { type: 'boolean', default: false },
   },
 });
@@ -41,7 +39,9 @@ assert.ok(
   runs >= 1 && seconds > 0 && jitSeconds > 0,
   '--runs, --seconds and --warm-up take positive numbers.',
 );
-assert.ok(options.results.endsWith('.json'), '--results takes a file name that ends in .json.');
+const resultsFile = options.publish
+  ? projectPath('docs/images/speed.json')
+  : benchPath('results', 'speed.json');
 
 /** The warm-up of a server that has nothing to compile. */
 const SHORT_WARM_UP_SECONDS = 0.3;
@@ -51,17 +51,28 @@ interface Workload {
   readonly mibPerRequest?: number;
   /** Lockholm first runs this workload for `--warm-up` seconds, so that V8 optimizes its code. */
   readonly needsJit?: true;
+  /** Lockholm is also measured without a backup. In other workloads, the difference is within the noise. */
+  readonly showsBackupCost?: true;
   /** Returns undefined if the server lacks the API. */
   prepare(server: MeasuredServer, seconds: number): Promise<PreparedLoad> | PreparedLoad | undefined;
 }
 
 /** Each download must follow its upload. */
 const workloads: readonly Workload[] = [
-  { title: 'Encrypt, 64 in flight', needsJit: true, prepare: ({ encrypt }, time) => encrypt?.(64, time) },
-  { title: 'Encrypt, one at a time', prepare: ({ encrypt }, time) => encrypt?.(1, time) },
+  { title: 'Encrypt, 64 in flight', needsJit: true, prepare: ({ kms }, time) => kms?.('Encrypt', 64, time) },
+  { title: 'Encrypt, one at a time', prepare: ({ kms }, time) => kms?.('Encrypt', 1, time) },
+  { title: 'Sign a digest', needsJit: true, prepare: ({ kms }, time) => kms?.('Sign', 16, time) },
+  { title: 'Verify a digest', prepare: ({ kms }, time) => kms?.('Verify', 16, time) },
   { title: 'Upload 4 KiB objects', needsJit: true, prepare: ({ s3 }, time) => s3?.uploadSmall(time) },
+  { title: 'Upload 4 KiB, one at a time', prepare: ({ s3 }, time) => s3?.uploadSmall(time, 1) },
   { title: 'Download 4 KiB objects', needsJit: true, prepare: ({ s3 }, time) => s3?.downloadSmall(time) },
-  { title: 'Upload large files', mibPerRequest: PART_MIB, prepare: ({ s3 }, time) => s3?.uploadLarge(time) },
+  { title: 'Download 4 KiB, one at a time', prepare: ({ s3 }, time) => s3?.downloadSmall(time, 1) },
+  {
+    title: 'Upload large files',
+    showsBackupCost: true,
+    mibPerRequest: PART_MIB,
+    prepare: ({ s3 }, time) => s3?.uploadLarge(time),
+  },
   {
     title: 'Download large files',
     mibPerRequest: PART_MIB,
@@ -69,34 +80,12 @@ const workloads: readonly Workload[] = [
   },
 ];
 
-const round = (value: number): number => Number(value.toFixed(3));
-
 async function measure(workload: Workload, server: MeasuredServer): Promise<Sample | undefined> {
+  if (server.name === WITHOUT_BACKUP && !workload.showsBackupCost) return undefined;
   const warmUpSeconds = workload.needsJit && isLockholm(server.name) ? jitSeconds : SHORT_WARM_UP_SECONDS;
   await (await workload.prepare(server, warmUpSeconds))?.();
   const load = await workload.prepare(server, seconds);
-  if (load === undefined) return undefined;
-  // Neither the backup of the warm-up nor another server's dirty pages may slow the measurement down.
-  await server.waitForBackup?.();
-  await runToEnd('sync', []);
-
-  const cpu = () => assertDefined(cpuSeconds(server.pid), 'the CPU time');
-  const cpuBefore = cpu();
-  const began = performance.now();
-  const latencies = await load();
-  const answered = performance.now();
-  await server.waitForBackup?.();
-  return {
-    workload: workload.title,
-    server: server.name,
-    requests: latencies.length,
-    ...(workload.mibPerRequest && { mib: latencies.length * workload.mibPerRequest }),
-    seconds: round((answered - began) / 1000),
-    backupSeconds: round((performance.now() - answered) / 1000),
-    cpuSeconds: round(cpu() - cpuBefore),
-    p50Ms: round(quantile(latencies, 0.5)),
-    p99Ms: round(quantile(latencies, 0.99)),
-  };
+  return load && measureLoad(workload, server, load);
 }
 
 async function measureRun(interrupt: AbortSignal): Promise<Sample[]> {
@@ -122,17 +111,18 @@ if (!options.redraw) {
   // An interrupt fails the run, so that the servers stop and their gigabytes of data are removed.
   const interrupt = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interrupt.abort());
-  mkdirSync(dirname(options.results), { recursive: true });
+  mkdirSync(dirname(resultsFile), { recursive: true });
   const samples: Sample[] = [];
   for (let run = 1; run <= runs; run++) {
     logProgress(`Run ${run} of ${runs}`);
     samples.push(...(await measureRun(interrupt.signal)));
-    const results: Results = { machine: currentMachine(), runs: run, samples };
-    writeFileSync(options.results, `${JSON.stringify(results, undefined, 2)}\n`);
+    const results: Results = { machine: currentMachine(), caller: 'an IAM role', runs: run, samples };
+    writeFileSync(resultsFile, `${JSON.stringify(results, undefined, 2)}\n`);
   }
 }
 
-const results: Results = JSON.parse(readFileSync(options.results, 'utf8'));
-const chartFile = options.results.replace(/json$/, 'svg');
+const results: Results = JSON.parse(readFileSync(resultsFile, 'utf8'));
+const chartFile = resultsFile.replace(/json$/, 'svg');
 writeFileSync(chartFile, renderChart(results));
-console.log(`${renderTables(results)}\n\nResults: ${options.results}\nChart: ${chartFile}`);
+if (options.publish) for (const [path, text] of renderPages(results)) writeFileSync(path, text);
+console.log(`${renderTables(results)}\n\nResults: ${resultsFile}\nChart: ${chartFile}`);
