@@ -18,6 +18,10 @@ export interface Load {
   readonly host: string;
   readonly port: number;
   readonly ca?: string | undefined;
+  /**
+   * Delays the first request until the returned promise resolves. Its latency then excludes the handshake.
+   */
+  connected?(): Promise<void>;
   next(): RequestBytes;
   answered(answer: Answer, milliseconds: number, to: RequestBytes): void;
   failed(reason: string): void;
@@ -63,7 +67,10 @@ export class Connection {
     ).setNoDelay();
     this.#socket = socket;
     this.#answers = new AnswerReader();
-    socket.on(ca === undefined ? 'connect' : 'secureConnect', () => this.#send(socket, since));
+    socket.on(ca === undefined ? 'connect' : 'secureConnect', () => {
+      if (this.#load.connected === undefined) this.#send(socket, since);
+      else void this.#load.connected().then(() => this.#send(socket, performance.now()));
+    });
     socket.on('error', (error) => this.#lost(socket, error.message));
     socket.on('close', () => this.#lost(socket, 'the server closed the connection before it answered'));
   }

@@ -12,6 +12,7 @@ import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
+import { assertDefined } from '../src/base/ids.ts';
 import { skipWithout } from '../test/support/programs.ts';
 import { benchPath, projectPath } from './harness/paths.ts';
 import { currentMachine } from './harness/results.ts';
@@ -19,7 +20,8 @@ import { logProgress } from './harness/workbench.ts';
 import { renderChart } from './speed/chart.ts';
 import { measureLoad } from './speed/measure.ts';
 import { isLockholm, type Results, type Sample, WITHOUT_BACKUP } from './speed/results.ts';
-import { PART_MIB, type PreparedLoad } from './speed/s3-client.ts';
+import { PART_MIB } from './speed/s3-client.ts';
+import type { PreparedLoad } from './speed/send.ts';
 import { type MeasuredServer, startServers } from './speed/servers.ts';
 import { renderPages, renderTables } from './speed/tables.ts';
 
@@ -83,9 +85,10 @@ const workloads: readonly Workload[] = [
 async function measure(workload: Workload, server: MeasuredServer): Promise<Sample | undefined> {
   if (server.name === WITHOUT_BACKUP && !workload.showsBackupCost) return undefined;
   const warmUpSeconds = workload.needsJit && isLockholm(server.name) ? jitSeconds : SHORT_WARM_UP_SECONDS;
-  await (await workload.prepare(server, warmUpSeconds))?.();
-  const load = await workload.prepare(server, seconds);
-  return load && measureLoad(workload, server, load);
+  const warmUp = await workload.prepare(server, warmUpSeconds);
+  if (warmUp === undefined) return undefined;
+  await warmUp();
+  return measureLoad(workload, server, () => assertDefined(workload.prepare(server, seconds), 'the load'));
 }
 
 async function measureRun(interrupt: AbortSignal): Promise<Sample[]> {

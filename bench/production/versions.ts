@@ -70,7 +70,7 @@ async function measureTransfers(servers: readonly ObjectStore[], files: number, 
         for (const path of paths) latencies.push(...(await transfer(server, path)));
         return latencies;
       };
-      samples.push(await measureLoad({ title, mibPerRequest: PART_MIB }, server, load));
+      samples.push(await measureLoad({ title, mibPerRequest: PART_MIB }, server, () => load));
     }
   return samples;
 }
@@ -122,12 +122,10 @@ async function compareCallers(server: LockholmServer, { rounds, interrupt }: Set
   for (let round = 0; round <= rounds; round++)
     for (const { prepare, figures } of inTurns(callers, round)) {
       interrupt.throwIfAborted();
-      const load = await prepare(
-        'Encrypt',
-        ENCRYPT_CONNECTIONS,
-        round === 0 ? WARM_UP_SECONDS : ENCRYPT_SECONDS,
+      const seconds = round === 0 ? WARM_UP_SECONDS : ENCRYPT_SECONDS;
+      const sample = await measureLoad({ title }, server, () =>
+        prepare('Encrypt', ENCRYPT_CONNECTIONS, seconds),
       );
-      const sample = await measureLoad({ title }, server, load);
       if (round > 0) figures.push(cpuTime.measure(sample));
     }
   return compare(title, role, 'root user', root);

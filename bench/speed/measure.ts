@@ -3,20 +3,21 @@ import { runToEnd } from '../harness/child.ts';
 import { cpuSeconds } from '../harness/cpu.ts';
 import { quantile } from '../harness/results.ts';
 import type { Sample } from './results.ts';
-import type { PreparedLoad } from './s3-client.ts';
+import type { PreparedLoad } from './send.ts';
 import type { MeasuredServer } from './servers.ts';
 
 const round = (value: number): number => Number(value.toFixed(3));
 
-/** Runs a load and waits for the server's backup. Rejects if a request or the backup fails. */
+/** Prepares and runs a load, and waits for the server's backup. Rejects if a request or the backup fails. */
 export async function measureLoad(
   workload: { readonly title: string; readonly mibPerRequest?: number },
   server: MeasuredServer,
-  load: PreparedLoad,
+  prepare: () => PreparedLoad | Promise<PreparedLoad>,
 ): Promise<Sample> {
   // Neither the backup of an earlier load nor another server's dirty pages may slow the measurement down.
   await server.waitForBackup?.();
   await runToEnd('sync', []);
+  const load = await prepare();
 
   const cpu = () => assertDefined(cpuSeconds(server.pid), 'the CPU time');
   const cpuBefore = cpu();

@@ -11,7 +11,7 @@ import { assertDefined } from '../../src/base/ids.ts';
 import { MIB } from '../../src/base/lru-cache.ts';
 import { BUCKET } from '../harness/deployment.ts';
 import { type Message, send, type Target, textOf, wireHead } from '../harness/requests.ts';
-import { cycle, during, type Request, sendAll } from './send.ts';
+import { cycle, during, type PreparedLoad, prepareLoad, type Request, sendAll } from './send.ts';
 
 /** The defaults of `max_concurrent_requests` and `multipart_chunksize` in the AWS CLI. */
 const IN_FLIGHT = 10;
@@ -23,9 +23,6 @@ const SMALL_BYTES = 4096;
 /** Small uploads are signed beforehand, this many for each second. A faster server finishes early. */
 const SIGNED_PER_SECOND = 2000;
 const SMALL_OBJECTS_TO_READ = 1000;
-
-/** A load whose preparation is done. It resolves with the latency of each request in milliseconds. */
-export type PreparedLoad = () => Promise<number[]>;
 
 const chunked = (data: Buffer): Buffer =>
   Buffer.concat([Buffer.from(`${data.length.toString(16)}\r\n`), data, Buffer.from('\r\n')]);
@@ -74,13 +71,13 @@ export class S3Client {
       const first = Buffer.concat([await this.#putHead(path, SMALL_BYTES, this.#encryption), piece, last]);
       requests.push({ first, onAnswer: () => this.#smallObjects.push(path) });
     }
-    return () => sendAll(this.#target, inFlight, during(seconds, requests));
+    return prepareLoad(this.#target, inFlight, seconds, requests);
   }
 
   async downloadSmall(seconds: number, inFlight = IN_FLIGHT): Promise<PreparedLoad> {
     const paths = this.#smallObjects.slice(-SMALL_OBJECTS_TO_READ);
     const requests = await Promise.all(paths.map((path) => this.#get(path, SMALL_BYTES)));
-    return () => sendAll(this.#target, inFlight, during(seconds, cycle(requests)));
+    return prepareLoad(this.#target, inFlight, seconds, cycle(requests));
   }
 
   uploadLarge(seconds: number): PreparedLoad {

@@ -1,6 +1,6 @@
 /** Sends a finite load. Unlike a turn of load.ts, it interrupts no request, so all CPU time has a request. */
 import type { Answer } from '../answer.ts';
-import { Connection, type RequestBytes } from '../connection.ts';
+import { Connection, type Load, type RequestBytes } from '../connection.ts';
 import type { Target } from '../harness/requests.ts';
 
 export type Address = Pick<Target, 'port' | 'ca'>;
@@ -17,6 +17,7 @@ export async function sendAll(
   { port, ca }: Address,
   connections: number,
   requests: Iterator<Request, unknown>,
+  hooks: Pick<Load, 'connected'> = {},
 ): Promise<number[]> {
   const latencies: number[] = [];
   const runConnection = () =>
@@ -47,10 +48,48 @@ export async function sendAll(
         next: () => request,
         answered,
         failed,
+        ...hooks,
       });
     });
   await Promise.all(Array.from({ length: connections }, runConnection));
   return latencies;
+}
+
+/** A load whose preparation is done. It resolves with the latency of each request in milliseconds. */
+export type PreparedLoad = () => Promise<number[]>;
+
+/**
+ * Opens the connections, and returns a load that sends requests over them for `seconds`. An application keeps
+ * its connections open, so TLS handshakes would distort a short measurement. There must be at least one
+ * request for each connection.
+ */
+export async function prepareLoad(
+  address: Address,
+  connections: number,
+  seconds: number,
+  requests: Iterable<Request>,
+): Promise<PreparedLoad> {
+  const allOpen = Promise.withResolvers<void>();
+  const started = Promise.withResolvers<void>();
+  let open = 0;
+  let deadline = Number.POSITIVE_INFINITY;
+  const connected = () => {
+    if (++open === connections) allOpen.resolve();
+    return started.promise;
+  };
+  function* untilDeadline() {
+    for (const request of requests) {
+      if (performance.now() > deadline) return;
+      yield request;
+    }
+  }
+  const finished = sendAll(address, connections, untilDeadline(), { connected });
+  await Promise.race([allOpen.promise, finished]);
+  return () => {
+    deadline = performance.now() + 1000 * seconds;
+    started.resolve();
+    return finished;
+  };
 }
 
 /** Yields the items until they run out or `seconds` have passed since the first one. */

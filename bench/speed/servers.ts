@@ -14,8 +14,8 @@ import { call, s3Message, send, type Target } from '../harness/requests.ts';
 import { logProgress, Workbench } from '../harness/workbench.ts';
 import { encryptsWith, makeKey, PLAINTEXT_BYTES, signedRequests } from '../harness/workload.ts';
 import { PRODUCTION, WITHOUT_BACKUP } from './results.ts';
-import { type PreparedLoad, S3Client } from './s3-client.ts';
-import { type Address, cycle, during, sendAll } from './send.ts';
+import { S3Client } from './s3-client.ts';
+import { type Address, cycle, type PreparedLoad, prepareLoad } from './send.ts';
 
 type KeyOperation = 'Encrypt' | 'Sign' | 'Verify';
 type KeyLoad = (operation: KeyOperation, connections: number, seconds: number) => Promise<PreparedLoad>;
@@ -41,7 +41,7 @@ const keyLoad =
   (address: Address, serialize: (operation: KeyOperation) => Promise<readonly Buffer[]>): KeyLoad =>
   async (operation, connections, seconds) => {
     const requests = (await serialize(operation)).map((first) => ({ first }));
-    return () => sendAll(address, connections, during(seconds, cycle(requests)));
+    return prepareLoad(address, connections, seconds, cycle(requests));
   };
 
 /** Creates KMS keys as `owner`, and returns the load with which `caller` uses them. */
