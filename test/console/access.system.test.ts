@@ -1,12 +1,43 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { apiOf, checkPage, goTo, startConsole } from '../support/console.ts';
-import { button, choose, field, openDialog, row, sees, submit } from '../support/console-forms.ts';
+import { IAM } from '@aws-sdk/client-iam';
+import type { Page } from 'playwright-core';
+import { apiOf, checkPage, goTo, REGION, startConsole } from '../support/console.ts';
+import { button, choose, field, link, openDialog, row, sees, submit } from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
-const { server, url, open, json, query, createUser } = await startConsole();
+const { server, url, root, open, json, query, createUser } = await startConsole();
 const MARKUP = '<img src=x onerror=alert(1)><b>bold</b>';
+const iam = new IAM({ endpoint: server.endpoint, region: REGION, credentials: { ...root } });
+
+const policyOf = (statement: object) =>
+  JSON.stringify({ Version: '2012-10-17', Statement: [{ Effect: 'Allow', ...statement }] });
+const allowing = (Action: string) => policyOf({ Action, Resource: '*' });
+const trusting = (principal: string) =>
+  policyOf({ Action: 'sts:AssumeRole', Principal: { AWS: `arn:aws:iam::000000000000:${principal}` } });
+const select = (page: Page, name: string) => page.getByRole('radio', { name }).check();
+
+async function savePolicy(page: Page, text: string, submitText = 'Save policy'): Promise<void> {
+  await field(page, 'Policy document').fill(text);
+  await button(page, submitText).click();
+}
+
+const editorCloses = (page: Page) => field(page, 'Policy document').waitFor({ state: 'detached' });
+
+/** Waits for an error that belongs to the editor's text, as a screen reader would find it. */
+async function seesBesideText(page: Page, error: string): Promise<void> {
+  const ids = await page.locator('textarea[aria-invalid=true]').getAttribute('aria-describedby');
+  await sees(
+    page.locator(
+      (ids ?? '')
+        .split(' ')
+        .map((id) => `[id="${id}"]`)
+        .join(),
+    ),
+    error,
+  );
+}
 
 test('a user leads to its group, the group to its policy, and the policy to its document', async (t) => {
   await createUser('alice', ['kms:ListKeys']);
@@ -191,4 +222,175 @@ test('a list of users keeps its narrowed rights, warns before it loses them, and
   await submit(dialog, 'Cancel');
   await row(page, 'This account').getByRole('checkbox').check();
   await sees(await openDialog(page, 'Remove users'), 'Later users would also be allowed Decrypt');
+});
+
+test('a managed policy is created, edited at its limit of versions, rolled back and deleted', async (t) => {
+  const PolicyArn = 'arn:aws:iam::000000000000:policy/reports+1';
+  const versions = async () =>
+    (await iam.listPolicyVersions({ PolicyArn })).Versions?.map(({ VersionId }) => VersionId).join();
+  async function inEffect(): Promise<string> {
+    const VersionId = (await iam.getPolicy({ PolicyArn })).Policy?.DefaultVersionId;
+    const { PolicyVersion } = await iam.getPolicyVersion({ PolicyArn, VersionId });
+    return decodeURIComponent(PolicyVersion?.Document ?? '');
+  }
+  const original = policyOf({ Action: 's3:GetObject', Resource: 'arn:aws:s3:::reports/é +%20*' });
+  const page = await open(t, '/access/policies');
+  await link(page, 'Create policy').click();
+  await field(page, 'Policy name').fill('reports+1');
+  await field(page, 'Policy document').fill('{');
+  await seesBesideText(page, 'This is not valid JSON.');
+  await savePolicy(page, allowing('GetObject'), 'Create policy');
+  await seesBesideText(page, 'must be prefaced by a vendor');
+  await checkPage(page, 'policy-create');
+  await savePolicy(page, original, 'Create policy');
+  await button(page, 'Edit policy').click();
+  assert.deepEqual(JSON.parse(await field(page, 'Policy document').inputValue()), JSON.parse(original));
+
+  for (let i = 0; i < 4; i++)
+    await iam.createPolicyVersion({ PolicyArn, PolicyDocument: allowing('kms:Sign') });
+  await savePolicy(page, allowing('kms:Verify'));
+  await sees(page, 'A policy can have only 5 versions.');
+  assert.equal(await versions(), 'v5,v4,v3,v2,v1');
+  await checkPage(page, 'policy-limit');
+  await submit(await openDialog(page, 'Delete v2'), 'Delete v2');
+  await button(page, 'Save policy').click();
+  await sees(page, 'v6 (default)');
+  assert.equal(await inEffect(), allowing('kms:Verify'));
+  await select(page, 'v1');
+  await submit(await openDialog(page, 'Set as default'), 'Set as default');
+  assert.equal(await inEffect(), original);
+  assert.equal(await versions(), 'v6,v5,v4,v3,v1');
+
+  await iam.createUser({ UserName: 'bounded', PermissionsBoundary: PolicyArn });
+  const dialog = await openDialog(page, 'Delete policy');
+  await sees(dialog, 'This policy is a permissions boundary.');
+  assert.ok(await button(dialog, 'Delete policy').isDisabled());
+  await submit(dialog, 'Cancel');
+  await iam.deleteUser({ UserName: 'bounded' });
+  await submit(await openDialog(page, 'Delete policy'), 'Delete policy');
+  await assert.rejects(versions(), { name: 'NoSuchEntityException' });
+});
+
+test('inline and trust policies are edited, and nothing is overwritten unasked', async (t) => {
+  const names = { UserName: 'app', GroupName: 'app', RoleName: 'app', PolicyName: 'own' };
+  await iam.createUser(names);
+  await iam.createGroup(names);
+  await iam.createRole({ ...names, AssumeRolePolicyDocument: trusting('root') });
+  const page = await open(t, '/access/users/app');
+  const stored = async (kind: 'User' | 'Group' | 'Role') =>
+    decodeURIComponent((await iam[`get${kind}Policy`](names)).PolicyDocument ?? '');
+  async function create(text: string): Promise<void> {
+    await button(page, 'Create inline policy').click();
+    await field(page, 'Policy name').fill('own');
+    await savePolicy(page, text, 'Create policy');
+  }
+  for (const kind of ['User', 'Role', 'Group'] as const) {
+    await goTo(page, `/access/${kind.toLowerCase()}s/app`);
+    await sees(page, `:${kind.toLowerCase()}/app`);
+    await create(allowing('kms:Sign'));
+    await editorCloses(page);
+    assert.equal(await stored(kind), allowing('kms:Sign'));
+  }
+  await create(allowing('kms:*'));
+  await sees(page, 'already has an inline policy named own');
+  assert.equal(await stored('Group'), allowing('kms:Sign'));
+  await button(page, 'Cancel').click();
+
+  await select(page, 'own');
+  await button(page, 'Edit policy').click();
+  await field(page, 'Policy document').waitFor();
+  await iam.putGroupPolicy({ ...names, PolicyDocument: allowing('kms:Encrypt') });
+  await savePolicy(page, allowing('kms:Verify'));
+  await sees(page, 'The policy was changed while you were editing it.');
+  assert.equal(await stored('Group'), allowing('kms:Encrypt'));
+  await button(page, 'Save policy').click();
+  await select(page, 'own');
+  assert.equal(await stored('Group'), allowing('kms:Verify'));
+  await submit(await openDialog(page, 'Delete policy'), 'Delete policy');
+  await assert.rejects(stored('Group'), { name: 'NoSuchEntityException' });
+
+  await goTo(page, '/access/roles/app');
+  await button(page, 'Edit trust policy').click();
+  await savePolicy(page, trusting('root').replace('sts:AssumeRole', 'kms:Sign'));
+  await seesBesideText(page, 'may only specify STS AssumeRole actions');
+  await checkPage(page, 'role-trust');
+  await savePolicy(page, trusting('user/app'));
+  await editorCloses(page);
+  assert.match((await iam.getRole(names)).Role?.AssumeRolePolicyDocument ?? '', /user%2Fapp/);
+});
+
+test('a read-only user changes nothing, and a role loses its policies only to a user who may delete it', async (t) => {
+  const role = { RoleName: 'old', PolicyName: 'own', InstanceProfileName: 'web' };
+  await iam.createRole({ ...role, AssumeRolePolicyDocument: trusting('root') });
+  await iam.putRolePolicy({ ...role, PolicyDocument: allowing('kms:Sign') });
+  await iam.attachRolePolicy({ ...role, PolicyArn: 'arn:aws:iam::aws:policy/IAMReadOnlyAccess' });
+  await iam.createInstanceProfile(role);
+  await iam.addRoleToInstanceProfile(role);
+  const page = await open(t, '/access/roles/old', await createUser('rita', ['iam:Get*', 'iam:List*']));
+  const allow = (name: string) =>
+    iam.putUserPolicy({ UserName: 'rita', PolicyName: name, PolicyDocument: allowing(`iam:${name}`) });
+  await select(page, 'own');
+  await button(page, 'Edit policy').click();
+  await savePolicy(page, allowing('*'));
+  await sees(page, 'not authorized to perform: iam:PutRolePolicy');
+  assert.equal(await field(page, 'Policy document').inputValue(), allowing('*'));
+  assert.match((await iam.getRolePolicy(role)).PolicyDocument ?? '', /Sign/);
+
+  await allow('RemoveRoleFromInstanceProfile');
+  await allow('DetachRolePolicy');
+  const dialog = await openDialog(page, 'Delete role');
+  await button(dialog, 'Delete role').click();
+  await sees(dialog, 'not authorized to perform: iam:DeleteRole on');
+  assert.equal((await iam.listAttachedRolePolicies(role)).AttachedPolicies?.length, 1);
+  await allow('DeleteRole');
+  await button(dialog, 'Delete role').click();
+  await sees(dialog, 'not authorized to perform: iam:DeleteRolePolicy');
+  await sees(dialog, 'Detach the policy IAMReadOnlyAccess (done)');
+  await checkPage(page, 'role-delete');
+  await allow('DeleteRolePolicy');
+  await submit(dialog, 'Delete role');
+  await assert.rejects(iam.getRole(role), { name: 'NoSuchEntityException' });
+});
+
+test('every page names the permission that is missing, and its other parts work', async (t) => {
+  const { KeyId } = (await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey'))
+    .KeyMetadata;
+  const PolicyArn = 'arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess';
+  const page = await open(
+    t,
+    '/nowhere',
+    await createUser('nora', ['kms:GetKeyPolicy', 'iam:AttachUserPolicy']),
+  );
+  const denial = page.getByText(/not authorized to perform: \w+:\w+/).first();
+  async function visit(path: string): Promise<void> {
+    await goTo(page, '/nowhere');
+    await denial.waitFor({ state: 'detached' });
+    await goTo(page, path);
+    await assert.doesNotReject(denial.waitFor(), path);
+  }
+  for (const path of [
+    ...['/custody', '/custody/report', `/custody?subject=${KeyId}`, '/usage'],
+    ...['/activity', '/activity/key-use', '/activity/operator'],
+    ...['/keys', '/keys/aws-managed', '/keys/stores', '/keys/stores/cks-1234567890abcdef0', '/hsms'],
+    ...['/volumes', '/volumes/create', '/volumes/snapshots', '/volumes/snapshots/snap-1234567890abcdef0'],
+    ...['/access/people', '/access/groups', '/access/groups/any', '/access/roles', '/access/roles/any'],
+    ...['/access/policies', `/access/policies/${encodeURIComponent(PolicyArn)}`],
+  ])
+    await visit(path);
+
+  await visit('/hsms/cluster-aaaaaaaaaaa');
+  await button(page, 'Refresh backups').waitFor();
+  await visit('/volumes/vol-1234567890abcdef0');
+  await button(page, 'Create snapshot').waitFor();
+  await visit('/keys/create?origin=AWS_CLOUDHSM');
+  await field(page, 'Key store ID').waitFor();
+  await visit(`/keys/${KeyId}`);
+  await sees(page, 'Enable IAM User Permissions');
+  await checkPage(page, 'key-undescribed');
+  await visit('/access/users/nora');
+  const dialog = await openDialog(page, 'Attach policy');
+  await field(dialog, 'Policy ARN').fill(PolicyArn);
+  await submit(dialog, 'Attach');
+  const { AttachedPolicies } = await iam.listAttachedUserPolicies({ UserName: 'nora' });
+  assert.equal(AttachedPolicies?.[0]?.PolicyArn, PolicyArn);
 });

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { KeyMetadata } from '../../src/base/aws/shapes/kms.ts';
-import { checkPage, goTo, startConsole } from '../support/console.ts';
+import { checkPage, goTo, signIn, startConsole } from '../support/console.ts';
 import {
   button,
   choose,
@@ -21,7 +21,7 @@ import {
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium', 'python-clients');
-const { server, open, json, query, request, createUser } = await startConsole();
+const { server, root, open, json, query, request, createUser } = await startConsole();
 const { folder, run, runInstead } = startShell(server);
 
 async function createKey(alias: string, input: object = {}): Promise<string> {
@@ -230,7 +230,11 @@ test('an encrypted volume is created, copied through a snapshot, and deleted', a
   await sees(row(page, 'nightly'), 'Completed');
   await checkPage(page, 'volume');
   await runInstead(await openDialog(page, 'Connect'));
-  await run(`test -S disk.sock; aws ec2 detach-volume --volume-id ${page.url().split('/').at(-1)}`);
+  await run('test -S disk.sock');
+  await page.reload();
+  await signIn(page, root);
+  await sees(await openDialog(page, 'Delete'), 'An attached volume cannot be deleted.');
+  await runInstead(dialog);
 
   await link(page, 'Snapshots').click();
   await page.getByRole('heading', { name: 'Snapshots', level: 1 }).waitFor();

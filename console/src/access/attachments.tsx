@@ -3,28 +3,44 @@ import { useState } from 'react';
 import { type AttachedPolicy, iam } from '../api/iam.ts';
 import { Actions } from '../components/details.tsx';
 import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
-import { SelectField } from '../components/fields.tsx';
+import { SelectField, TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { nameColumn } from './columns.tsx';
+import { type Holder, nameInput } from './holder.ts';
 import { useIamList } from './iam-list.ts';
 
-/** The user, group or role to which policies are attached. */
-interface Holder {
-  readonly kind: 'User' | 'Group' | 'Role';
-  readonly name: string;
-}
-
 /** Returns the form properties that attach or detach a policy. */
-function changing(verb: 'Attach' | 'Detach', { kind, name }: Holder, PolicyArn: string) {
-  const done = `The policy was ${verb.toLowerCase()}ed.`;
-  switch (kind) {
-    case 'User':
-      return calling(iam, `${verb}UserPolicy`, { UserName: name, PolicyArn }, done);
-    case 'Group':
-      return calling(iam, `${verb}GroupPolicy`, { GroupName: name, PolicyArn }, done);
-    case 'Role':
-      return calling(iam, `${verb}RolePolicy`, { RoleName: name, PolicyArn }, done);
-  }
-}
+const changing = (verb: 'Attach' | 'Detach', holder: Holder, PolicyArn: string) =>
+  calling(
+    iam,
+    `${verb}${holder.kind}Policy`,
+    { ...nameInput(holder), PolicyArn },
+    `The policy was ${verb.toLowerCase()}ed.`,
+  );
+
+export const AttachedPolicies = (holder: Holder) => (
+  <ResourceTable
+    title="Attached policies"
+    list={useIamList(
+      `ListAttached${holder.kind}Policies`,
+      nameInput(holder),
+      (page) => page.AttachedPolicies,
+    )}
+    selectionType="single"
+    actions={([selected]) => <PolicyActions {...holder} selected={selected} />}
+    idOf={({ PolicyArn = '' }) => PolicyArn}
+    columns={[
+      nameColumn<AttachedPolicy>(
+        'policies',
+        ({ PolicyName }) => PolicyName,
+        ({ PolicyArn }) => PolicyArn,
+      ),
+      { header: 'ARN', value: ({ PolicyArn }) => PolicyArn },
+    ]}
+    empty="No managed policy is attached."
+  />
+);
 
 /** Describes who is affected when a policy is detached. */
 const affected = ({ kind, name }: Holder): string =>
@@ -35,7 +51,7 @@ const affected = ({ kind, name }: Holder): string =>
   })[kind];
 
 /** The buttons that attach a managed policy, and detach the selected one. */
-export const PolicyActions = ({
+const PolicyActions = ({
   selected,
   ...holder
 }: Holder & { readonly selected: AttachedPolicy | undefined }) => (
@@ -65,18 +81,26 @@ function AttachPolicy({ onClose, ...holder }: Holder & DialogProps) {
       onClose={onClose}
       {...changing('Attach', holder, PolicyArn)}
     >
-      <SelectField
-        label="Managed policy"
-        description="To allow the use of one key, add the user or role on that key's page instead."
-        errorText={error?.message}
-        choices={items.map(({ Arn = '', PolicyName = '' }) => ({
-          value: Arn,
-          label: PolicyName,
-          description: Arn,
-        }))}
-        value={PolicyArn}
-        onChange={setArn}
-      />
+      {error ? (
+        <TextField
+          label="Policy ARN"
+          warningText={`The policies could not be listed. ${error.message}`}
+          value={PolicyArn}
+          onChange={(text) => setArn(text.trim())}
+        />
+      ) : (
+        <SelectField
+          label="Managed policy"
+          description="To allow the use of one key, add the user or role on that key's page instead."
+          choices={items.map(({ Arn = '', PolicyName = '' }) => ({
+            value: Arn,
+            label: PolicyName,
+            description: Arn,
+          }))}
+          value={PolicyArn}
+          onChange={setArn}
+        />
+      )}
     </ActionModal>
   );
 }

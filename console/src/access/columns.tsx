@@ -9,6 +9,8 @@ export type Kind = 'users' | 'groups' | 'roles' | 'policies';
 /** Returns the path of an entity's page. `id` is the entity's name, or a policy's ARN. */
 export const pathOf = (kind: Kind, id = ''): string => `/access/${kind}/${encodeURIComponent(id)}`;
 
+export const isAwsManaged = (policyArn = ''): boolean => policyArn.split(':')[4] === 'aws';
+
 export const nameColumn = <Item,>(
   kind: Kind,
   nameOf: (item: Item) => string | undefined,

@@ -2,46 +2,34 @@
  * The pages of a user, a group and a role. Each section loads separately, because the signed-in user may have
  * permission to see only some sections.
  */
-import Container from '@cloudscape-design/components/container';
-import Header from '@cloudscape-design/components/header';
-import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
 import { iam } from '../api/iam.ts';
 import { useCall } from '../api/queries.ts';
-import { DialogButton } from '../components/dialogs.tsx';
+import { calling } from '../components/dialogs.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { AccessKeys } from './access-keys.tsx';
-import { PolicyActions } from './attachments.tsx';
+import { AttachedPolicies } from './attachments.tsx';
+import { DeleteEntityButton } from './deletion.tsx';
+import { DocumentPanel, type EditablePolicy } from './documents.tsx';
 import { useIamList } from './iam-list.ts';
+import { InlinePolicies } from './inline-policies.tsx';
 import { GroupTable, UserTable } from './lists.tsx';
-import { AttachedPolicies, InlinePolicies, PolicyDocument } from './policies.tsx';
 import { Summary } from './summary.tsx';
-import { DeleteUser } from './user-dialogs.tsx';
 
 export function UserPage() {
   const { name: UserName = '' } = useParams();
   return (
     <Page
+      key={UserName}
       title={UserName}
       parents={[{ text: 'Users', path: '/access/users' }]}
-      actions={
-        <DialogButton text="Delete user">
-          {(onClose) => <DeleteUser UserName={UserName} onClose={onClose} />}
-        </DialogButton>
-      }
+      actions={<DeleteEntityButton kind="users" id={UserName} />}
     >
       <Loaded query={useCall(iam, 'GetUser', { UserName })}>{({ User }) => <Summary of={User} />}</Loaded>
-      <AttachedPolicies
-        list={useIamList('ListAttachedUserPolicies', { UserName }, (page) => page.AttachedPolicies)}
-        actions={([selected]) => <PolicyActions kind="User" name={UserName} selected={selected} />}
-      />
+      <AttachedPolicies kind="User" name={UserName} />
       <AccessKeys UserName={UserName} />
-      <InlinePolicies
-        owner={`user/${UserName}`}
-        list={useIamList('ListUserPolicies', { UserName }, ({ PolicyNames }) => PolicyNames)}
-        load={(PolicyName) => iam.call('GetUserPolicy', { UserName, PolicyName })}
-      />
+      <InlinePolicies kind="User" name={UserName} />
       <GroupTable
         list={useIamList('ListGroupsForUser', { UserName }, ({ Groups }) => Groups)}
         empty="This user is in no group."
@@ -53,19 +41,12 @@ export function UserPage() {
 export function GroupPage() {
   const { name: GroupName = '' } = useParams();
   return (
-    <Page title={GroupName} parents={[{ text: 'Groups', path: '/access/groups' }]}>
+    <Page key={GroupName} title={GroupName} parents={[{ text: 'Groups', path: '/access/groups' }]}>
       <Loaded query={useCall(iam, 'GetGroup', { GroupName, MaxItems: 1 })}>
         {({ Group }) => <Summary of={Group} />}
       </Loaded>
-      <AttachedPolicies
-        list={useIamList('ListAttachedGroupPolicies', { GroupName }, (page) => page.AttachedPolicies)}
-        actions={([selected]) => <PolicyActions kind="Group" name={GroupName} selected={selected} />}
-      />
-      <InlinePolicies
-        owner={`group/${GroupName}`}
-        list={useIamList('ListGroupPolicies', { GroupName }, ({ PolicyNames }) => PolicyNames)}
-        load={(PolicyName) => iam.call('GetGroupPolicy', { GroupName, PolicyName })}
-      />
+      <AttachedPolicies kind="Group" name={GroupName} />
+      <InlinePolicies kind="Group" name={GroupName} />
       <UserTable
         list={useIamList('GetGroup', { GroupName }, ({ Users }) => Users)}
         empty="This group has no users."
@@ -74,29 +55,32 @@ export function GroupPage() {
   );
 }
 
+const trustPolicy = (RoleName: string): EditablePolicy => ({
+  id: `Role/${RoleName}`,
+  load: async () => (await iam.call('GetRole', { RoleName })).Role.AssumeRolePolicyDocument,
+  saving: (PolicyDocument) =>
+    calling(iam, 'UpdateAssumeRolePolicy', { RoleName, PolicyDocument }, 'The trust policy was saved.'),
+});
+
 export function RolePage() {
   const { name: RoleName = '' } = useParams();
   return (
-    <Page title={RoleName} parents={[{ text: 'Roles', path: '/access/roles' }]}>
-      <Loaded query={useCall(iam, 'GetRole', { RoleName })}>
-        {({ Role }) => (
-          <SpaceBetween size="l">
-            <Summary of={Role} />
-            <Container header={<Header description="Who may assume this role.">Trust policy</Header>}>
-              <PolicyDocument encoded={Role.AssumeRolePolicyDocument} />
-            </Container>
-          </SpaceBetween>
-        )}
-      </Loaded>
-      <AttachedPolicies
-        list={useIamList('ListAttachedRolePolicies', { RoleName }, (page) => page.AttachedPolicies)}
-        actions={([selected]) => <PolicyActions kind="Role" name={RoleName} selected={selected} />}
+    <Page
+      key={RoleName}
+      title={RoleName}
+      parents={[{ text: 'Roles', path: '/access/roles' }]}
+      actions={<DeleteEntityButton kind="roles" id={RoleName} />}
+    >
+      <Loaded query={useCall(iam, 'GetRole', { RoleName })}>{({ Role }) => <Summary of={Role} />}</Loaded>
+      <DocumentPanel
+        title="Trust policy"
+        description="Who may assume this role."
+        editText="Edit trust policy"
+        policy={trustPolicy(RoleName)}
+        constraintText="The change applies to new sessions. Sessions that have begun continue until they expire."
       />
-      <InlinePolicies
-        owner={`role/${RoleName}`}
-        list={useIamList('ListRolePolicies', { RoleName }, ({ PolicyNames }) => PolicyNames)}
-        load={(PolicyName) => iam.call('GetRolePolicy', { RoleName, PolicyName })}
-      />
+      <AttachedPolicies kind="Role" name={RoleName} />
+      <InlinePolicies kind="Role" name={RoleName} />
     </Page>
   );
 }

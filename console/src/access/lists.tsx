@@ -5,14 +5,13 @@ import type { List } from '../api/queries.ts';
 import { server } from '../api/server.ts';
 import { useIdentity } from '../api/session.ts';
 import { DialogButton } from '../components/dialogs.tsx';
+import { LinkButton } from '../components/link.tsx';
 import { Page } from '../components/page.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
-import { createdColumn, nameColumn } from './columns.tsx';
+import { createdColumn, isAwsManaged, nameColumn } from './columns.tsx';
 import { useIamList } from './iam-list.ts';
 import { CreateGroupRole } from './role-dialogs.tsx';
 import { CreateUser } from './user-dialogs.tsx';
-
-const CREATED_ELSEWHERE = 'To create one, use the aws command or Terraform.';
 
 export const UserTable = ({ list, empty }: { readonly list: List<User>; readonly empty: string }) => (
   <ResourceTable
@@ -53,7 +52,10 @@ export const UsersPage = () => (
 );
 
 export const GroupsPage = () => (
-  <Page title="Groups" description={`The policies of a group apply to all its users. ${CREATED_ELSEWHERE}`}>
+  <Page
+    title="Groups"
+    description="The policies of a group apply to all its users. To manage groups, run aws iam create-group, add-user-to-group, remove-user-from-group or delete-group."
+  >
     <GroupTable
       list={useIamList('ListGroups', {}, ({ Groups }) => Groups)}
       empty="This account has no groups."
@@ -76,7 +78,7 @@ function GroupRoleButton() {
 export const RolesPage = () => (
   <Page
     title="Roles"
-    description="A role gives temporary credentials to the people and programs that it trusts."
+    description="A role gives temporary credentials to the people and programs that it trusts. To create one for a program, run aws iam create-role."
     actions={<GroupRoleButton />}
   >
     <ResourceTable
@@ -96,7 +98,12 @@ export const RolesPage = () => (
 export const PoliciesPage = () => (
   <Page
     title="Policies"
-    description={`Managed policies can be attached to users, groups and roles. ${CREATED_ELSEWHERE}`}
+    description="Managed policies can be attached to users, groups and roles."
+    actions={
+      <LinkButton variant="primary" to="/access/policies/create">
+        Create policy
+      </LinkButton>
+    }
   >
     <ResourceTable
       title="Policies"
@@ -110,7 +117,7 @@ export const PoliciesPage = () => (
         ),
         {
           header: 'Type',
-          value: ({ Arn }) => (Arn?.includes('::aws:') ? 'AWS managed' : 'Customer managed'),
+          value: ({ Arn }) => (isAwsManaged(Arn) ? 'AWS managed' : 'Customer managed'),
         },
         { header: 'Attachments', value: ({ AttachmentCount }) => AttachmentCount },
       ]}

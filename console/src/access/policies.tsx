@@ -1,86 +1,62 @@
-/**
- * The page of a managed IAM policy, and the tables of attached and inline policies on the pages of users,
- * groups and roles.
- */
+/** The page of a managed IAM policy, and the page that creates one. */
 
-import Container from '@cloudscape-design/components/container';
-import ExpandableSection from '@cloudscape-design/components/expandable-section';
-import Header from '@cloudscape-design/components/header';
-import { useQuery } from '@tanstack/react-query';
-import { useState } from 'react';
-import { useParams } from 'react-router';
-import { type AttachedPolicy, iam } from '../api/iam.ts';
-import { type List, useCall } from '../api/queries.ts';
-import { CodeBlock } from '../components/code.tsx';
+import { useNavigate, useParams } from 'react-router';
+import { iam } from '../api/iam.ts';
+import { useCall } from '../api/queries.ts';
+import { Fields, TextField, useDraft } from '../components/fields.tsx';
 import { Link } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
+import { notify } from '../components/notifications.tsx';
 import { Page } from '../components/page.tsx';
-import { ResourceTable, type ResourceTableProps } from '../components/resource-table.tsx';
-import { type Kind, nameColumn, pathOf } from './columns.tsx';
+import { PolicyEditor } from '../components/policy-editor.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { isAwsManaged, type Kind, pathOf } from './columns.tsx';
+import { DeleteEntityButton } from './deletion.tsx';
+import { NEW_POLICY, POLICY_HINT, POLICY_NAME_RULE } from './documents.tsx';
 import { useIamList } from './iam-list.ts';
+import { DefaultVersion, Versions } from './policy-versions.tsx';
 import { Summary } from './summary.tsx';
 
-/** Shows a policy document, which IAM returns URL-encoded. */
-export const PolicyDocument = ({ encoded = '{}' }: { readonly encoded: string | undefined }) => (
-  <CodeBlock name="policy">{JSON.stringify(JSON.parse(decodeURIComponent(encoded)), null, 2)}</CodeBlock>
-);
+const parents = [{ text: 'Policies', path: '/access/policies' }];
 
-export const AttachedPolicies = ({
-  list,
-  actions,
-}: Pick<ResourceTableProps<AttachedPolicy>, 'list' | 'actions'>) => (
-  <ResourceTable
-    title="Attached policies"
-    list={list}
-    {...(actions && { actions, selectionType: 'single' })}
-    idOf={({ PolicyArn = '' }) => PolicyArn}
-    columns={[
-      nameColumn<AttachedPolicy>(
-        'policies',
-        ({ PolicyName }) => PolicyName,
-        ({ PolicyArn }) => PolicyArn,
-      ),
-      { header: 'ARN', value: ({ PolicyArn }) => PolicyArn },
-    ]}
-    empty="No managed policy is attached."
-  />
-);
+export function CreatePolicyPage() {
+  const navigate = useNavigate();
+  const [{ name, description }, change] = useDraft({ name: '', description: '' });
+  const input = { PolicyName: name, Description: description || undefined };
 
-interface InlineSource {
-  /** Identifies the user, group or role. */
-  readonly owner: string;
-  readonly load: (name: string) => Promise<{ readonly PolicyDocument: string }>;
-}
+  async function create(PolicyDocument: string): Promise<void> {
+    const { Policy } = await iam.call('CreatePolicy', { ...input, PolicyDocument });
+    notify('The policy was created. To use it, attach it on the page of a user, a group or a role.');
+    await navigate(pathOf('policies', Policy?.Arn), { replace: true });
+  }
 
-export const InlinePolicies = ({ list, ...source }: InlineSource & { readonly list: List<string> }) => (
-  <ResourceTable
-    title="Inline policies"
-    list={list}
-    idOf={(name) => name}
-    columns={[
-      { header: 'Name', value: (name) => name, cell: (name) => <InlinePolicy name={name} {...source} /> },
-    ]}
-    empty="There is no inline policy."
-  />
-);
-
-function InlinePolicy({ name, owner, load }: InlineSource & { readonly name: string }) {
-  const [isOpen, setOpen] = useState(false);
-  const query = useQuery({
-    queryKey: ['inline-policy', owner, name],
-    queryFn: () => load(name),
-    enabled: isOpen,
-  });
   return (
-    <ExpandableSection
-      headerText={name}
-      expanded={isOpen}
-      onChange={({ detail }) => setOpen(detail.expanded)}
-    >
-      {isOpen && (
-        <Loaded query={query}>{(policy) => <PolicyDocument encoded={policy.PolicyDocument} />}</Loaded>
-      )}
-    </ExpandableSection>
+    <Page title="Create policy" parents={parents}>
+      <Fields>
+        <PolicyEditor
+          initial={NEW_POLICY}
+          submitText="Create policy"
+          constraintText={POLICY_HINT}
+          disabled={name === ''}
+          command={(PolicyDocument) => iam.command('CreatePolicy', { ...input, PolicyDocument })}
+          onSubmit={create}
+          onCancel={() => void navigate('/access/policies')}
+        >
+          <TextField
+            label="Policy name"
+            constraintText={POLICY_NAME_RULE}
+            value={name}
+            onChange={(name) => change({ name })}
+          />
+          <TextField
+            label="Description (optional)"
+            constraintText="The name and the description cannot be changed later."
+            value={description}
+            onChange={(description) => change({ description })}
+          />
+        </PolicyEditor>
+      </Fields>
+    </Page>
   );
 }
 
@@ -88,30 +64,18 @@ export function PolicyPage() {
   const { arn: PolicyArn = '' } = useParams();
   return (
     <Page
+      key={PolicyArn}
       title={PolicyArn.split('/').at(-1) ?? ''}
-      parents={[{ text: 'Policies', path: '/access/policies' }]}
+      parents={parents}
+      actions={!isAwsManaged(PolicyArn) && <DeleteEntityButton kind="policies" id={PolicyArn} />}
     >
       <Loaded query={useCall(iam, 'GetPolicy', { PolicyArn })}>
         {({ Policy = {} }) => <Summary of={Policy} />}
       </Loaded>
       <DefaultVersion PolicyArn={PolicyArn} />
+      <Versions PolicyArn={PolicyArn} />
       <Attachments PolicyArn={PolicyArn} />
     </Page>
-  );
-}
-
-function DefaultVersion({ PolicyArn }: { readonly PolicyArn: string }) {
-  const VersionId = useCall(iam, 'GetPolicy', { PolicyArn }).data?.Policy?.DefaultVersionId ?? '';
-  const query = useCall(iam, 'GetPolicyVersion', { PolicyArn, VersionId }, { enabled: VersionId !== '' });
-  if (VersionId === '') return null;
-  return (
-    <Container
-      header={<Header description={`Version ${VersionId} is the default version.`}>Document</Header>}
-    >
-      <Loaded query={query}>
-        {({ PolicyVersion }) => <PolicyDocument encoded={PolicyVersion?.Document} />}
-      </Loaded>
-    </Container>
   );
 }
 

@@ -4,7 +4,7 @@ import { NotFound } from '../components/not-found.tsx';
 import { GroupPage, RolePage, UserPage } from './entities.tsx';
 import { GroupsPage, PoliciesPage, RolesPage, UsersPage } from './lists.tsx';
 import { PeoplePage } from './people.tsx';
-import { PolicyPage } from './policies.tsx';
+import { CreatePolicyPage, PolicyPage } from './policies.tsx';
 
 export default function AccessRoutes() {
   return (
@@ -18,6 +18,7 @@ export default function AccessRoutes() {
       <Route path="roles" element={<RolesPage />} />
       <Route path="roles/:name" element={<RolePage />} />
       <Route path="policies" element={<PoliciesPage />} />
+      <Route path="policies/create" element={<CreatePolicyPage />} />
       <Route path="policies/:arn" element={<PolicyPage />} />
       <Route path="*" element={<NotFound />} />
     </Routes>

@@ -40,7 +40,7 @@ export function DialogButton({
   );
 }
 
-type Change = Pick<ActionFormProps, 'command' | 'onSubmit'>;
+export type Change = Pick<ActionFormProps, 'command' | 'onSubmit'>;
 
 /**
  * Returns the `command` and `onSubmit` of a form that makes one call, so that the command that is shown

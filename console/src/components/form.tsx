@@ -62,7 +62,7 @@ function useFormParts({
     >
       <SpaceBetween size="l">
         {children}
-        <EquivalentCommand command={command} />
+        {command.length > 0 && <EquivalentCommand command={command} />}
         {error && (
           <div ref={reveal} className="form-error">
             <ErrorAlert error={error} />

@@ -3,6 +3,7 @@ import { useList, usePolling } from '../api/queries.ts';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { inWords, isChanging, State } from '../components/state.tsx';
 import { timeColumn } from '../components/time.tsx';
+import { DeleteBackupButton } from './deletion.tsx';
 
 const columns: readonly Column<Backup>[] = [
   { header: 'Backup ID', value: ({ BackupId }) => BackupId },
@@ -41,6 +42,8 @@ export function Backups({ clusterId }: { readonly clusterId?: string }) {
       list={list}
       idOf={({ BackupId }) => BackupId}
       columns={columns}
+      selectionType="single"
+      actions={([backup]) => <DeleteBackupButton backup={backup} />}
       empty="There are no backups yet. An active cluster is backed up every day."
     />
   );

@@ -17,6 +17,7 @@ import { Time, timeColumn } from '../components/time.tsx';
 import { Backups } from './backups.tsx';
 import { StoreKeys, TransferredKeys, UserKeys } from './cluster-keys.tsx';
 import { Cost } from './cost.tsx';
+import { DeleteClusterButton } from './deletion.tsx';
 import { ClusterLink, CreateStoreButton, KeyStoreTable } from './key-stores.tsx';
 import { useKeyStores } from './queries.ts';
 
@@ -86,6 +87,7 @@ export function ClusterPage() {
         cluster && (
           <Actions>
             <UnlockButton clusterId={id} />
+            <DeleteClusterButton cluster={cluster} />
             <CustodyButton subject={id} />
           </Actions>
         )
@@ -100,6 +102,7 @@ export function ClusterPage() {
           )
         }
       </Loaded>
+      <Backups clusterId={id} />
     </Page>
   );
 }
@@ -163,7 +166,6 @@ function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonl
         empty="This cluster has no HSMs."
       />
       <KeyStoreTable list={{ ...stores, items: ownStores }} empty="No key store uses this cluster." />
-      <Backups clusterId={ClusterId} />
     </SpaceBetween>
   );
 }

@@ -19,6 +19,7 @@ import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { inWords, isChanging, State } from '../components/state.tsx';
 import { Time } from '../components/time.tsx';
+import { DeleteStoreButton } from './deletion.tsx';
 import { useKeyStores } from './queries.ts';
 
 type Store = CustomKeyStoresListEntry;
@@ -128,6 +129,7 @@ function StoreActions({ store }: { readonly store: Store }) {
   const connect = lockholmCommand('key-store connect', CustomKeyStoreName);
   return (
     <Actions>
+      <DeleteStoreButton id={CustomKeyStoreId} name={CustomKeyStoreName} />
       {ConnectionState !== 'DISCONNECTED' && (
         <ConfirmButton
           text="Disconnect"
@@ -172,6 +174,7 @@ function ExternalStoreActions({ store }: { readonly store: Store }) {
   const { CustomKeyStoreId = '', CustomKeyStoreName = '', ConnectionState } = store;
   return (
     <Actions>
+      <DeleteStoreButton id={CustomKeyStoreId} name={CustomKeyStoreName} />
       {ConnectionState === 'DISCONNECTED' ? (
         <ConfirmButton
           text="Connect"

@@ -69,7 +69,7 @@ export function Grants({ metadata }: KeyProps) {
         },
         timeColumn<GrantListEntry>('Created', ({ CreationDate }) => CreationDate),
       ]}
-      {...(KeyManager === 'CUSTOMER' && { selectionType: 'single', actions })}
+      {...(KeyManager !== 'AWS' && { selectionType: 'single', actions })}
       empty="This key has no grants."
     />
   );

@@ -4,6 +4,7 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';
 import { useParams } from 'react-router';
 import { keySpecs } from '../../../src/base/aws/key-specs.ts';
+import { isAccessDenied } from '../api/error.ts';
 import { type KeyMetadata, kms } from '../api/kms.ts';
 import { Copyable } from '../components/code.tsx';
 import { CustodyButton } from '../components/custody-link.tsx';
@@ -59,10 +60,12 @@ export function KeyPage() {
           )
         }
       </Loaded>
+      {key === undefined && isAccessDenied(query.error) && <PageTabs key={id} tabs={tabsOf({ KeyId: id })} />}
     </Page>
   );
 }
 
+/** For a user who may not describe the key, `metadata` has only the ID, which is enough for some tabs. */
 function tabsOf(metadata: KeyMetadata): readonly Tab[] {
   const { KeySpec = 'SYMMETRIC_DEFAULT', Origin, KeyManager } = metadata;
   const canRotate = keySpecs[KeySpec].rotates && Origin === 'AWS_KMS';
@@ -78,15 +81,19 @@ function tabsOf(metadata: KeyMetadata): readonly Tab[] {
       content: <KeyMembers metadata={metadata} />,
     },
     { id: 'policy', label: 'Key policy', content: <KeyPolicy metadata={metadata} /> },
-    { id: 'data', label: 'Dependent data', content: <DependentsTab metadata={metadata} /> },
+    metadata.Arn !== undefined && {
+      id: 'data',
+      label: 'Dependent data',
+      content: <DependentsTab metadata={metadata} />,
+    },
     canRotate && { id: 'rotation', label: 'Rotation', content: <Rotation metadata={metadata} /> },
     { id: 'grants', label: 'Grants', content: <Grants metadata={metadata} /> },
-    KeyManager === 'CUSTOMER' && {
+    KeyManager !== 'AWS' && {
       id: 'aliases',
       label: 'Aliases',
       content: <Aliases metadata={metadata} />,
     },
-    KeyManager === 'CUSTOMER' && { id: 'tags', label: 'Tags', content: <Tags metadata={metadata} /> },
+    KeyManager !== 'AWS' && { id: 'tags', label: 'Tags', content: <Tags metadata={metadata} /> },
   ].filter((tab) => tab !== false);
 }
 

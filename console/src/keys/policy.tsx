@@ -40,7 +40,7 @@ export async function replacePolicy(KeyId: string, base: string, Policy: string)
 export function KeyPolicy({ metadata }: KeyProps) {
   const query = useCall(kms, 'GetKeyPolicy', { KeyId: metadata.KeyId, PolicyName });
   const [isEditing, setEditing] = useState(false);
-  const canEdit = metadata.KeyManager === 'CUSTOMER' && query.data !== undefined && !isEditing;
+  const canEdit = metadata.KeyManager !== 'AWS' && query.data !== undefined && !isEditing;
   return (
     <Container
       header={

@@ -1,9 +1,9 @@
 /** The page that lists the Region's EBS volumes, and the page of one volume. */
 
-import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
 import { awsCommand, lockholmCommand } from '../api/command.ts';
 import { ec2, type Volume } from '../api/ec2.ts';
+import { isAccessDenied } from '../api/error.ts';
 import { useCall, useList, usePolling } from '../api/queries.ts';
 import { CustodyButton } from '../components/custody-link.tsx';
 import { Actions, Details } from '../components/details.tsx';
@@ -65,13 +65,7 @@ export function VolumePage() {
       actions={
         volume && (
           <Actions>
-            <DeleteButton
-              name={VolumeId}
-              thenGoTo="/volumes"
-              {...calling(ec2, 'DeleteVolume', { VolumeId }, 'The volume is being deleted.')}
-            >
-              Its content is lost, and this cannot be undone. Its snapshots are kept.
-            </DeleteButton>
+            <DeleteVolumeButton volume={volume} />
             <ConnectButton volume={volume} />
             <CustodyButton subject={VolumeId} />
           </Actions>
@@ -81,26 +75,49 @@ export function VolumePage() {
       <Loaded query={query}>
         {() =>
           volume && (
-            <SpaceBetween size="l">
-              <Details
-                title="Summary"
-                items={{
-                  'Volume ID': VolumeId,
-                  State: <State value={volume.State} />,
-                  Key: <DiskKey of={volume} />,
-                  Size: `${volume.Size} GiB`,
-                  Created: <Time value={volume.CreateTime} />,
-                  Zone: volume.AvailabilityZone,
-                  'Attached to': attachmentOf(volume),
-                  'Created from': volume.SnapshotId && <DiskLink id={volume.SnapshotId} />,
-                }}
-              />
-              <SnapshotTable volumeId={VolumeId} />
-            </SpaceBetween>
+            <Details
+              title="Summary"
+              items={{
+                'Volume ID': VolumeId,
+                State: <State value={volume.State} />,
+                Key: <DiskKey of={volume} />,
+                Size: `${volume.Size} GiB`,
+                Created: <Time value={volume.CreateTime} />,
+                Zone: volume.AvailabilityZone,
+                'Attached to': attachmentOf(volume),
+                'Created from': volume.SnapshotId && <DiskLink id={volume.SnapshotId} />,
+              }}
+            />
           )
         }
       </Loaded>
+      {(volume || isAccessDenied(query.error)) && <SnapshotTable volumeId={VolumeId} />}
     </Page>
+  );
+}
+
+/** Deletes a volume. For an attached volume, shows the command that detaches it. */
+function DeleteVolumeButton({ volume }: { readonly volume: Volume }) {
+  const VolumeId = idOf(volume);
+  if (attachmentOf(volume))
+    return (
+      <CommandButton
+        text="Delete"
+        title="Detach the volume first"
+        command={ec2.command('DetachVolume', { VolumeId })}
+      >
+        An attached volume cannot be deleted. Unmount it on {attachmentOf(volume)}, because detaching closes
+        all connections at once. Then run this command, and open the volume’s page again.
+      </CommandButton>
+    );
+  return (
+    <DeleteButton
+      name={VolumeId}
+      thenGoTo="/volumes"
+      {...calling(ec2, 'DeleteVolume', { VolumeId }, 'The volume is being deleted.')}
+    >
+      Its content is lost, and this cannot be undone. Its snapshots are kept.
+    </DeleteButton>
   );
 }
 

@@ -99,11 +99,21 @@ export function TypeStep({ draft, change, problem }: StepProps) {
 
 function StoreField({ draft, change, problem }: StepProps) {
   const { items, error } = useKeyStores();
+  if (error)
+    return (
+      <TextField
+        label="Key store ID"
+        description={`The key stores could not be listed. ${error.message}`}
+        errorText={problem}
+        value={draft.storeId}
+        onChange={(text) => change({ storeId: text.trim() })}
+      />
+    );
   return (
     <SelectField
       label="Key store"
       description="It must be connected. To create one, see Custom key stores."
-      errorText={error?.message ?? problem}
+      errorText={problem}
       choices={items
         .filter((store) => store.CustomKeyStoreType === 'AWS_CLOUDHSM')
         .map(({ CustomKeyStoreId: value = '', CustomKeyStoreName: label = '', ConnectionState }) => ({

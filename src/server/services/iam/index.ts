@@ -59,6 +59,10 @@ export const iamService = defineService({
     ...['CreateUser', 'AttachUserPolicy', 'DetachUserPolicy', 'CreateAccessKey', 'DeleteAccessKey'],
     ...['DeleteUser', 'DeleteUserPolicy', 'RemoveUserFromGroup'],
     ...['CreateRole', 'AttachRolePolicy', 'DetachRolePolicy', 'AttachGroupPolicy', 'DetachGroupPolicy'],
+    ...['DeleteRole', 'UpdateAssumeRolePolicy', 'RemoveRoleFromInstanceProfile'],
+    ...['PutUserPolicy', 'PutGroupPolicy', 'PutRolePolicy', 'DeleteGroupPolicy', 'DeleteRolePolicy'],
+    ...['CreatePolicy', 'DeletePolicy'],
+    ...['CreatePolicyVersion', 'DeletePolicyVersion', 'SetDefaultPolicyVersion'],
   ],
   // The service has no files outside the database.
   content: 'none',

@@ -1,0 +1,127 @@
+/**
+ * Plans the deletion of a user, a role or a managed policy. IAM deletes each only after its parts are
+ * removed.
+ */
+
+import type { InputOf, NameIn } from '../../../src/base/aws/shapes/operation-model.ts';
+import { iam } from '../api/iam.ts';
+import { type Holder, nameInput } from './holder.ts';
+import type { Iam } from './iam-list.ts';
+
+export interface Step {
+  readonly description: string;
+  readonly command: string;
+  run(): Promise<unknown>;
+}
+
+export interface Steps {
+  /** The calls that remove the entity's parts, in order. */
+  readonly parts: readonly Step[];
+  /** The call that deletes the entity. */
+  readonly last: Step;
+}
+
+/** The steps of a deletion, or the reason why the console does not attempt it. */
+export type Plan = Steps | { readonly refusal: string };
+
+/** IAM's quotas keep each list of parts within one page of this size. */
+const MaxItems = 1000;
+
+const step = <N extends NameIn<Iam>>(description: string, name: N, input: InputOf<Iam, N>): Step => ({
+  description,
+  command: iam.command(name, input),
+  run: () => iam.call(name, input),
+});
+
+/** Inline policies go last, because an inline Deny is the usual way to revoke a role's sessions. */
+async function policySteps(holder: Holder): Promise<readonly Step[]> {
+  const { kind } = holder;
+  const input = nameInput(holder);
+  const [{ AttachedPolicies = [] }, { PolicyNames }] = await Promise.all([
+    iam.call(`ListAttached${kind}Policies`, { ...input, MaxItems }),
+    iam.call(`List${kind}Policies`, { ...input, MaxItems }),
+  ]);
+  return [
+    ...AttachedPolicies.map(({ PolicyName, PolicyArn = '' }) =>
+      step(`Detach the policy ${PolicyName}`, `Detach${kind}Policy`, { ...input, PolicyArn }),
+    ),
+    ...PolicyNames.map((PolicyName) =>
+      step(`Delete the inline policy ${PolicyName}`, `Delete${kind}Policy`, { ...input, PolicyName }),
+    ),
+  ];
+}
+
+/** Callers cannot delete themselves here, because they would lose their access before the last step. */
+const refuseSelf = (noun: string): Plan => ({
+  refusal: `You are signed in as this ${noun}. Have another administrator delete it.`,
+});
+
+/**
+ * The access keys go first, because otherwise they would briefly work without the policies that restrict
+ * them.
+ */
+export async function planUserDeletion(UserName: string, callerArn: string): Promise<Plan> {
+  if (callerArn.includes(':user/') && callerArn.toLowerCase().endsWith(`/${UserName.toLowerCase()}`))
+    return refuseSelf('user');
+  const [{ AccessKeyMetadata }, policies, { Groups }] = await Promise.all([
+    iam.call('ListAccessKeys', { UserName, MaxItems }),
+    policySteps({ kind: 'User', name: UserName }),
+    iam.call('ListGroupsForUser', { UserName, MaxItems }),
+  ]);
+  return {
+    parts: [
+      ...AccessKeyMetadata.map(({ AccessKeyId = '' }) =>
+        step(`Delete the access key ${AccessKeyId}`, 'DeleteAccessKey', { UserName, AccessKeyId }),
+      ),
+      ...policies,
+      ...Groups.map(({ GroupName }) =>
+        step(`Remove the user from the group ${GroupName}`, 'RemoveUserFromGroup', { UserName, GroupName }),
+      ),
+    ],
+    last: step(`Delete the user ${UserName}`, 'DeleteUser', { UserName }),
+  };
+}
+
+export async function planRoleDeletion(RoleName: string, callerArn: string): Promise<Plan> {
+  if (callerArn.toLowerCase().includes(`:assumed-role/${RoleName.toLowerCase()}/`)) return refuseSelf('role');
+  const [{ InstanceProfiles }, policies] = await Promise.all([
+    iam.call('ListInstanceProfilesForRole', { RoleName, MaxItems }),
+    policySteps({ kind: 'Role', name: RoleName }),
+  ]);
+  return {
+    parts: [
+      ...InstanceProfiles.map(({ InstanceProfileName }) =>
+        step(
+          `Remove the role from the instance profile ${InstanceProfileName}`,
+          'RemoveRoleFromInstanceProfile',
+          { RoleName, InstanceProfileName },
+        ),
+      ),
+      ...policies,
+    ],
+    last: step(`Delete the role ${RoleName}`, 'DeleteRole', { RoleName }),
+  };
+}
+
+/** Refuses a policy that is in use, because removing a Deny or a permissions boundary would widen access. */
+export async function planPolicyDeletion(PolicyArn: string): Promise<Plan> {
+  const [{ Policy = {} }, { Versions = [] }] = await Promise.all([
+    iam.call('GetPolicy', { PolicyArn }),
+    iam.call('ListPolicyVersions', { PolicyArn }),
+  ]);
+  if (Policy.PermissionsBoundaryUsageCount)
+    return {
+      refusal:
+        'This policy is a permissions boundary. First give its users and roles another one, with aws iam put-user-permissions-boundary or put-role-permissions-boundary.',
+    };
+  if (Policy.AttachmentCount)
+    return {
+      refusal: 'This policy is in use. First detach it from each user, group and role under Attachments.',
+    };
+  return {
+    parts: Versions.filter(({ IsDefaultVersion }) => !IsDefaultVersion).map(({ VersionId = '' }) =>
+      step(`Delete version ${VersionId}`, 'DeletePolicyVersion', { PolicyArn, VersionId }),
+    ),
+    last: step(`Delete the policy ${Policy.PolicyName}`, 'DeletePolicy', { PolicyArn }),
+  };
+}
