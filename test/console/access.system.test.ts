@@ -16,6 +16,16 @@ const policyOf = (statement: object) =>
 const allowing = (Action: string) => policyOf({ Action, Resource: '*' });
 const trusting = (principal: string) =>
   policyOf({ Action: 'sts:AssumeRole', Principal: { AWS: `arn:aws:iam::000000000000:${principal}` } });
+
+/** Waits until every section has loaded, so that no button moves during a click. */
+const loaded = (page: Page) =>
+  page
+    .getByText(/^Loading/)
+    .and(page.locator('main *'))
+    .filter({ visible: true })
+    .first()
+    .waitFor({ state: 'detached' });
+
 const select = (page: Page, name: string) => page.getByRole('radio', { name }).check();
 
 async function savePolicy(page: Page, text: string, submitText = 'Save policy'): Promise<void> {
@@ -253,6 +263,7 @@ test('a managed policy is created, edited at its limit of versions, rolled back 
   assert.equal(await versions(), 'v5,v4,v3,v2,v1');
   await checkPage(page, 'policy-limit');
   await submit(await openDialog(page, 'Delete v2'), 'Delete v2');
+  await button(page, 'Delete v2').waitFor({ state: 'detached' });
   await button(page, 'Save policy').click();
   await sees(page, 'v6 (default)');
   assert.equal(await inEffect(), allowing('kms:Verify'));
@@ -287,6 +298,7 @@ test('inline and trust policies are edited, and nothing is overwritten unasked',
   for (const kind of ['User', 'Role', 'Group'] as const) {
     await goTo(page, `/access/${kind.toLowerCase()}s/app`);
     await sees(page, `:${kind.toLowerCase()}/app`);
+    await loaded(page);
     await create(allowing('kms:Sign'));
     await editorCloses(page);
     assert.equal(await stored(kind), allowing('kms:Sign'));
@@ -329,6 +341,8 @@ test('a read-only user changes nothing, and a role loses its policies only to a 
   const page = await open(t, '/access/roles/old', await createUser('rita', ['iam:Get*', 'iam:List*']));
   const allow = (name: string) =>
     iam.putUserPolicy({ UserName: 'rita', PolicyName: name, PolicyDocument: allowing(`iam:${name}`) });
+  await sees(page, ':role/old');
+  await loaded(page);
   await select(page, 'own');
   await button(page, 'Edit policy').click();
   await savePolicy(page, allowing('*'));
@@ -387,7 +401,13 @@ test('every page names the permission that is missing, and its other parts work'
   await visit(`/keys/${KeyId}`);
   await sees(page, 'Enable IAM User Permissions');
   await checkPage(page, 'key-undescribed');
+  await button(page, 'Edit policy').click();
+  await savePolicy(page, '{}');
+  await sees(page, 'not authorized to perform: kms:PutKeyPolicy');
+  await sees(page, 'not authorized to perform: kms:DescribeKey');
+  assert.equal(await field(page, 'Policy document').inputValue(), '{}');
   await visit('/access/users/nora');
+  await loaded(page);
   const dialog = await openDialog(page, 'Attach policy');
   await field(dialog, 'Policy ARN').fill(PolicyArn);
   await submit(dialog, 'Attach');

@@ -55,13 +55,15 @@ export function ExpandableDocument({
 }) {
   const [isOpen, setOpen] = useState(false);
   return (
-    <ExpandableSection
-      headerText={name}
-      expanded={isOpen}
-      onChange={({ detail }) => setOpen(detail.expanded)}
-    >
-      {isOpen && <Document policy={policy} />}
-    </ExpandableSection>
+    <div className="wide-cell">
+      <ExpandableSection
+        headerText={name}
+        expanded={isOpen}
+        onChange={({ detail }) => setOpen(detail.expanded)}
+      >
+        {isOpen && <Document policy={policy} />}
+      </ExpandableSection>
+    </div>
   );
 }
 

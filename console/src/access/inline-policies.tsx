@@ -118,7 +118,13 @@ function CreateInlinePolicy({ holder, onClose }: EditorProps) {
         onSubmit={create}
         onCancel={onClose}
       >
-        <TextField label="Policy name" constraintText={POLICY_NAME_RULE} value={name} onChange={setName} />
+        <TextField
+          autoFocus
+          label="Policy name"
+          constraintText={POLICY_NAME_RULE}
+          value={name}
+          onChange={setName}
+        />
       </PolicyEditor>
     </Fields>
   );

@@ -6,6 +6,7 @@ import { type UseQueryResult, useInfiniteQuery, useQuery } from '@tanstack/react
 import { useEffect, useEffectEvent, useMemo } from 'react';
 import type { InputOf, Model, NameIn, OutputOf } from '../../../src/base/aws/shapes/operation-model.ts';
 import type { Client } from './client.ts';
+import { isAccessDenied } from './error.ts';
 
 /** Loads the result of one API call. For anything else, use `useQuery` of TanStack Query. */
 export function useCall<M extends Model, N extends NameIn<M>>(
@@ -20,6 +21,13 @@ export function useCall<M extends Model, N extends NameIn<M>>(
     ...options,
   });
 }
+
+/**
+ * Returns whether a query has no data because it was denied. A reload clears the error, so the reload of a
+ * failed query counts too. Otherwise a form that depends on the result would lose its input.
+ */
+export const wasDenied = ({ data, error, errorUpdateCount }: UseQueryResult): boolean =>
+  data === undefined && (error === null ? errorUpdateCount > 0 : isAccessDenied(error));
 
 export interface ListPage<Item> {
   readonly items: readonly Item[] | undefined;

@@ -24,11 +24,13 @@ export const TextField = ({
   value,
   onChange,
   type = 'text',
+  autoFocus = false,
   ...field
-}: FieldProps<string> & { readonly type?: 'text' | 'number' }) => (
+}: FieldProps<string> & { readonly type?: 'text' | 'number'; readonly autoFocus?: boolean }) => (
   <FormField {...field}>
     <Input
       type={type}
+      autoFocus={autoFocus}
       value={value}
       autoComplete={false}
       spellcheck={false}

@@ -5,6 +5,7 @@ import Textarea from '@cloudscape-design/components/textarea';
 import { type ReactNode, useState } from 'react';
 import { hasCode } from '../api/error.ts';
 import { ActionForm, type ActionFormProps } from './form.tsx';
+import { notify } from './notifications.tsx';
 
 /** Pretty-prints a policy, unless it already has line breaks. */
 export const indent = (policy: string): string =>
@@ -56,6 +57,8 @@ export function PolicyEditor({
 
   async function submit(): Promise<void> {
     setRejected(undefined);
+    // The notice of an earlier success must not stand above a rejected text.
+    notify(undefined);
     try {
       await onSubmit(text);
     } catch (error) {

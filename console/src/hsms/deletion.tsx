@@ -40,7 +40,8 @@ export function DeleteClusterButton({
     >
       First delete the cluster’s HSMs with these commands.{' '}
       <strong>Every key in the HSMs then stops working, including the keys of a key store,</strong> and
-      remains only in the cluster’s backups. When the HSMs are gone, choose Delete again.
+      remains only in the cluster’s backups. Refresh the list of HSMs, and when it is empty, choose Delete
+      again.
     </CommandButton>
   );
 }

@@ -3,8 +3,7 @@
 import { useParams } from 'react-router';
 import { awsCommand, lockholmCommand } from '../api/command.ts';
 import { ec2, type Volume } from '../api/ec2.ts';
-import { isAccessDenied } from '../api/error.ts';
-import { useCall, useList, usePolling } from '../api/queries.ts';
+import { useCall, useList, usePolling, wasDenied } from '../api/queries.ts';
 import { CustodyButton } from '../components/custody-link.tsx';
 import { Actions, Details } from '../components/details.tsx';
 import { CommandButton, calling, DeleteButton } from '../components/dialogs.tsx';
@@ -91,7 +90,7 @@ export function VolumePage() {
           )
         }
       </Loaded>
-      {(volume || isAccessDenied(query.error)) && <SnapshotTable volumeId={VolumeId} />}
+      {(volume || wasDenied(query)) && <SnapshotTable volumeId={VolumeId} />}
     </Page>
   );
 }
@@ -107,7 +106,7 @@ function DeleteVolumeButton({ volume }: { readonly volume: Volume }) {
         command={ec2.command('DetachVolume', { VolumeId })}
       >
         An attached volume cannot be deleted. Unmount it on {attachmentOf(volume)}, because detaching closes
-        all connections at once. Then run this command, and open the volume’s page again.
+        all connections at once. Then run this command, and reload this page.
       </CommandButton>
     );
   return (
