@@ -60,7 +60,7 @@ export function KeyPage() {
           )
         }
       </Loaded>
-      {key === undefined && isAccessDenied(query.error) && <PageTabs key={id} tabs={tabsOf({ KeyId: id })} />}
+      {wasDenied(query) && <PageTabs key={id} tabs={tabsOf({ KeyId: id })} />}
     </Page>
   );
 }
