@@ -288,8 +288,13 @@ test('inline and trust policies are edited, and nothing is overwritten unasked',
   await iam.createGroup(names);
   await iam.createRole({ ...names, AssumeRolePolicyDocument: trusting('root') });
   const page = await open(t, '/access/users/app');
-  const stored = async (kind: 'User' | 'Group' | 'Role') =>
-    decodeURIComponent((await iam[`get${kind}Policy`](names)).PolicyDocument ?? '');
+  const getPolicy = {
+    User: () => iam.getUserPolicy(names),
+    Group: () => iam.getGroupPolicy(names),
+    Role: () => iam.getRolePolicy(names),
+  };
+  const stored = async (kind: keyof typeof getPolicy) =>
+    decodeURIComponent((await getPolicy[kind]()).PolicyDocument ?? '');
   async function create(text: string): Promise<void> {
     await button(page, 'Create inline policy').click();
     await field(page, 'Policy name').fill('own');
