@@ -101,8 +101,7 @@ test('an object is served only as a download, and presigned or anonymous request
   const { request } = inConsole(root);
   assert.match(await request('s3', '/site?list-type=2'), /<Key>page</);
   await request('s3', '/site/page', { method: 'HEAD' });
-  const copy = { method: 'PUT', headers: { 'x-amz-copy-source': '/site/page' } };
-  await assert.rejects(request('s3', '/site/other', copy), NOT_SERVED);
+  await assert.rejects(request('s3', '/site/page?acl'), NOT_SERVED);
   await assert.rejects(request('ebs', '/snapshots/snap-0123456789abcdef0/blocks'), NOT_SERVED);
 
   const client = new AwsClient({ ...root, service: 's3', region: REGION });

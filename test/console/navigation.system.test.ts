@@ -41,7 +41,7 @@ test('mistyped names can be corrected, and a bucket shows that its key is disabl
   await json('kms', 'TrentService.CreateAlias', { AliasName: 'alias/old', TargetKeyId: KeyId });
   const page = await open(t, '/buckets/reports');
   await sees(page, 'NoSuchBucket');
-  await button(page, 'Delete').waitFor({ state: 'detached' });
+  await button(page, 'Delete bucket').waitFor({ state: 'detached' });
   await goTo(page, '/buckets/_create');
   await field(page, 'Bucket name').fill('My Reports');
   await sees(page, 'A name cannot contain uppercase letters');

@@ -70,7 +70,7 @@ test('a bucket is created with a key, and shows the key of each object but never
   assert.equal(new URL(custody ?? '', page.url()).searchParams.get('subject'), `s3://reports/${name}`);
   await checkPage(page, 'bucket');
 
-  await row(page, name).getByRole('radio').check();
+  await row(page, name).getByRole('checkbox').check();
   await runInstead(await openDialog(page, 'Download'));
   assert.equal(readFileSync(join(folder, 'FILE'), 'utf8'), 'the content');
   await link(page, '2026/').click();
@@ -112,7 +112,7 @@ test('files are uploaded and downloaded unchanged, and nothing is replaced unask
     await button(dialog, 'Upload').click();
   }
   await upload('page.html');
-  await sees(dialog, 'page.html exists already.');
+  await sees(dialog, 'page.html: An object with this name exists already.');
   assert.equal(await request('s3', '/files/page.html'), 'the content');
   await dialog.getByRole('checkbox').check();
   await submit(dialog, 'Upload');
@@ -133,12 +133,13 @@ test('files are uploaded and downloaded unchanged, and nothing is replaced unask
   await dialog.waitFor({ state: 'detached' });
   for (const [name, content] of Object.entries(files)) {
     await link(row(page, name), 'files').waitFor();
-    await row(page, name).getByRole('radio').check();
+    await row(page, name).getByRole('checkbox').check();
     await openDialog(page, 'Download');
     if (name === 'page.html') await checkPage(page, 'download');
     const [saved] = await Promise.all([page.waitForEvent('download'), submit(dialog, 'Download')]);
     assert.equal(saved.suggestedFilename(), name);
     assert.ok(readFileSync(await saved.path()).equals(content));
+    await row(page, name).getByRole('checkbox').uncheck();
   }
 });
 
@@ -158,7 +159,7 @@ test('editing the default encryption keeps the settings that the form does not s
   await submit(dialog, 'Save');
   await link(page, 'payroll').waitFor();
   assert.match(await encryptionOf('shared'), /aws:kms.*<EncryptionType>NONE/);
-  await submit(await openDialog(page, 'Delete'), 'Delete');
+  await submit(await openDialog(page, 'Delete bucket'), 'Delete bucket');
   await assert.rejects(encryptionOf('shared'), /NoSuchBucket/);
 });
 

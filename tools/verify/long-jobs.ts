@@ -10,6 +10,7 @@ const LONG_STAGES = ['two nodes'];
 
 const LONG_FILES = [
   'test/client-tools/aws-report/moto.system.test.ts',
+  'test/console/large-bucket.system.test.ts',
   'test/console/tour.system.test.ts',
   'test/server/custody/set-ups.system.test.ts',
   'test/server/durability/backup/bucket.system.test.ts',

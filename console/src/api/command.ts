@@ -51,6 +51,10 @@ export const runnable = (commands: string): string => [server.exports ?? [], com
 const isExpanded = (value: unknown): boolean =>
   typeof value === 'string' && /^(?:fileb?|https?):\/\//.test(value);
 
+/** Returns the option that names an S3 object's key. */
+export const keyOption = (key: string): CommandOptions =>
+  isExpanded(key) ? { 'cli-input-json': { Key: key } } : { key };
+
 /**
  * Returns the options for an operation's input. Bytes and secrets are never shown: the option for such a
  * value names a file instead.

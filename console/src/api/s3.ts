@@ -17,6 +17,9 @@ export interface S3Request {
   readonly body?: string | ArrayBuffer | readonly [root: string, content: XmlValue];
 }
 
+/** A request was not sent, because a browser would change the key in its URL. */
+export class UnaddressableKeyError extends Error {}
+
 export interface S3Response {
   readonly headers: Headers;
   readonly text: string;
@@ -42,9 +45,10 @@ export async function s3(request: S3Request, options?: CallOptions): Promise<S3R
 export async function sendToS3(request: S3Request, options?: CallOptions): Promise<Response> {
   const { method, headers = {}, body } = request;
   const content = typeof body !== 'object' || body instanceof ArrayBuffer ? body : writeXml(...body);
-  // Only a PUT gets a checksum of its body. In the POST that completes a multipart upload, S3 would take the
-  // header for the checksum of the whole object.
-  const checksum = method === 'PUT' &&
+  // Every body gets a checksum, except in the POST that completes a multipart upload. There, S3 would take
+  // the header for the checksum of the whole object.
+  const isCompletion = method === 'POST' && request.query?.uploadId !== undefined;
+  const checksum = !isCompletion &&
     content !== undefined && { 'x-amz-checksum-sha256': await sha256(content) };
   return send(
     { service: 's3', method, path: pathOf(request), headers: { ...checksum, ...headers }, body: content },
@@ -57,7 +61,7 @@ function pathOf({ bucket = '', key, query = {} }: S3Request): string {
   // Refuse `.` and `..`. Browsers resolve these segments, even if they are escaped, so the request would
   // reach another object.
   if (segments.some((segment) => segment === '.' || segment === '..'))
-    throw new Error(
+    throw new UnaddressableKeyError(
       'A browser cannot address a key that has "." or ".." between slashes. Use the aws command.',
     );
   const parameters = Object.entries(query).flatMap(([name, value]) =>

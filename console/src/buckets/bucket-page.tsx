@@ -1,17 +1,19 @@
-/** The page of one S3 bucket, with its default encryption and its objects. */
+/** The page of one S3 bucket, with its default encryption, its objects and its other settings. */
 
-import { useParams } from 'react-router';
+import { useNavigate, useParams } from 'react-router';
 import { awsCommand } from '../api/command.ts';
 import { hasCode } from '../api/error.ts';
 import { s3 } from '../api/s3.ts';
 import { CustodyButton } from '../components/custody-link.tsx';
-import { Actions, Details } from '../components/details.tsx';
-import { DeleteButton, DialogButton, type DialogProps } from '../components/dialogs.tsx';
+import { Actions, Details, PageTabs } from '../components/details.tsx';
+import { ConfirmButton, DialogButton, type DialogProps } from '../components/dialogs.tsx';
 import { useDraft } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { notify } from '../components/notifications.tsx';
 import { Page } from '../components/page.tsx';
+import { DeletionButton } from './deletion-dialog.tsx';
+import { planEmptying } from './deletion-plan.ts';
 import {
   type Encryption,
   EncryptionFields,
@@ -24,6 +26,8 @@ import {
   usesKms,
 } from './encryption.tsx';
 import { Objects } from './objects.tsx';
+import { Permissions } from './permissions.tsx';
+import { Properties } from './properties.tsx';
 import { RekeyButton } from './rekey.tsx';
 
 /** The explanation of which objects the default encryption applies to. */
@@ -33,22 +37,21 @@ export function BucketPage() {
   const { bucket = '' } = useParams();
   const stored = useEncryption(bucket);
   const isMissing = hasCode(stored.error, 'NoSuchBucket');
-  const remove = () => s3({ method: 'DELETE', bucket }).then(() => notify('The bucket was deleted.'));
   return (
     <Page
+      key={bucket}
       title={bucket}
       parents={[{ text: 'Buckets', path: '/buckets' }]}
       actions={
         !isMissing && (
           <Actions>
-            <DeleteButton
-              name={bucket}
-              thenGoTo="/buckets"
-              command={awsCommand('s3api', 'delete-bucket', { bucket })}
-              onSubmit={remove}
-            >
-              Only an empty bucket can be deleted. Any account can then take its name.
-            </DeleteButton>
+            <DeletionButton
+              text="Empty bucket"
+              title={`Empty ${bucket}`}
+              confirmation={bucket}
+              loadPlan={(signal) => planEmptying(bucket, signal)}
+            />
+            <DeleteBucketButton bucket={bucket} />
             <RekeyButton name={bucket} needsKey={false} />
             <CustodyButton subject={`s3://${bucket}`} />
           </Actions>
@@ -75,8 +78,36 @@ export function BucketPage() {
           />
         )}
       </Loaded>
-      {!isMissing && <Objects bucket={bucket} />}
+      {!isMissing && (
+        <PageTabs
+          tabs={[
+            { id: 'objects', label: 'Objects', content: <Objects bucket={bucket} /> },
+            { id: 'properties', label: 'Properties', content: <Properties bucket={bucket} /> },
+            { id: 'permissions', label: 'Permissions', content: <Permissions bucket={bucket} /> },
+          ]}
+        />
+      )}
     </Page>
+  );
+}
+
+function DeleteBucketButton({ bucket }: { readonly bucket: string }) {
+  const navigate = useNavigate();
+  async function remove(): Promise<void> {
+    await s3({ method: 'DELETE', bucket });
+    notify('The bucket was deleted.');
+    await navigate('/buckets', { replace: true });
+  }
+  return (
+    <ConfirmButton
+      text="Delete bucket"
+      title={`Delete the bucket ${bucket}`}
+      command={awsCommand('s3api', 'delete-bucket', { bucket })}
+      onSubmit={remove}
+    >
+      This deletes the bucket, its settings and any incomplete uploads, and cannot be undone. Any account can
+      then take its name. If the bucket has objects or versions, choose Empty bucket first.
+    </ConfirmButton>
   );
 }
 

@@ -1,158 +1,154 @@
 /**
- * The table of a bucket's current objects, browsed folder by folder. The current prefix is stored in the URL.
+ * The table of a bucket's objects or versions, browsed folder by folder. The URL stores the prefix and the
+ * view.
  */
+import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import Input from '@cloudscape-design/components/input';
-import { useQuery } from '@tanstack/react-query';
+import SpaceBetween from '@cloudscape-design/components/space-between';
+import Toggle from '@cloudscape-design/components/toggle';
 import { useState } from 'react';
-import { useSearchParams } from 'react-router';
-import { ApiError } from '../api/error.ts';
-import { type ListPage, useList } from '../api/queries.ts';
-import { children, childText, s3 } from '../api/s3.ts';
+import { useNavigate, useSearchParams } from 'react-router';
+import { useList } from '../api/queries.ts';
 import { custodyColumn } from '../components/custody-link.tsx';
-import { Actions } from '../components/details.tsx';
-import { DialogButton } from '../components/dialogs.tsx';
 import { Link } from '../components/link.tsx';
-import { ResourceTable } from '../components/resource-table.tsx';
+import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { sizeText } from '../components/size.ts';
-import { LoadedCell } from '../components/state.tsx';
 import { timeColumn } from '../components/time.tsx';
-import { EncryptionKey } from './encryption.tsx';
-import { DownloadDialog, UploadDialog } from './transfer-dialogs.tsx';
-
-interface Entry {
-  readonly key: string;
-  readonly isFolder: boolean;
-  readonly size?: number;
-  readonly modified?: number;
-}
+import { type Entry, listObjects, listVersions, listVersionsOfKey } from './listing.ts';
+import { entryText, keyText } from './names.tsx';
+import { ObjectActions, VersionActions } from './object-actions.tsx';
+import { ObjectEncryption } from './object-encryption.tsx';
 
 const PAGE_SIZE = 1000;
 
-/**
- * Returns one page of objects and folders. Object keys are requested URL-encoded, because XML cannot
- * represent every character.
- */
-async function listObjects(
-  bucket: string,
-  prefix: string,
-  token: string | undefined,
-  signal: AbortSignal,
-): Promise<ListPage<Entry>> {
-  const query = {
-    'list-type': '2',
-    'encoding-type': 'url',
-    delimiter: '/',
-    prefix,
-    'continuation-token': token,
-  };
-  const { xml } = await s3({ method: 'GET', bucket, query }, { signal });
-  const decode = (text = '') => decodeURIComponent(text.replaceAll('+', ' '));
-  const folders = children(xml, 'CommonPrefixes').map((each) => ({
-    key: decode(childText(each, 'Prefix')),
-    isFolder: true,
-  }));
-  const objects = children(xml, 'Contents').map((each) => ({
-    key: decode(childText(each, 'Key')),
-    isFolder: false,
-    size: Number(childText(each, 'Size')),
-    modified: Date.parse(childText(each, 'LastModified') ?? ''),
-  }));
-  return { items: [...folders, ...objects], next: childText(xml, 'NextContinuationToken') };
-}
+/** The views of the table. `history` shows the versions of the one key that equals the prefix. */
+const listers = { objects: listObjects, versions: listVersions, history: listVersionsOfKey };
+type View = keyof typeof listers;
 
-/**
- * Shows an object's encryption key. A listing does not include it, so each visible row calls HeadObject,
- * which decrypts nothing.
- */
-function ObjectKey({ bucket, name }: { readonly bucket: string; readonly name: string }) {
-  const query = useQuery({
-    queryKey: ['s3', 'HeadObject', bucket, name],
-    async queryFn({ signal }) {
-      const { headers } = await s3({ method: 'HEAD', bucket, key: name }, { signal });
-      return {
-        algorithm: headers.get('x-amz-server-side-encryption') ?? '',
-        key: headers.get('x-amz-server-side-encryption-aws-kms-key-id') ?? undefined,
-      };
-    },
-  });
-  // Status 400 probably means SSE-C: S3 refuses HeadObject without the customer's key, and the response has
-  // no body with the reason.
-  if (query.error instanceof ApiError && query.error.status === 400)
-    return 'Not shown: probably a customer-provided key (SSE-C)';
-  return <LoadedCell query={query}>{(encryption) => <EncryptionKey of={encryption} />}</LoadedCell>;
-}
-
+const parseView = (text: string | null): View =>
+  text === 'versions' || text === 'history' ? text : 'objects';
 const folderOf = (prefix: string): string => prefix.slice(0, prefix.lastIndexOf('/') + 1);
+const pathTo = (bucket: string, prefix: string, view: View): string =>
+  `/buckets/${bucket}?${new URLSearchParams({ prefix, ...(view !== 'objects' && { view }) })}`;
+
+const versionColumn: Column<Entry> = {
+  header: 'Version',
+  cell: (entry) =>
+    'versionId' in entry ? (
+      <div className="no-wrap">
+        {entry.isLatest ? 'Current' : 'Earlier'} {entry.kind === 'marker' ? 'delete marker' : 'version'}
+        <Box variant="small" display="block">
+          {entry.versionId}
+        </Box>
+      </div>
+    ) : (
+      '-'
+    ),
+};
+
+function columnsOf(bucket: string, folder: string, view: View): Column<Entry>[] {
+  const nameOf = ({ key }: Entry) => keyText(key.slice(folder.length)) || '(this folder)';
+  const custody = custodyColumn<Entry>(({ key, kind }) =>
+    kind === 'folder' ? undefined : `s3://${bucket}/${key}`,
+  );
+  return [
+    {
+      header: 'Name',
+      value: nameOf,
+      cell: (entry) =>
+        view === 'history' ? (
+          nameOf(entry)
+        ) : (
+          <Link to={pathTo(bucket, entry.key, entry.kind === 'folder' ? view : 'history')}>
+            {nameOf(entry)}
+          </Link>
+        ),
+    },
+    ...(view === 'objects' ? [] : [versionColumn]),
+    {
+      header: 'Encryption',
+      cell: (entry) => ('size' in entry ? <ObjectEncryption bucket={bucket} object={entry} /> : '-'),
+    },
+    {
+      header: 'Size',
+      value: (entry) => ('size' in entry ? entry.size : undefined),
+      cell: (entry) => ('size' in entry ? <span className="no-wrap">{sizeText(entry.size)}</span> : '-'),
+    },
+    timeColumn<Entry>('Modified', (entry) => (entry.kind === 'folder' ? undefined : entry.modified)),
+    ...(view === 'objects' ? [custody] : []),
+  ];
+}
+
+function emptyText(prefix: string, view: View): string {
+  const noun = view === 'objects' ? 'current objects' : 'versions';
+  if (prefix === '') return `This bucket has no ${noun}.`;
+  if (view === 'history') return 'This object has no versions.';
+  return prefix.endsWith('/') ? `This folder has no ${noun}.` : 'No object has this prefix.';
+}
 
 export function Objects({ bucket }: { readonly bucket: string }) {
-  const [search, setSearch] = useSearchParams();
+  const navigate = useNavigate();
+  const [search] = useSearchParams();
   const prefix = search.get('prefix') ?? '';
+  const view = parseView(search.get('view'));
   const folder = folderOf(prefix);
+  const isHistory = view === 'history';
+  const isFolderItself = (entry: Entry) =>
+    entry.kind === 'object' && entry.key === folder && entry.size === 0;
   const list = useList(
-    ['s3', 'ListObjectsV2', bucket, prefix],
-    (token, signal) => listObjects(bucket, prefix, token, signal),
+    ['s3', view, bucket, prefix],
+    async (marker, signal) => {
+      const { items, next } = await listers[view]({ bucket, prefix, delimiter: '/' }, marker, signal);
+      return { items: items?.filter((entry) => !isFolderItself(entry)), next };
+    },
     { limit: PAGE_SIZE },
   );
-  const pathTo = (key: string) => `/buckets/${bucket}?${new URLSearchParams({ prefix: key })}`;
-  const nameOf = ({ key }: Entry) => key.slice(folder.length) || '/';
+  const parent = isHistory
+    ? pathTo(bucket, folder, 'objects')
+    : pathTo(bucket, folderOf(folder.slice(0, -1)), view);
   return (
-    <ResourceTable
-      key={`${bucket}/${folder}`}
-      title="Objects"
-      description={
-        folder !== '' && (
-          <>
-            In {folder}{' '}
-            <Link variant="primary" fontSize="inherit" to={pathTo(folderOf(folder.slice(0, -1)))}>
-              Up one level
-            </Link>
-          </>
-        )
-      }
-      list={list}
-      idOf={({ key }) => key}
-      selectionType="single"
-      filter={<PrefixFilter prefix={prefix} onApply={(typed) => setSearch({ prefix: typed })} />}
-      columns={[
-        {
-          header: 'Name',
-          value: nameOf,
-          cell: (entry) =>
-            entry.isFolder ? <Link to={pathTo(entry.key)}>{nameOf(entry)}</Link> : nameOf(entry),
-        },
-        {
-          header: 'Encryption',
-          cell: ({ key, isFolder }) => (isFolder ? '-' : <ObjectKey bucket={bucket} name={key} />),
-        },
-        {
-          header: 'Size',
-          value: ({ size }) => size,
-          cell: ({ size }) => (size === undefined ? '-' : sizeText(size)),
-        },
-        timeColumn<Entry>('Modified', ({ modified }) => modified),
-        custodyColumn<Entry>(({ key, isFolder }) => (isFolder ? undefined : `s3://${bucket}/${key}`)),
-      ]}
-      actions={([entry]) => (
-        <Actions>
-          <DialogButton text="Download" disabled={entry?.isFolder ?? true}>
-            {(onClose) =>
-              entry && (
-                <DownloadDialog
-                  object={{ bucket, key: entry.key }}
-                  size={entry.size ?? 0}
-                  onClose={onClose}
-                />
-              )
-            }
-          </DialogButton>
-          <DialogButton text="Upload">
-            {(onClose) => <UploadDialog bucket={bucket} folder={folder} onClose={onClose} />}
-          </DialogButton>
-        </Actions>
-      )}
-      empty={prefix === '' ? 'This bucket has no current objects.' : 'No object has this prefix.'}
-    />
+    <SpaceBetween size="s">
+      <Toggle
+        checked={view !== 'objects'}
+        onChange={({ detail }) =>
+          void navigate(pathTo(bucket, isHistory ? folder : prefix, detail.checked ? 'versions' : 'objects'))
+        }
+      >
+        Show versions
+      </Toggle>
+      <ResourceTable
+        key={`${view}/${folder}`}
+        title={view === 'objects' ? 'Objects' : 'Versions'}
+        description={
+          (isHistory || folder !== '') && (
+            <>
+              {isHistory ? `Of ${keyText(prefix)}` : `In ${keyText(folder)}`}{' '}
+              <Link variant="primary" fontSize="inherit" to={parent}>
+                Up one level
+              </Link>
+            </>
+          )
+        }
+        list={list}
+        idOf={entryText}
+        selectionType="multi"
+        filter={
+          !isHistory && (
+            <PrefixFilter prefix={prefix} onApply={(typed) => void navigate(pathTo(bucket, typed, view))} />
+          )
+        }
+        columns={columnsOf(bucket, folder, view)}
+        actions={(selected) =>
+          view === 'objects' ? (
+            <ObjectActions bucket={bucket} selected={selected} folder={folder} />
+          ) : (
+            <VersionActions bucket={bucket} selected={selected} />
+          )
+        }
+        empty={emptyText(prefix, view)}
+      />
+    </SpaceBetween>
   );
 }
 

@@ -1,98 +1,181 @@
-/** The dialogs that upload a file to a bucket and download an object, each with a progress bar. */
+/** The dialogs that upload files, create a folder and download an object. */
 
 import Alert from '@cloudscape-design/components/alert';
 import Checkbox from '@cloudscape-design/components/checkbox';
 import FileUpload from '@cloudscape-design/components/file-upload';
 import FormField from '@cloudscape-design/components/form-field';
-import ProgressBar from '@cloudscape-design/components/progress-bar';
-import { useEffect, useRef, useState } from 'react';
-import { awsCommand, quote } from '../api/command.ts';
-import { useRegion } from '../api/session.ts';
+import { useState } from 'react';
+import { awsCommand, keyOption, quote } from '../api/command.ts';
 import type { DialogProps } from '../components/dialogs.tsx';
+import { TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
-import { notify } from '../components/notifications.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { notify, warn } from '../components/notifications.tsx';
 import { sizeText } from '../components/size.ts';
-import { download, MAX_DOWNLOAD_BYTES, type ObjectName, type Transfer, upload } from './transfer.ts';
+import { useProgress, useSnapshot } from './dialog-hooks.tsx';
+import { type CurrentObject, type Version, versionIdOf } from './listing.ts';
+import { countText, entryText, ItemList, keyText } from './names.tsx';
+import { download, MAX_DOWNLOAD_BYTES, type Transfer, upload } from './transfer.ts';
+import { consequences, getVersioning, requireVersioning } from './versioning.ts';
+
+type FolderProps = DialogProps & { readonly bucket: string; readonly folder: string };
 
 const copyCommand = (from: string, to: string): string => awsCommand('s3', `cp ${quote(from)} ${quote(to)}`);
 
-/** Runs a transfer with a progress bar. Closing the dialog cancels it. */
-function useTransfer(label: string) {
-  const region = useRegion();
-  const [percent, setPercent] = useState<number>();
-  const controller = useRef<AbortController>(undefined);
-  useEffect(() => () => controller.current?.abort(), []);
-  function run(work: (transfer: Transfer) => Promise<void>): Promise<void> {
-    controller.current = new AbortController();
-    setPercent(0);
-    const onProgress = (share: number) => setPercent(Math.floor(100 * share));
-    return work({ region, signal: controller.current.signal, onProgress }).finally(() =>
-      setPercent(undefined),
-    );
-  }
-  return { run, progress: percent !== undefined && <ProgressBar label={label} value={percent} /> };
-}
+/** Returns the command that stores an object unless it exists. */
+const createCommand = (bucket: string, key: string, body?: string): string =>
+  awsCommand('s3api', 'put-object', { bucket, ...keyOption(key), body, 'if-none-match': '*' });
 
-/** Uploads one file into a folder. */
-export function UploadDialog({
-  bucket,
-  folder,
-  onClose,
-}: DialogProps & { readonly bucket: string; readonly folder: string }) {
-  const [file, setFile] = useState<File>();
+/** Keeps the last file of each name, because files with the same name would overwrite each other. */
+const withoutDuplicates = (files: readonly File[]): File[] => [
+  ...new Map(files.map((file) => [file.name, file])).values(),
+];
+
+/**
+ * Uploads files into a folder, one at a time. The files that fail stay in the dialog, for another attempt.
+ */
+export function UploadDialog({ bucket, folder, onClose }: FolderProps) {
+  const [files, setFiles] = useState<readonly File[]>([]);
+  const [failures, setFailures] = useState<readonly string[]>([]);
   const [mayReplace, setMayReplace] = useState(false);
-  const { run, progress } = useTransfer('Uploading');
+  const [label, setLabel] = useState('');
+  const versioning = useSnapshot((signal) => getVersioning(bucket, signal));
+  const { run, progress } = useProgress(label);
+
   async function submit(transfer: Transfer): Promise<void> {
-    if (file === undefined) throw new Error('Choose a file.');
-    await upload({ bucket, key: folder + file.name }, file, mayReplace, transfer);
-    notify(`${file.name} was uploaded.`);
+    const totalBytes = files.reduce((sum, { size }) => sum + size, 0) || 1;
+    const failed = new Map<File, string>();
+    let doneBytes = 0;
+    setFailures([]);
+    for (const [i, file] of files.entries()) {
+      const onProgress = (share: number) => transfer.onProgress((doneBytes + share * file.size) / totalBytes);
+      setLabel(`Uploading ${keyText(file.name)} (${i + 1} of ${files.length})`);
+      try {
+        if (mayReplace && versioning.data) await requireVersioning(bucket, versioning.data, transfer.signal);
+        await upload({ bucket, key: folder + file.name }, file, mayReplace, { ...transfer, onProgress });
+      } catch (error) {
+        if (transfer.signal.aborted) {
+          warn(`The upload was cancelled after ${countText(i - failed.size, 'file')} of ${files.length}.`);
+          throw error;
+        }
+        failed.set(file, `${keyText(file.name)}: ${(error as Error).message}`);
+      }
+      onProgress(1);
+      doneBytes += file.size;
+    }
+    setFiles([...failed.keys()]);
+    setFailures([...failed.values()]);
+    const report = `Uploaded ${countText(files.length - failed.size, 'file')}.`;
+    if (failed.size > 0) throw new Error(`${report} Could not upload ${countText(failed.size, 'file')}.`);
+    notify(report);
   }
+
+  const names = files.length > 0 ? files.map(({ name }) => name) : ['FILE'];
   return (
     <ActionModal
-      title="Upload a file"
+      title="Upload files"
       submitText="Upload"
-      command={copyCommand(`./${file?.name ?? 'FILE'}`, `s3://${bucket}/${folder}`)}
+      disabled={files.length === 0 || versioning.data === undefined}
+      command={names.map((name) =>
+        mayReplace
+          ? copyCommand(`./${name}`, `s3://${bucket}/${folder}`)
+          : createCommand(bucket, folder + name, `./${name}`),
+      )}
       onSubmit={() => run(submit)}
       onClose={onClose}
     >
-      <FormField
-        label="File"
-        description={`It is stored in s3://${bucket}/${folder} with the bucket's default encryption.`}
-      >
-        <FileUpload
-          value={file ? [file] : []}
-          showFileSize
-          i18nStrings={{ formatFileSize: sizeText }}
-          onChange={({ detail }) => setFile(detail.value[0])}
-        />
-      </FormField>
-      <Checkbox checked={mayReplace} onChange={({ detail }) => setMayReplace(detail.checked)}>
-        Replace an object of the same name
-      </Checkbox>
-      {progress}
+      {progress || (
+        <FormField
+          label="Files"
+          description={`They are stored in ${keyText(`s3://${bucket}/${folder}`)} with the bucket's default encryption.`}
+        >
+          <FileUpload
+            multiple
+            value={files}
+            showFileSize
+            tokenLimit={5}
+            i18nStrings={{ formatFileSize: sizeText }}
+            onChange={({ detail }) => setFiles(withoutDuplicates(detail.value))}
+          />
+        </FormField>
+      )}
+      <Loaded query={versioning}>
+        {(state) => (
+          <Checkbox
+            checked={mayReplace}
+            disabled={progress !== false}
+            description={consequences[state]}
+            onChange={({ detail }) => setMayReplace(detail.checked)}
+          >
+            Replace objects of the same name
+          </Checkbox>
+        )}
+      </Loaded>
+      {versioning.data === 'Suspended' && (
+        <Alert type="warning">
+          While versioning is suspended, uploading the name of a deleted object also replaces its version with
+          the ID null.
+        </Alert>
+      )}
+      {failures.length > 0 && <ItemList title="Not uploaded" items={failures} textOf={(line) => line} />}
     </ActionModal>
   );
 }
 
-/** Downloads one object of `size` bytes. */
+/** Creates a folder, which is an empty object whose key ends with a slash. */
+export function CreateFolderDialog({ bucket, folder, onClose }: FolderProps) {
+  const [name, setName] = useState('');
+  const { run } = useProgress('Creating');
+  const key = `${folder}${name}/`;
+  const isInvalid = /\/|^\.\.?$/.test(name);
+  async function create(transfer: Transfer): Promise<void> {
+    await upload({ bucket, key }, new Blob(), false, transfer);
+    notify(`The folder ${keyText(key)} was created.`);
+  }
+  return (
+    <ActionModal
+      title="Create folder"
+      submitText="Create folder"
+      disabled={name === '' || isInvalid}
+      command={createCommand(bucket, key)}
+      onSubmit={() => run(create)}
+      onClose={onClose}
+    >
+      <TextField
+        label="Folder name"
+        description={`It is created in ${keyText(`s3://${bucket}/${folder}`)}`}
+        errorText={isInvalid && 'A name cannot contain a slash, or be "." or "..".'}
+        value={name}
+        onChange={setName}
+      />
+    </ActionModal>
+  );
+}
+
 export function DownloadDialog({
+  bucket,
   object,
-  size,
   onClose,
-}: DialogProps & { readonly object: ObjectName; readonly size: number }) {
-  const { run, progress } = useTransfer('Downloading');
+}: DialogProps & { readonly bucket: string; readonly object: CurrentObject | Version }) {
+  const { run, progress } = useProgress('Downloading');
+  const { key, size } = object;
+  const versionId = versionIdOf(object);
   const isTooLarge = size > MAX_DOWNLOAD_BYTES;
   return (
     <ActionModal
-      title="Download the object"
+      title={`Download the ${object.kind}`}
       submitText="Download"
       disabled={isTooLarge}
-      command={copyCommand(`s3://${object.bucket}/${object.key}`, 'FILE')}
-      onSubmit={() => run((transfer) => download(object, transfer))}
+      command={
+        versionId === undefined
+          ? copyCommand(`s3://${bucket}/${key}`, 'FILE')
+          : awsCommand('s3api', 'get-object FILE', { bucket, ...keyOption(key), 'version-id': versionId })
+      }
+      onSubmit={() => run((transfer) => download({ bucket, key }, versionId, transfer))}
       onClose={onClose}
     >
       <div>
-        The server decrypts {object.key} ({sizeText(size)}), and your browser saves it unencrypted.
+        The server decrypts {entryText(object)}, and your browser saves its {sizeText(size)} unencrypted.
       </div>
       {isTooLarge && (
         <Alert>The console downloads up to {sizeText(MAX_DOWNLOAD_BYTES)}. Use the aws command below.</Alert>

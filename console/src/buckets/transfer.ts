@@ -2,7 +2,7 @@
 import { hasCode } from '../api/error.ts';
 import { childText, type S3Request, s3, sendToS3 } from '../api/s3.ts';
 
-export interface ObjectName {
+interface ObjectName {
   readonly bucket: string;
   readonly key: string;
 }
@@ -30,13 +30,13 @@ const SAVE_MS = 60_000;
  */
 export async function upload(
   object: ObjectName,
-  file: File,
+  file: Blob,
   mayReplace: boolean,
   transfer: Transfer,
 ): Promise<void> {
   const type = { 'content-type': file.type || 'application/octet-stream' };
   const condition: S3Request['headers'] = mayReplace ? {} : { 'if-none-match': '*' };
-  const exists = new Error(`${object.key} exists already. Rename the file, or choose to replace the object.`);
+  const exists = new Error('An object with this name exists already.');
   // For a multipart upload, check first whether the object exists, because S3 checks the condition only after
   // the last part. HEAD needs read permission, so ignore its failure.
   if (
@@ -57,7 +57,7 @@ export async function upload(
 /** Sends one part at a time. After a failure or a cancellation, it deletes those that were sent. */
 async function uploadParts(
   object: ObjectName,
-  file: File,
+  file: Blob,
   { type, condition }: Record<'type' | 'condition', Readonly<Record<string, string>>>,
   transfer: Transfer,
 ): Promise<void> {
@@ -88,9 +88,16 @@ async function uploadParts(
   }
 }
 
-/** Saves an object as a file. If the transfer breaks off, it rejects and saves nothing. */
-export async function download(object: ObjectName, transfer: Transfer): Promise<void> {
-  const { body, headers } = await sendToS3({ ...object, method: 'GET' }, transfer);
+/**
+ * Saves an object, or one of its versions, as a file. If the transfer breaks off, it rejects and saves
+ * nothing.
+ */
+export async function download(
+  object: ObjectName,
+  versionId: string | undefined,
+  transfer: Transfer,
+): Promise<void> {
+  const { body, headers } = await sendToS3({ ...object, method: 'GET', query: { versionId } }, transfer);
   let received = 0;
   const counter = new TransformStream<Uint8Array, Uint8Array>({
     transform(chunk, output) {

@@ -77,7 +77,7 @@ export const s3Service = defineService({
   inConsole: [
     ...operationTable.filter(({ on, body }) => on !== 'object' && body !== 'form').map(({ name }) => name),
     ...['GetObjectAttributes', 'GetObjectTagging', 'HeadObject', 'UpdateObjectEncryption'],
-    ...['GetObject', 'PutObject'],
+    ...['GetObject', 'PutObject', 'CopyObject', 'DeleteObject'],
     ...['CreateMultipartUpload', 'UploadPart', 'CompleteMultipartUpload', 'AbortMultipartUpload'],
   ],
   // Gives the backup and the integrity checks access to the stored content of objects.
