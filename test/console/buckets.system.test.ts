@@ -47,8 +47,7 @@ async function createBucket(Bucket: string, keys: readonly string[] = []) {
   };
 }
 
-const checkbox = (page: Page, name: string) =>
-  page.getByRole('checkbox', { name: `Select objects ${name}`, exact: true });
+const checkbox = (page: Page, name: string) => page.getByRole('checkbox', { name, exact: true });
 const openTab = (page: Page, name: string) => page.getByRole('tab', { name }).click();
 
 async function confirm(dialog: Locator, name: string, word = 'delete'): Promise<void> {
@@ -127,11 +126,14 @@ test('a version is downloaded and restored with its key and metadata, and a dele
   assert.equal(readFileSync(await saved.path(), 'utf8'), 'first');
   await sees(await openDialog(page, 'Restore'), 'All existing versions are kept.');
   await checkPage(page, 'bucket-restore');
+  const restoreCommand = await commandIn(dialog);
   await submit(dialog, 'Restore');
   assert.partialDeepStrictEqual(await s3.headObject(object), { ...kept, TagCount: 1 });
 
   await link(page, 'Up one level').click();
-  await row(page, 'SSE-KMS').getByRole('checkbox', { name: 'Select objects' }).check();
+  await checkbox(page, NAME).check();
+  // The table shows the cached row until it has reloaded.
+  await row(page, 'SSE-KMS').waitFor();
   await sees(await openDialog(page, 'Delete'), 'This can be undone');
   await submit(dialog, 'Delete');
   assert.deepEqual(await list(), [`${NAME}.bak`]);
@@ -147,6 +149,8 @@ test('a version is downloaded and restored with its key and metadata, and a dele
   await sees(await openDialog(page, 'Delete permanently'), 'This removes 1 version');
   await run(await commandIn(dialog));
   assert.equal(await read(NAME), 'second');
+  await run(restoreCommand);
+  assert.partialDeepStrictEqual(await s3.headObject(object), kept);
 });
 
 test('with versioning suspended, no null version is lost without a warning', async (t) => {

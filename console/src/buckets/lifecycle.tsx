@@ -81,7 +81,11 @@ export function LifecycleRules({ bucket }: BucketProps) {
       columns={[
         { header: 'Name', value: ({ id }) => id },
         { header: 'Status', cell: ({ status }) => <State value={status} /> },
-        { header: 'Applies to', value: ({ scope }) => scope },
+        {
+          header: 'Applies to',
+          value: ({ scope }) => scope,
+          cell: ({ scope }) => <div className="wide-cell">{scope}</div>,
+        },
         { header: 'Actions', cell: ({ actions }) => <div className="wide-cell">{actions}</div> },
       ]}
       empty="This bucket has no lifecycle rules."

@@ -1,5 +1,6 @@
 /** Restores an earlier version of an object, by copying it onto the same key. */
 import Alert from '@cloudscape-design/components/alert';
+import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { awsCommand } from '../api/command.ts';
 import { hasCode } from '../api/error.ts';
@@ -98,9 +99,10 @@ const RestoreEffect = ({ version, head, versioning, replaced }: RestorePlan) => 
       {!replaced && ' All existing versions are kept.'}
     </div>
     <div>
-      The copy keeps the version's metadata, tags and encryption key (<EncryptionKey of={head} />
-      ). It does not inherit a retention period, a legal hold or a custom encryption context.
+      The copy keeps the version's metadata, tags and encryption key. It does not inherit a retention period,
+      a legal hold or a custom encryption context.
     </div>
+    <KeyValuePairs items={[{ label: 'Encryption', value: <EncryptionKey of={head} /> }]} />
     {replaced && (
       <Alert type="warning">
         {versioning === 'Unknown'
