@@ -22,7 +22,7 @@ test('a folder of 10,000 objects is browsed and deleted, and its bucket is empti
   const keys = ['logs2', ...Array.from({ length: 10_000 }, (_, i) => `logs/é +%${i}`)].values();
   await Promise.all(
     Array.from({ length: 32 }, async () => {
-      for (const Key of keys) await s3.putObject({ Bucket, Key, Body: '' });
+      for (const Key of keys) await s3.putObject({ Bucket, Key, Body: '', ContentLength: 0 });
     }),
   );
   await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
