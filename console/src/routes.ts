@@ -17,7 +17,10 @@ export const areas: readonly Area[] = [
   {
     path: '/custody/*',
     component: lazy(() => import('./custody/routes.tsx')),
-    links: [{ text: 'Your keys and data', path: '/custody' }],
+    links: [
+      { text: 'Your keys and data', path: '/custody' },
+      { text: 'Encryption options', path: '/custody/options' },
+    ],
   },
   {
     path: '/activity/*',

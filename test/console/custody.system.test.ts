@@ -75,8 +75,8 @@ async function checkVerdictsOnPhone(page: Page): Promise<void> {
   await page.setViewportSize(before);
 }
 
-test('the first screen says what to choose and why, and marks a "what if"', async (t) => {
-  const page = await open(t, '/');
+test('the comparison says what to choose and why, and marks a "what if"', async (t) => {
+  const page = await open(t, '/custody/options');
   const blocks = (level: string) => page.locator(`.options td.${level}`);
   await answer(page, /^Yes, permanently\. The US government can order Example Cloud to copy the key/);
   await page.getByText('without your cooperation, choose “Lockholm on your own machine”').waitFor();
@@ -86,14 +86,14 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
   assert.equal(await blocks('permanently').first().getAttribute('rowspan'), '4');
   await page.getByRole('row', { name: /custom key store.*AWS states.*hardware HSM/ }).waitFor();
   await page.getByRole('rowheader', { name: /Custom key store on this server.*\$2,337/ }).waitFor();
-  await checkPage(page, 'home');
+  await checkPage(page, 'comparison');
   await page.getByRole('button', { name: 'Show the steps' }).click();
   await page.getByText('lockholm custody declare --self-hosted').waitFor();
   await blocks('until-revoked').getByRole('button').first().click();
   await answer(page, /^Yes, until revoked\. The key stays in your HSMs, but Example Cloud can use it/);
   await page.getByRole('button', { name: 'Show the path' }).click();
   await page.getByRole('img', { name: /^Yes, until revoked: Example Cloud/ }).waitFor();
-  await checkPage(page, 'home-path');
+  await checkPage(page, 'comparison-path');
 
   await choose(page, 'On whose machine?', 'Our own');
   await page.getByText('This is a preview').waitFor();
@@ -101,15 +101,15 @@ test('the first screen says what to choose and why, and marks a "what if"', asyn
     .getByText('The German government can seize a server on your premises and read the data')
     .waitFor();
   await answer(page, /^What if: German government/);
-  await checkPage(page, 'home-what-if');
+  await checkPage(page, 'comparison-what-if');
   await page.getByRole('button', { name: 'Reset' }).click();
   await page.getByRole('link', { name: 'Ask about others' }).click();
   await heading(page, 'Who can read a new key without your cooperation?');
   await party(page, 'External principals').waitFor();
 });
 
-test('the first screen fits a phone, with one party at a time', async (t) => {
-  const page = await open(t, '/');
+test('the comparison fits a phone, with one party at a time', async (t) => {
+  const page = await open(t, '/custody/options');
   await page.setViewportSize({ width: 375, height: 800 });
   await choose(page, 'Who could read it', 'Stolen server');
   await answer(page, /Someone who steals the machine can take the key/);
@@ -245,7 +245,7 @@ test('the list stays small with 10,000 keys, whose pages of findings it merges',
 });
 
 test('a restricted user sees what is allowed, and what is denied', async (t) => {
-  const page = await open(t, '/', await createUser('reader', ['lockholm:DescribeCustody']));
+  const page = await open(t, '/custody/options', await createUser('reader', ['lockholm:DescribeCustody']));
   await page.getByRole('alert').getByText('lockholm:CompareEncryption').waitFor();
   await goTo(page, '/custody?subject=payroll');
   await party(page, 'US government').getByText('Yes, permanently').waitFor();
@@ -270,7 +270,7 @@ test('an earlier answer is not shown when the question now fails', async (t) => 
 });
 
 test('a tenant records its own jurisdiction', async (t) => {
-  const page = await open(t, '/');
+  const page = await open(t, '/custody/options');
   await page.getByRole('button', { name: 'Your jurisdiction' }).click();
   await page.keyboard.type('France');
   await page.getByRole('option', { name: 'French law' }).click();

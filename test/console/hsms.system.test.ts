@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { checkPage, goTo, startConsole } from '../support/console.ts';
+import { KMS } from '@aws-sdk/client-kms';
+import { S3 } from '@aws-sdk/client-s3';
+import type { Cluster } from '../../src/base/aws/shapes/cloudhsmv2.ts';
+import { waitFor } from '../support/cloudhsm.ts';
+import { checkPage, goTo, REGION, startConsole } from '../support/console.ts';
 import {
   button,
+  choose,
   commandIn,
   field,
   link,
@@ -12,21 +17,48 @@ import {
   startShell,
   submit,
 } from '../support/console-forms.ts';
+import { killProcesses } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium', 'python-clients');
-const { server, open, json, createUser } = await startConsole();
+const { server, root, open, json, query, createUser } = await startConsole();
 const { run, runInstead } = startShell(server);
-const encrypt = () => json('kms', 'TrentService.Encrypt', { KeyId: 'alias/in-hsms', Plaintext: 'AAAA' });
+const settings = { endpoint: server.endpoint, region: REGION, credentials: { ...root }, maxAttempts: 1 };
+const kms = new KMS(settings);
+const s3 = new S3({ ...settings, forcePathStyle: true });
+const encrypt = () => kms.encrypt({ KeyId: 'alias/in-hsms', Plaintext: Buffer.from('text') });
+const describeKey = async (KeyId: string) =>
+  (await kms.describeKey({ KeyId })).KeyMetadata ?? assert.fail(KeyId);
+
+/** Waits until the cluster's HSMs have exactly these state codes. */
+const waitForHsms = (...codes: readonly string[]) =>
+  waitFor(`the HSM states [${codes}]`, async () => {
+    const { Clusters } = await json<{ Clusters: Cluster[] }>('cloudhsm', 'BaldrApiService.DescribeClusters');
+    return Clusters[0]?.Hsms?.map(({ State, StateCode }) => StateCode ?? State).join() === codes.join();
+  });
+
+const createVolume = (KmsKeyId = '') =>
+  query('ec2', 'CreateVolume', {
+    Version: '2016-11-15',
+    AvailabilityZone: `${REGION}a`,
+    Size: '1',
+    Encrypted: 'true',
+    KmsKeyId,
+  });
 
 test('a key store is created and connected by the commands that are shown, and disconnected in the browser', async (t) => {
   const page = await open(t, '/keys/stores');
   await sees(page, 'You have no custom key stores');
-  await runInstead(await openDialog(page, 'Create key store'));
-  await button(page, 'Refresh key stores').click();
-  await sees(row(page, 'vault'), 'Connected');
+  let dialog = await openDialog(page, 'Create key store');
+  await field(dialog, 'Key store name').fill('treasury');
+  await sees(dialog, 'Waiting for the command');
+  await run(await commandIn(dialog));
+  await sees(dialog, 'The key store was created');
+  await checkPage(page, 'key-store-create');
+  await dialog.getByRole('button', { name: /^Close/ }).click();
+  await sees(row(page, 'treasury'), 'Connected');
   await checkPage(page, 'key-stores');
-  await link(page, 'vault').click();
+  await link(page, 'treasury').click();
   await link(page, 'Create key').click();
   await button(page, 'Next').click();
   await field(page, 'Alias').fill('in-hsms');
@@ -36,10 +68,10 @@ test('a key store is created and connected by the commands that are shown, and d
   await encrypt();
 
   await page.getByRole('link', { name: /^cks-/ }).click();
-  let dialog = await openDialog(page, 'Disconnect');
+  dialog = await openDialog(page, 'Disconnect');
   await checkPage(page, 'key-store-disconnect');
   await submit(dialog, 'Disconnect');
-  await sees(page, "KMS cannot use the store's keys.");
+  await sees(page, 'Unusable: key store disconnected');
   await assert.rejects(encrypt(), /KMSInvalidStateException/);
   await checkPage(page, 'key-store');
   dialog = await openDialog(page, 'Connect');
@@ -50,6 +82,10 @@ test('a key store is created and connected by the commands that are shown, and d
   await link(page, 'HSM clusters').click();
   await sees(page, '2 of 2 active');
   await checkPage(page, 'clusters');
+  dialog = await openDialog(page, 'Create cluster');
+  await field(dialog, 'Key store name').fill('treasury');
+  await sees(dialog, 'A key store with this name exists already.');
+  await dialog.getByRole('button', { name: /^Close/ }).click();
   await page.getByRole('link', { name: /^cluster-/ }).click();
   await sees(page, '$3.20');
   await sees(row(page, 'backup-').first(), 'Ready');
@@ -80,4 +116,91 @@ test('a user who may only describe clusters sees the members, and what is denied
     await sees(page, `not authorized to perform: ${action}`);
   await goTo(page, '/hsms/cluster-aaaaaaaaaaa');
   await sees(page, 'You have no cluster with this ID');
+});
+
+test('every view says that a key in locked HSMs is unusable, and the overview has the remedies', async (t) => {
+  const LOCKED = 'Unusable: HSMs locked';
+  const { Arn, KeyId, CustomKeyStoreId } = await describeKey('alias/in-hsms');
+  await s3.createBucket({ Bucket: 'payroll' });
+  await s3.putBucketEncryption({
+    Bucket: 'payroll',
+    ServerSideEncryptionConfiguration: {
+      Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms', KMSMasterKeyID: Arn } }],
+    },
+  });
+  await createVolume(Arn);
+  const exported = await describeKey('alias/ledger');
+  await createVolume(exported.Arn);
+  await kms.scheduleKeyDeletion({ KeyId: exported.KeyId });
+  killProcesses(server.pid, 'hsm/main');
+  await waitForHsms('LOCKED', 'LOCKED');
+  await assert.rejects(encrypt(), /KMSInvalidStateException/);
+  assert.equal((await describeKey('alias/in-hsms')).KeyState, 'Enabled');
+
+  const page = await open(t, '/keys');
+  await sees(row(page, 'in-hsms'), LOCKED);
+  assert.match(await row(page, 'ledger').innerText(), /Deletion on.*Exported from CloudHSM/s);
+  await row(page, 'in-hsms').getByText(LOCKED).click();
+  await sees(page, 'lockholm key-store unlock');
+  await checkPage(page, 'keys-locked');
+  const titlesByPath = {
+    [`/keys/${KeyId}`]: 'in-hsms',
+    [`/keys/create?origin=AWS_CLOUDHSM&store=${CustomKeyStoreId}`]: 'Create key',
+    '/keys/stores': 'Custom key stores',
+    [`/keys/stores/${CustomKeyStoreId}`]: 'treasury',
+    '/hsms': 'HSM clusters',
+    '/buckets': 'Buckets',
+    '/buckets/payroll': 'payroll',
+    '/volumes': 'Volumes',
+  };
+  for (const [path, title] of Object.entries(titlesByPath)) {
+    await goTo(page, path);
+    await page.getByRole('heading', { name: title, level: 1 }).waitFor();
+    await sees(page, LOCKED);
+  }
+  await goTo(page, '/buckets/_create');
+  await choose(page, 'KMS key', LOCKED);
+  await sees(page, 'lockholm key-store unlock');
+
+  const restricted = await open(t, '/keys', await createUser('key-user', ['kms:List*', 'kms:Describe*']));
+  await row(restricted, 'in-hsms').getByText('Usability unknown').click();
+  await sees(restricted, 'not authorized to perform: cloudhsm:DescribeClusters');
+
+  await link(page, 'Home').click();
+  await sees(page, `Key store treasury. ${LOCKED}`);
+  await sees(page, /alias\/ledger .* will be deleted .* volume/);
+  for (const count of [`Keys: ${(await kms.listKeys()).Keys?.length}`, 'Buckets: 1', 'Volumes: 2'])
+    await link(page, count).waitFor();
+  await sees(page, 'Yes, permanently');
+  await row(page, 'CreateAccessKey').waitFor();
+  await checkPage(page, 'home');
+  await submit(await openDialog(page, 'Acknowledge loss'), 'Acknowledge loss');
+  await page.getByText('A key is at risk').waitFor({ state: 'detached' });
+  await run(await commandIn(page));
+  await waitForHsms('ACTIVE', 'ACTIVE');
+  await encrypt();
+  await button(page, 'Check again').click();
+  await page.getByText(LOCKED).waitFor({ state: 'detached' });
+});
+
+test('a key store is unusable once its HSMs are zeroized, and once they are deleted', async (t) => {
+  const { CustomKeyStoreId } = await describeKey('alias/in-hsms');
+  const page = await open(t, `/keys/stores/${CustomKeyStoreId}`);
+  const claim = page.getByText("KMS can use the store's keys");
+  await claim.waitFor();
+  await run('lockholm hsm cluster zeroize --key-store treasury --user admin --yes');
+  await waitForHsms('ZEROIZED', 'ZEROIZED');
+  await assert.rejects(encrypt(), /KMSInvalidStateException/);
+  await link(page, 'Custom key stores').first().click();
+  await button(page, 'Refresh key stores').click();
+  await sees(row(page, 'treasury'), 'Unusable: HSMs zeroized');
+  await link(page, 'treasury').click();
+  await sees(page, 'The keys in these HSMs were erased');
+  assert.equal(await claim.count(), 0);
+  await checkPage(page, 'key-store-zeroized');
+  await run(await commandIn(page));
+  await waitForHsms();
+  await button(page, 'Check again').click();
+  await sees(page, 'Unusable: no HSMs');
+  console.log(await run(`${await commandIn(page)} --yes`)); //TMP
 });

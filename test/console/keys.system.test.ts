@@ -278,7 +278,8 @@ test('disabling and deleting a key first show the data that needs it', async (t)
 test('a restricted user sees what is denied, and is never told that no data needs a key', async (t) => {
   const { KeyId } = await createKey('guarded');
   const page = await open(t, '/keys', await createUser('lister', ['kms:ListKeys']));
-  await row(page, KeyId).getByText('Access denied').waitFor();
+  await row(page, KeyId).getByText('Usability unknown').waitFor();
+  assert.doesNotMatch(await row(page, KeyId).innerText(), /Never|None|Enabled/);
   await sees(page, 'this list may include AWS managed keys');
   await checkPage(page, 'keys-restricted');
 
@@ -358,7 +359,7 @@ test('an imported symmetric key refuses a file of the wrong size, and rotates to
   await checkPage(page, 'key-material');
 });
 
-test('10,000 keys with aliases cost one call for each page of a listing, and one for each visible row', async (t) => {
+test('10,000 keys with aliases cost one call for each page of a listing, and none for a row', async (t) => {
   const page = await open(t, '/access/groups');
   const calls: string[] = [];
   const idOf = (i: number) => `00000000-0000-4000-8000-${String(i).padStart(12, '0')}`;
@@ -366,10 +367,10 @@ test('10,000 keys with aliases cost one call for each page of a listing, and one
   await page.route('**/', (route) => {
     const [, name = ''] = route.request().headers()['x-amz-target']?.split('.') ?? [];
     calls.push(name);
-    if (name !== 'ListKeys' && name !== 'ListAliases') return route.continue();
-    const { Marker = '0', Limit } = route.request().postDataJSON();
+    if (name !== 'ListKeyInventory' && name !== 'ListAliases') return route.continue();
+    const { Marker = '0', Limit = 1000 } = route.request().postDataJSON();
     const start = Number(Marker);
-    const size = Math.min(Limit, name === 'ListKeys' ? 1000 : 100);
+    const size = Math.min(Limit, name === 'ListKeyInventory' ? 1000 : 100);
     const numbers = Array.from({ length: size }, (_, i) => start + i);
     const Keys = numbers.map((i) => ({
       KeyId: idOf(i),
@@ -383,7 +384,7 @@ test('10,000 keys with aliases cost one call for each page of a listing, and one
   await link(page, 'Customer managed keys').click();
   await sees(page, '(10,000)');
   await page.getByRole('searchbox').fill('tenant-9999');
-  await row(page, idOf(9999)).getByText('does not exist').waitFor();
+  await row(page, idOf(9999)).waitFor();
   const count = (name: string) => calls.filter((each) => each === name).length;
-  assert.deepEqual(['ListKeys', 'ListAliases', 'DescribeKey'].map(count), [10, 100, 26]);
+  assert.deepEqual(['ListKeyInventory', 'ListAliases', 'DescribeKey'].map(count), [10, 100, 0]);
 });

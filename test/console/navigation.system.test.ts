@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Locator, Page } from 'playwright-core';
-import { checkAccessibility, goTo, REGION, startConsole } from '../support/console.ts';
+import { checkAccessibility, checkPage, goTo, REGION, startConsole } from '../support/console.ts';
 import { button, choose, field, link, openDialog, row, sees, submit } from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
-const { url, root, newPage, open, json } = await startConsole();
+const { url, root, newPage, open, json, createUser } = await startConsole();
 
 /** Presses Tab until the target has the focus, at most `limit` times, and then Enter or the text. */
 async function tabTo(page: Page, target: Locator, limit: number, text = '\n'): Promise<void> {
@@ -20,7 +20,13 @@ async function tabTo(page: Page, target: Locator, limit: number, text = '\n'): P
 
 test('a way to encrypt is chosen and its key is created by keyboard, and Back skips the finished form', async (t) => {
   const page = await open(t, '/');
+  await sees(page, 'First steps');
+  await sees(page, 'The server has no backup');
+  await sees(page, 'This account has no keys, and no stored data.');
+  await checkAccessibility(page);
   await tabTo(page, button(page, 'Skip to the content'), 1);
+  await tabTo(page, link(page, 'Compare encryption options'), 1);
+  await page.locator('#content:focus').waitFor();
   // The four choices of the set-up come first, and then the first way with its four answers.
   await tabTo(page, link(page, 'Customer managed key'), 10);
   await page.locator('#content:focus').waitFor();
@@ -32,7 +38,7 @@ test('a way to encrypt is chosen and its key is created by keyboard, and Back sk
   await page.getByRole('heading', { name: 'payroll' }).waitFor();
   await page.goBack();
   await page.getByText('The key was created.').first().waitFor({ state: 'hidden' });
-  assert.equal(new URL(page.url()).pathname, `/${REGION}/`);
+  assert.equal(new URL(page.url()).pathname, `/${REGION}/custody/options`);
 });
 
 test('mistyped names can be corrected, and a bucket shows that its key is disabled', async (t) => {
@@ -51,12 +57,52 @@ test('mistyped names can be corrected, and a bucket shows that its key is disabl
   await link(page, 'old').click();
   await submit(await openDialog(page, 'Disable'), 'Disable');
   await link(page, 'Buckets').click();
-  await sees(row(page, 'reports'), 'Disabled');
+  await sees(row(page, 'reports'), 'Unusable: disabled');
 
   await goTo(page, '/custody?subject=reprots');
   await field(page, 'Ask by name').fill('reports');
   await page.keyboard.press('Enter');
   await sees(page, 'This bucket is empty');
+});
+
+test('the overview reports no problems only if every check has succeeded', async (t) => {
+  const page = await open(t, '/');
+  await sees(page, 'Your keys are not safely backed up');
+  let failing = '';
+  await page.route('**/', (route) => {
+    const [, name] = route.request().headers()['x-amz-target']?.split('.') ?? [];
+    if (name === failing)
+      return route.fulfill({ status: 500, json: { __type: 'InternalFailure', message: `${name} failed` } });
+    // This server has no backup, so the answer of one that has is simulated.
+    return name === 'DescribeKeyBackup' ? route.fulfill({ json: {} }) : route.continue();
+  });
+  const allClear = page.getByText('These checks found no problems.');
+  await button(page, 'Check again').click();
+  await allClear.waitFor();
+  for (failing of ['DescribeCustomKeyStores', 'DescribeClusters', 'ListKeysAtRisk', 'DescribeKeyBackup']) {
+    await button(page, 'Check again').click();
+    await sees(page, `${failing} failed`);
+    await page
+      .getByText(/^Loading/)
+      .first()
+      .waitFor({ state: 'detached' });
+    assert.equal(await allClear.count(), 0);
+  }
+});
+
+test('the overview shows a user without permissions what is denied, and no numbers', async (t) => {
+  const page = await open(t, '/', await createUser('nobody', []));
+  for (const action of [
+    'DescribeClusters',
+    'ListKeysAtRisk',
+    'DescribeKeyBackup',
+    'ListCustodyFindings',
+    'ListEvents',
+  ])
+    await sees(page, new RegExp(`not authorized to perform: \\w+:${action}`));
+  await page.getByRole('definition').getByText('Access denied').nth(2).waitFor();
+  assert.doesNotMatch(await page.locator('#content').innerText(), /no problems|First steps|no keys|\b0\b/);
+  await checkPage(page, 'home-denied');
 });
 
 test('a wrong secret is named as such', async (t) => {
@@ -74,6 +120,9 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   const page = await open(t, '/');
   await page.emulateMedia({ colorScheme: 'dark' });
   await page.locator('body.awsui-dark-mode').waitFor();
+  await sees(page, 'Yes, permanently');
+  await checkAccessibility(page);
+  await link(page, 'Encryption options').click();
   await sees(page, 'Default encryption');
   await checkAccessibility(page);
   await goTo(page, '/custody');

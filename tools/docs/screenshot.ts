@@ -46,7 +46,7 @@ const page = await browser.newPage({
   deviceScaleFactor: 1.5,
   reducedMotion: 'reduce',
 });
-await page.goto(await consoleUrlOf(server));
+await page.goto(`${await consoleUrlOf(server)}/custody/options`);
 await signIn(page, rootCredentials(server));
 await page.getByText('The US government can order Example Cloud').waitFor();
 await page.evaluate('document.fonts.ready');
@@ -83,13 +83,9 @@ for (const [name, input] of Object.entries(keys)) {
 }
 lockholm('key', 'disable', 'old-archive');
 
-await page.setViewportSize({ width: 1420, height: 640 });
+await page.setViewportSize({ width: 1420, height: 760 });
 await goTo(page, '/keys');
-// Each row loads its state separately. Two more keys were created by commands.
-await page
-  .getByText(/^(?:Enabled|Disabled)$/)
-  .nth(Object.keys(keys).length + 1)
-  .waitFor();
+await page.getByText('Custom key store: vault').waitFor();
 await saveScreenshot('console');
 
 await page.setViewportSize({ width: 1420, height: 800 });

@@ -53,7 +53,7 @@ export function Caller({
   );
 }
 
-const columns: readonly Column<LogEvent>[] = [
+export const eventColumns: readonly Column<LogEvent>[] = [
   {
     header: 'Time',
     cell: (event) => (
@@ -109,7 +109,7 @@ export function LogPage() {
         title="Events"
         list={{ ...list, isPending: list.items.length === 0 && list.isFetching }}
         idOf={({ EventId }) => EventId}
-        columns={[name, ...columns]}
+        columns={[name, ...eventColumns]}
         filter={false}
         empty="No event matches the filters."
       />

@@ -36,13 +36,16 @@ export const useCustody = <N extends NameIn<Model>>(name: N, input: InputOf<Mode
     gcTime,
   });
 
-/** Loads all pages of the account's resources with their custody answers, and of the report's findings. */
-export const useFindingPages = (): List<model.ListCustodyFindingsResponse> =>
+/**
+ * Loads up to `limit` pages of the account's resources with their custody answers, and of the report's
+ * findings.
+ */
+export const useFindingPages = (limit = Number.POSITIVE_INFINITY): List<model.ListCustodyFindingsResponse> =>
   useList(
-    ['custody-findings'],
+    ['custody-findings', limit],
     async (After, signal) => {
       const page = await callInTurn('ListCustodyFindings', { After }, signal);
       return { items: [page], next: page.Next };
     },
-    { gcTime },
+    { gcTime, limit },
   );

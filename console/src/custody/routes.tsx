@@ -4,6 +4,7 @@
  */
 import { Route, Routes } from 'react-router';
 import { NotFound } from '../components/not-found.tsx';
+import { ComparisonPage } from './comparison.tsx';
 import { useQuestion } from './question.ts';
 import { ReportPage } from './report.tsx';
 import { SubjectPage } from './subject.tsx';
@@ -14,6 +15,7 @@ export default function CustodyRoutes() {
   return (
     <Routes>
       <Route index element={subject === '' ? <SubjectsPage /> : <SubjectPage />} />
+      <Route path="options" element={<ComparisonPage />} />
       <Route path="report" element={<ReportPage />} />
       <Route path="*" element={<NotFound />} />
     </Routes>

@@ -1,6 +1,6 @@
 /**
- * The form on the home page that asks who runs the server, on whose machine, and in which jurisdiction. The
- * custody report depends on these answers. Until they are saved, they only affect a preview.
+ * The form on the comparison page that asks who runs the server, on whose machine, and in which jurisdiction.
+ * The custody report depends on these answers. Until they are saved, they only affect a preview.
  */
 import FormField from '@cloudscape-design/components/form-field';
 import Select, { type SelectProps } from '@cloudscape-design/components/select';

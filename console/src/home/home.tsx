@@ -1,146 +1,72 @@
 /**
- * The home page. It compares the encryption options, by showing who could read the data with each option, and
- * explains the selected answer.
+ * The home page, an overview of the account. Each panel makes its own calls, so a call that fails or is
+ * denied affects only that panel, which then says so.
  */
-import Button from '@cloudscape-design/components/button';
-import Select from '@cloudscape-design/components/select';
-import { useRef, useState } from 'react';
-import { firstConcern, rowSpanOf, WHY_HSMS_DO_NOT_HELP } from '../../../src/custody/levels.ts';
-import { isAccessDenied } from '../api/error.ts';
-import type { CompareEncryptionResponse, SetUp } from '../api/lockholm.ts';
+import { eventColumns } from '../activity/log.tsx';
+import { type LogEvent, lockholm } from '../api/lockholm.ts';
+import { useList } from '../api/queries.ts';
+import { useIdentity } from '../api/session.ts';
 import { LinkButton } from '../components/link.tsx';
-import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
-import { AnswerPanel, Proof } from '../custody/answer.tsx';
-import { type Cell, OptionTable, PRICES } from '../custody/encryption-options.tsx';
-import { useCustody } from '../custody/queries.ts';
-import { custodyPath } from '../custody/question.ts';
-import { SetUpQuestions } from '../custody/set-up.tsx';
-import { Assumptions, Legend, Warnings } from '../custody/verdict.tsx';
-import { SaveAnswers } from './save-answers.tsx';
-import './home.css';
-
-const NOT_ALLOWED =
-  'You are signed in, but do not have permission to see who could read this account’s data. You may still have access to other pages.';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { Attention } from './attention.tsx';
+import { ReaderSummary } from './reader-summary.tsx';
+import { FirstSteps, ResourceCounts, useCounts } from './resources.tsx';
 
 export default function HomePage() {
-  const declared = useCustody('CompareEncryption', {});
+  const { account } = useIdentity();
+  const counts = useCounts();
+  const isEmpty = counts.every(({ query }) => query.isSuccess && query.data === '0');
   return (
     <Page
-      title="Who can read your data without your cooperation?"
-      description={isAccessDenied(declared.error) && NOT_ALLOWED}
+      title="Overview"
+      description={`Account ${account}`}
+      actions={
+        <LinkButton variant="primary" to="/custody/options">
+          Compare encryption options
+        </LinkButton>
+      }
     >
-      <Loaded query={declared}>
-        {(found) => <FirstScreen declared={found} refetch={declared.refetch} />}
-      </Loaded>
+      {isEmpty ? <FirstSteps /> : <ResourceCounts counts={counts} />}
+      <Attention />
+      <ReaderSummary />
+      <RecentActivity />
     </Page>
   );
 }
 
-interface ScreenProps {
-  /** The comparison for the deployment as the operator has declared it. */
-  readonly declared: CompareEncryptionResponse;
-  readonly refetch: () => Promise<unknown>;
-}
+const RECENT_EVENTS = 5;
+const DAY_MS = 86_400_000;
 
-function FirstScreen({ declared, refetch }: ScreenProps) {
-  const [answers, setAnswers] = useState<SetUp>();
-  // Incrementing `round` recreates the form, which resets its record of which questions were answered.
-  const [round, setRound] = useState(0);
-  async function reload(): Promise<void> {
-    await refetch();
-    setAnswers(undefined);
-    setRound(round + 1);
-  }
-  const shown = useCustody('CompareEncryption', { SetUp: answers });
-  return (
-    <div className="custody first-screen">
-      <SetUpQuestions key={round} setUp={answers ?? declared.SetUp} onChange={setAnswers} />
-      {answers && <SaveAnswers declared={declared} answers={answers} reload={reload} />}
-      {declared.Warnings.length > 0 && <Warnings all={declared.Warnings} />}
-      <p className="conclusion">{shown.data?.Conclusion}</p>
-      <Loaded query={shown}>
-        {(found) => <Comparison key={JSON.stringify(found.SetUp)} comparison={found} setUp={answers} />}
-      </Loaded>
-    </div>
+function RecentActivity() {
+  const list = useList(
+    ['recent events'],
+    async (NextToken, signal) => {
+      const input = {
+        Filter: { ReadOnly: false },
+        StartTime: Date.now() - DAY_MS,
+        MaxResults: RECENT_EVENTS,
+        NextToken,
+      };
+      const page = await lockholm.call('ListEvents', input, { signal });
+      return { items: page.Events, next: page.NextToken };
+    },
+    { limit: RECENT_EVENTS },
   );
-}
-
-function Comparison({
-  comparison,
-  setUp,
-}: {
-  readonly comparison: CompareEncryptionResponse;
-  readonly setUp: SetUp | undefined;
-}) {
-  const { Parties, Options } = comparison;
-  const [chosen, setChosen] = useState<Cell>({ row: 0, column: firstConcern(comparison) });
-  const [shown, show] = useState<'path' | 'assumptions'>();
-  const toggle = (part: typeof shown) => show(shown === part ? undefined : part);
-  const panel = useRef<HTMLDivElement>(null);
-  function choose(cell: Cell): void {
-    setChosen(cell);
-    panel.current?.scrollIntoView({ block: 'nearest' });
-  }
-  const { Actor: who = '', Name: name = '' } = Parties[chosen.column] ?? {};
-  const { Subject = '', Name: option = '' } = Options[chosen.row] ?? {};
-  // The number of further options whose cells are merged with the selected cell.
-  const below = rowSpanOf(Options, chosen.row, chosen.column) - 1;
-  const others = below === 0 ? '' : ` and the ${below === 1 ? 'option' : `${below} options`} below it`;
-  const asked = useCustody('AskCustody', { Who: who, Subject, SetUp: setUp, WithDiagrams: true });
-  const options = Parties.map(({ Name }, column) => ({ value: String(column), label: Name }));
+  const items = list.items.slice(0, RECENT_EVENTS);
   return (
-    <>
-      <div className="party-choice">
-        <Select
-          ariaLabel="Who could read it"
-          inlineLabelText="Who"
-          options={options}
-          selectedOption={options[chosen.column] ?? null}
-          onChange={({ detail }) => setChosen({ row: 0, column: Number(detail.selectedOption.value) })}
-        />
-      </div>
-      <OptionTable comparison={comparison} choice={{ chosen, choose }} />
-      <div ref={panel} className="chosen" aria-live="polite">
-        <Loaded query={asked}>
-          {(answer) => (
-            <AnswerPanel
-              key={`${who} ${Subject}`}
-              answer={answer}
-              onAssumption="Answer the questions at the top. Until then, this answer assumes the worst case."
-              about={`${name}, with “${option}”${others}`}
-              action={
-                <Button variant="inline-link" ariaExpanded={shown === 'path'} onClick={() => toggle('path')}>
-                  {shown === 'path' ? 'Hide the path' : 'Show the path'}
-                </Button>
-              }
-            />
-          )}
-        </Loaded>
-      </div>
-      {shown === 'path' && asked.data && (
-        <div className="path">
-          <Proof key={`${who} ${Subject}`} answer={asked.data} />
-        </div>
-      )}
-      <Legend />
-      <p className="small">{WHY_HSMS_DO_NOT_HELP}</p>
-      <footer>
-        <span className="small">{PRICES}</span>
-        <Button
-          variant="inline-link"
-          ariaExpanded={shown === 'assumptions'}
-          onClick={() => toggle('assumptions')}
-        >
-          What the answers assume
-        </Button>
-        {setUp === undefined && (
-          <LinkButton variant="inline-link" to={custodyPath({ subject: Subject, who })}>
-            Ask about others
-          </LinkButton>
-        )}
-      </footer>
-      {shown === 'assumptions' && <Assumptions more={comparison.Supposed} />}
-    </>
+    <ResourceTable<LogEvent>
+      title="Recent activity"
+      description="The latest changes of the last 24 hours, in all Regions."
+      list={{ ...list, items, loadMore: undefined, isPending: items.length === 0 && list.isFetching }}
+      idOf={({ EventId }) => EventId}
+      columns={[
+        { header: 'Event', cell: ({ Name }) => <span className="no-wrap">{Name}</span> },
+        ...eventColumns,
+      ]}
+      filter={false}
+      actions={() => <LinkButton to="/activity">View all events</LinkButton>}
+      empty="The log has no changes in this time."
+    />
   );
 }

@@ -11,62 +11,37 @@ import ExpandableSection from '@cloudscape-design/components/expandable-section'
 import Header from '@cloudscape-design/components/header';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { quote, runnable } from '../api/command.ts';
-import { hasCode, isAccessDenied } from '../api/error.ts';
-import { type KeyMetadata, kms } from '../api/kms.ts';
 import { lockholm } from '../api/lockholm.ts';
-import { asList, useCall, useList } from '../api/queries.ts';
+import { asList, useCall } from '../api/queries.ts';
 import { useRegion } from '../api/session.ts';
 import { CodeBlock } from '../components/code.tsx';
 import { custodyColumn } from '../components/custody-link.tsx';
 import { TextField, useDraft } from '../components/fields.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
-import { timeColumn } from '../components/time.tsx';
-import { fullAlias, KeyLink } from '../keys/key.tsx';
+import { keyColumns } from '../keys/columns.tsx';
+import { fullAlias, useKeys } from '../keys/key.tsx';
 
 interface ClusterProps {
   readonly clusterId: string;
 }
 
-/**
- * How many keys are described at a time. ListKeys does not return a key's store, so each key needs its own
- * call.
- */
-const PAGE_SIZE = 100;
-
-async function describeKeys(Marker: string | undefined, signal: AbortSignal) {
-  const { Keys = [], NextMarker } = await kms.call('ListKeys', { Marker, Limit: PAGE_SIZE }, { signal });
-  const described = Keys.map(async ({ KeyId = '' }) => {
-    try {
-      return (await kms.call('DescribeKey', { KeyId }, { signal })).KeyMetadata;
-    } catch (error) {
-      if (isAccessDenied(error) || hasCode(error, 'NotFoundException')) return undefined;
-      throw error;
-    }
-  });
-  return { items: await Promise.all(described), next: NextMarker };
-}
-
 /** Lists the KMS keys of the cluster's key store. */
 export function StoreKeys({ storeId }: { readonly storeId: string }) {
-  const all = useList(['kms', 'described keys'], describeKeys, { limit: PAGE_SIZE });
-  const hidden = all.items.filter((key) => key === undefined).length;
+  const all = useKeys();
+  const hidden = all.items.filter(({ Details }) => Details === undefined).length;
   const sentences = [
     'KMS asks the HSMs to use these keys. They cannot be exported.',
     all.loadMore && `Only the first ${all.items.length} keys of the Region have been examined.`,
     hidden > 0 && `The list may be incomplete: you cannot describe ${hidden} of the Region's keys.`,
   ];
   return (
-    <ResourceTable<KeyMetadata>
+    <ResourceTable
       title="KMS keys in these HSMs"
       description={sentences.filter(Boolean).join(' ')}
-      list={{ ...all, items: all.items.flatMap((key) => (key?.CustomKeyStoreId === storeId ? [key] : [])) }}
+      list={{ ...all, items: all.items.filter(({ Details }) => Details?.CustomKeyStoreId === storeId) }}
       idOf={({ KeyId }) => KeyId}
       filter={false}
-      columns={[
-        { header: 'Name', cell: ({ KeyId }) => <KeyLink name={KeyId} /> },
-        custodyColumn(({ Arn }) => Arn),
-        timeColumn('Created', ({ CreationDate }) => CreationDate),
-      ]}
+      columns={keyColumns(all.backends)}
       empty="None were found. To create one, open the key store."
     />
   );

@@ -3,9 +3,8 @@
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
 import { QUORUM_TAG } from '../../../src/base/aws/quorum-tag.ts';
-import { type Cluster, cloudhsm, type Hsm } from '../api/cloudhsm.ts';
-import { lockholmCommand, quote } from '../api/command.ts';
-import { asList, type List, useCall, useList, usePolling } from '../api/queries.ts';
+import type { Cluster, Hsm } from '../api/cloudhsm.ts';
+import { asList, usePolling } from '../api/queries.ts';
 import { CustodyButton, custodyColumn } from '../components/custody-link.tsx';
 import { Actions, Details } from '../components/details.tsx';
 import { CommandButton } from '../components/dialogs.tsx';
@@ -14,11 +13,14 @@ import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { inWords, isChanging, State } from '../components/state.tsx';
 import { Time, timeColumn } from '../components/time.tsx';
+import { type Backends, clusterProblem, unlockStep } from '../usability/problems.ts';
+import { stateDetails, UsabilityAlert, usabilityColumn } from '../usability/usability.tsx';
 import { Backups } from './backups.tsx';
 import { StoreKeys, TransferredKeys, UserKeys } from './cluster-keys.tsx';
 import { Cost } from './cost.tsx';
-import { ClusterLink, CreateStoreButton, KeyStoreTable } from './key-stores.tsx';
-import { useKeyStores } from './queries.ts';
+import { CreateStoreButton } from './create-store.tsx';
+import { ClusterLink, KeyStoreTable } from './key-stores.tsx';
+import { useBackends } from './queries.ts';
 
 /** Whether the cluster or one of its HSMs is changing its state. */
 const isBusy = (cluster: Cluster): boolean =>
@@ -31,29 +33,30 @@ function quorumOf({ TagList = [] }: Cluster): string {
   return size === undefined ? 'None' : `${size} administrators must approve an export`;
 }
 
-const stateColumn: Column<Cluster | Hsm> = {
+const stateColumn: Column<Hsm> = {
   header: 'State',
   value: (each) => inWords(each.State),
   cell: (each) => <State value={each.State} />,
 };
 
-const columns: readonly Column<Cluster>[] = [
+const columnsOf = (backends: Backends): readonly Column<Cluster>[] => [
   {
     header: 'Cluster ID',
     value: ({ ClusterId }) => ClusterId,
     cell: ({ ClusterId }) => <ClusterLink id={ClusterId} />,
   },
-  stateColumn,
+  usabilityColumn(
+    (cluster) => cluster.State,
+    (cluster) => clusterProblem(cluster, backends),
+  ),
   { header: 'HSMs', value: membersOf },
   timeColumn('Created', ({ CreateTimestamp }) => CreateTimestamp),
   custodyColumn(({ ClusterId }) => ClusterId),
 ];
 
 export function ClustersPage() {
-  const list = useList(['cloudhsm', 'DescribeClusters'], async (NextToken, signal) => {
-    const page = await cloudhsm.call('DescribeClusters', { NextToken }, { signal });
-    return { items: page.Clusters, next: page.NextToken };
-  });
+  const backends = useBackends();
+  const list = asList(backends.clusters, (all) => all);
   usePolling(list.items.some(isBusy), list);
   return (
     <Page
@@ -65,7 +68,7 @@ export function ClustersPage() {
         title="Clusters"
         list={list}
         idOf={({ ClusterId = '' }) => ClusterId}
-        columns={columns}
+        columns={columnsOf(backends)}
         empty="You have no HSM clusters in this Region."
       />
       <Backups />
@@ -75,8 +78,9 @@ export function ClustersPage() {
 
 export function ClusterPage() {
   const { id = '' } = useParams();
-  const query = useCall(cloudhsm, 'DescribeClusters', { Filters: { clusterIds: [id] } });
-  const cluster = query.data?.Clusters?.[0];
+  const backends = useBackends();
+  const query = backends.clusters;
+  const cluster = query.data?.find(({ ClusterId }) => ClusterId === id);
   usePolling(cluster !== undefined && isBusy(cluster), query);
   return (
     <Page
@@ -85,7 +89,7 @@ export function ClusterPage() {
       actions={
         cluster && (
           <Actions>
-            <UnlockButton clusterId={id} />
+            <UnlockButton {...unlockStep(id, backends.stores.data)} />
             <CustodyButton subject={id} />
           </Actions>
         )
@@ -94,9 +98,9 @@ export function ClusterPage() {
       <Loaded query={query}>
         {() =>
           cluster ? (
-            <ClusterParts cluster={cluster} members={asList(query, () => cluster.Hsms)} />
+            <ClusterParts cluster={cluster} backends={backends} />
           ) : (
-            'You have no cluster with this ID in this Region.'
+            !query.isFetching && 'You have no cluster with this ID in this Region.'
           )
         }
       </Loaded>
@@ -104,37 +108,24 @@ export function ClusterPage() {
   );
 }
 
-/**
- * Shows the command that gives the cluster's HSMs their unlock code after a restart. For a cluster with a
- * custom key store, that is `key-store unlock`, because `hsm unlock` needs the cluster's addresses saved on
- * the user's machine, and does not reconnect a failed key store.
- */
-function UnlockButton({ clusterId }: { readonly clusterId: string }) {
-  const hasStore = useKeyStores().items.some((store) => store.CloudHsmClusterId === clusterId);
-  const command = hasStore
-    ? lockholmCommand('key-store unlock', clusterId)
-    : `lockholm hsm unlock --cluster-id ${quote(clusterId)}`;
-  return (
-    <CommandButton text="Unlock" title="Unlock the HSMs" command={command}>
-      After a restart, HSMs in manual unlock mode wait for their unlock code, which never enters the browser.{' '}
-      {hasStore
-        ? 'If the key store’s secrets file is not in ~/lockholm-secrets, add --secrets FILE.'
-        : "Run this command on a machine that has the cluster's saved profile."}
-    </CommandButton>
-  );
-}
+const UnlockButton = ({ command, hint }: ReturnType<typeof unlockStep>) => (
+  <CommandButton text="Unlock" title="Unlock the HSMs" command={command}>
+    After a restart, HSMs in manual unlock mode wait for their unlock code, which never enters the browser.{' '}
+    {hint}
+  </CommandButton>
+);
 
-function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonly members: List<Hsm> }) {
+function ClusterParts({ cluster, backends }: { readonly cluster: Cluster; readonly backends: Backends }) {
   const { ClusterId = '', TagList = [] } = cluster;
-  const stores = useKeyStores();
-  const ownStores = stores.items.filter((store) => store.CloudHsmClusterId === ClusterId);
+  const ownStores = backends.stores.data?.filter((store) => store.CloudHsmClusterId === ClusterId) ?? [];
+  const problem = clusterProblem(cluster, backends);
   return (
     <SpaceBetween size="l">
+      {problem && <UsabilityAlert problem={problem} />}
       <Details
         title="Summary"
         items={{
-          State: <State value={cluster.State} />,
-          Problem: cluster.StateMessage,
+          ...stateDetails(cluster.State, problem),
           HSMs: membersOf(cluster),
           Quorum: quorumOf(cluster),
           Created: <Time value={cluster.CreateTimestamp} />,
@@ -151,7 +142,7 @@ function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonl
       <Cost clusterId={ClusterId} />
       <ResourceTable
         title="HSMs"
-        list={members}
+        list={asList(backends.clusters, () => cluster.Hsms)}
         idOf={({ HsmId }) => HsmId}
         columns={[
           { header: 'HSM ID', value: ({ HsmId }) => HsmId },
@@ -162,7 +153,7 @@ function ClusterParts({ cluster, members }: { readonly cluster: Cluster; readonl
         ]}
         empty="This cluster has no HSMs."
       />
-      <KeyStoreTable list={{ ...stores, items: ownStores }} empty="No key store uses this cluster." />
+      <KeyStoreTable clusterId={ClusterId} empty="No key store uses this cluster." />
       <Backups clusterId={ClusterId} />
     </SpaceBetween>
   );

@@ -8,7 +8,7 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
 import { lockholmCommand, quote, runnable } from '../api/command.ts';
 import { type CustomKeyStoresListEntry, kms } from '../api/kms.ts';
-import { type List, useCall, usePolling } from '../api/queries.ts';
+import { asList, usePolling } from '../api/queries.ts';
 import { CodeBlock } from '../components/code.tsx';
 import { CustodyButton, custodyColumn } from '../components/custody-link.tsx';
 import { Actions, Details } from '../components/details.tsx';
@@ -17,9 +17,12 @@ import { Link, LinkButton } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
-import { inWords, isChanging, State } from '../components/state.tsx';
+import { isChanging } from '../components/state.tsx';
 import { Time } from '../components/time.tsx';
-import { useKeyStores } from './queries.ts';
+import { type Backends, storeProblem } from '../usability/problems.ts';
+import { stateDetails, UsabilityAlert, usabilityColumn } from '../usability/usability.tsx';
+import { CreateStoreButton } from './create-store.tsx';
+import { useBackends, withBackends } from './queries.ts';
 
 type Store = CustomKeyStoresListEntry;
 
@@ -29,28 +32,16 @@ export const ClusterLink = ({ id }: { readonly id: string | undefined }) => (
   </Link>
 );
 
-export const CreateStoreButton = ({ text }: { readonly text: string }) => (
-  <CommandButton
-    text={text}
-    title="Create a cluster and its key store"
-    command={lockholmCommand('key-store create', 'vault')}
-  >
-    This command creates two HSMs and a connected key store named vault. It writes their unlock code and
-    password to your machine. They never enter the browser.
-  </CommandButton>
-);
-
-const columns: readonly Column<Store>[] = [
+const columnsOf = (backends: Backends): readonly Column<Store>[] => [
   {
     header: 'Name',
     value: (store) => store.CustomKeyStoreName,
     cell: (store) => <Link to={`/keys/stores/${store.CustomKeyStoreId}`}>{store.CustomKeyStoreName}</Link>,
   },
-  {
-    header: 'State',
-    value: (store) => inWords(store.ConnectionState),
-    cell: (store) => <State value={store.ConnectionState} />,
-  },
+  usabilityColumn(
+    (store) => store.ConnectionState,
+    (store) => storeProblem(store, backends),
+  ),
   { header: 'Key store ID', value: (store) => store.CustomKeyStoreId },
   {
     header: 'HSM cluster or proxy',
@@ -60,15 +51,26 @@ const columns: readonly Column<Store>[] = [
   custodyColumn((store) => store.CloudHsmClusterId),
 ];
 
-export const KeyStoreTable = ({ list, empty }: { readonly list: List<Store>; readonly empty: string }) => (
-  <ResourceTable
-    title="Key stores"
-    list={list}
-    idOf={({ CustomKeyStoreId = '' }) => CustomKeyStoreId}
-    columns={columns}
-    empty={empty}
-  />
-);
+/** Lists the Region's key stores, or those of one cluster. */
+export function KeyStoreTable({ clusterId, empty }: { readonly clusterId?: string; readonly empty: string }) {
+  const backends = useBackends();
+  const stores = asList(backends.stores, (all) =>
+    all.filter((store) => clusterId === undefined || store.CloudHsmClusterId === clusterId),
+  );
+  usePolling(
+    stores.items.some(({ ConnectionState }) => isChanging(ConnectionState)),
+    stores,
+  );
+  return (
+    <ResourceTable
+      title="Key stores"
+      list={withBackends(stores, backends)}
+      idOf={({ CustomKeyStoreId = '' }) => CustomKeyStoreId}
+      columns={columnsOf(backends)}
+      empty={empty}
+    />
+  );
+}
 
 export const KeyStoresPage = () => (
   <Page
@@ -76,14 +78,16 @@ export const KeyStoresPage = () => (
     description="The keys of a store stay in your HSMs, or behind your XKS proxy. KMS can use them only while the store is connected."
     actions={<CreateStoreButton text="Create key store" />}
   >
-    <KeyStoreTable list={useKeyStores()} empty="You have no custom key stores in this Region." />
+    <KeyStoreTable empty="You have no custom key stores in this Region." />
   </Page>
 );
 
 export function KeyStorePage() {
   const { id = '' } = useParams();
-  const query = useCall(kms, 'DescribeCustomKeyStores', { CustomKeyStoreId: id });
-  const store = query.data?.CustomKeyStores?.[0];
+  const backends = useBackends();
+  const query = backends.stores;
+  const store = query.data?.find(({ CustomKeyStoreId }) => CustomKeyStoreId === id);
+  const problem = store && storeProblem(store, backends);
   const proxy = store?.XksProxyConfiguration;
   usePolling(isChanging(store?.ConnectionState), query);
   return (
@@ -92,21 +96,24 @@ export function KeyStorePage() {
       parents={[{ text: 'Custom key stores', path: '/keys/stores' }]}
       actions={store && (proxy ? <ExternalStoreActions store={store} /> : <StoreActions store={store} />)}
     >
+      {problem && <UsabilityAlert problem={problem} />}
       <Loaded query={query}>
         {() =>
-          store && (
+          store ? (
             <Details
               title="Summary"
-              description={proxy ? EXTERNAL_MEANING : meanings[store.ConnectionState ?? 'FAILED']}
+              description={problem === undefined && (proxy ? EXTERNAL_MEANING : CONNECTED_MEANING)}
               items={{
-                State: <State value={store.ConnectionState} />,
-                Problem: store.ConnectionErrorCode,
+                ...stateDetails(store.ConnectionState, problem),
+                'Connection error': store.ConnectionErrorCode,
                 'HSM cluster': !proxy && <ClusterLink id={store.CloudHsmClusterId} />,
                 Proxy: proxy && `${proxy.UriEndpoint}${proxy.UriPath}`,
                 'Key store ID': id,
                 Created: <Time value={store.CreationDate} />,
               }}
             />
+          ) : (
+            !query.isFetching && 'You have no key store with this ID in this Region.'
           )
         }
       </Loaded>
@@ -114,14 +121,7 @@ export function KeyStorePage() {
   );
 }
 
-/** The explanation of each connection state of a store that is backed by a CloudHSM cluster. */
-const meanings = {
-  CONNECTED: "KMS can use the store's keys, and so can the operator of the server.",
-  CONNECTING: 'KMS is logging in to the HSMs.',
-  DISCONNECTING: 'KMS is logging out of the HSMs.',
-  DISCONNECTED: "KMS cannot use the store's keys.",
-  FAILED: "KMS could not connect. Check the cluster's HSMs, then connect again.",
-};
+const CONNECTED_MEANING = "KMS can use the store's keys, and so can the operator of the server.";
 
 function StoreActions({ store }: { readonly store: Store }) {
   const { CustomKeyStoreId = '', CustomKeyStoreName = '', CloudHsmClusterId = '', ConnectionState } = store;
@@ -166,7 +166,7 @@ function StoreActions({ store }: { readonly store: Store }) {
 }
 
 const EXTERNAL_MEANING =
-  "KMS can use the store's keys while it is connected. The operator of the server can use them for as long as your proxy allows it.";
+  "KMS can use the store's keys for as long as your proxy allows it, and so can the operator of the server. This page does not check that the proxy answers.";
 
 function ExternalStoreActions({ store }: { readonly store: Store }) {
   const { CustomKeyStoreId = '', CustomKeyStoreName = '', ConnectionState } = store;

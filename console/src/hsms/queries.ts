@@ -1,16 +1,49 @@
+/** Loads the Region's key stores and clusters. All views share these two queries, so the views agree. */
+import { useQuery } from '@tanstack/react-query';
+import { cloudhsm } from '../api/cloudhsm.ts';
 import { kms } from '../api/kms.ts';
-import { useList, usePolling } from '../api/queries.ts';
-import { isChanging } from '../components/state.tsx';
+import type { List, ListPage } from '../api/queries.ts';
+import type { Backends } from '../usability/problems.ts';
 
-/** Loads the Region's custom key stores, and polls while one is connecting or disconnecting. */
-export function useKeyStores() {
-  const list = useList(['kms', 'DescribeCustomKeyStores'], async (Marker, signal) => {
-    const page = await kms.call('DescribeCustomKeyStores', { Marker }, { signal });
-    return { items: page.CustomKeyStores, next: page.NextMarker };
-  });
-  usePolling(
-    list.items.some(({ ConnectionState }) => isChanging(ConnectionState)),
-    list,
-  );
-  return list;
+async function loadAll<Item>(loadPage: (marker: string | undefined) => Promise<ListPage<Item>>) {
+  const all: Item[] = [];
+  let marker: string | undefined;
+  do {
+    const { items = [], next } = await loadPage(marker);
+    all.push(...items);
+    marker = next;
+  } while (marker);
+  return all;
 }
+
+/** Loads the key stores and clusters. Pass false if none of the keys on display is in a key store. */
+export function useBackends(enabled = true): Backends {
+  const stores = useQuery({
+    queryKey: ['kms', 'all key stores'],
+    queryFn: ({ signal }) =>
+      loadAll(async (Marker) => {
+        const page = await kms.call('DescribeCustomKeyStores', { Marker }, { signal });
+        return { items: page.CustomKeyStores, next: page.NextMarker };
+      }),
+    enabled,
+  });
+  const clusters = useQuery({
+    queryKey: ['cloudhsm', 'all clusters'],
+    queryFn: ({ signal }) =>
+      loadAll(async (NextToken) => {
+        const page = await cloudhsm.call('DescribeClusters', { NextToken }, { signal });
+        return { items: page.Clusters, next: page.NextToken };
+      }),
+    enabled,
+  });
+  return { stores, clusters };
+}
+
+/** Returns a list whose refresh also reloads the backends, from which its rows get their states. */
+export const withBackends = <Item>(list: List<Item>, { stores, clusters }: Backends): List<Item> => ({
+  ...list,
+  refresh() {
+    list.refresh();
+    for (const query of [stores, clusters]) if (query.isEnabled) void query.refetch({ cancelRefetch: false });
+  },
+});

@@ -1,11 +1,11 @@
 /** A form field that selects the KMS key for a bucket or a volume, from a list or by ARN. */
 
 import SpaceBetween from '@cloudscape-design/components/space-between';
-import { useMemo, useState } from 'react';
-import { isAccessDenied } from '../api/error.ts';
+import { useState } from 'react';
 import { SelectField, TextField } from '../components/fields.tsx';
-import { inWords } from '../components/state.tsx';
-import { useKey, useKeys } from './key.tsx';
+import { keyProblem } from '../usability/problems.ts';
+import { UsabilityAlert } from '../usability/usability.tsx';
+import { useKey, useKeyProblem, useKeys } from './key.tsx';
 
 interface KeyFieldProps {
   /**
@@ -24,24 +24,21 @@ const TYPED = 'typed';
 
 /** Chooses the key that encrypts a bucket or a volume. */
 export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
-  const { items, error, isPending } = useKeys();
+  const { items, error, isPending, backends } = useKeys();
   const [wantsToType, setWantsToType] = useState(false);
-  const choices = useMemo(
-    () => [
-      { value: DEFAULT, label: defaultLabel },
-      ...items
-        .filter(({ isAwsManaged }) => !isAwsManaged)
-        .map(({ id, arn, aliases: [alias] }) => ({
-          value: arn,
-          label: alias ?? id,
-          ...(alias && { description: id }),
-        })),
-      { value: TYPED, label: 'Enter a key ARN' },
-    ],
-    [items, defaultLabel],
-  );
+  const choices = [
+    { value: DEFAULT, label: defaultLabel },
+    ...items
+      .filter(({ isAwsManaged }) => !isAwsManaged)
+      .map(({ KeyId, KeyArn, Details, aliases: [alias] }) => ({
+        value: KeyArn,
+        label: alias ?? KeyId,
+        description: [alias && KeyId, keyProblem(KeyId, Details, backends)?.title].filter(Boolean).join('. '),
+      })),
+    { value: TYPED, label: 'Enter a key ARN' },
+  ];
   const isTyped = wantsToType || (value !== undefined && !choices.some((choice) => choice.value === value));
-  const warningText = useKeyWarning(value ?? '');
+  const { warningText, problem } = useKeyCheck(value ?? '');
   return (
     <SpaceBetween size="s">
       <SelectField
@@ -66,23 +63,20 @@ export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
           onChange={(text) => onChange(text.trim())}
         />
       )}
+      {problem && <UsabilityAlert problem={problem} />}
     </SpaceBetween>
   );
 }
 
-/**
- * Returns a warning if the key is unusable, provided that the user may describe it. S3 accepts any default
- * key, and would fail only at the first upload.
- */
-function useKeyWarning(arn: string): string | undefined {
+/** Checks the chosen key. S3 accepts any default key, and would fail only at the first upload. */
+function useKeyCheck(arn: string) {
   const isComplete = /:key\/[\w-]{36}$/.test(arn);
-  const { data, error } = useKey(arn, isComplete);
-  if (arn !== '' && !isComplete) return 'This is not the ARN of a key, so it was not checked.';
-  if (error) return isAccessDenied(error) ? undefined : error.message;
-  const { KeySpec = 'SYMMETRIC_DEFAULT', KeyState = 'Enabled' } = data?.KeyMetadata ?? {};
+  const query = useKey(arn, isComplete);
+  const problem = useKeyProblem(query);
+  if (arn !== '' && !isComplete)
+    return { warningText: 'This is not the ARN of a key, so it was not checked.' };
+  const { KeySpec = 'SYMMETRIC_DEFAULT' } = query.data?.KeyMetadata ?? {};
   if (KeySpec !== 'SYMMETRIC_DEFAULT')
-    return `Encryption will fail, because this key has the spec ${KeySpec}.`;
-  return KeyState === 'Enabled'
-    ? undefined
-    : `Encryption will fail while this key is ${inWords(KeyState).toLowerCase()}.`;
+    return { warningText: `Encryption will fail, because this key has the spec ${KeySpec}.` };
+  return { problem };
 }

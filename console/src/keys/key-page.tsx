@@ -14,12 +14,13 @@ import { ActionModal } from '../components/form.tsx';
 import { Link } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
-import { State } from '../components/state.tsx';
 import { Time } from '../components/time.tsx';
+import type { Problem } from '../usability/problems.ts';
+import { stateDetails, UsabilityAlert } from '../usability/usability.tsx';
 import { Aliases } from './aliases.tsx';
 import { DependentsTab } from './dependents.tsx';
 import { Grants } from './grants.tsx';
-import { type KeyProps, origins, shortAlias, useAliases, useKey } from './key.tsx';
+import { type KeyProps, origins, shortAlias, useAliases, useKey, useKeyProblem } from './key.tsx';
 import { LifecycleButtons } from './lifecycle.tsx';
 import { ImportedMaterial } from './material.tsx';
 import { KeyMembers } from './members.tsx';
@@ -31,6 +32,7 @@ export function KeyPage() {
   const { id = '' } = useParams();
   const query = useKey(id);
   const key = query.data?.KeyMetadata;
+  const problem = useKeyProblem(query);
   const alias = useAliases(id).items[0]?.AliasName;
   const parent =
     key?.KeyManager === 'AWS'
@@ -53,7 +55,8 @@ export function KeyPage() {
         {() =>
           key && (
             <SpaceBetween key={key.KeyId} size="l">
-              <Summary metadata={key} />
+              {problem && <UsabilityAlert problem={problem} />}
+              <Summary metadata={key} problem={problem} />
               <PageTabs tabs={tabsOf(key)} />
             </SpaceBetween>
           )
@@ -90,7 +93,7 @@ function tabsOf(metadata: KeyMetadata): readonly Tab[] {
   ].filter((tab) => tab !== false);
 }
 
-function Summary({ metadata }: KeyProps) {
+function Summary({ metadata, problem }: KeyProps & { readonly problem: Problem | undefined }) {
   const { Arn = '', Origin, CustomKeyStoreId, DeletionDate, MultiRegionConfiguration: related } = metadata;
   return (
     <Details
@@ -103,7 +106,7 @@ function Summary({ metadata }: KeyProps) {
         )
       }
       items={{
-        State: <State value={metadata.KeyState} />,
+        ...stateDetails(metadata.KeyState, problem),
         'Scheduled deletion': DeletionDate && <Time value={DeletionDate} />,
         ARN: <Copyable name="ARN">{Arn}</Copyable>,
         Created: <Time value={metadata.CreationDate} />,

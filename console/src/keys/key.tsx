@@ -1,17 +1,20 @@
 /** Hooks and components that load KMS keys and link to them, shared by all pages that mention a key. */
-import { useQuery } from '@tanstack/react-query';
 import { useMemo } from 'react';
-import {
-  type AliasListEntry,
-  type KeyListEntry,
-  type KeyMetadata,
-  kms,
-  type OriginType,
-} from '../api/kms.ts';
-import { asList, type List, useCall, useList } from '../api/queries.ts';
-import { useIdentity } from '../api/session.ts';
+import { type AliasListEntry, type KeyMetadata, kms, type OriginType } from '../api/kms.ts';
+import { type InventoryEntry, lockholm } from '../api/lockholm.ts';
+import { type List, useCall, useList } from '../api/queries.ts';
+import { useIdentity, useRegion } from '../api/session.ts';
 import { Link } from '../components/link.tsx';
-import { State } from '../components/state.tsx';
+import { useBackends, withBackends } from '../hsms/queries.ts';
+import {
+  type Backends,
+  keyProblem,
+  LOADING,
+  type Problem,
+  undescribedKeyProblem,
+  unknown,
+} from '../usability/problems.ts';
+import { Usability } from '../usability/usability.tsx';
 
 export interface KeyProps {
   readonly metadata: KeyMetadata;
@@ -32,6 +35,15 @@ export const keyPath = (name: string): string => `/keys/${encodeURIComponent(nam
 
 export const useKey = (KeyId: string, enabled = true) => useCall(kms, 'DescribeKey', { KeyId }, { enabled });
 
+/** Returns the problem of the key that `useKey` loads. A query that is not enabled has none. */
+export function useKeyProblem({ data, error, isEnabled }: ReturnType<typeof useKey>): Problem | undefined {
+  const key = data?.KeyMetadata;
+  const backends = useBackends(key?.CustomKeyStoreId !== undefined);
+  if (!isEnabled) return undefined;
+  if (error) return undescribedKeyProblem(error);
+  return key === undefined ? LOADING : keyProblem(key.KeyId, key, backends);
+}
+
 /** Loads the aliases of one key, or of all keys. */
 export const useAliases = (KeyId?: string): List<AliasListEntry> =>
   useList(
@@ -47,85 +59,89 @@ export const useAliases = (KeyId?: string): List<AliasListEntry> =>
     { limit: Number.POSITIVE_INFINITY },
   );
 
-export interface ListedKey {
-  readonly id: string;
-  readonly arn: string;
+export type ListedKey = InventoryEntry & {
   /** The key's aliases, without the prefix `alias/`. */
   readonly aliases: readonly string[];
-  /** Derived from the alias, to avoid a DescribeKey call for each key. */
   readonly isAwsManaged: boolean;
-}
-
-async function listAllKeys(signal: AbortSignal): Promise<readonly KeyListEntry[]> {
-  const keys: KeyListEntry[] = [];
-  let Marker: string | undefined;
-  do {
-    const page = await kms.call('ListKeys', { Marker, Limit: 1000 }, { signal });
-    keys.push(...(page.Keys ?? []));
-    Marker = page.NextMarker;
-  } while (Marker !== undefined);
-  return keys;
-}
+};
 
 /**
- * Lists the Region's keys. Keys with an alias come first, in the order in which the aliases are loaded, so
- * that table rows stay in place while more aliases arrive.
+ * Loads the inventory of the Region's keys, and the backends that they depend on. Keys with an alias come
+ * first, in the order in which the aliases are loaded, so that table rows stay in place while more aliases
+ * arrive.
  */
-export function useKeys(): List<ListedKey> & { readonly aliasError: Error | null } {
-  const query = useQuery({ queryKey: ['kms', 'all keys'], queryFn: ({ signal }) => listAllKeys(signal) });
+export function useKeys(): List<ListedKey> & {
+  readonly aliasError: Error | null;
+  readonly backends: Backends;
+} {
+  const keys = useList(
+    [lockholm.name, 'ListKeyInventory'],
+    async (Marker, signal) => {
+      const page = await lockholm.call('ListKeyInventory', { Marker }, { signal });
+      return { items: page.Keys, next: page.NextMarker };
+    },
+    { limit: Number.POSITIVE_INFINITY },
+  );
   const aliases = useAliases();
-  const items = useMemo(() => joinAliases(query.data ?? [], aliases.items), [query.data, aliases.items]);
-  const isPending = query.isPending || aliases.isPending;
-  return {
-    ...asList(query, () => (isPending ? [] : items)),
+  const items = useMemo(() => joinAliases(keys.items, aliases.items), [keys.items, aliases.items]);
+  const backends = useBackends(items.some(({ Details }) => Details?.CustomKeyStoreId !== undefined));
+  const isPending = keys.isPending || aliases.isPending;
+  const list = {
+    ...keys,
+    items: isPending ? [] : items,
     isPending,
-    isFetching: query.isFetching || aliases.isFetching,
-    aliasError: aliases.error,
+    isFetching: keys.isFetching || aliases.isFetching,
     refresh() {
-      void query.refetch();
+      keys.refresh();
       aliases.refresh();
     },
   };
+  return { ...withBackends(list, backends), aliasError: aliases.error, backends };
 }
 
 function joinAliases(
-  keys: readonly KeyListEntry[],
+  keys: readonly InventoryEntry[],
   aliases: readonly AliasListEntry[],
 ): readonly ListedKey[] {
-  const arns = new Map(keys.map(({ KeyId = '', KeyArn = '' }) => [KeyId, KeyArn]));
+  const entries = new Map(keys.map((key) => [key.KeyId, key]));
   const byKey = Map.groupBy(aliases, ({ TargetKeyId = '' }) => TargetKeyId);
-  return [...new Set([...byKey.keys(), ...arns.keys()])].flatMap((id) => {
-    const arn = arns.get(id);
+  return [...new Set([...byKey.keys(), ...entries.keys()])].flatMap((id) => {
+    const entry = entries.get(id);
+    if (entry === undefined) return [];
     const names = byKey.get(id)?.map(({ AliasName }) => shortAlias(AliasName)) ?? [];
-    return arn === undefined
-      ? []
-      : [{ id, arn, aliases: names, isAwsManaged: names.some((name) => name.startsWith('aws/')) }];
+    // The user may be allowed to read only the details, or only the aliases.
+    const isAwsManaged = entry.Details?.KeyManager === 'AWS' || names.some((name) => name.startsWith('aws/'));
+    return [{ ...entry, aliases: names, isAwsManaged }];
   });
 }
 
 /**
- * A link to a key. It shows the key's alias, and its state if that is not Enabled, as far as the user has
- * permission to read those. `name` is a key id, an alias, or the ARN of either.
+ * A link to a key. It shows the key's alias if the user may read it, and says so if the key is unusable or
+ * could not be checked. `name` is a key id, an alias, or the ARN of either.
  */
 export function KeyLink({ name }: { readonly name: string }) {
   const { account } = useIdentity();
-  const [, , , , owner = account, resource = name] = name.startsWith('arn:') ? name.split(':') : [];
+  const selected = useRegion();
+  const [, , , region = selected, owner = account, resource = name] = name.startsWith('arn:')
+    ? name.split(':')
+    : [];
   const id = resource.replace(/^key\//, '');
-  const isOwn = owner === account;
+  const isHere = owner === account && region === selected;
   const { data } = useCall(
     kms,
     'ListAliases',
     { KeyId: id, Limit: 1 },
-    { enabled: isOwn && !id.startsWith('alias/') },
+    { enabled: isHere && !id.startsWith('alias/') },
   );
   // Skip DescribeKey for the alias of an AWS managed key. Such a key is always enabled, and the call would
   // create it.
-  const state = useKey(id, isOwn && !id.startsWith('alias/aws/')).data?.KeyMetadata?.KeyState ?? 'Enabled';
-  if (!isOwn) return name;
+  const problem = useKeyProblem(useKey(id, isHere && !id.startsWith('alias/aws/')));
   return (
     <>
-      <Link to={keyPath(id)}>{shortAlias(data?.Aliases?.[0]?.AliasName ?? id)}</Link>{' '}
-      {state !== 'Enabled' && <State value={state} />}
+      {isHere ? <Link to={keyPath(id)}>{shortAlias(data?.Aliases?.[0]?.AliasName ?? id)}</Link> : name}{' '}
+      <Usability
+        problem={isHere ? problem : unknown(`Check the key in account ${owner} and Region ${region}.`)}
+      />
     </>
   );
 }

@@ -151,7 +151,7 @@ for (const [position, { name, declare, columns, others }] of cases.entries())
         if (isSeized && /^Yes/.test(Answer)) assert.equal(After?.Answer, words.you, text);
         if (isSeized) continue;
         if (Option) assert.equal(After?.Answer, expected[optionIdValues.indexOf(Option)], text);
-        // The first screen shows this step below its conclusion, which names the same way.
+        // The comparison page shows this step below its conclusion, which names the same way.
         if (/^Yes/.test(Answer) && !(Who in always)) assert.equal(Option, 'own-server', text);
       }
     // The previous set-up, as a "what if", must get its own answers.

@@ -215,7 +215,7 @@ class Reader {
 
 const OWN_CREDENTIALS = 'export AWS_SHARED_CREDENTIALS_FILE=data/credentials AWS_CONFIG_FILE=data/config;';
 
-/** Starts a server, and declares its set-up as the console's first screen advises. */
+/** Starts a server, and declares its set-up as the console's comparison page advises. */
 async function startReader(closing: AsyncDisposableStack, flags: string, setUp: string): Promise<Reader> {
   const folder = await temporaryFolder();
   closing.defer(() => folder.remove());

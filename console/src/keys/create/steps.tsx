@@ -12,7 +12,9 @@ import type { KeySpec, KeyUsageType, OriginType } from '../../api/kms.ts';
 import { type DraftProps, Fields, MANY_CHOICES, SelectField, TextField } from '../../components/fields.tsx';
 import { PairsField } from '../../components/pairs-field.tsx';
 import { inWords } from '../../components/state.tsx';
-import { useKeyStores } from '../../hsms/queries.ts';
+import { useBackends } from '../../hsms/queries.ts';
+import { storeProblem } from '../../usability/problems.ts';
+import { UsabilityAlert } from '../../usability/usability.tsx';
 import { ALIAS_RULE } from '../aliases.tsx';
 import { origins } from '../key.tsx';
 import type { KeyDraft, Principals } from './draft.ts';
@@ -98,22 +100,27 @@ export function TypeStep({ draft, change, problem }: StepProps) {
 }
 
 function StoreField({ draft, change, problem }: StepProps) {
-  const { items, error } = useKeyStores();
+  const backends = useBackends();
+  const { data: stores = [], error } = backends.stores;
+  const chosen = stores.find((store) => store.CustomKeyStoreId === draft.storeId);
   return (
-    <SelectField
-      label="Key store"
-      description="It must be connected. To create one, see Custom key stores."
-      errorText={error?.message ?? problem}
-      choices={items
-        .filter((store) => store.CustomKeyStoreType === 'AWS_CLOUDHSM')
-        .map(({ CustomKeyStoreId: value = '', CustomKeyStoreName: label = '', ConnectionState }) => ({
-          value,
-          label,
-          description: inWords(ConnectionState),
-        }))}
-      value={draft.storeId}
-      onChange={(storeId) => change({ storeId })}
-    />
+    <SpaceBetween size="s">
+      <SelectField
+        label="Key store"
+        description="It must be connected. To create one, see Custom key stores."
+        errorText={error?.message ?? problem}
+        choices={stores
+          .filter((store) => store.CustomKeyStoreType === 'AWS_CLOUDHSM')
+          .map((store) => ({
+            value: store.CustomKeyStoreId ?? '',
+            label: store.CustomKeyStoreName ?? '',
+            description: storeProblem(store, backends)?.title ?? inWords(store.ConnectionState),
+          }))}
+        value={draft.storeId}
+        onChange={(storeId) => change({ storeId })}
+      />
+      {chosen && <UsabilityAlert problem={storeProblem(chosen, backends)} />}
+    </SpaceBetween>
   );
 }
 

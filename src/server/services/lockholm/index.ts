@@ -272,7 +272,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
   // yield a new sign-in link, a volume's content or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],
-    ...['ListKeyInventory', 'ListKeysAtRisk', 'AcknowledgeKeyLoss'],
+    ...['ListKeyInventory', 'ListKeysAtRisk', 'AcknowledgeKeyLoss', 'DescribeKeyBackup'],
     ...['ListPeople', 'RemovePerson'],
     ...['GetAccountJurisdiction', 'PutAccountJurisdiction', 'GetAccountUsage'],
     ...[

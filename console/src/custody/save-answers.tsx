@@ -1,7 +1,7 @@
 /**
- * Offers to save the home page's answers about the deployment. The console has only a tenant's permissions,
- * so it can save only the account's jurisdiction. For the rest, it shows the command that the operator runs
- * on the server.
+ * Offers to save the comparison page's answers about the deployment. The console has only a tenant's
+ * permissions, so it can save only the account's jurisdiction. For the rest, it shows the command that the
+ * operator runs on the server.
  */
 import Alert from '@cloudscape-design/components/alert';
 import Button from '@cloudscape-design/components/button';

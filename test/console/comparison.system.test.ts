@@ -1,4 +1,4 @@
-/** A new user on a laptop answers the first screen's questions, and keeps the answers. */
+/** A new user on a laptop answers the comparison page's questions, and keeps the answers. */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,8 +18,8 @@ after(() => folder.remove());
 
 const declared = async () => (await json<{ SetUp: object }>('lockholm', 'Lockholm.CompareEncryption')).SetUp;
 
-test('the first screen asks, and only the command on the server keeps the answers', async (t) => {
-  const page = await open(t, '/');
+test('the comparison page asks, and only the command on the server keeps the answers', async (t) => {
+  const page = await open(t, '/custody/options');
   async function choose(question: string, option: string): Promise<void> {
     await page.getByRole('button', { name: question }).click();
     if (option.endsWith(' law')) await page.keyboard.type(option);
@@ -27,11 +27,8 @@ test('the first screen asks, and only the command on the server keeps the answer
   }
   await page.getByText('You have not yet declared who runs this server').waitFor();
   await page.getByText('Answer the questions at the top').waitFor();
-  assert.doesNotMatch(
-    await page.locator('.first-screen').innerText(),
-    /A provider runs this|Run Lockholm on/,
-  );
-  await checkPage(page, 'home-undeclared');
+  assert.doesNotMatch(await page.locator('.comparison').innerText(), /A provider runs this|Run Lockholm on/);
+  await checkPage(page, 'comparison-undeclared');
 
   const before = await declared();
   await choose('Who runs this server?', 'We do');

@@ -1,0 +1,137 @@
+/**
+ * The page that compares the encryption options, by showing who could read the data with each option, and
+ * explains the selected answer.
+ */
+import Button from '@cloudscape-design/components/button';
+import Select from '@cloudscape-design/components/select';
+import { useRef, useState } from 'react';
+import { firstConcern, rowSpanOf, WHY_HSMS_DO_NOT_HELP } from '../../../src/custody/levels.ts';
+import type { CompareEncryptionResponse, SetUp } from '../api/lockholm.ts';
+import { LinkButton } from '../components/link.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { Page } from '../components/page.tsx';
+import { AnswerPanel, Proof } from './answer.tsx';
+import { type Cell, OptionTable, PRICES } from './encryption-options.tsx';
+import { useCustody } from './queries.ts';
+import { custodyPath } from './question.ts';
+import { SaveAnswers } from './save-answers.tsx';
+import { SetUpQuestions } from './set-up.tsx';
+import { Assumptions, Legend, Warnings } from './verdict.tsx';
+import './comparison.css';
+
+export function ComparisonPage() {
+  const declared = useCustody('CompareEncryption', {});
+  return (
+    <Page title="Who can read your data without your cooperation?">
+      <Loaded query={declared}>{(found) => <Preview declared={found} refetch={declared.refetch} />}</Loaded>
+    </Page>
+  );
+}
+
+interface PreviewProps {
+  /** The comparison for the deployment as the operator has declared it. */
+  readonly declared: CompareEncryptionResponse;
+  readonly refetch: () => Promise<unknown>;
+}
+
+function Preview({ declared, refetch }: PreviewProps) {
+  const [answers, setAnswers] = useState<SetUp>();
+  // Incrementing `round` recreates the form, which resets its record of which questions were answered.
+  const [round, setRound] = useState(0);
+  async function reload(): Promise<void> {
+    await refetch();
+    setAnswers(undefined);
+    setRound(round + 1);
+  }
+  const shown = useCustody('CompareEncryption', { SetUp: answers });
+  return (
+    <div className="custody comparison">
+      <SetUpQuestions key={round} setUp={answers ?? declared.SetUp} onChange={setAnswers} />
+      {answers && <SaveAnswers declared={declared} answers={answers} reload={reload} />}
+      {declared.Warnings.length > 0 && <Warnings all={declared.Warnings} />}
+      <p className="conclusion">{shown.data?.Conclusion}</p>
+      <Loaded query={shown}>
+        {(found) => <Comparison key={JSON.stringify(found.SetUp)} comparison={found} setUp={answers} />}
+      </Loaded>
+    </div>
+  );
+}
+
+function Comparison({
+  comparison,
+  setUp,
+}: {
+  readonly comparison: CompareEncryptionResponse;
+  readonly setUp: SetUp | undefined;
+}) {
+  const { Parties, Options } = comparison;
+  const [chosen, setChosen] = useState<Cell>({ row: 0, column: firstConcern(comparison) });
+  const [shown, show] = useState<'path' | 'assumptions'>();
+  const toggle = (part: typeof shown) => show(shown === part ? undefined : part);
+  const panel = useRef<HTMLDivElement>(null);
+  function choose(cell: Cell): void {
+    setChosen(cell);
+    panel.current?.scrollIntoView({ block: 'nearest' });
+  }
+  const { Actor: who = '', Name: name = '' } = Parties[chosen.column] ?? {};
+  const { Subject = '', Name: option = '' } = Options[chosen.row] ?? {};
+  // The number of further options whose cells are merged with the selected cell.
+  const below = rowSpanOf(Options, chosen.row, chosen.column) - 1;
+  const others = below === 0 ? '' : ` and the ${below === 1 ? 'option' : `${below} options`} below it`;
+  const asked = useCustody('AskCustody', { Who: who, Subject, SetUp: setUp, WithDiagrams: true });
+  const options = Parties.map(({ Name }, column) => ({ value: String(column), label: Name }));
+  return (
+    <>
+      <div className="party-choice">
+        <Select
+          ariaLabel="Who could read it"
+          inlineLabelText="Who"
+          options={options}
+          selectedOption={options[chosen.column] ?? null}
+          onChange={({ detail }) => setChosen({ row: 0, column: Number(detail.selectedOption.value) })}
+        />
+      </div>
+      <OptionTable comparison={comparison} choice={{ chosen, choose }} />
+      <div ref={panel} className="chosen" aria-live="polite">
+        <Loaded query={asked}>
+          {(answer) => (
+            <AnswerPanel
+              key={`${who} ${Subject}`}
+              answer={answer}
+              onAssumption="Answer the questions at the top. Until then, this answer assumes the worst case."
+              about={`${name}, with “${option}”${others}`}
+              action={
+                <Button variant="inline-link" ariaExpanded={shown === 'path'} onClick={() => toggle('path')}>
+                  {shown === 'path' ? 'Hide the path' : 'Show the path'}
+                </Button>
+              }
+            />
+          )}
+        </Loaded>
+      </div>
+      {shown === 'path' && asked.data && (
+        <div className="path">
+          <Proof key={`${who} ${Subject}`} answer={asked.data} />
+        </div>
+      )}
+      <Legend />
+      <p className="small">{WHY_HSMS_DO_NOT_HELP}</p>
+      <footer>
+        <span className="small">{PRICES}</span>
+        <Button
+          variant="inline-link"
+          ariaExpanded={shown === 'assumptions'}
+          onClick={() => toggle('assumptions')}
+        >
+          What the answers assume
+        </Button>
+        {setUp === undefined && (
+          <LinkButton variant="inline-link" to={custodyPath({ subject: Subject, who })}>
+            Ask about others
+          </LinkButton>
+        )}
+      </footer>
+      {shown === 'assumptions' && <Assumptions more={comparison.Supposed} />}
+    </>
+  );
+}
