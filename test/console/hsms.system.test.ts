@@ -152,6 +152,7 @@ test('every view says that a key in locked HSMs is unusable, and the overview ha
     '/buckets': 'Buckets',
     '/buckets/payroll': 'payroll',
     '/volumes': 'Volumes',
+    [`/custody?subject=${Arn}`]: 'Who can read',
   };
   for (const [path, title] of Object.entries(titlesByPath)) {
     await goTo(page, path);
@@ -172,7 +173,8 @@ test('every view says that a key in locked HSMs is unusable, and the overview ha
   for (const count of [`Keys: ${(await kms.listKeys()).Keys?.length}`, 'Buckets: 1', 'Volumes: 2'])
     await link(page, count).waitFor();
   await sees(page, 'Yes, permanently');
-  await row(page, 'CreateAccessKey').waitFor();
+  assert.equal(await page.getByText('This summary is incomplete').count(), 0);
+  await sees(page.getByRole('table', { name: 'Recent activity' }), 'Success');
   await checkPage(page, 'home');
   await submit(await openDialog(page, 'Acknowledge loss'), 'Acknowledge loss');
   await page.getByText('A key is at risk').waitFor({ state: 'detached' });
@@ -188,7 +190,9 @@ test('a key store is unusable once its HSMs are zeroized, and once they are dele
   const page = await open(t, `/keys/stores/${CustomKeyStoreId}`);
   const claim = page.getByText("KMS can use the store's keys");
   await claim.waitFor();
-  await run('lockholm hsm cluster zeroize --key-store treasury --user admin --yes');
+  await run(
+    'lockholm hsm cluster zeroize --key-store treasury --user admin --password-file ~/lockholm-secrets/cluster-*.txt --yes',
+  );
   await waitForHsms('ZEROIZED', 'ZEROIZED');
   await assert.rejects(encrypt(), /KMSInvalidStateException/);
   await link(page, 'Custom key stores').first().click();
@@ -202,5 +206,4 @@ test('a key store is unusable once its HSMs are zeroized, and once they are dele
   await waitForHsms();
   await button(page, 'Check again').click();
   await sees(page, 'Unusable: no HSMs');
-  console.log(await run(`${await commandIn(page)} --yes`)); //TMP
 });

@@ -18,12 +18,16 @@ async function tabTo(page: Page, target: Locator, limit: number, text = '\n'): P
   await page.keyboard.type(text);
 }
 
-test('a way to encrypt is chosen and its key is created by keyboard, and Back skips the finished form', async (t) => {
+test('an empty account gets the first steps', async (t) => {
   const page = await open(t, '/');
   await sees(page, 'First steps');
   await sees(page, 'The server has no backup');
   await sees(page, 'This account has no keys, and no stored data.');
-  await checkAccessibility(page);
+  await checkPage(page, 'home-empty');
+});
+
+test('a way to encrypt is chosen and its key is created by keyboard, and Back skips the finished form', async (t) => {
+  const page = await open(t, '/');
   await tabTo(page, button(page, 'Skip to the content'), 1);
   await tabTo(page, link(page, 'Compare encryption options'), 1);
   await page.locator('#content:focus').waitFor();

@@ -4,7 +4,7 @@ import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';
 import { counted } from '../../../src/base/text/counted.ts';
-import { levels } from '../../../src/custody/levels.ts';
+import { levels, levelText } from '../../../src/custody/levels.ts';
 import type { CustodySubject } from '../api/lockholm.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';
 import { LinkButton } from '../components/link.tsx';
@@ -13,8 +13,11 @@ import { useFindingPages } from '../custody/queries.ts';
 import { readerOf, useAccount } from '../custody/subjects.tsx';
 import { Palette, Verdict, Warnings } from '../custody/verdict.tsx';
 
-/** The most pages of the report that the home page has the server evaluate. */
-const MAX_PAGES = 10;
+/**
+ * The most pages of the report that the home page has the server evaluate. Each kind of resource starts a new
+ * page, so even an empty account has several.
+ */
+const MAX_PAGES = 12;
 
 export const ReaderSummary = () => (
   <Container
@@ -53,7 +56,7 @@ function Parties() {
           columns={4}
           items={parties.map(({ Actor, Name }) => ({
             label: Name,
-            value: <Answers who={Actor} subjects={subjects} />,
+            value: <Answers who={Actor} subjects={subjects} isComplete={isComplete} />,
           }))}
         />
       )}
@@ -61,11 +64,19 @@ function Parties() {
   );
 }
 
+interface AnswersProps {
+  readonly who: string;
+  readonly subjects: readonly CustodySubject[];
+  readonly isComplete: boolean;
+}
+
 /** Lists one party's answers, the worst first, each with its number of resources. */
-function Answers({ who, subjects }: { readonly who: string; readonly subjects: readonly CustodySubject[] }) {
+function Answers({ who, subjects, isComplete }: AnswersProps) {
   const ratings = subjects
     .flatMap((subject) => readerOf(subject, who) ?? [])
     .sort((a, b) => levels.indexOf(a.Level) - levels.indexOf(b.Level));
+  if (!isComplete && ratings.every(({ Level }) => Level === 'no'))
+    return <Verdict rating={{ Level: 'not-known', Answer: levelText('not-known') }} />;
   return [...Map.groupBy(ratings, ({ Answer }) => Answer)].map(([answer, same]) => (
     <div key={answer}>
       {same[0] && <Verdict rating={same[0]} />}

@@ -72,7 +72,7 @@ export function keyColumns(backends: Backends): readonly Column<ListedKey>[] {
       cell(key) {
         const origin = originOf(key, backends);
         return twoLines(
-          key.Details?.ExportedFrom ? <Badge color="blue">{unbroken(origin)}</Badge> : origin,
+          key.Details?.ExportedFrom ? <Badge color="blue">{origin}</Badge> : origin,
           typeOf(key),
         );
       },

@@ -83,7 +83,7 @@ function hsmProblem({ ClusterId = '', Hsms = [] }: Cluster, { stores }: Backends
   const locked = having('LOCKED');
   if (locked.length > 0) {
     const { command, hint } = unlockStep(ClusterId, stores.data);
-    const advice = `These HSMs have restarted, and need their unlock code: ${namesOf(locked)}. Run the command below. ${hint}`;
+    const advice = `A restart has locked ${namesOf(locked)}. The command below supplies the unlock code. ${hint}`;
     return unusable(hsmCauses.LOCKED, advice, command);
   }
   // An HSM that may still have the keys comes before the advice to go back to a backup.
@@ -93,7 +93,7 @@ function hsmProblem({ ClusterId = '', Hsms = [] }: Cluster, { stores }: Backends
   if (erased.length === 0) return undefined;
   return unusable(
     hsmCauses.ZEROIZED,
-    `The keys in these HSMs were erased: ${namesOf(erased)}. Only keys that another HSM or a backup has can be recovered. Delete the erased HSMs, and then replace them with lockholm key-store restore.`,
+    `The keys in these HSMs were erased: ${namesOf(erased)}. Only keys that another HSM or a backup has can be recovered. Delete the erased HSMs, so that you can replace them.`,
     erased.map(({ HsmId }) => cloudhsm.command('DeleteHsm', { ClusterId, HsmId })).join('\n'),
   );
 }
@@ -108,7 +108,7 @@ export function clusterProblem(cluster: Cluster, backends: Backends): Problem | 
   if (Hsms.length === 0)
     return unusable(
       'no HSMs',
-      'The cluster has no HSMs. Restore them from its newest backup, which may lack recent keys.',
+      'The cluster has no HSMs. The command below restores them from the server’s backup. If the server has none, run aws cloudhsmv2 create-hsm, which restores the cluster’s own newest backup. A backup may lack recent keys.',
       lockholmCommand('key-store restore', ClusterId),
     );
   if (Hsms.every((hsm) => isChanging(hsm.State)))
@@ -220,6 +220,6 @@ export const undescribedKeyProblem = (error: Error): Problem =>
   hasCode(error, 'NotFoundException')
     ? unusable(
         'key not found',
-        'The key does not exist in this Region. Data under a deleted key cannot be decrypted. Choose another key for new data.',
+        'The key does not exist in this Region. KMS cannot decrypt data under a deleted key. Choose another key for new data.',
       )
     : unknown(`The key could not be checked. ${error.message}`);

@@ -23,7 +23,7 @@ import { toAccountOfId } from '../../platform/database/charges.ts';
 import type { Rows, RowsChange } from '../../platform/database/rows-contract.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../platform/database/table.ts';
-import type { Holder, HsmExportRecord } from './lineage.ts';
+import type { Holder, HsmExportRecord, ImportRecord } from './lineage.ts';
 import { lineageTable } from './lineage.ts';
 
 export interface ExportReceipt {
@@ -127,6 +127,20 @@ const exportRowId = (wrappedHash: string): string => `export/${wrappedHash}`;
  */
 export async function findExport(rows: Rows, wrappedHash: string): Promise<Export | undefined> {
   return (await rows.get(exportTable, exportRowId(wrappedHash)))?.value;
+}
+
+/**
+ * Returns the HSM export that an account's import came from, if that is proven. An import without a receipt
+ * is matched to a recorded export by the hash of its bytes.
+ */
+export async function findImportSource(
+  rows: Rows,
+  account: AccountId,
+  { from, wrappedHash }: ImportRecord,
+): Promise<HsmExportRecord | undefined> {
+  if (from !== undefined) return from;
+  const source = await findExport(rows, wrappedHash);
+  return source?.origin === 'generated' && (source.claimedBy ?? account) === account ? source : undefined;
 }
 
 /** Returns all recorded exports of a material, oldest first. */

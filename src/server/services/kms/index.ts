@@ -125,6 +125,7 @@ export {
   exportedKeysOf,
   exportsOf,
   findExport,
+  findImportSource,
   recordExport,
   recordExportReceipt,
   recordUnwrapped,

@@ -8,6 +8,7 @@ import type { InventoryEntry } from '../../../base/aws/shapes/lockholm.ts';
 import { isAllowed } from '../../platform/auth/authorizer.ts';
 import { ignoreDamage } from '../../platform/database/damage.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
+import { findImportSource } from './export-receipts.ts';
 import { arnOf, currentMaterialIfAny, type KeyRecord, storeIdOf } from './key.ts';
 import type { StoredKey } from './keys.ts';
 import type { Kms, KmsCall } from './kms.ts';
@@ -106,12 +107,14 @@ async function detailsOf(stored: StoredKey, time: number, kms: Kms): Promise<Inv
   };
 }
 
-/** Returns the id of the cluster that signed a receipt for the export of the key's current material. */
+/** Returns the id of the cluster that exported the key's current material. */
 async function exportingCluster(key: KeyRecord, { rows }: Kms): Promise<string | undefined> {
   const current = currentMaterialIfAny(key);
   if (current?.imported === undefined) return undefined;
-  for await (const { value } of scanAll(rows, lineageTable, lineagePrefix(key, current.id)))
-    if (value.arrival?.from !== undefined) return value.arrival.from.clusterId;
+  for await (const { value } of scanAll(rows, lineageTable, lineagePrefix(key, current.id))) {
+    const source = value.arrival && (await findImportSource(rows, key.account, value.arrival));
+    if (source !== undefined) return source.clusterId;
+  }
   return undefined;
 }
 

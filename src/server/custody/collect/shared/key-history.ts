@@ -26,7 +26,7 @@ import {
   type ExportedKey,
   type ExternalStoreRecord,
   externalStoreTable,
-  findExport,
+  findImportSource,
   type Holder,
   type HsmExportRecord,
   type KeyRecord,
@@ -121,20 +121,16 @@ export async function kmsKeyHistory(rows: Rows, name: KeyName): Promise<KeyHisto
   };
 }
 
-/**
- * Reads a key's lineage. An import without an HSM's receipt is matched to a recorded HSM export by the hash
- * of its bytes.
- */
+/** Reads a key's lineage, with the source of each import that came from an HSM. */
 async function knownLineage(
   rows: Rows,
   name: KeyName,
 ): Promise<ReadonlyMap<string, readonly LineageRecord[]>> {
   const traceImport = async (record: LineageRecord): Promise<LineageRecord> => {
     const { arrival } = record;
-    if (arrival === undefined || arrival.from !== undefined) return record;
-    const source = await findExport(rows, arrival.wrappedHash);
-    const isProof = source?.origin === 'generated' && (source.claimedBy ?? name.account) === name.account;
-    return isProof ? { ...record, arrival: { ...arrival, from: source } } : record;
+    if (arrival === undefined) return record;
+    const from = await findImportSource(rows, name.account, arrival);
+    return from === undefined ? record : { ...record, arrival: { ...arrival, from } };
   };
   const all = [...(await lineageOf(rows, name))].map(
     async ([id, records]) => [id, await Promise.all(records.map(traceImport))] as const,
