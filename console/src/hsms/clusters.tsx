@@ -19,6 +19,7 @@ import { Backups } from './backups.tsx';
 import { StoreKeys, TransferredKeys, UserKeys } from './cluster-keys.tsx';
 import { Cost } from './cost.tsx';
 import { CreateStoreButton } from './create-store.tsx';
+import { DeleteClusterButton } from './deletion.tsx';
 import { ClusterLink, KeyStoreTable } from './key-stores.tsx';
 import { useBackends } from './queries.ts';
 
@@ -90,6 +91,7 @@ export function ClusterPage() {
         cluster && (
           <Actions>
             <UnlockButton {...unlockStep(id, backends.stores.data)} />
+            <DeleteClusterButton cluster={cluster} />
             <CustodyButton subject={id} />
           </Actions>
         )
@@ -104,6 +106,7 @@ export function ClusterPage() {
           )
         }
       </Loaded>
+      <Backups clusterId={id} />
     </Page>
   );
 }
@@ -154,7 +157,6 @@ function ClusterParts({ cluster, backends }: { readonly cluster: Cluster; readon
         empty="This cluster has no HSMs."
       />
       <KeyStoreTable clusterId={ClusterId} empty="No key store uses this cluster." />
-      <Backups clusterId={ClusterId} />
     </SpaceBetween>
   );
 }

@@ -22,6 +22,7 @@ import { Time } from '../components/time.tsx';
 import { type Backends, storeProblem } from '../usability/problems.ts';
 import { stateDetails, UsabilityAlert, usabilityColumn } from '../usability/usability.tsx';
 import { CreateStoreButton } from './create-store.tsx';
+import { DeleteStoreButton } from './deletion.tsx';
 import { useBackends, withBackends } from './queries.ts';
 
 type Store = CustomKeyStoresListEntry;
@@ -128,6 +129,7 @@ function StoreActions({ store }: { readonly store: Store }) {
   const connect = lockholmCommand('key-store connect', CustomKeyStoreName);
   return (
     <Actions>
+      <DeleteStoreButton id={CustomKeyStoreId} name={CustomKeyStoreName} />
       {ConnectionState !== 'DISCONNECTED' && (
         <ConfirmButton
           text="Disconnect"
@@ -172,6 +174,7 @@ function ExternalStoreActions({ store }: { readonly store: Store }) {
   const { CustomKeyStoreId = '', CustomKeyStoreName = '', ConnectionState } = store;
   return (
     <Actions>
+      <DeleteStoreButton id={CustomKeyStoreId} name={CustomKeyStoreName} />
       {ConnectionState === 'DISCONNECTED' ? (
         <ConfirmButton
           text="Connect"

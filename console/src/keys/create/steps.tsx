@@ -102,13 +102,23 @@ export function TypeStep({ draft, change, problem }: StepProps) {
 function StoreField({ draft, change, problem }: StepProps) {
   const backends = useBackends();
   const { data: stores = [], error } = backends.stores;
+  if (error)
+    return (
+      <TextField
+        label="Key store ID"
+        description={`The key stores could not be listed. ${error.message}`}
+        errorText={problem}
+        value={draft.storeId}
+        onChange={(text) => change({ storeId: text.trim() })}
+      />
+    );
   const chosen = stores.find((store) => store.CustomKeyStoreId === draft.storeId);
   return (
     <SpaceBetween size="s">
       <SelectField
         label="Key store"
         description="It must be connected. To create one, see Custom key stores."
-        errorText={error?.message ?? problem}
+        errorText={problem}
         choices={stores
           .filter((store) => store.CustomKeyStoreType === 'AWS_CLOUDHSM')
           .map((store) => ({
