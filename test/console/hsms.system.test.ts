@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { CloudHSMV2 } from '@aws-sdk/client-cloudhsm-v2';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import type { Cluster } from '../../src/base/aws/shapes/cloudhsmv2.ts';
@@ -206,4 +207,36 @@ test('a key store is unusable once its HSMs are zeroized, and once they are dele
   await waitForHsms();
   await button(page, 'Check again').click();
   await sees(page, 'Unusable: no HSMs');
+});
+
+test('an unused key store, its cluster and a backup are deleted', async (t) => {
+  const cloudhsm = new CloudHSMV2(settings);
+  await run('lockholm key-store create spare');
+  const describeStore = () => kms.describeCustomKeyStores({ CustomKeyStoreName: 'spare' });
+  const { CustomKeyStoreId, CloudHsmClusterId = '' } = (await describeStore()).CustomKeyStores?.[0] ?? {};
+  const Filters = { clusterIds: [CloudHsmClusterId] };
+  const cluster = async () => (await cloudhsm.describeClusters({ Filters })).Clusters?.[0];
+  const page = await open(t, `/keys/stores/${CustomKeyStoreId}`);
+  await submit(await openDialog(page, 'Disconnect'), 'Disconnect');
+  await button(page, 'Disconnect').waitFor({ state: 'detached' });
+  await submit(await openDialog(page, 'Delete'), 'Delete');
+  await assert.rejects(describeStore(), { name: 'CustomKeyStoreNotFoundException' });
+
+  await goTo(page, `/hsms/${CloudHsmClusterId}`);
+  await row(page, 'hsm-').first().waitFor();
+  await runInstead(await openDialog(page, 'Delete'));
+  await waitFor('the deletion of the HSMs', async () => (await cluster())?.Hsms?.length === 0);
+  await button(page, 'Refresh HSMs').click();
+  await sees(page.getByRole('table', { name: 'HSMs', exact: true }), 'This cluster has no HSMs.');
+
+  const backupIn = async (state: string) =>
+    (await cloudhsm.describeBackups({ Filters: { ...Filters, states: [state] } })).Backups?.[0]?.BackupId;
+  const backupId = await waitFor('a backup', () => backupIn('READY'));
+  await button(page, 'Refresh backups').click();
+  await row(page, backupId).filter({ hasText: 'Ready' }).getByRole('radio').check();
+  await runInstead(await openDialog(page, 'Delete backup'));
+  assert.equal(await backupIn('PENDING_DELETION'), backupId);
+
+  await submit(await openDialog(page, 'Delete'), 'Delete');
+  assert.match((await cluster())?.State ?? 'DELETED', /^DELETE/);
 });
