@@ -135,7 +135,7 @@ remove_expired() {
 
 # Fails if a development version of Lockholm wrote the repository in the folder $1. The command explains that.
 refuse_development() {
-  if [ -f "$1/repository.json" ] && [ "$(head -c 12 "$1/repository.json")" = '{"format":1,' ]; then
+  if [ -f "$1/repository.json" ] && [[ $(head -c 12 "$1/repository.json") = '{"format":'[12], ]]; then
     lockholm backup verify "$1" || true
     fail "$2"
   fi

@@ -186,7 +186,7 @@ class Backup:
         name = f"files/{sha256(path.encode()).hexdigest()[:2]}/{path.replace('/', '+')}"
         copy = min(self.folder.glob(f"{name}*"), default=None)  # The name itself, or else an alias.
         require(copy, f"the backup has no copy of {path}")
-        return copy.read_bytes()[:-32]  # The caller's tags make the copy's SHA-256 redundant.
+        return copy.read_bytes()[:-32]  # The caller's tags make the copy's checksum redundant.
 
     def read_range(self, path, offset):
         for file in sorted(self.folder.glob("ranges/[0-9]*"), reverse=True):

@@ -155,7 +155,7 @@ test('damage that changes the size of a file is reported too, and only for the r
 
 test('another repository that verifies cleanly is reported, and expires nothing', async (t) => {
   const forged = await folderByHand(t);
-  fs.writeFileSync(join(forged.backup, 'repository.json'), '{"format":2,"id":"forged"}\n');
+  fs.writeFileSync(join(forged.backup, 'repository.json'), '{"format":4,"id":"forged"}\n');
   await forged.point(1, { repository: 'forged' });
   assert.match(await puller.pull(22, forged.backup, 1), /another repository/);
   assert.equal(puller.days(), '20 21 22');

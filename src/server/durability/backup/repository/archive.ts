@@ -10,9 +10,9 @@ import { assertDefined } from '../../../../base/ids.ts';
 import { canonicalJson } from '../../../../base/text/canonical-json.ts';
 import type { Row } from '../../../platform/database/contract.ts';
 import type { RowAuthenticator } from '../../../platform/database/rows-contract.ts';
-import { isDevelopmentSchema } from '../../../platform/database/schema-version.ts';
 import { BackupError, damagedFile, developmentBackup, ignoreDamage, missingFile } from '../errors.ts';
 import { COPY_CHUNK } from './copies.ts';
+import { FORMAT } from './identity.ts';
 import type { Outline, RecordHeader, RecoveryPoint } from './recovery-point.ts';
 import { pointOfOutline } from './recovery-point.ts';
 import type { Repository, Upload } from './repository.ts';
@@ -128,7 +128,11 @@ export class ArchiveWriter {
   ): Promise<{ readonly archive: Archive<Summary>; readonly isNew: boolean }> {
     const { name } = this.#upload;
     const rest = this.#takeBuffered();
-    const summary = { ...facts, records: { size: this.#size, sha256: this.#digest.digest('hex') } };
+    const summary = {
+      ...facts,
+      format: FORMAT,
+      records: { size: this.#size, sha256: this.#digest.digest('hex') },
+    };
     const bytes = Buffer.from(canonicalJson(summary));
     const proof = { name, hash: hash('sha256', bytes, 'hex'), mac: '' };
     const mac = assertDefined((await authenticator.authenticate([proofRow(proof)]))[0], 'MAC');
@@ -165,7 +169,7 @@ export async function openArchive<Summary>(repository: Repository, name: string)
   if (!checksumOf(name, bytes, mac).equals(tail.subarray(MAC_SIZE, -4))) throw damagedFile(name);
   const summary = parse<Archive<Summary>['summary']>(bytes, name);
   if (summary?.records?.size !== at) throw damagedFile(name);
-  if ('schema' in summary && isDevelopmentSchema(Number(summary.schema))) throw developmentBackup();
+  if ('schema' in summary && !('format' in summary)) throw developmentBackup();
   return { name, hash: hash('sha256', bytes, 'hex'), mac: mac.toString('hex'), summary };
 }
 

@@ -192,7 +192,17 @@ function beginUpload(client: ObjectStore, cipher: RepositoryCipher, key: string,
   // The next call reports the failure.
   stored.catch((error: unknown) => writer.abort(error)).catch(() => undefined);
   return {
-    write: (bytes: Uint8Array): Promise<unknown> => writer.write(bytes).catch(() => stored),
+    /** Resolves when the upload no longer refers to `bytes`. */
+    async write(bytes: Uint8Array): Promise<void> {
+      try {
+        // The client keeps the bytes that it gets, whereas the cipher copies them.
+        await writer.write(key === IDENTITY_FILE ? Buffer.from(bytes) : bytes);
+        // The stream has no buffer, so it accepts this write only when its reader has finished with `bytes`.
+        await writer.write(Buffer.alloc(0));
+      } catch {
+        await stored;
+      }
+    },
     async finish(text: string): Promise<boolean> {
       outline = text;
       await writer.close().catch(() => undefined);

@@ -16,6 +16,7 @@ import { derive, kdfLabel, type Label } from '../../../../base/crypto/kdf.ts';
 import { randomBytes } from '../../../../base/crypto/random.ts';
 import { release } from '../../../../base/release-buffer.ts';
 import type { BackupKey } from '../../../../keys/seal/state.ts';
+import { CHECKSUM_SIZE, type Checksum, startChecksum } from './checksum.ts';
 
 export const MAGIC = Buffer.from('LHB\x01');
 const IV_SIZE = 16;
@@ -25,7 +26,6 @@ export const HEADER_SIZE = SALT_AT + SALT_SIZE;
 export const CHUNK_SIZE = 64 * 1024;
 const STORED_CHUNK_SIZE = CHUNK_SIZE + GCM_TAG_SIZE;
 const OUTLINE_SIZE = 2048;
-const HASH_SIZE = 32;
 const NONE = Buffer.alloc(0);
 
 const labels = {
@@ -35,6 +35,10 @@ const labels = {
 };
 
 const outlineSize = (objectKey: string): number => (objectKey.startsWith('points/') ? OUTLINE_SIZE : 0);
+
+/** Starts the hash that ends an object. Copies, which have most of the bytes, use a cheaper checksum. */
+const startHash = (objectKey: string): Checksum =>
+  objectKey.startsWith('files/') ? startChecksum(objectKey) : createHash('sha256').update(objectKey);
 
 function nonceOf(index: number, isLast: boolean): Buffer {
   const nonce = Buffer.alloc(GCM_NONCE_SIZE);
@@ -55,7 +59,7 @@ export class Layout {
   readonly hashAt: number;
 
   constructor(objectKey: string, objectSize: number) {
-    this.hashAt = objectSize - HASH_SIZE;
+    this.hashAt = objectSize - CHECKSUM_SIZE;
     this.outlineAt = this.hashAt - outlineSize(objectKey);
     this.chunks = Math.max(1, Math.ceil((this.outlineAt - HEADER_SIZE) / STORED_CHUNK_SIZE));
     this.size = this.outlineAt - HEADER_SIZE - this.chunks * GCM_TAG_SIZE;
@@ -69,12 +73,12 @@ export class Layout {
 
 /** Returns whether an object matches its hash. This needs no key, so it detects damage but not forgery. */
 export async function matchesHash(objectKey: string, object: AsyncIterable<Buffer>): Promise<boolean> {
-  const digest = createHash('sha256').update(objectKey);
+  const digest = startHash(objectKey);
   let tail: Buffer = NONE;
   for await (const chunk of object) {
     const bytes = Buffer.concat([tail, chunk]);
-    digest.update(bytes.subarray(0, -HASH_SIZE));
-    tail = bytes.subarray(-HASH_SIZE);
+    digest.update(bytes.subarray(0, -CHECKSUM_SIZE));
+    tail = bytes.subarray(-CHECKSUM_SIZE);
   }
   return digest.digest().equals(tail);
 }
@@ -135,7 +139,7 @@ export class RepositoryCipher {
     const header = Buffer.concat([this.#start, salt]);
     const key = this.#derive(labels.file, salt);
     const aad = Buffer.concat([header, Buffer.from(objectKey)]);
-    const digest = createHash('sha256').update(objectKey);
+    const digest = startHash(objectKey);
     const hashed = (...parts: Buffer[]): Buffer => {
       const bytes = Buffer.concat(parts);
       digest.update(bytes);

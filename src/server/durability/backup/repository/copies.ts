@@ -1,19 +1,24 @@
 /**
  * Writes and reads copies: the files of a backup repository that each contain one whole file of the server,
- * such as a large object or a volume block. Each copy ends with the SHA-256 of its name and content.
+ * such as a large object or a volume block. Each copy ends with a checksum of its name and content.
  */
 
 import { createHash } from 'node:crypto';
 import { open } from 'node:fs/promises';
 import { Gmac } from '../../../../base/crypto/gcm.ts';
+import { AlignedBuffers, DirectIo } from '../../../../base/files/direct-io.ts';
 import type { FileRef } from '../../../platform/database/table.ts';
 import { damagedFile, missingFile } from '../errors.ts';
-import { readUpTo } from './folder-reader.ts';
-import type { Repository, WritableRepository } from './repository.ts';
+import { CHECKSUM_SIZE, startChecksum } from './checksum.ts';
+import type { Repository, Upload, WritableRepository } from './repository.ts';
 import { aliasName, listIds, newUpload, RETIRED } from './repository.ts';
 
 export const COPY_CHUNK = 1024 * 1024;
-const HASH_SIZE = 32;
+/** A local file is copied in larger chunks, because each direct read or write waits for the disk. */
+const FILE_CHUNK = 4 * COPY_CHUNK;
+const MAX_IDLE_BUFFERS = 4;
+
+const fileBuffers = new AlignedBuffers(FILE_CHUNK, MAX_IDLE_BUFFERS);
 
 /** A handler for `catch` that returns undefined if a local file is gone or permanently unreadable. */
 export function ignoreLost(error: NodeJS.ErrnoException): undefined {
@@ -26,14 +31,17 @@ export type Checksums = Pick<FileRef, 'gmac' | 'sha256'>;
 /** A local file, or the content itself. Pass null to only check whether a copy exists. */
 export type CopySource = (Checksums & { readonly path: string }) | Uint8Array | null;
 
-/** Returns COPY_CHUNK bytes at an offset, fewer at the end, or undefined if the content is lost. */
+/**
+ * Returns the chunk at an offset, or undefined if the content is lost. A chunk has COPY_CHUNK bytes unless
+ * another size is agreed, and the last one has fewer.
+ */
 export type ReadChunk = (at: number) => Promise<Buffer | undefined>;
 
 /**
  * Wraps `read`, so that it returns undefined instead of the last chunk if the checksum does not match. The
  * chunks MUST be read once, in order.
  */
-export function checked(read: ReadChunk, { gmac, sha256 }: Checksums): ReadChunk {
+export function checked(read: ReadChunk, { gmac, sha256 }: Checksums, chunkSize = COPY_CHUNK): ReadChunk {
   if (gmac === undefined && sha256 === undefined) return read;
   const digest = gmac === undefined ? createHash('sha256') : new Gmac(gmac);
   const matches = () => (digest instanceof Gmac ? digest.digest() === gmac : digest.digest('hex') === sha256);
@@ -41,7 +49,7 @@ export function checked(read: ReadChunk, { gmac, sha256 }: Checksums): ReadChunk
     const chunk = await read(at);
     if (chunk === undefined) return undefined;
     digest.update(chunk);
-    return chunk.length === COPY_CHUNK || matches() ? chunk : undefined;
+    return chunk.length === chunkSize || matches() ? chunk : undefined;
   };
 }
 
@@ -59,20 +67,38 @@ export async function writeCopy(
 ): Promise<boolean> {
   if (!replaces && (await repository.size(name)) !== undefined) return true;
   if (source === null) return false;
-  await using file = 'path' in source ? await open(source.path, 'r').catch(ignoreLost) : undefined;
-  let read: ReadChunk;
-  if ('path' in source) read = checked(async (at) => file && readUpTo(file, at, COPY_CHUNK), source);
-  else if (typeof source === 'function') read = source;
-  else read = async (at) => Buffer.from(source.subarray(at, at + COPY_CHUNK));
-  const upload = newUpload(name, replaces);
-  const digest = createHash('sha256').update(name);
+  const write = (read: ReadChunk, chunkSize = COPY_CHUNK) =>
+    uploadChunks(repository, newUpload(name, replaces), read, chunkSize, progress);
+  if (typeof source === 'function') return write(source);
+  if (!('path' in source)) return write(async (at) => Buffer.from(source.subarray(at, at + COPY_CHUNK)));
+  await using file = await open(source.path, 'r').catch(ignoreLost);
+  if (file === undefined) return false;
+  await using direct = new DirectIo(file);
+  using buffer = fileBuffers.borrow();
+  const read = checked((at) => direct.read(buffer.bytes, at), source, FILE_CHUNK);
+  return await write(read, FILE_CHUNK);
+}
+
+/** Uploads all chunks and their checksum, and publishes the copy. Returns false if the content is lost. */
+async function uploadChunks(
+  repository: WritableRepository,
+  upload: Upload,
+  read: ReadChunk,
+  chunkSize: number,
+  progress: () => void,
+): Promise<boolean> {
+  const checksum = startChecksum(upload.name);
   try {
-    for (let at = 0; ; at += COPY_CHUNK) {
+    for (let at = 0; ; at += chunkSize) {
       const chunk = await read(at).catch(ignoreLost);
       if (chunk === undefined) return false;
-      digest.update(chunk);
-      const isLast = chunk.length < COPY_CHUNK;
-      await repository.append(upload, at, isLast ? Buffer.concat([chunk, digest.digest()]) : chunk);
+      checksum.update(chunk);
+      const isLast = chunk.length < chunkSize;
+      // Joining the checksum to the end saves a write, but copies the bytes, so the end is kept short.
+      const end = chunk.length - (chunk.length % COPY_CHUNK);
+      if (end > 0) await repository.append(upload, at, chunk.subarray(0, end));
+      if (isLast)
+        await repository.append(upload, at + end, Buffer.concat([chunk.subarray(end), checksum.digest()]));
       progress();
       if (isLast) break;
     }
@@ -112,12 +138,12 @@ export async function readCopy(
   take?: (chunk: Buffer, at: number) => unknown,
 ): Promise<void> {
   const { name, size } = await findCopy(repository, copy);
-  const end = Math.max(0, size - HASH_SIZE);
-  const digest = createHash('sha256').update(name);
+  const end = Math.max(0, size - CHECKSUM_SIZE);
+  const checksum = startChecksum(name);
   for (let at = 0; at === 0 || at < end; at += COPY_CHUNK) {
     const chunk = await repository.read(name, at, Math.min(COPY_CHUNK, end - at));
-    digest.update(chunk);
+    checksum.update(chunk);
     await take?.(chunk, at);
   }
-  if (!digest.digest().equals(await repository.read(name, end, HASH_SIZE))) throw damagedFile(name);
+  if (!checksum.digest().equals(await repository.read(name, end, CHECKSUM_SIZE))) throw damagedFile(name);
 }

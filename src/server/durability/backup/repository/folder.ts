@@ -6,6 +6,7 @@
 import type { Dirent, Stats } from 'node:fs';
 import {
   constants,
+  type FileHandle,
   lchown,
   link,
   mkdir,
@@ -19,15 +20,17 @@ import {
 } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../../base/errors.ts';
+import { AlignedBuffers, DirectIo, isAligned } from '../../../../base/files/direct-io.ts';
 import { syncFile, syncFolder, writeWhole } from '../../../../base/files/durable-file.ts';
 import { actAsOwner } from '../../../../base/files/folder-owner.ts';
 import { ignoreMissing, listIfExists } from '../../../../base/files/missing-files.ts';
 import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
 import { BackupError } from '../errors.ts';
+import { COPY_CHUNK } from './copies.ts';
 import { folderReader, pathWithin } from './folder-reader.ts';
 import { IDENTITY_FILE, identityText, refuseDevelopmentRepository } from './identity.ts';
 import type { WritableRepository } from './repository.ts';
-import { newUpload, putFile } from './repository.ts';
+import { isObjectCopy, newUpload, putFile } from './repository.ts';
 import { BULK_RESERVES } from './reserve.ts';
 import { backupReserveOf } from './reserve-size.ts';
 
@@ -49,6 +52,17 @@ function ignoreExisting(error: NodeJS.ErrnoException): false {
  * server.
  */
 const APPEND = constants.O_WRONLY | constants.O_NOFOLLOW;
+
+const MAX_IDLE_BUFFERS = 4;
+const chunkBuffers = new AlignedBuffers(COPY_CHUNK, MAX_IDLE_BUFFERS);
+
+/** Writes with direct I/O. A chunk that another process has sent is first copied to aligned memory. */
+async function writeDirectly(file: FileHandle, bytes: Uint8Array, at: number): Promise<void> {
+  using aligned = bytes.length === COPY_CHUNK && !isAligned(bytes) ? chunkBuffers.borrow() : undefined;
+  aligned?.bytes.set(bytes);
+  await using direct = new DirectIo(file);
+  await direct.write(aligned?.bytes ?? bytes, at);
+}
 
 export function folderRepository(root: string): WritableRepository {
   const pathOf = (name: string): string => pathWithin(root, name);
@@ -89,10 +103,10 @@ export function folderRepository(root: string): WritableRepository {
       await remove(upload.id);
     },
     list: async (folder) => (await listIfExists(pathOf(folder))).map((name) => `${folder}/${name}`).sort(),
-    async append({ id: upload }, at, bytes) {
+    async append({ id: upload, name }, at, bytes) {
       if (at === 0) await ensureFolder(dirname(upload));
       await using file = await open(pathOf(upload), at === 0 ? 'wx' : APPEND, 0o600);
-      await writeWhole(file, Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), at);
+      await (isObjectCopy(name) ? writeDirectly : writeWhole)(file, bytes, at);
       if ((at % FLUSH_BYTES) + bytes.length >= FLUSH_BYTES) await file.datasync();
     },
     async publish({ id: upload, name, replaces }) {

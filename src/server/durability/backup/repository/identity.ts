@@ -14,9 +14,13 @@ interface Files {
 
 export const IDENTITY_FILE = 'repository.json';
 
-const FORMAT = 2;
+/**
+ * The version of the repository's format. There is no format 3, because one flipped bit would turn that digit
+ * into the format of a development version, and the repository would be refused instead of repaired.
+ */
+export const FORMAT = 4;
 /** How the identity file of a development version begins. packaging/lockholm-pull.sh checks for it too. */
-const DEVELOPMENT_START = '{"format":1,';
+const DEVELOPMENT_START = /^\{"format":[12],/;
 const MAX_BYTES = 1024;
 
 export interface RepositoryIdentity {
@@ -35,13 +39,13 @@ export const noRepository = (): BackupError =>
 
 /** Throws BackupError `development` if `content` is the identity file of a development version. */
 export function refuseDevelopmentIdentity(content: Buffer | string | undefined, place?: string): void {
-  if (content?.toString().startsWith(DEVELOPMENT_START)) throw developmentBackup(place);
+  if (DEVELOPMENT_START.test(content?.toString() ?? '')) throw developmentBackup(place);
 }
 
 /**
  * Rejects with BackupError `development` if a development version wrote the repository. It only reads, and
  * needs no seal. A repository whose identity file is missing or unreadable passes, because the code that uses
- * the repository reports the cause, and checks the schema of each recovery point (archive.ts).
+ * the repository reports the cause, and checks the format of each recovery point (archive.ts).
  */
 export async function refuseDevelopmentRepository(repository: Files, place?: string): Promise<void> {
   const read = async () =>

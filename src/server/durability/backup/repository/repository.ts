@@ -27,7 +27,7 @@ export interface Repository {
    * unencrypted summary) that was passed to `publish`.
    */
   outline(name: string): Promise<{ readonly seal: number; readonly text: string } | undefined>;
-  /** Appends to an upload, which has `at` bytes so far. */
+  /** Appends to an upload, which has `at` bytes so far. The caller may reuse `bytes` afterwards. */
   append(upload: Upload, at: number, bytes: Uint8Array): Promise<void>;
   /**
    * Durably and atomically gives an upload its name. Returns false, and drops the upload, if the name is

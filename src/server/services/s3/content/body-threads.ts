@@ -58,7 +58,7 @@ export interface BodyReply {
   /** The checksum of the whole ciphertext, in the reply to `finish`. */
   readonly gmac?: string;
   /** The next encrypted bytes, if the body's destination is a sink on the calling thread. */
-  readonly sealed?: ArrayBuffer[];
+  readonly sealed?: Uint8Array<ArrayBuffer>[];
   readonly failure?: BodyFailure;
 }
 
@@ -264,10 +264,9 @@ class ThreadBodyWriter implements BodyWriter {
     const sink = this.#sink;
     if (sink === undefined) return reply;
     const relayed = this.#relayed.then(async () => {
-      for (const memory of (await reply).sealed ?? []) {
-        const bytes = Buffer.from(memory);
+      for (const bytes of (await reply).sealed ?? []) {
         await sink.write(bytes);
-        release(bytes);
+        release(new Uint8Array(bytes.buffer));
       }
       return reply;
     });

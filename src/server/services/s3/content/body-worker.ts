@@ -1,20 +1,24 @@
 /**
  * The worker thread that hashes and encrypts large upload bodies for body-threads.ts. It reads plaintext from
  * shared memory, and either writes the ciphertext to a file or returns it to the main thread.
+ *
+ * A body is encrypted one chunk at a time. The sink copies each result of the cipher, which is then freed, so
+ * the next result gets memory that is still in the processor's cache.
  */
 import { parentPort } from 'node:worker_threads';
 import { assertDefined } from '../../../../base/ids.ts';
+import { CHUNK_SIZE, SEALED_CHUNK_SIZE } from '../envelope/layout.ts';
 import type { Sink } from '../envelope/sealed-bytes.ts';
 import type { BodyReply, BodyRequest, NewBody } from './body-threads.ts';
 import { type BodyWriter, createBodyWriter } from './body-writer.ts';
-import { FileSink } from './file-bytes.ts';
+import { LargeFileSink } from './large-file-sink.ts';
 
 /** The state of one body that this thread is writing. */
 interface Body {
   readonly memory: Buffer;
   readonly writer: BodyWriter;
   /** For a body without a path, the encrypted bytes that go into the next reply. */
-  readonly sealed: ArrayBuffer[];
+  readonly reply: ReplySink;
   /**
    * The body's latest step. Each step waits for it, so after a failure every later request except `abort`
    * fails too.
@@ -27,7 +31,11 @@ const bodies = new Map<number, Body>();
 
 port.on('message', ([call, request]: readonly [number, BodyRequest]) => {
   perform(request).then(
-    (values) => port.postMessage({ call, ...values } satisfies BodyReply, values.sealed ?? []),
+    (values) =>
+      port.postMessage(
+        { call, ...values } satisfies BodyReply,
+        values.sealed?.map(({ buffer }) => buffer),
+      ),
     ({ message, code }: NodeJS.ErrnoException) =>
       port.postMessage({ call, failure: { message, code } } satisfies BodyReply),
   );
@@ -45,29 +53,36 @@ async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'call'>> {
 }
 
 function createBody({ options, path, memory }: NewBody): Body {
-  const sealed: ArrayBuffer[] = [];
-  const writer = createBodyWriter(options, path === undefined ? collectInto(sealed) : new FileSink(path));
-  return { memory: Buffer.from(memory), writer, sealed, last: Promise.resolve() };
+  const reply = new ReplySink();
+  const sink = path === undefined ? reply : new LargeFileSink(path);
+  // Both sinks collect batches, so the writer does not.
+  const writer = createBodyWriter({ ...options, unbuffered: { exactLength: undefined } }, sink);
+  return { memory: Buffer.from(memory), writer, reply, last: Promise.resolve() };
 }
 
 async function performNext(
   request: Exclude<BodyRequest, { do: 'abort' }>,
   body: Body,
 ): Promise<Omit<BodyReply, 'call'>> {
-  const { writer, sealed } = body;
+  const { writer, reply } = body;
   switch (request.do) {
     case 'write':
     case 'digests':
-      await writer.write(body.memory.subarray(request.start, request.start + request.size));
+      await writeInChunks(writer, body.memory.subarray(request.start, request.start + request.size));
       return {
-        sealed: sealed.splice(0),
+        sealed: reply.take(),
         ...(request.do === 'digests' && { digests: await writer.digests() }),
       };
     case 'finish':
       await writer.finish(request.sealedManifest);
       bodies.delete(request.id);
-      return { sealed: sealed.splice(0), gmac: writer.gmac() };
+      return { sealed: reply.take(), gmac: writer.gmac() };
   }
+}
+
+async function writeInChunks(writer: BodyWriter, plaintext: Buffer): Promise<void> {
+  for (let at = 0; at < plaintext.length; at += CHUNK_SIZE)
+    await writer.write(plaintext.subarray(at, at + CHUNK_SIZE));
 }
 
 async function abort(id: number, { last, writer }: Body): Promise<Omit<BodyReply, 'call'>> {
@@ -77,17 +92,32 @@ async function abort(id: number, { last, writer }: Body): Promise<Omit<BodyReply
   return {};
 }
 
-const collectInto = (sealed: ArrayBuffer[]): Sink => ({
-  async write(...parts) {
-    // `Buffer.concat` may return a view of Node's pool, which cannot be transferred.
-    const joined = Buffer.allocUnsafeSlow(parts.reduce((sum, { length }) => sum + length, 0));
-    let at = 0;
+/** The size of a reply's buffer, which fits the ciphertext of one slot of shared memory. */
+const REPLY_BYTES = 8 * SEALED_CHUNK_SIZE;
+
+/** Collects encrypted bytes in buffers that can be transferred to the main thread. */
+class ReplySink implements Sink {
+  /** The first `size` bytes of each buffer are filled. */
+  readonly #buffers: { readonly bytes: Buffer<ArrayBuffer>; size: number }[] = [];
+
+  async write(...parts: Uint8Array[]): Promise<void> {
     for (const part of parts) {
-      joined.set(part, at);
-      at += part.length;
+      let last = this.#buffers.at(-1);
+      if (last === undefined || last.size + part.length > last.bytes.length) {
+        last = { bytes: Buffer.allocUnsafeSlow(Math.max(REPLY_BYTES, part.length)), size: 0 };
+        this.#buffers.push(last);
+      }
+      last.bytes.set(part, last.size);
+      last.size += part.length;
     }
-    sealed.push(joined.buffer);
-  },
-  finish: async () => undefined,
-  abort: async () => undefined,
-});
+  }
+
+  /** Returns the bytes that were written since the last call. */
+  take(): Uint8Array<ArrayBuffer>[] {
+    return this.#buffers.splice(0).map(({ bytes, size }) => bytes.subarray(0, size));
+  }
+
+  // The main thread finishes or aborts the sink that stores the bytes.
+  readonly finish = async () => undefined;
+  readonly abort = async () => undefined;
+}

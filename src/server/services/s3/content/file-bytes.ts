@@ -6,6 +6,7 @@ import { closeSync, constants, fstatSync, openSync, read, readSync } from 'node:
 import { type FileHandle, open, rm } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { promisify } from 'node:util';
+import { DirectIo } from '../../../../base/files/direct-io.ts';
 import { checkNotReplaced, writeWhole } from '../../../../base/files/durable-file.ts';
 import { altered, missing } from '../envelope/object-errors.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
@@ -123,6 +124,7 @@ function fillFrom(readPart: Read, fileSize: number): Source['fill'] {
 export class FileSink implements Sink {
   readonly #path: string;
   #file: FileHandle | undefined;
+  #direct: DirectIo | undefined;
   #size = 0;
   /** The size of the file when the last background sync started. */
   #syncedSize = 0;
@@ -133,17 +135,26 @@ export class FileSink implements Sink {
   }
 
   async write(...parts: Uint8Array[]): Promise<void> {
-    this.#file ??= await open(this.#path, 'wx', FILE_MODE);
-    if (this.#size - this.#syncedSize >= SYNC_BYTES) await this.#startSync(this.#file);
+    const file = await this.#prepareWrite();
     const length = parts.reduce((sum, part) => sum + part.length, 0);
-    const { bytesWritten } = await this.#file.writev(parts, this.#size);
+    const { bytesWritten } = await file.writev(parts, this.#size);
     // On an almost full disk, a write stores only some of the bytes and reports no error.
     if (bytesWritten < length)
-      await writeWhole(this.#file, Buffer.concat(parts).subarray(bytesWritten), this.#size + bytesWritten);
+      await writeWhole(file, Buffer.concat(parts).subarray(bytesWritten), this.#size + bytesWritten);
     this.#size += length;
   }
 
+  /** Like `write`, but bypasses the page cache if the bytes and the size of the file so far are aligned. */
+  async writeDirectly(bytes: Uint8Array): Promise<void> {
+    const file = await this.#prepareWrite();
+    this.#direct ??= new DirectIo(file);
+    await this.#direct.write(bytes, this.#size);
+    this.#size += bytes.length;
+  }
+
   async finish(): Promise<void> {
+    // A FUSE or network file system may buffer the writes of each descriptor until it is closed.
+    await this.#direct?.[Symbol.asyncDispose]();
     await this.#syncing;
     await this.#file?.datasync();
     if (this.#file !== undefined) checkNotReplaced(this.#path, this.#file);
@@ -151,9 +162,16 @@ export class FileSink implements Sink {
   }
 
   async abort(): Promise<void> {
-    await this.#syncing?.catch(() => undefined);
+    await Promise.allSettled([this.#syncing, this.#direct?.[Symbol.asyncDispose]()]);
     await this.#close();
     await rm(this.#path, { force: true });
+  }
+
+  /** Returns the file, which the first call creates, and starts a background sync if one is due. */
+  async #prepareWrite(): Promise<FileHandle> {
+    this.#file ??= await open(this.#path, 'wx', FILE_MODE);
+    if (this.#size - this.#syncedSize >= SYNC_BYTES) await this.#startSync(this.#file);
+    return this.#file;
   }
 
   /** Starts to write the data so far to the disk, while more arrives. Only one such sync runs at a time. */

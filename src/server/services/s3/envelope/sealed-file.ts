@@ -43,7 +43,7 @@ export const endStream = (
 export interface SealedFileOptions extends StreamStart {
   /** Whether to write a file even if the object is small enough for a pack. */
   readonly ownFile: boolean;
-  /** Set to save memory by writing all ciphertext at once, instead of collecting a batch. */
+  /** Set to pass all ciphertext to the sink and free it at once, instead of collecting a batch. */
   readonly unbuffered?: Unbuffered | undefined;
 }
 
