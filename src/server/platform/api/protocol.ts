@@ -5,7 +5,7 @@
 import type { ServiceError } from '../../../base/errors.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
-import type { RequestBody } from './http/body-stream.ts';
+import type { Pieces, RequestBody } from './http/body-stream.ts';
 import type { BoundOperation, Fields } from './services.ts';
 
 /** The request that an answer belongs to. */
@@ -91,7 +91,7 @@ export interface StreamedRoute extends RouteTo {
    * Wraps the body for verification. Throws ServiceError if the headers describe an invalid or unsupported
    * body.
    */
-  body(head: HttpHead, source: AsyncIterable<Buffer>): RequestBody;
+  body(head: HttpHead, source: Pieces): RequestBody;
   decode(head: HttpHead, body: RequestBody): Fields | Promise<Fields>;
 }
 export type Route = BufferedRoute | StreamedRoute;

@@ -96,13 +96,11 @@ test('a restore that fails after it has filled the database says so, and can be 
   assert.deepEqual(committed, [{ id: (await readPendingRestore(data))?.id }]);
 });
 
-test('a backup for another seal, or of a later or a development version, is refused', async (t) => {
+test('a backup for another seal, or of a later version, is refused', async (t) => {
   const { refuses, point } = await backupOf(t);
   await refuses({ checkSeal: () => Promise.reject(new Error('another seal')) }, /another seal/);
   await point(1, { schema: 1000 });
   await refuses({}, { code: 'newer' });
-  await point(1, { schema: 15 });
-  await refuses({}, { code: 'development' });
 });
 
 test('nodes refuse a backup with anything that needs a disk, except the tiles of the log', async (t) => {

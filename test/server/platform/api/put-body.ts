@@ -3,7 +3,7 @@ import type { Service } from '../../../../src/base/aws/call.ts';
 import { ServiceError } from '../../../../src/base/errors.ts';
 import type { HttpHead } from '../../../../src/base/net/http-head.ts';
 import { statusOf } from '../../../../src/server/platform/api/errors.ts';
-import { BodyStream } from '../../../../src/server/platform/api/http/body-stream.ts';
+import { BodyStream, createHashVerifier } from '../../../../src/server/platform/api/http/body-stream.ts';
 import type { Protocol, Reply, Route } from '../../../../src/server/platform/api/protocol.ts';
 import { bindOperations } from '../../../../src/server/platform/api/services.ts';
 import type { Authenticator } from '../../../../src/server/platform/auth/authenticator.ts';
@@ -49,6 +49,6 @@ export class PutBody implements Protocol {
 /** Throws InvalidRequest when the request declares no SHA-256 of its body. */
 function declaredBody(head: HttpHead, source: AsyncIterable<Buffer>): BodyStream {
   const declared = head.get('x-amz-content-sha256') ?? '';
-  if (HEX_SHA256.test(declared)) return new BodyStream(source, declared, LIMIT);
+  if (HEX_SHA256.test(declared)) return new BodyStream(source, () => createHashVerifier(declared, LIMIT));
   throw new ServiceError('InvalidRequest', 'x-amz-content-sha256 must be the SHA-256 of the body.');
 }

@@ -154,7 +154,7 @@ export class ArchiveWriter {
 
 /**
  * Reads a summary without checking its MAC. Rejects with BackupError `damaged`, or with `development` for a
- * recovery point or snapshot that a development version wrote.
+ * recovery point or snapshot that a development version wrote, or with `newer` for a later format.
  */
 export async function openArchive<Summary>(repository: Repository, name: string): Promise<Archive<Summary>> {
   const size = await repository.size(name);
@@ -170,6 +170,8 @@ export async function openArchive<Summary>(repository: Repository, name: string)
   const summary = parse<Archive<Summary>['summary']>(bytes, name);
   if (summary?.records?.size !== at) throw damagedFile(name);
   if ('schema' in summary && !('format' in summary)) throw developmentBackup();
+  if ('format' in summary && summary.format !== FORMAT)
+    throw new BackupError('newer', `${name} has another format: use the Lockholm that wrote it`);
   return { name, hash: hash('sha256', bytes, 'hex'), mac: mac.toString('hex'), summary };
 }
 

@@ -64,7 +64,7 @@ import { formatRawAnswer } from './raw-answer.ts';
 import type { RawConnection } from './raw-connection.ts';
 import { RawConnections } from './raw-connections.ts';
 import type { RawRequest } from './raw-request.ts';
-import { BodyMemory, chunksOf, discardRest, readBody } from './read-body.ts';
+import { BodyMemory, discardRest, piecesOf, readBody } from './read-body.ts';
 import { answerBody, answerHeaders } from './response-headers.ts';
 import { releaseWhenSent, sendStream } from './send-stream.ts';
 
@@ -320,13 +320,10 @@ export class HttpListener {
       request.once('end', () => {
         if (!response.headersSent) request.socket.setTimeout(0);
       });
-      const chunks = {
-        [Symbol.asyncIterator]: () => {
-          if (waits) response.writeContinue();
-          return chunksOf(request);
-        },
-      };
-      return route.body(exchange.head, chunks);
+      const pieces = piecesOf(request, () => {
+        if (waits) response.writeContinue();
+      });
+      return route.body(exchange.head, pieces);
     } catch (error) {
       this.#refuse(exchange, protocol, toServiceError(error, route.bound.faults));
       return undefined;

@@ -2,7 +2,10 @@
  * Reads HTTP request bodies, either whole or as a stream, and limits the memory that incomplete bodies use.
  */
 
+import { AsyncResource } from 'node:async_hooks';
 import type { IncomingMessage } from 'node:http';
+import { finished } from 'node:stream';
+import { forEachPiece, type Pieces, type TakePiece } from './body-stream.ts';
 import type { ListenerLimits } from './listener-limits.ts';
 
 const EMPTY = Buffer.alloc(0);
@@ -122,12 +125,50 @@ export function discardRest(request: IncomingMessage, limits: ListenerLimits): v
 }
 
 /**
- * Iterates over a streamed body. The socket stays open if the reader stops early, so that it can still
- * respond. A body that has already arrived is read directly, which is cheaper than Node's iterator.
+ * Returns a streamed body, and calls `onStart` when reading starts. The socket stays open if the reader stops
+ * early, so that it can still respond. A body that has already arrived is read directly, which is cheaper
+ * than the stream's events.
  */
-export function chunksOf(request: IncomingMessage): AsyncIterator<Buffer> {
-  const hasArrived = request.complete && !request.destroyed;
-  return hasArrived ? bufferedChunks(request) : request.iterator({ destroyOnReturn: false });
+export function piecesOf(request: IncomingMessage, onStart: () => void): Pieces {
+  const hasArrived = (): boolean => request.complete && !request.destroyed;
+  return {
+    [Symbol.asyncIterator]() {
+      onStart();
+      return hasArrived() ? bufferedChunks(request) : request.iterator({ destroyOnReturn: false });
+    },
+    pushTo(take) {
+      onStart();
+      return hasArrived() ? forEachPiece(bufferedChunks(request), take) : pushChunks(request, take);
+    },
+  };
+}
+
+/** Passes a body to `take` as it arrives. The request is paused while `take` is pending, or once it fails. */
+async function pushChunks(request: IncomingMessage, take: TakePiece): Promise<void> {
+  const { promise, resolve, reject } = Promise.withResolvers<void>();
+  // Events run in the context of the connection. In that context, the upload would count as the server's own
+  // work, and escape its account's share of the queues (base/scheduling/party.ts).
+  const caller = new AsyncResource('RequestBody');
+  let taking: Promise<void> | undefined;
+  const onData = (chunk: Buffer): void => {
+    try {
+      taking = caller.runInAsyncScope(take, undefined, chunk);
+    } catch (error) {
+      taking = Promise.reject(error);
+    }
+    if (taking === undefined) return;
+    request.pause();
+    taking.then(() => request.resume(), reject);
+  };
+  const stopWatching = finished(request, (error) => (error ? reject(error) : resolve()));
+  request.on('data', onData).resume();
+  try {
+    await promise;
+  } finally {
+    stopWatching();
+    request.off('data', onData);
+    await taking;
+  }
 }
 
 async function* bufferedChunks(request: IncomingMessage): AsyncGenerator<Buffer> {

@@ -3,12 +3,17 @@
  * unsigned or chunked (S3 API reference, "Authenticating requests").
  */
 import type { HttpHead } from '../../../../base/net/http-head.ts';
-import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import type { Authenticated } from '../../auth/authenticator.ts';
 import { chunkVerifier, SIGNED_CHUNKS } from '../../auth/sigv4/chunk-signatures.ts';
 import { isPresigned } from '../../auth/sigv4/presigned.ts';
 import { bodyTooLarge } from '../errors.ts';
-import { BodyStream, type RequestBody } from '../http/body-stream.ts';
+import {
+  type BodyDecoder,
+  BodyStream,
+  createHashVerifier,
+  type Pieces,
+  type RequestBody,
+} from '../http/body-stream.ts';
 import { ChunkedDecoder, type ChunkedForm } from './aws-chunked.ts';
 import { incompleteBody, RestXmlError } from './error.ts';
 
@@ -39,7 +44,7 @@ const forms: ReadonlyMap<string, { readonly signed: boolean; readonly trailer: b
  */
 export function openPayload(
   head: HttpHead,
-  source: AsyncIterable<Buffer>,
+  source: Pieces,
   limit: number,
   seed: () => Authenticated['chunkSeed'],
 ): Payload {
@@ -51,15 +56,18 @@ export function openPayload(
   if (form === undefined) {
     if (trailer !== undefined || head.get(DECODED_LENGTH) !== undefined)
       throw invalid('A body in aws-chunked must be declared as one of the STREAMING forms.');
-    const body = declared === UNSIGNED ? new UnsignedBody(source) : new BodyStream(source, declared, limit);
-    return new PlainPayload(body, length);
+    const createDecoder = () => (declared === UNSIGNED ? UNVERIFIED : createHashVerifier(declared, limit));
+    return new DecodedPayload(source, createDecoder, { length, trailer, trailers: NO_TRAILERS });
   }
   if (trailer !== undefined && !form.trailer)
     throw invalid('x-amz-trailer needs one of the STREAMING-...-TRAILER forms.');
-  return new ChunkedPayload(source, length, trailer, () => ({
-    ...(trailer !== undefined && { trailer }),
-    ...(form.signed && { signatures: chunkVerifier(requireSeed(seed())) }),
-  }));
+  const trailers = new Map<string, string>();
+  const createDecoder = () =>
+    createChunkedDecoder(length, trailers, {
+      ...(trailer !== undefined && { trailer }),
+      ...(form.signed && { signatures: chunkVerifier(requireSeed(seed())) }),
+    });
+  return new DecodedPayload(source, createDecoder, { length, trailer, trailers });
 }
 
 /**
@@ -105,72 +113,39 @@ function requireSeed(seed: Authenticated['chunkSeed']): NonNullable<Authenticate
 
 const NO_TRAILERS: ReadonlyMap<string, string> = new Map();
 
-/** A body that the signature does not cover. The client may send a checksum. */
-class UnsignedBody implements RequestBody {
-  readonly #source: AsyncIterable<Buffer>;
-  verified = false;
-  constructor(source: AsyncIterable<Buffer>) {
-    this.#source = source;
-  }
-  async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
-    yield* this.#source;
-    this.verified = true;
-  }
+/** Passes on a body that the signature does not cover. The client may send a checksum. */
+const UNVERIFIED: BodyDecoder = { push: (bytes) => [bytes].values(), finish: () => undefined };
+
+/**
+ * Returns a decoder for `length` bytes of data in aws-chunked. It fills `trailers` once they are verified.
+ */
+function createChunkedDecoder(length: number, trailers: Map<string, string>, form: ChunkedForm): BodyDecoder {
+  const decoder = new ChunkedDecoder(form);
+  let size = 0;
+  const count = (data: Buffer): Buffer => {
+    size += data.length;
+    if (size > length) throw incompleteBody(DECODED_LENGTH);
+    return data;
+  };
+  return {
+    push: (bytes) => decoder.push(bytes).map(count),
+    finish() {
+      decoder.finish();
+      if (size !== length) throw incompleteBody(DECODED_LENGTH);
+      for (const [name, value] of decoder.trailers) trailers.set(name, value);
+    },
+  };
 }
 
-class PlainPayload implements Payload {
-  readonly length: number;
-  readonly trailers = NO_TRAILERS;
-  readonly trailer = undefined;
-  readonly #body: RequestBody;
-  constructor(body: RequestBody, length: number) {
-    this.#body = body;
-    this.length = length;
-  }
-  get verified(): boolean {
-    return this.#body.verified;
-  }
-  [Symbol.asyncIterator](): AsyncIterator<Buffer> {
-    return this.#body[Symbol.asyncIterator]();
-  }
-}
-
-class ChunkedPayload implements Payload {
+class DecodedPayload extends BodyStream implements Payload {
   readonly length: number;
   readonly trailer: string | undefined;
-  verified = false;
-  trailers = NO_TRAILERS;
-  readonly #source: AsyncIterable<Buffer>;
-  readonly #form: () => ChunkedForm;
+  readonly trailers: ReadonlyMap<string, string>;
 
-  constructor(
-    source: AsyncIterable<Buffer>,
-    length: number,
-    trailer: string | undefined,
-    form: () => ChunkedForm,
-  ) {
-    this.#source = source;
-    this.length = length;
-    this.trailer = trailer;
-    this.#form = form;
-  }
-
-  async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
-    const decoder = new ChunkedDecoder(this.#form());
-    let size = 0;
-    let pieces = 0;
-    for await (const bytes of this.#source) {
-      for (const data of decoder.push(bytes)) {
-        // Yield to the event loop now and then. One read from the socket can hold 10,000 chunks of one byte.
-        if (++pieces % 64 === 0) await yieldIfDue();
-        size += data.length;
-        if (size > this.length) throw incompleteBody(DECODED_LENGTH);
-        yield data;
-      }
-    }
-    decoder.finish();
-    if (size !== this.length) throw incompleteBody(DECODED_LENGTH);
-    this.trailers = decoder.trailers;
-    this.verified = true;
+  constructor(source: Pieces, createDecoder: () => BodyDecoder, fields: Omit<Payload, keyof RequestBody>) {
+    super(source, createDecoder);
+    this.length = fields.length;
+    this.trailer = fields.trailer;
+    this.trailers = fields.trailers;
   }
 }

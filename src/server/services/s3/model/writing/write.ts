@@ -9,6 +9,7 @@
 import { backupBytesOf } from '../../../../../base/aws/bulk-work.ts';
 import { assertDefined } from '../../../../../base/ids.ts';
 import { release } from '../../../../../base/release-buffer.ts';
+import { forEachPiece, type Pieces } from '../../../../platform/api/http/body-stream.ts';
 import type { Reservation } from '../../../../platform/api/ledger.ts';
 import { incompleteBody } from '../../../../platform/api/rest-xml/error.ts';
 import type { Payload } from '../../../../platform/api/rest-xml/payload.ts';
@@ -39,7 +40,7 @@ import { bindingOf, type StoredBucket } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
 
 /** The body to write: the payload of a request, or the content of a copied object. */
-export type Body = Pick<Payload, 'length' | 'trailers'> & AsyncIterable<Buffer>;
+export type Body = Pick<Payload, 'length' | 'trailers'> & Pieces;
 
 const NO_TRAILERS: ReadonlyMap<string, string> = new Map();
 
@@ -343,14 +344,11 @@ async function writePayload(
   reservation?: Reservation,
 ): Promise<number> {
   let size = 0;
-  for await (const piece of payload) {
+  const write = (piece: Buffer) => writer.write(piece)?.then(() => release(piece)) ?? void release(piece);
+  await forEachPiece(payload, (piece) => {
     size += piece.length;
-    const grown = reservation?.grow(piece.length);
-    if (grown !== undefined) await grown;
-    const written = writer.write(piece);
-    if (written !== undefined) await written;
-    release(piece);
-  }
+    return reservation?.grow(piece.length)?.then(() => write(piece)) ?? write(piece);
+  });
   if (size !== payload.length) throw incompleteBody();
   return size;
 }
