@@ -122,13 +122,14 @@ const UNVERIFIED: BodyDecoder = { push: (bytes) => [bytes].values(), finish: () 
 function createChunkedDecoder(length: number, trailers: Map<string, string>, form: ChunkedForm): BodyDecoder {
   const decoder = new ChunkedDecoder(form);
   let size = 0;
-  const count = (data: Buffer): Buffer => {
-    size += data.length;
-    if (size > length) throw incompleteBody(DECODED_LENGTH);
-    return data;
-  };
   return {
-    push: (bytes) => decoder.push(bytes).map(count),
+    *push(bytes) {
+      for (const data of decoder.push(bytes)) {
+        size += data.length;
+        if (size > length) throw incompleteBody(DECODED_LENGTH);
+        yield data;
+      }
+    },
     finish() {
       decoder.finish();
       if (size !== length) throw incompleteBody(DECODED_LENGTH);

@@ -1,13 +1,10 @@
 /**
  * The worker thread that hashes and encrypts large upload bodies for body-threads.ts. It reads plaintext from
  * shared memory, and either writes the ciphertext to a file or returns it to the main thread.
- *
- * A body is encrypted one chunk at a time. The sink copies each result of the cipher, which is then freed, so
- * the next result gets memory that is still in the processor's cache.
  */
 import { parentPort } from 'node:worker_threads';
 import { assertDefined } from '../../../../base/ids.ts';
-import { CHUNK_SIZE, SEALED_CHUNK_SIZE } from '../envelope/layout.ts';
+import { SEALED_CHUNK_SIZE } from '../envelope/layout.ts';
 import type { Sink } from '../envelope/sealed-bytes.ts';
 import type { BodyReply, BodyRequest, NewBody } from './body-threads.ts';
 import { type BodyWriter, createBodyWriter } from './body-writer.ts';
@@ -54,9 +51,7 @@ async function perform(request: BodyRequest): Promise<Omit<BodyReply, 'call'>> {
 
 function createBody({ options, path, memory }: NewBody): Body {
   const reply = new ReplySink();
-  const sink = path === undefined ? reply : new LargeFileSink(path);
-  // Both sinks collect batches, so the writer does not.
-  const writer = createBodyWriter({ ...options, unbuffered: { exactLength: undefined } }, sink);
+  const writer = createBodyWriter(options, path === undefined ? reply : new LargeFileSink(path));
   return { memory: Buffer.from(memory), writer, reply, last: Promise.resolve() };
 }
 
@@ -68,7 +63,7 @@ async function performNext(
   switch (request.do) {
     case 'write':
     case 'digests':
-      await writeInChunks(writer, body.memory.subarray(request.start, request.start + request.size));
+      await writer.write(body.memory.subarray(request.start, request.start + request.size));
       return {
         sealed: reply.take(),
         ...(request.do === 'digests' && { digests: await writer.digests() }),
@@ -78,11 +73,6 @@ async function performNext(
       bodies.delete(request.id);
       return { sealed: reply.take(), gmac: writer.gmac() };
   }
-}
-
-async function writeInChunks(writer: BodyWriter, plaintext: Buffer): Promise<void> {
-  for (let at = 0; at < plaintext.length; at += CHUNK_SIZE)
-    await writer.write(plaintext.subarray(at, at + CHUNK_SIZE));
 }
 
 async function abort(id: number, { last, writer }: Body): Promise<Omit<BodyReply, 'call'>> {
@@ -97,6 +87,7 @@ const REPLY_BYTES = 8 * SEALED_CHUNK_SIZE;
 
 /** Collects encrypted bytes in buffers that can be transferred to the main thread. */
 class ReplySink implements Sink {
+  readonly isBuffered = true;
   /** The first `size` bytes of each buffer are filled. */
   readonly #buffers: { readonly bytes: Buffer<ArrayBuffer>; size: number }[] = [];
 

@@ -14,6 +14,7 @@ const buffers = new AlignedBuffers(BATCH, MAX_IDLE_BUFFERS);
  * rejects. After `finish`, the file's name is durable only once its folder is synced too.
  */
 export class LargeFileSink implements Sink {
+  readonly isBuffered = true;
   readonly #file: FileSink;
   /** Its first `#size` bytes are the next batch. */
   #batch: BorrowedBuffer | undefined;

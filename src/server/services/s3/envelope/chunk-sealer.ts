@@ -18,8 +18,8 @@ const SMALL = 8 * 1024;
  * return the next encrypted ("sealed") bytes as new buffers, which the caller owns.
  */
 export interface Sealer {
-  /** Adds plaintext, and keeps no reference to the piece. */
-  push(piece: Buffer): Buffer[];
+  /** Adds plaintext. The caller MUST iterate the whole result, and may reuse the piece afterwards. */
+  push(piece: Buffer): Iterable<Buffer>;
   /** Ends the stream. */
   finish(): Buffer[];
 }
@@ -40,18 +40,16 @@ export class ChunkSealer implements Sealer {
     this.#key = key;
   }
 
-  /** Returns the chunks that the piece completes. */
-  push(piece: Buffer): Buffer[] {
-    const sealed: Buffer[] = [];
+  /** Yields the chunks that the piece completes, and encrypts each only when it is asked for. */
+  *push(piece: Buffer): Generator<Buffer> {
     for (let at = 0; at < piece.length; ) {
-      if (this.#size === CHUNK_SIZE) sealed.push(...this.#sealPending(false));
+      if (this.#size === CHUNK_SIZE) yield* this.#sealPending(false);
       const part = piece.subarray(at, at + CHUNK_SIZE - this.#size);
       at += part.length;
       // A full chunk that is known not to be the last can be sealed without buffering it.
-      if (part.length === CHUNK_SIZE && at < piece.length) sealed.push(...this.#seal(part, false));
+      if (part.length === CHUNK_SIZE && at < piece.length) yield* this.#seal(part, false);
       else this.#keep(part);
     }
-    return sealed;
   }
 
   /** Returns the last chunk. */

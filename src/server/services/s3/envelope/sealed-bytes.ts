@@ -34,6 +34,8 @@ export interface Source {
 
 /** Receives the bytes of a sealed object in order. Each call MUST have settled before the next. */
 export interface Sink {
+  /** Whether the sink copies the bytes into batches of its own, so that small writes are cheap. */
+  readonly isBuffered?: boolean;
   /** Appends bytes. The caller may reuse the buffers once the promise has settled. */
   write(...parts: Uint8Array[]): Promise<void>;
   /** Resolves when the bytes are durable. */

@@ -43,7 +43,7 @@ export const endStream = (
 export interface SealedFileOptions extends StreamStart {
   /** Whether to write a file even if the object is small enough for a pack. */
   readonly ownFile: boolean;
-  /** Set to pass all ciphertext to the sink and free it at once, instead of collecting a batch. */
+  /** Set to save memory by writing all ciphertext at once, instead of collecting a batch. */
   readonly unbuffered?: Unbuffered | undefined;
 }
 
@@ -53,6 +53,11 @@ export interface Unbuffered {
    * the length, up to one chunk stays in memory.
    */
   readonly exactLength: number | undefined;
+}
+
+/** Frees only ciphertext. The header and the manifest belong to the caller, and are never this large. */
+function releaseCiphertext(part: Uint8Array): void {
+  if (part.length > MANIFEST_MAX) release(part);
 }
 
 /** Encrypts plaintext into a sink. It fills one batch while it writes another, which bounds its memory. */
@@ -79,11 +84,12 @@ export class SealedFile {
   }
 
   /**
-   * Encrypts a piece of plaintext, and keeps no reference to it. If a promise is returned, the caller MUST
-   * await it before the next call.
+   * Encrypts a piece of plaintext. If a promise is returned, the caller MUST await it before reusing the
+   * piece or calling again.
    */
   write(piece: Buffer): Promise<void> | undefined {
-    const sealed = this.#sealer.push(piece);
+    if (this.#sink.isBuffered) return this.#writeThrough(piece);
+    const sealed = [...this.#sealer.push(piece)];
     this.#add(sealed);
     if (this.#unbuffered && sealed.length > 0) return this.#flush().then(() => this.#writing);
     return this.#readyBytes >= BATCH ? this.#flush() : undefined;
@@ -120,6 +126,21 @@ export class SealedFile {
     await this.#sink.abort();
   }
 
+  /**
+   * Passes each result of the cipher to the sink, and frees it before the next chunk is encrypted. The next
+   * result then gets the same memory, which is still in the processor's cache.
+   */
+  async #writeThrough(piece: Buffer): Promise<void> {
+    // The first batch has only the header.
+    if (this.#writing === undefined) await this.#flush();
+    await this.#writing;
+    for (const part of this.#sealer.push(piece)) {
+      this.#gmac.update(part);
+      await this.#sink.write(part);
+      releaseCiphertext(part);
+    }
+  }
+
   #add(parts: readonly Uint8Array[]): void {
     for (const part of parts) {
       this.#ready.push(part);
@@ -133,10 +154,7 @@ export class SealedFile {
     this.#readyBytes = 0;
     for (const part of batch) this.#gmac.update(part);
     await this.#writing;
-    this.#writing = this.#sink.write(...batch).then(() => {
-      // Free only ciphertext. The header and the manifest belong to the caller, and are never this large.
-      for (const part of batch) if (part.length > MANIFEST_MAX) release(part);
-    });
+    this.#writing = this.#sink.write(...batch).then(() => batch.forEach(releaseCiphertext));
     // The next flush, `finish` or `abort` awaits the write.
     this.#writing.catch(() => undefined);
   }
