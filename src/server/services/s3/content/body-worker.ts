@@ -31,7 +31,7 @@ port.on('message', ([call, request]: readonly [number, BodyRequest]) => {
     (values) =>
       port.postMessage(
         { call, ...values } satisfies BodyReply,
-        values.sealed?.map(({ buffer }) => buffer),
+        values.sealed?.map(({ buffer }) => buffer) ?? [],
       ),
     ({ message, code }: NodeJS.ErrnoException) =>
       port.postMessage({ call, failure: { message, code } } satisfies BodyReply),
