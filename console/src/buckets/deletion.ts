@@ -17,7 +17,7 @@ import { type Item, listAll, listVersionsOfKey, NULL_VERSION, versionIdOf } from
 import type { Transfer } from './transfer.ts';
 import { requireVersioning } from './versioning.ts';
 
-export interface Deletion extends DeletionPlan {
+interface Deletion extends DeletionPlan {
   /** Whether to omit the conditions, for which S3 requires permission to read the objects. */
   readonly isUnconditional: boolean;
 }
