@@ -5,6 +5,7 @@ import { useState } from 'react';
 import { useParams } from 'react-router';
 import { keySpecs } from '../../../src/base/aws/key-specs.ts';
 import { type KeyMetadata, kms } from '../api/kms.ts';
+import { wasDenied } from '../api/queries.ts';
 import { Copyable } from '../components/code.tsx';
 import { CustodyButton } from '../components/custody-link.tsx';
 import { Actions, Details, PageTabs, type Tab } from '../components/details.tsx';
@@ -14,12 +15,13 @@ import { ActionModal } from '../components/form.tsx';
 import { Link } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
-import { State } from '../components/state.tsx';
 import { Time } from '../components/time.tsx';
+import type { Problem } from '../usability/problems.ts';
+import { stateDetails, UsabilityAlert } from '../usability/usability.tsx';
 import { Aliases } from './aliases.tsx';
 import { DependentsTab } from './dependents.tsx';
 import { Grants } from './grants.tsx';
-import { type KeyProps, origins, shortAlias, useAliases, useKey } from './key.tsx';
+import { type KeyProps, origins, shortAlias, useAliases, useKey, useKeyProblem } from './key.tsx';
 import { LifecycleButtons } from './lifecycle.tsx';
 import { ImportedMaterial } from './material.tsx';
 import { KeyMembers } from './members.tsx';
@@ -31,6 +33,7 @@ export function KeyPage() {
   const { id = '' } = useParams();
   const query = useKey(id);
   const key = query.data?.KeyMetadata;
+  const problem = useKeyProblem(query);
   const alias = useAliases(id).items[0]?.AliasName;
   const parent =
     key?.KeyManager === 'AWS'
@@ -53,16 +56,19 @@ export function KeyPage() {
         {() =>
           key && (
             <SpaceBetween key={key.KeyId} size="l">
-              <Summary metadata={key} />
+              {problem && <UsabilityAlert problem={problem} />}
+              <Summary metadata={key} problem={problem} />
               <PageTabs tabs={tabsOf(key)} />
             </SpaceBetween>
           )
         }
       </Loaded>
+      {wasDenied(query) && <PageTabs key={id} tabs={tabsOf({ KeyId: id })} />}
     </Page>
   );
 }
 
+/** For a user who may not describe the key, `metadata` has only the ID, which is enough for some tabs. */
 function tabsOf(metadata: KeyMetadata): readonly Tab[] {
   const { KeySpec = 'SYMMETRIC_DEFAULT', Origin, KeyManager } = metadata;
   const canRotate = keySpecs[KeySpec].rotates && Origin === 'AWS_KMS';
@@ -78,19 +84,23 @@ function tabsOf(metadata: KeyMetadata): readonly Tab[] {
       content: <KeyMembers metadata={metadata} />,
     },
     { id: 'policy', label: 'Key policy', content: <KeyPolicy metadata={metadata} /> },
-    { id: 'data', label: 'Dependent data', content: <DependentsTab metadata={metadata} /> },
+    metadata.Arn !== undefined && {
+      id: 'data',
+      label: 'Dependent data',
+      content: <DependentsTab metadata={metadata} />,
+    },
     canRotate && { id: 'rotation', label: 'Rotation', content: <Rotation metadata={metadata} /> },
     { id: 'grants', label: 'Grants', content: <Grants metadata={metadata} /> },
-    KeyManager === 'CUSTOMER' && {
+    KeyManager !== 'AWS' && {
       id: 'aliases',
       label: 'Aliases',
       content: <Aliases metadata={metadata} />,
     },
-    KeyManager === 'CUSTOMER' && { id: 'tags', label: 'Tags', content: <Tags metadata={metadata} /> },
+    KeyManager !== 'AWS' && { id: 'tags', label: 'Tags', content: <Tags metadata={metadata} /> },
   ].filter((tab) => tab !== false);
 }
 
-function Summary({ metadata }: KeyProps) {
+function Summary({ metadata, problem }: KeyProps & { readonly problem: Problem | undefined }) {
   const { Arn = '', Origin, CustomKeyStoreId, DeletionDate, MultiRegionConfiguration: related } = metadata;
   return (
     <Details
@@ -103,7 +113,7 @@ function Summary({ metadata }: KeyProps) {
         )
       }
       items={{
-        State: <State value={metadata.KeyState} />,
+        ...stateDetails(metadata.KeyState, problem),
         'Scheduled deletion': DeletionDate && <Time value={DeletionDate} />,
         ARN: <Copyable name="ARN">{Arn}</Copyable>,
         Created: <Time value={metadata.CreationDate} />,
