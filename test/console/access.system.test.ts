@@ -3,7 +3,17 @@ import { test } from 'node:test';
 import { IAM } from '@aws-sdk/client-iam';
 import type { Page } from 'playwright-core';
 import { apiOf, checkPage, goTo, REGION, startConsole } from '../support/console.ts';
-import { button, choose, field, link, openDialog, row, sees, submit } from '../support/console-forms.ts';
+import {
+  button,
+  choose,
+  field,
+  link,
+  loaded,
+  openDialog,
+  row,
+  sees,
+  submit,
+} from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
@@ -16,15 +26,6 @@ const policyOf = (statement: object) =>
 const allowing = (Action: string) => policyOf({ Action, Resource: '*' });
 const trusting = (principal: string) =>
   policyOf({ Action: 'sts:AssumeRole', Principal: { AWS: `arn:aws:iam::000000000000:${principal}` } });
-
-/** Waits until every section has loaded, so that no button moves during a click. */
-const loaded = (page: Page) =>
-  page
-    .getByText(/^Loading/)
-    .and(page.locator('main *'))
-    .filter({ visible: true })
-    .first()
-    .waitFor({ state: 'detached' });
 
 const select = (page: Page, name: string) => page.getByRole('radio', { name }).check();
 
@@ -369,53 +370,4 @@ test('a read-only user changes nothing, and a role loses its policies only to a 
   await allow('DeleteRolePolicy');
   await submit(dialog, 'Delete role');
   await assert.rejects(iam.getRole(role), { name: 'NoSuchEntityException' });
-});
-
-test('every page names the permission that is missing, and its other parts work', async (t) => {
-  const { KeyId } = (await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey'))
-    .KeyMetadata;
-  const PolicyArn = 'arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess';
-  const page = await open(
-    t,
-    '/nowhere',
-    await createUser('nora', ['kms:GetKeyPolicy', 'iam:AttachUserPolicy']),
-  );
-  const denial = page.getByText(/not authorized to perform: \w+:\w+/).first();
-  async function visit(path: string): Promise<void> {
-    await goTo(page, '/nowhere');
-    await denial.waitFor({ state: 'detached' });
-    await goTo(page, path);
-    await assert.doesNotReject(denial.waitFor(), path);
-  }
-  for (const path of [
-    ...['/custody', '/custody/report', `/custody?subject=${KeyId}`, '/usage'],
-    ...['/activity', '/activity/key-use', '/activity/operator'],
-    ...['/keys', '/keys/aws-managed', '/keys/stores', '/keys/stores/cks-1234567890abcdef0', '/hsms'],
-    ...['/volumes', '/volumes/create', '/volumes/snapshots', '/volumes/snapshots/snap-1234567890abcdef0'],
-    ...['/access/people', '/access/groups', '/access/groups/any', '/access/roles', '/access/roles/any'],
-    ...['/access/policies', `/access/policies/${encodeURIComponent(PolicyArn)}`],
-  ])
-    await visit(path);
-
-  await visit('/hsms/cluster-aaaaaaaaaaa');
-  await button(page, 'Refresh backups').waitFor();
-  await visit('/volumes/vol-1234567890abcdef0');
-  await button(page, 'Create snapshot').waitFor();
-  await visit('/keys/create?origin=AWS_CLOUDHSM');
-  await field(page, 'Key store ID').waitFor();
-  await visit(`/keys/${KeyId}`);
-  await sees(page, 'Enable IAM User Permissions');
-  await checkPage(page, 'key-undescribed');
-  await button(page, 'Edit policy').click();
-  await savePolicy(page, '{}');
-  await sees(page, 'not authorized to perform: kms:PutKeyPolicy');
-  await sees(page, 'not authorized to perform: kms:DescribeKey');
-  assert.equal(await field(page, 'Policy document').inputValue(), '{}');
-  await visit('/access/users/nora');
-  await loaded(page);
-  const dialog = await openDialog(page, 'Attach policy');
-  await field(dialog, 'Policy ARN').fill(PolicyArn);
-  await submit(dialog, 'Attach');
-  const { AttachedPolicies } = await iam.listAttachedUserPolicies({ UserName: 'nora' });
-  assert.equal(AttachedPolicies?.[0]?.PolicyArn, PolicyArn);
 });

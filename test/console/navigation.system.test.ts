@@ -1,12 +1,23 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { IAM } from '@aws-sdk/client-iam';
 import type { Locator, Page } from 'playwright-core';
 import { checkAccessibility, checkPage, goTo, REGION, startConsole } from '../support/console.ts';
-import { button, choose, field, link, openDialog, row, sees, submit } from '../support/console-forms.ts';
+import {
+  button,
+  choose,
+  field,
+  link,
+  loaded,
+  openDialog,
+  row,
+  sees,
+  submit,
+} from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
-const { url, root, newPage, open, json, createUser } = await startConsole();
+const { url, root, newPage, open, json, createUser, server } = await startConsole();
 
 /** Presses Tab until the target has the focus, at most `limit` times, and then Enter or the text. */
 async function tabTo(page: Page, target: Locator, limit: number, text = '\n'): Promise<void> {
@@ -144,4 +155,55 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   await sees(page, 'What the answers mean and assume');
   assert.equal(await page.getByText('entry )').count(), 0);
   await checkAccessibility(page);
+});
+
+test('every page names the permission that is missing, and its other parts work', async (t) => {
+  const { KeyId } = (await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey'))
+    .KeyMetadata;
+  const PolicyArn = 'arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess';
+  const page = await open(
+    t,
+    '/nowhere',
+    await createUser('nora', ['kms:GetKeyPolicy', 'iam:AttachUserPolicy']),
+  );
+  const denial = page.getByText(/not authorized to perform: \w+:\w+/).first();
+  async function visit(path: string): Promise<void> {
+    await goTo(page, '/nowhere');
+    await denial.waitFor({ state: 'detached' });
+    await goTo(page, path);
+    await assert.doesNotReject(denial.waitFor(), path);
+  }
+  for (const path of [
+    ...['/custody', '/custody/report', `/custody?subject=${KeyId}`, '/usage'],
+    ...['/activity', '/activity/key-use', '/activity/operator'],
+    ...['/keys', '/keys/aws-managed', '/keys/stores', '/keys/stores/cks-1234567890abcdef0', '/hsms'],
+    ...['/volumes', '/volumes/create', '/volumes/snapshots', '/volumes/snapshots/snap-1234567890abcdef0'],
+    ...['/access/people', '/access/groups', '/access/groups/any', '/access/roles', '/access/roles/any'],
+    ...['/access/policies', `/access/policies/${encodeURIComponent(PolicyArn)}`],
+  ])
+    await visit(path);
+
+  await visit('/hsms/cluster-aaaaaaaaaaa');
+  await button(page, 'Refresh backups').waitFor();
+  await visit('/volumes/vol-1234567890abcdef0');
+  await button(page, 'Create snapshot').waitFor();
+  await visit('/keys/create?origin=AWS_CLOUDHSM');
+  await field(page, 'Key store ID').waitFor();
+  await visit(`/keys/${KeyId}`);
+  await sees(page, 'Enable IAM User Permissions');
+  await checkPage(page, 'key-undescribed');
+  await button(page, 'Edit policy').click();
+  await field(page, 'Policy document').fill('{}');
+  await button(page, 'Save policy').click();
+  await sees(page, 'not authorized to perform: kms:PutKeyPolicy');
+  await sees(page, 'not authorized to perform: kms:DescribeKey');
+  assert.equal(await field(page, 'Policy document').inputValue(), '{}');
+  await visit('/access/users/nora');
+  await loaded(page);
+  const dialog = await openDialog(page, 'Attach policy');
+  await field(dialog, 'Policy ARN').fill(PolicyArn);
+  await submit(dialog, 'Attach');
+  const iam = new IAM({ endpoint: server.endpoint, region: REGION, credentials: { ...root } });
+  const { AttachedPolicies } = await iam.listAttachedUserPolicies({ UserName: 'nora' });
+  assert.equal(AttachedPolicies?.[0]?.PolicyArn, PolicyArn);
 });

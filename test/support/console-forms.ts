@@ -26,6 +26,15 @@ export const row = (scope: Scope, hasText: string): Locator => scope.getByRole('
 export const sees = (scope: Scope, text: string | RegExp): Promise<void> =>
   scope.getByText(text).filter({ visible: true }).first().waitFor();
 
+/** Waits until every section has loaded, so that no button moves during a click. */
+export const loaded = (page: Page): Promise<void> =>
+  page
+    .getByText(/^Loading/)
+    .and(page.locator('main *'))
+    .filter({ visible: true })
+    .first()
+    .waitFor({ state: 'detached' });
+
 /** Chooses an option of the list with this label. */
 export async function choose(page: Page, label: string, option: string): Promise<void> {
   await page.getByRole('button').and(page.getByLabel(label)).first().click();
