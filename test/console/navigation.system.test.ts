@@ -1,12 +1,23 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { IAM } from '@aws-sdk/client-iam';
 import type { Locator, Page } from 'playwright-core';
-import { checkAccessibility, goTo, REGION, startConsole } from '../support/console.ts';
-import { button, choose, field, link, openDialog, row, sees, submit } from '../support/console-forms.ts';
+import { checkAccessibility, checkPage, goTo, REGION, startConsole } from '../support/console.ts';
+import {
+  button,
+  choose,
+  field,
+  link,
+  loaded,
+  openDialog,
+  row,
+  sees,
+  submit,
+} from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
-const { url, root, newPage, open, json } = await startConsole();
+const { url, root, newPage, open, json, createUser, server } = await startConsole();
 
 /** Presses Tab until the target has the focus, at most `limit` times, and then Enter or the text. */
 async function tabTo(page: Page, target: Locator, limit: number, text = '\n'): Promise<void> {
@@ -18,9 +29,19 @@ async function tabTo(page: Page, target: Locator, limit: number, text = '\n'): P
   await page.keyboard.type(text);
 }
 
+test('an empty account gets the first steps', async (t) => {
+  const page = await open(t, '/');
+  await sees(page, 'First steps');
+  await sees(page, 'The server has no backup');
+  await sees(page, 'This account has no keys, and no stored data.');
+  await checkPage(page, 'home-empty');
+});
+
 test('a way to encrypt is chosen and its key is created by keyboard, and Back skips the finished form', async (t) => {
   const page = await open(t, '/');
   await tabTo(page, button(page, 'Skip to the content'), 1);
+  await tabTo(page, link(page, 'Compare encryption options'), 1);
+  await page.locator('#content:focus').waitFor();
   // The four choices of the set-up come first, and then the first way with its four answers.
   await tabTo(page, link(page, 'Customer managed key'), 10);
   await page.locator('#content:focus').waitFor();
@@ -32,7 +53,7 @@ test('a way to encrypt is chosen and its key is created by keyboard, and Back sk
   await page.getByRole('heading', { name: 'payroll' }).waitFor();
   await page.goBack();
   await page.getByText('The key was created.').first().waitFor({ state: 'hidden' });
-  assert.equal(new URL(page.url()).pathname, `/${REGION}/`);
+  assert.equal(new URL(page.url()).pathname, `/${REGION}/custody/options`);
 });
 
 test('mistyped names can be corrected, and a bucket shows that its key is disabled', async (t) => {
@@ -51,12 +72,52 @@ test('mistyped names can be corrected, and a bucket shows that its key is disabl
   await link(page, 'old').click();
   await submit(await openDialog(page, 'Disable'), 'Disable');
   await link(page, 'Buckets').click();
-  await sees(row(page, 'reports'), 'Disabled');
+  await sees(row(page, 'reports'), 'Unusable: disabled');
 
   await goTo(page, '/custody?subject=reprots');
   await field(page, 'Ask by name').fill('reports');
   await page.keyboard.press('Enter');
   await sees(page, 'This bucket is empty');
+});
+
+test('the overview reports no problems only if every check has succeeded', async (t) => {
+  const page = await open(t, '/');
+  await sees(page, 'Your keys are not safely backed up');
+  let failing = '';
+  await page.route('**/', (route) => {
+    const [, name] = route.request().headers()['x-amz-target']?.split('.') ?? [];
+    if (name === failing)
+      return route.fulfill({ status: 500, json: { __type: 'InternalFailure', message: `${name} failed` } });
+    // This server has no backup, so the answer of one that has is simulated.
+    return name === 'DescribeKeyBackup' ? route.fulfill({ json: {} }) : route.continue();
+  });
+  const allClear = page.getByText('These checks found no problems.');
+  await button(page, 'Check again').click();
+  await allClear.waitFor();
+  for (failing of ['DescribeCustomKeyStores', 'DescribeClusters', 'ListKeysAtRisk', 'DescribeKeyBackup']) {
+    await button(page, 'Check again').click();
+    await sees(page, `${failing} failed`);
+    await page
+      .getByText(/^Loading/)
+      .first()
+      .waitFor({ state: 'detached' });
+    assert.equal(await allClear.count(), 0);
+  }
+});
+
+test('the overview shows a user without permissions what is denied, and no numbers', async (t) => {
+  const page = await open(t, '/', await createUser('nobody', []));
+  for (const action of [
+    'DescribeClusters',
+    'ListKeysAtRisk',
+    'DescribeKeyBackup',
+    'ListCustodyFindings',
+    'ListEvents',
+  ])
+    await sees(page, new RegExp(`not authorized to perform: \\w+:${action}`));
+  await page.getByRole('definition').getByText('Access denied').nth(2).waitFor();
+  assert.doesNotMatch(await page.locator('#content').innerText(), /no problems|First steps|no keys|\b0\b/);
+  await checkPage(page, 'home-denied');
 });
 
 test('a wrong secret is named as such', async (t) => {
@@ -74,6 +135,9 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   const page = await open(t, '/');
   await page.emulateMedia({ colorScheme: 'dark' });
   await page.locator('body.awsui-dark-mode').waitFor();
+  await sees(page, 'Yes, permanently');
+  await checkAccessibility(page);
+  await link(page, 'Encryption options').click();
   await sees(page, 'Default encryption');
   await checkAccessibility(page);
   await goTo(page, '/custody');
@@ -91,4 +155,55 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   await sees(page, 'What the answers mean and assume');
   assert.equal(await page.getByText('entry )').count(), 0);
   await checkAccessibility(page);
+});
+
+test('every page names the permission that is missing, and its other parts work', async (t) => {
+  const { KeyId } = (await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey'))
+    .KeyMetadata;
+  const PolicyArn = 'arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess';
+  const page = await open(
+    t,
+    '/nowhere',
+    await createUser('nora', ['kms:GetKeyPolicy', 'iam:AttachUserPolicy']),
+  );
+  const denial = page.getByText(/not authorized to perform: \w+:\w+/).first();
+  async function visit(path: string): Promise<void> {
+    await goTo(page, '/nowhere');
+    await denial.waitFor({ state: 'detached' });
+    await goTo(page, path);
+    await assert.doesNotReject(denial.waitFor(), path);
+  }
+  for (const path of [
+    ...['/custody', '/custody/report', `/custody?subject=${KeyId}`, '/usage'],
+    ...['/activity', '/activity/key-use', '/activity/operator'],
+    ...['/keys', '/keys/aws-managed', '/keys/stores', '/keys/stores/cks-1234567890abcdef0', '/hsms'],
+    ...['/volumes', '/volumes/create', '/volumes/snapshots', '/volumes/snapshots/snap-1234567890abcdef0'],
+    ...['/access/people', '/access/groups', '/access/groups/any', '/access/roles', '/access/roles/any'],
+    ...['/access/policies', `/access/policies/${encodeURIComponent(PolicyArn)}`],
+  ])
+    await visit(path);
+
+  await visit('/hsms/cluster-aaaaaaaaaaa');
+  await button(page, 'Refresh backups').waitFor();
+  await visit('/volumes/vol-1234567890abcdef0');
+  await button(page, 'Create snapshot').waitFor();
+  await visit('/keys/create?origin=AWS_CLOUDHSM');
+  await field(page, 'Key store ID').waitFor();
+  await visit(`/keys/${KeyId}`);
+  await sees(page, 'Enable IAM User Permissions');
+  await checkPage(page, 'key-undescribed');
+  await button(page, 'Edit policy').click();
+  await field(page, 'Policy document').fill('{}');
+  await button(page, 'Save policy').click();
+  await sees(page, 'not authorized to perform: kms:PutKeyPolicy');
+  await sees(page, 'not authorized to perform: kms:DescribeKey');
+  assert.equal(await field(page, 'Policy document').inputValue(), '{}');
+  await visit('/access/users/nora');
+  await loaded(page);
+  const dialog = await openDialog(page, 'Attach policy');
+  await field(dialog, 'Policy ARN').fill(PolicyArn);
+  await submit(dialog, 'Attach');
+  const iam = new IAM({ endpoint: server.endpoint, region: REGION, credentials: { ...root } });
+  const { AttachedPolicies } = await iam.listAttachedUserPolicies({ UserName: 'nora' });
+  assert.equal(AttachedPolicies?.[0]?.PolicyArn, PolicyArn);
 });
