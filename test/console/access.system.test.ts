@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { IAM } from '@aws-sdk/client-iam';
 import type { Page } from 'playwright-core';
-import { apiOf, checkPage, goTo, REGION, startConsole } from '../support/console.ts';
+import { apiOf, checkPage, credentialsIn, goTo, REGION, startConsole } from '../support/console.ts';
 import {
   button,
   choose,
@@ -129,7 +129,8 @@ test('a group gets a policy and loses it, and a user is deleted with all that it
 
   await query('iam', 'AttachUserPolicy', { UserName: 'carl', PolicyArn });
   await page.getByRole('link', { name: 'carl' }).click();
-  await submit(await openDialog(page, 'Delete user'), 'Delete user');
+  await sees((await openDialog(page, 'Delete user')).getByRole('listitem').first(), 'Block all access');
+  await submit(dialog, 'Delete user');
   await assert.rejects(query('iam', 'GetUser', { UserName: 'carl' }), /NoSuchEntity/);
   await assert.rejects(call(), /UnrecognizedClient/);
 });
@@ -250,8 +251,12 @@ test('a managed policy is created, edited at its limit of versions, rolled back 
   await field(page, 'Policy name').fill('reports+1');
   await field(page, 'Policy document').fill('{');
   await seesBesideText(page, 'This is not valid JSON.');
-  await savePolicy(page, allowing('GetObject'), 'Create policy');
-  await seesBesideText(page, 'must be prefaced by a vendor');
+  const misspelled = policyOf({ Actions: 's3:GetObject', Resource: '*' });
+  await savePolicy(page, misspelled, 'Create policy');
+  await seesBesideText(page, 'Unknown element Actions in Statement[0].');
+  await assert.rejects(iam.createPolicy({ PolicyName: 'misspelled', PolicyDocument: misspelled }), {
+    message: 'Syntax errors in policy.',
+  });
   await checkPage(page, 'policy-create');
   await savePolicy(page, original, 'Create policy');
   await button(page, 'Edit policy').click();
@@ -337,11 +342,20 @@ test('inline and trust policies are edited, and nothing is overwritten unasked',
   assert.match((await iam.getRole(names)).Role?.AssumeRolePolicyDocument ?? '', /user%2Fapp/);
 });
 
-test('a read-only user changes nothing, and a role loses its policies only to a user who may delete it', async (t) => {
+test('a read-only user changes nothing, and a denied deletion gives a role no more access', async (t) => {
   const role = { RoleName: 'old', PolicyName: 'own', InstanceProfileName: 'web' };
   await iam.createRole({ ...role, AssumeRolePolicyDocument: trusting('root') });
-  await iam.putRolePolicy({ ...role, PolicyDocument: allowing('kms:Sign') });
-  await iam.attachRolePolicy({ ...role, PolicyArn: 'arn:aws:iam::aws:policy/IAMReadOnlyAccess' });
+  await iam.putRolePolicy({ ...role, PolicyDocument: allowing('kms:ListKeys') });
+  await iam.attachRolePolicy({ ...role, PolicyArn: 'arn:aws:iam::aws:policy/AWSDenyAll' });
+  const assumed = await apiOf(server, await createUser('sam', ['sts:AssumeRole'])).query(
+    'sts',
+    'AssumeRole',
+    {
+      RoleArn: 'arn:aws:iam::000000000000:role/old',
+      RoleSessionName: 'sam',
+    },
+  );
+  const session = apiOf(server, credentialsIn(assumed));
   await iam.createInstanceProfile(role);
   await iam.addRoleToInstanceProfile(role);
   const page = await open(t, '/access/roles/old', await createUser('rita', ['iam:Get*', 'iam:List*']));
@@ -354,18 +368,22 @@ test('a read-only user changes nothing, and a role loses its policies only to a 
   await savePolicy(page, allowing('*'));
   await sees(page, 'not authorized to perform: iam:PutRolePolicy');
   assert.equal(await field(page, 'Policy document').inputValue(), allowing('*'));
-  assert.match((await iam.getRolePolicy(role)).PolicyDocument ?? '', /Sign/);
+  assert.match((await iam.getRolePolicy(role)).PolicyDocument ?? '', /ListKeys/);
 
   await allow('RemoveRoleFromInstanceProfile');
   await allow('DetachRolePolicy');
   const dialog = await openDialog(page, 'Delete role');
   await button(dialog, 'Delete role').click();
   await sees(dialog, 'not authorized to perform: iam:DeleteRole on');
-  assert.equal((await iam.listAttachedRolePolicies(role)).AttachedPolicies?.length, 1);
   await allow('DeleteRole');
   await button(dialog, 'Delete role').click();
+  await sees(dialog, 'not authorized to perform: iam:PutRolePermissionsBoundary');
+  assert.equal((await iam.listAttachedRolePolicies(role)).AttachedPolicies?.length, 1);
+  await allow('PutRolePermissionsBoundary');
+  await button(dialog, 'Delete role').click();
   await sees(dialog, 'not authorized to perform: iam:DeleteRolePolicy');
-  await sees(dialog, 'Detach the policy IAMReadOnlyAccess (done)');
+  await sees(dialog, 'Detach the policy AWSDenyAll (done)');
+  await assert.rejects(session.json('kms', 'TrentService.ListKeys'), /explicit deny/);
   await checkPage(page, 'role-delete');
   await allow('DeleteRolePolicy');
   await submit(dialog, 'Delete role');

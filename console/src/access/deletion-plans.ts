@@ -15,7 +15,7 @@ export interface Step {
 }
 
 export interface Steps {
-  /** The calls that remove the entity's parts, in order. */
+  /** The calls that block the entity and remove its parts, in order. */
   readonly parts: readonly Step[];
   /** The call that deletes the entity. */
   readonly last: Step;
@@ -33,7 +33,23 @@ const step = <N extends NameIn<Iam>>(description: string, name: N, input: InputO
   run: () => iam.call(name, input),
 });
 
-/** Inline policies go last, because an inline Deny is the usual way to revoke a role's sessions. */
+/**
+ * Returns the step that must precede the removal of a principal's policies and groups, if it has any.
+ *
+ * No order of removal is safe: any policy may have a Deny that limits another policy, a key policy or a
+ * bucket policy, and sessions outlive access keys. A permissions boundary is the only policy that IAM lets a
+ * principal keep until its deletion, so an interrupted deletion leaves the principal blocked.
+ */
+function blockBefore(removals: readonly Step[], kind: 'User' | 'Role', name: string): readonly Step[] {
+  if (removals.length === 0) return [];
+  return [
+    step('Block all access, with the permissions boundary AWSDenyAll', `Put${kind}PermissionsBoundary`, {
+      ...nameInput({ kind, name }),
+      PermissionsBoundary: 'arn:aws:iam::aws:policy/AWSDenyAll',
+    }),
+  ];
+}
+
 async function policySteps(holder: Holder): Promise<readonly Step[]> {
   const { kind } = holder;
   const input = nameInput(holder);
@@ -56,10 +72,6 @@ const refuseSelf = (noun: string): Plan => ({
   refusal: `You are signed in as this ${noun}. Have another administrator delete it.`,
 });
 
-/**
- * The access keys go first, because otherwise they would briefly work without the policies that restrict
- * them.
- */
 export async function planUserDeletion(UserName: string, callerArn: string): Promise<Plan> {
   if (callerArn.includes(':user/') && callerArn.toLowerCase().endsWith(`/${UserName.toLowerCase()}`))
     return refuseSelf('user');
@@ -68,15 +80,17 @@ export async function planUserDeletion(UserName: string, callerArn: string): Pro
     policySteps({ kind: 'User', name: UserName }),
     iam.call('ListGroupsForUser', { UserName, MaxItems }),
   ]);
+  const groups = Groups.map(({ GroupName }) =>
+    step(`Remove the user from the group ${GroupName}`, 'RemoveUserFromGroup', { UserName, GroupName }),
+  );
   return {
     parts: [
+      ...blockBefore([...policies, ...groups], 'User', UserName),
       ...AccessKeyMetadata.map(({ AccessKeyId = '' }) =>
         step(`Delete the access key ${AccessKeyId}`, 'DeleteAccessKey', { UserName, AccessKeyId }),
       ),
       ...policies,
-      ...Groups.map(({ GroupName }) =>
-        step(`Remove the user from the group ${GroupName}`, 'RemoveUserFromGroup', { UserName, GroupName }),
-      ),
+      ...groups,
     ],
     last: step(`Delete the user ${UserName}`, 'DeleteUser', { UserName }),
   };
@@ -90,6 +104,7 @@ export async function planRoleDeletion(RoleName: string, callerArn: string): Pro
   ]);
   return {
     parts: [
+      ...blockBefore(policies, 'Role', RoleName),
       ...InstanceProfiles.map(({ InstanceProfileName }) =>
         step(
           `Remove the role from the instance profile ${InstanceProfileName}`,

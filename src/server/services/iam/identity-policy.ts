@@ -22,9 +22,12 @@ export function requireIdentityPolicy(document: string, kind: 'managed' | 'inlin
   const policy = readStructure(document);
   if (kind === 'managed' && (JSON.parse(document) as { Version?: unknown }).Version !== '2012-10-17')
     throw malformedPolicy('Policy document must be version 2012-10-17 or greater.');
-  const { statements } = policy ?? { statements: [] };
+  if (policy instanceof PolicyError) throw malformedPolicy(LEGACY_PARSING, policy);
+  const { statements } = policy;
   const resources = statements.flatMap(({ resource }) => resource?.values ?? []);
-  if (policy === undefined || resources.some(isLegacyArn)) throw malformedPolicy(LEGACY_PARSING);
+  const incomplete = resources.find(isLegacyArn);
+  if (incomplete !== undefined)
+    throw malformedPolicy(LEGACY_PARSING, new PolicyError(`Resource ${incomplete} is not a complete ARN.`));
   requireValidSids(policy);
   const refusal = firstOf(resources, refusalOfResource) ?? firstOf(statements, refusalOfStatement);
   if (refusal !== undefined) throw malformedPolicy(refusal);
@@ -32,14 +35,14 @@ export function requireIdentityPolicy(document: string, kind: 'managed' | 'inlin
   checkingPolicy(() => parsePolicy(document, 'identity'));
 }
 
-/** Parses the policy. Returns undefined if its structure is valid but a value is not. */
-function readStructure(document: string): PolicyDocument | undefined {
+/** Parses the policy. Returns the error if its structure is valid but a value is not. */
+function readStructure(document: string): PolicyDocument | PolicyError {
   try {
     return parsePolicy(document, 'new-identity');
   } catch (error) {
     if (!(error instanceof PolicyError)) throw error;
-    if (error.defect?.kind !== 'invalid-value') throw malformedPolicy(error.answer);
-    return undefined;
+    if (error.defect?.kind !== 'invalid-value') throw malformedPolicy(error.answer, error);
+    return error;
   }
 }
 

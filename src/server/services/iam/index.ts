@@ -61,6 +61,7 @@ export const iamService = defineService({
     ...['CreateRole', 'AttachRolePolicy', 'DetachRolePolicy', 'AttachGroupPolicy', 'DetachGroupPolicy'],
     ...['DeleteRole', 'UpdateAssumeRolePolicy', 'RemoveRoleFromInstanceProfile'],
     ...['PutUserPolicy', 'PutGroupPolicy', 'PutRolePolicy', 'DeleteGroupPolicy', 'DeleteRolePolicy'],
+    ...['PutUserPermissionsBoundary', 'PutRolePermissionsBoundary'],
     ...['CreatePolicy', 'DeletePolicy'],
     ...['CreatePolicyVersion', 'DeletePolicyVersion', 'SetDefaultPolicyVersion'],
   ],

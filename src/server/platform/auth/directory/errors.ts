@@ -16,15 +16,15 @@ export const deleteConflict = (message: string): ServiceError => new ServiceErro
 export const limitExceeded = (message: string): ServiceError => new ServiceError('LimitExceeded', message);
 /** A value satisfies the service model, but IAM does not accept it (HTTP 400). */
 export const invalidInput = (message: string): ServiceError => new ServiceError('InvalidInput', message);
-/** A policy document is invalid (HTTP 400). */
-export const malformedPolicy = (message: string): ServiceError =>
-  new ServiceError('MalformedPolicyDocument', message);
+/** A policy document is invalid (HTTP 400). The web console shows the message of `cause`, if given. */
+export const malformedPolicy = (message: string, cause?: PolicyError): ServiceError =>
+  new ServiceError('MalformedPolicyDocument', message, 'client', cause);
 
 /** Runs a policy parser, and converts its PolicyError to MalformedPolicyDocument. */
 export function checkingPolicy<T>(parse: () => T): T {
   try {
     return parse();
   } catch (error) {
-    throw error instanceof PolicyError ? malformedPolicy(error.answer) : error;
+    throw error instanceof PolicyError ? malformedPolicy(error.answer, error) : error;
   }
 }

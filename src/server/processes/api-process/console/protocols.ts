@@ -4,6 +4,7 @@
  */
 import { accessDenied, ServiceError } from '../../../../base/errors.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
+import { PolicyError } from '../../../../policy/document.ts';
 import type { Protocol, Reply, Route } from '../../../platform/api/protocol.ts';
 import type { BoundOperation } from '../../../platform/api/services.ts';
 import type { Authenticator } from '../../../platform/auth/authenticator.ts';
@@ -20,6 +21,12 @@ const isSignedInHeader = (head: HttpHead): boolean =>
 
 const notServed = (what: string): ServiceError =>
   accessDenied(`The console's address does not serve ${what}. Send this request to the API's address.`);
+
+/** Replaces AWS's message for an invalid policy with the parser's, which names the faulty element. */
+const withPolicyDetail = (error: ServiceError): ServiceError =>
+  error.code === 'MalformedPolicyDocument' && error.cause instanceof PolicyError
+    ? new ServiceError(error.code, error.cause.message)
+    : error;
 
 /**
  * Makes a response a plain download. The writer of an object chooses its headers. With them, a browser could
@@ -65,7 +72,7 @@ export function consoleProtocols(
           ...rest,
         ),
     },
-    errorReply: (error) => protocol.errorReply(error),
+    errorReply: (error) => protocol.errorReply(withPolicyDetail(error)),
     route(head) {
       const route = protocol.route(head);
       if (route === undefined) return undefined;
