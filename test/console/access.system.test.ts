@@ -6,9 +6,9 @@ import { apiOf, checkPage, credentialsIn, goTo, REGION, startConsole } from '../
 import {
   button,
   choose,
+  entityLoaded,
   field,
   link,
-  loaded,
   openDialog,
   row,
   sees,
@@ -71,10 +71,12 @@ test('a user leads to its group, the group to its policy, and the policy to its 
   await page.getByRole('link', { name: 'alice' }).waitFor();
   await checkPage(page, 'users');
   await page.getByRole('link', { name: 'alice' }).click();
+  await entityLoaded(page, 'user/alice');
   await page.getByRole('button', { name: 'rights' }).click();
   await page.getByText('"kms:ListKeys"').waitFor();
   await checkPage(page, 'user');
   await page.getByRole('link', { name: 'readers' }).click();
+  await entityLoaded(page, 'group/readers');
   await page.getByRole('link', { name: 'decrypt' }).click();
   await page.getByText('"kms:Decrypt"').waitFor();
   await page.getByText(MARKUP, { exact: true }).waitFor();
@@ -88,6 +90,7 @@ test('a new user gets a policy and an access key, whose secret is shown once, an
   const dialog = await openDialog(page, 'Create user');
   await field(dialog, 'User name').fill('billing');
   await submit(dialog, 'Create user');
+  await entityLoaded(page, 'user/billing');
   await openDialog(page, 'Attach policy');
   await choose(page, 'Managed policy', 'AWSCloudHSMFullAccess');
   await submit(dialog, 'Attach');
@@ -119,6 +122,7 @@ test('a group gets a policy and loses it, and a user is deleted with all that it
   const PolicyArn = 'arn:aws:iam::aws:policy/AWSCloudHSMFullAccess';
   const call = () => carl.json('cloudhsm', 'BaldrApiService.DescribeClusters');
   const page = await open(t, '/access/groups/hsms');
+  await entityLoaded(page, 'group/hsms');
   const dialog = await openDialog(page, 'Attach policy');
   await choose(page, 'Managed policy', 'AWSCloudHSMFullAccess');
   await submit(dialog, 'Attach');
@@ -308,8 +312,7 @@ test('inline and trust policies are edited, and nothing is overwritten unasked',
   }
   for (const kind of ['User', 'Role', 'Group'] as const) {
     await goTo(page, `/access/${kind.toLowerCase()}s/app`);
-    await sees(page, `:${kind.toLowerCase()}/app`);
-    await loaded(page);
+    await entityLoaded(page, `${kind.toLowerCase()}/app`);
     await create(allowing('kms:Sign'));
     await editorCloses(page);
     assert.equal(await stored(kind), allowing('kms:Sign'));
@@ -333,6 +336,7 @@ test('inline and trust policies are edited, and nothing is overwritten unasked',
   await assert.rejects(stored('Group'), { name: 'NoSuchEntityException' });
 
   await goTo(page, '/access/roles/app');
+  await entityLoaded(page, 'role/app');
   await button(page, 'Edit trust policy').click();
   await savePolicy(page, trusting('root').replace('sts:AssumeRole', 'kms:Sign'));
   await seesBesideText(page, 'may only specify STS AssumeRole actions');
@@ -361,8 +365,7 @@ test('a read-only user changes nothing, and a denied deletion gives a role no mo
   const page = await open(t, '/access/roles/old', await createUser('rita', ['iam:Get*', 'iam:List*']));
   const allow = (name: string) =>
     iam.putUserPolicy({ UserName: 'rita', PolicyName: name, PolicyDocument: allowing(`iam:${name}`) });
-  await sees(page, ':role/old');
-  await loaded(page);
+  await entityLoaded(page, 'role/old');
   await select(page, 'own');
   await button(page, 'Edit policy').click();
   await savePolicy(page, allowing('*'));

@@ -83,6 +83,7 @@ test('mistyped names can be corrected, and a bucket shows that its key is disabl
 test('the overview reports no problems only if every check has succeeded', async (t) => {
   const page = await open(t, '/');
   await sees(page, 'Your keys are not safely backed up');
+  await loaded(page);
   let failing = '';
   await page.route('**/', (route) => {
     const [, name] = route.request().headers()['x-amz-target']?.split('.') ?? [];

@@ -5,7 +5,16 @@ import { AwsClient } from 'aws4fetch';
 import type { Page } from 'playwright-core';
 import { lockholm } from '../support/command-line.ts';
 import { checkPage, credentialsIn, goTo, REGION, signIn, startConsole } from '../support/console.ts';
-import { button, choose, field, openDialog, row, sees, submit } from '../support/console-forms.ts';
+import {
+  button,
+  choose,
+  entityLoaded,
+  field,
+  openDialog,
+  row,
+  sees,
+  submit,
+} from '../support/console-forms.ts';
 import { shellBlocks } from '../support/documents.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -39,6 +48,7 @@ test('a link signs in once, and its session lasts through a reload until sign-ou
   await page.goto(link);
   await page.getByRole('heading', { level: 1 }).waitFor();
   await page.waitForLoadState('networkidle');
+  page.removeAllListeners('requestfinished');
   const firstLoad = (await Promise.all(sizes)).reduce((sum, size) => sum + size);
   t.diagnostic(`first load: ${firstLoad} bytes`);
   assert.ok(firstLoad > 100_000 && firstLoad < 1_000_000, `the first load has ${firstLoad} bytes`);
@@ -85,6 +95,7 @@ test('a group gets a role, a member chooses it, and her removal ends her session
   await field(dialog, 'Role name').fill('operators');
   await field(dialog, 'Group').fill('ops');
   await submit(dialog, 'Create role');
+  await entityLoaded(admin, 'role/operators');
   await openDialog(admin, 'Attach policy');
   await choose(admin, 'Managed policy', 'AdministratorAccess');
   await submit(dialog, 'Attach');
@@ -100,6 +111,7 @@ test('a group gets a role, a member chooses it, and her removal ends her session
   provider.signInClaims = { email: 'ann@example.com', email_verified: true, groups: ['ops'] };
   await start.click();
   await button(page, 'operators').click();
+  await entityLoaded(page, 'user/nightly');
   await button(await openDialog(page, 'Create access key'), 'Create access key').click();
   await sees(page, 'Copy the secret now.');
   await submit(page.getByRole('dialog'), 'Done');

@@ -35,6 +35,13 @@ export const loaded = (page: Page): Promise<void> =>
     .first()
     .waitFor({ state: 'detached' });
 
+/** Waits until the page of an IAM entity, such as `role/app`, has loaded. */
+export async function entityLoaded(page: Page, resource: string): Promise<void> {
+  await page.getByRole('heading', { name: resource.replace(/^.*\//, ''), level: 1 }).waitFor();
+  await sees(page, `:${resource}`);
+  await loaded(page);
+}
+
 /** Chooses an option of the list with this label. */
 export async function choose(page: Page, label: string, option: string): Promise<void> {
   await page.getByRole('button').and(page.getByLabel(label)).first().click();
