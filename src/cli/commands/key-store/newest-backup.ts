@@ -45,6 +45,8 @@ export interface OpenedBackup {
 
 type Found = Pick<OpenedBackup, 'id' | 'source' | 'recoveryKeyFile'> & { readonly blob: Buffer };
 
+const FROM_ADVICE = 'name it with --from in `key-store drill`, or in `init --restore` on your own HSM host.';
+
 /**
  * Finds and checks the newest backup. `from` is a folder of backups to use instead of the server's. Rejects
  * with a Failure if there is no backup, or if the secrets do not match it.
@@ -66,8 +68,8 @@ export async function openNewestBackup(
   if (image === undefined || image.Target === 'folder')
     throw new Failure(
       image === undefined
-        ? `The server's backup does not have ${clusterId}: name your copy of the folder hsm-backups with --from. ${Problem}`
-        : `The backups of ${clusterId} are in the --backup-folder of its machine: name that folder with --from.`,
+        ? `The server's backup does not have ${clusterId}. ${Problem}\nTo use a copy of the folder hsm-backups, ${FROM_ADVICE}`
+        : `The backups of ${clusterId} are in the --backup-folder of its machine. To use that folder, ${FROM_ADVICE}`,
     );
   const source = `the server's backup of ${new Date(image.Created).toISOString()}`;
   if (image.Target === 'recovery-key')
