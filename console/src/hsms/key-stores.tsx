@@ -168,7 +168,7 @@ function StoreActions({ store }: { readonly store: Store }) {
 }
 
 const EXTERNAL_MEANING =
-  "KMS can use the store's keys for as long as your proxy allows it, and so can the operator of the server. This page does not check that the proxy answers.";
+  "KMS can use the store's keys for as long as your proxy allows it, and so can the operator of the server. A failure of the proxy is shown only after a key has been used.";
 
 function ExternalStoreActions({ store }: { readonly store: Store }) {
   const { CustomKeyStoreId = '', CustomKeyStoreName = '', ConnectionState } = store;

@@ -132,7 +132,11 @@ function connectionProblem(store: Store): Problem | undefined {
   const command = lockholmCommand('key-store connect', store.CustomKeyStoreName ?? '');
   switch (store.ConnectionState ?? 'FAILED') {
     case 'CONNECTED':
-      return undefined;
+      if (store.XksProxyFailure === undefined) return undefined;
+      return unusable(
+        'proxy failing',
+        `The latest use of one of the store’s keys failed. ${store.XksProxyFailure} The next successful use clears this state.`,
+      );
     case 'CONNECTING':
       return unusable('key store connecting', 'KMS is logging in to the HSMs. Wait until it has finished.');
     case 'DISCONNECTING':

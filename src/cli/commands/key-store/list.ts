@@ -37,6 +37,7 @@ export function registerList(keyStore: Command): void {
           expires === undefined ? undefined : expiryText(expires),
           [
             store.ConnectionErrorCode,
+            store.XksProxyFailure,
             ...(cluster
               ? problemsOf(
                   cluster,

@@ -32,7 +32,10 @@ export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
       advice:
         'The server log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who runs the proxy.',
       detect: ({ proxies }, stores) =>
-        idsWhere(stores, ({ id, state }) => state === 'CONNECTED' && proxies.outcomes.isFailing(id)),
+        idsWhere(
+          stores,
+          ({ id, state }) => state === 'CONNECTED' && proxies.outcomes.recentFailure(id) !== undefined,
+        ),
     },
   },
 };

@@ -31,7 +31,10 @@ export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
       (store) => store.id,
     );
     const present = await Promise.all(items.map((store) => withCertificates(store, kms.clusters)));
-    return { CustomKeyStores: present.map(keyStoreListEntry), ...rest };
+    const entries = present.map((store) =>
+      keyStoreListEntry(store, kms.proxies.outcomes.recentFailure(store.id)),
+    );
+    return { CustomKeyStores: entries, ...rest };
   },
 });
 
@@ -51,8 +54,14 @@ async function withCertificates(store: AnyKeyStore, clusters: HsmClusters): Prom
   };
 }
 
-/** A custom key store as DescribeCustomKeyStores returns it. */
-const keyStoreListEntry = (store: AnyKeyStore): CustomKeyStoresListEntry => ({
+/**
+ * A custom key store as DescribeCustomKeyStores returns it. As on AWS, a store stays CONNECTED while its
+ * proxy fails. Lockholm's own member XksProxyFailure then describes the failure.
+ */
+const keyStoreListEntry = (
+  store: AnyKeyStore,
+  proxyFailure: string | undefined,
+): CustomKeyStoresListEntry => ({
   CustomKeyStoreId: store.id,
   CustomKeyStoreName: store.name,
   ...(store.type === 'AWS_CLOUDHSM'
@@ -67,6 +76,7 @@ const keyStoreListEntry = (store: AnyKeyStore): CustomKeyStoresListEntry => ({
       }),
   ConnectionState: store.state,
   ...(store.state === 'FAILED' && store.error !== undefined && { ConnectionErrorCode: store.error }),
+  ...(store.state === 'CONNECTED' && proxyFailure !== undefined && { XksProxyFailure: proxyFailure }),
   CreationDate: store.created,
   CustomKeyStoreType: store.type,
 });

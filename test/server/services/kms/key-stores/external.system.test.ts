@@ -120,15 +120,22 @@ test('a tenant gets the same notes, also for a simulated disconnect', async () =
   assert.match(asked.stdout.replaceAll(/\s+/g, ' '), /Disconnecting changes no answer/, asked.stderr);
 });
 
-test('the metrics show a failing proxy', needsOneServer('reads the metrics of one node'), async () => {
-  proxy.fault = (_reply, response) => void response.end('nonsense');
-  await assert.rejects(decrypt(), { name: 'KMSInvalidStateException' });
-  proxy.fault = undefined;
-  const metrics = await (await fetch(`http://${admin}/metrics`)).text();
-  assert.match(metrics, /^lockholm_xks_client_calls_total\{outcome="malformed"\} 1$/m);
-  assert.match(metrics, /^lockholm_problem\{kind="ExternalKeyStoreFailing"\} 1$/m);
-  assert.match((await server.command('status')).stdout, /cks-\w+ \(home\) of \d+, us-east-1: CONNECTED/);
-});
+test(
+  'the metrics and the list of key stores show a failing proxy',
+  needsOneServer('reads the metrics of one node'),
+  async () => {
+    proxy.fault = (_reply, response) => void response.end('nonsense');
+    await assert.rejects(decrypt(), { name: 'KMSInvalidStateException' });
+    proxy.fault = undefined;
+    const metrics = await (await fetch(`http://${admin}/metrics`)).text();
+    assert.match(metrics, /^lockholm_xks_client_calls_total\{outcome="malformed"\} 1$/m);
+    assert.match(metrics, /^lockholm_problem\{kind="ExternalKeyStoreFailing"\} 1$/m);
+    assert.match((await server.command('status')).stdout, /cks-\w+ \(home\) of \d+, us-east-1: CONNECTED/);
+    assert.match(await succeeds(shell('lockholm key-store list')), /CONNECTED +- +KMS cannot interpret/);
+    await decrypt();
+    assert.match(await succeeds(shell('lockholm key-store list')), /CONNECTED +- +-$/m);
+  },
+);
 
 test('a volume works under the key, and its copy outlasts a failure of the proxy but not a refusal', async () => {
   const api = anyCaller(server);

@@ -300,10 +300,10 @@ test('a proxy that closes, sends too much, redirects or lies gives an error, and
   await assertFails('Decrypt', { CiphertextBlob }, /corrupted/);
   proxy.fault = (_reply, response) => void response.socket?.destroy();
   await assertFails('Decrypt', { CiphertextBlob }, /cannot communicate/);
-  assert.ok(kms.kms.proxies.outcomes.isFailing(CustomKeyStoreId));
+  assert.ok(kms.kms.proxies.outcomes.recentFailure(CustomKeyStoreId));
   proxy.fault = undefined;
   await Promise.all([encrypt(), encrypt()]); // Each of two nodes has its own record of failures.
-  assert.ok(!kms.kms.proxies.outcomes.isFailing(CustomKeyStoreId));
+  assert.ok(!kms.kms.proxies.outcomes.recentFailure(CustomKeyStoreId));
 });
 
 test('connections are reused, and one that the proxy has closed is replaced', async () => {

@@ -133,6 +133,11 @@ export class ProxyFailure extends Error {
     return this.#row.isRefusal === true;
   }
 
+  /** The description for KMS callers, which has none of the details. */
+  get publicMessage(): string {
+    return this.#row.message;
+  }
+
   get connectionErrorCode(): ConnectionErrorCodeType {
     return this.#row.connection ?? 'XKS_PROXY_INVALID_RESPONSE';
   }

@@ -1,6 +1,6 @@
 /**
- * Tracks the outcomes of this node's calls to external key store (XKS) proxies, for metrics, alerts and the
- * server log. The results never affect how a request is handled.
+ * Tracks the outcomes of this node's calls to external key store (XKS) proxies, for metrics, alerts, the
+ * server log and DescribeCustomKeyStores. The results never decide whether a proxy is called.
  */
 import type { Clock } from '../../../../../base/clock.ts';
 import type { Log } from '../../../../../base/wire/process-log.ts';
@@ -19,8 +19,8 @@ export class ProxyOutcomes {
   );
   readonly #clock: Clock;
   readonly #warn: Log;
-  /** The time of the failure, by the id of each store whose latest call failed. */
-  readonly #failed = new Map<string, number>();
+  /** The failure and its time, by the id of each store whose latest call failed. */
+  readonly #failed = new Map<string, { readonly time: number; readonly message: string }>();
   /** The time of the latest line in the log, by account. */
   readonly #logged = new Map<string, number>();
 
@@ -30,11 +30,12 @@ export class ProxyOutcomes {
   }
 
   /**
-   * Returns whether the latest use of one of the store's keys failed recently. It does not count as a failure
-   * if a working proxy refused one key, caller or ciphertext.
+   * Returns the message that the caller got, if the latest use of one of the store's keys failed recently. It
+   * does not count as a failure if a working proxy refused one key, caller or ciphertext.
    */
-  isFailing(storeId: string): boolean {
-    return this.#clock.now() - (this.#failed.get(storeId) ?? Number.NEGATIVE_INFINITY) < FAILING_MS;
+  recentFailure(storeId: string): string | undefined {
+    const failure = this.#failed.get(storeId);
+    return failure && this.#clock.now() - failure.time < FAILING_MS ? failure.message : undefined;
   }
 
   /** Counts the outcome of `work`, and returns its result or rethrows its error. */
@@ -56,7 +57,8 @@ export class ProxyOutcomes {
       this.#failed.delete(store.id);
       return result;
     } catch (error) {
-      if (error instanceof ProxyFailure && !error.isRefusal) this.#failed.set(store.id, this.#clock.now());
+      if (error instanceof ProxyFailure && !error.isRefusal)
+        this.#failed.set(store.id, { time: this.#clock.now(), message: error.publicMessage });
       throw error;
     }
   }
