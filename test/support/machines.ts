@@ -43,7 +43,7 @@ const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin';
  * Await this after a file's imports. Without root or a program, it skips the file and says what is missing.
  */
 export async function requireMachines(): Promise<void> {
-  await requireNamespaces('dpkg-deb', 'git', 'mkfs.ext4', 'mmdebstrap', 'nsenter', 'systemd-nspawn');
+  await requireNamespaces('git', 'mkfs.ext4', 'mmdebstrap', 'nsenter', 'systemd-nspawn');
 }
 
 /** Collects the output of a program until it ends. */
@@ -158,9 +158,15 @@ interface Sources {
   readonly package: string;
 }
 
-/** A test that names fewer `packages` waits less for the first install of Debian. */
-export async function createNetwork(packages: readonly string[] = TEST_PACKAGES): Promise<Network> {
-  const [debian, built] = await Promise.all([debianRoot([...SYSTEM_PACKAGES, ...packages]), builtPackage()]);
+/**
+ * A test that names fewer `packages` waits less for the first install of Debian. The machines have the folder
+ * of `tarball` as /srv/release.
+ */
+export async function createNetwork(
+  packages: readonly string[] = TEST_PACKAGES,
+  tarball: Promise<string> = builtPackage(),
+): Promise<Network> {
+  const [debian, built] = await Promise.all([debianRoot([...SYSTEM_PACKAGES, ...packages]), tarball]);
   const namespaces = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
   const holder = spawn('unshare', [...namespaces, 'sh', '-ec', NETWORK_SCRIPT], {
     stdio: ['pipe', 'pipe', 'inherit'],

@@ -7,8 +7,6 @@ import { promisify } from 'node:util';
 
 const execute = promisify(execFile);
 const root = join(import.meta.dirname, '..', '..');
-const folder = join(root, 'dist.package');
-const stamp = join(folder, '.sources');
 
 /** Returns a hash of the clone's files, except its tests and what git ignores. */
 async function hashSources(): Promise<string> {
@@ -22,16 +20,19 @@ async function hashSources(): Promise<string> {
 
 /**
  * Returns the path of the package with Node that `npm run package` writes, such as
- * `lockholm-1.2.3-linux-x64.tgz`. The other files for this architecture are beside it. They are built again
- * only if the clone's files have changed.
+ * `lockholm-1.2.3-linux-x64.tgz`. The other files for this architecture are beside it, with the Debian
+ * package if `hasDebian` is set. They are built again only if the clone's files have changed.
  */
-export async function builtPackage(): Promise<string> {
+export async function builtPackage({ hasDebian = false } = {}): Promise<string> {
+  const folder = join(root, hasDebian ? 'dist.package-debian' : 'dist.package');
+  const stamp = join(folder, '.sources');
   const sources = await hashSources();
   if (!existsSync(stamp) || readFileSync(stamp, 'utf8') !== sources) {
     rmSync(folder, { recursive: true, force: true });
     await execute(process.execPath, [
       join(root, 'tools/release/package.ts'),
       `--arch=${process.arch}`,
+      ...(hasDebian ? [] : ['--no-deb']),
       '--out',
       folder,
       '--compression',

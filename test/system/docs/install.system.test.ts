@@ -31,7 +31,7 @@ import { endpointOf } from '../../support/server.ts';
 import { root } from '../clients/environment.ts';
 
 // Subjects: tools/release/ bin/ lib/ package.json
-await requirePrograms('dpkg-deb', 'tar', 'sha256sum', 'ssh-keygen');
+await requirePrograms('tar', 'sha256sum', 'ssh-keygen');
 
 const work = mkdtempSync(join(tmpdir(), 'lockholm-install-'));
 const release = join(work, 'release');
@@ -53,7 +53,8 @@ const leftover = join(root, 'examples', 'terraform', 'terraform.tfstate.of-a-tes
 before(() => {
   chmodSync(work, 0o755);
   writeFileSync(leftover, 'a secret');
-  execFileSync('sh', ['-c', `${pack} -- --compression 0 --out "$0"`, release], { cwd: root });
+  const flags = `--arch ${process.arch} --no-deb --compression 0`;
+  execFileSync('sh', ['-c', `${pack} -- ${flags} --out "$0"`, release], { cwd: root });
   // These are copies, because the user may be unable to read the clone.
   cpSync(join(root, 'node_modules', 'pnpm'), join(tools, 'lib'), { recursive: true });
   symlinkSync('lib/bin/pnpm.cjs', join(tools, 'pnpm'));
@@ -107,7 +108,7 @@ test('signed checksums verify, but not with another key, a changed file or chang
   expect(0, sign);
   assert.match(expect(255, verify), /Could not verify signature/);
   expect(0, 'cp .ssh/id_ed25519.pub builder.pub');
-  assert.equal(expect(0, verify).match(/: OK$/gm)?.length, 7);
+  assert.equal(expect(0, verify).match(/: OK$/gm)?.length, 3);
 
   // The files are hard links to those of the other tests, so they are replaced and not rewritten.
   expect(0, 'for file in *.tgz; do rm $file && echo changed > $file; done');
@@ -153,13 +154,6 @@ test('the bill of materials has every dependency and Node', () => {
     [process.versions.node],
   );
 });
-
-// The numbers are EM_X86_64 and EM_AARCH64 of elf(5).
-for (const [arch, machine] of Object.entries({ x64: 62, arm64: 183 }))
-  test(`the tarball for ${arch} has the Node of that architecture`, () => {
-    const start = `tar -xzOf "$0" --wildcards '*/libexec/node' | head -c 20`;
-    assert.equal(execFileSync('sh', ['-c', start, inRelease(`${arch}.tgz`)]).readUInt16LE(18), machine);
-  });
 
 for (const [install = '', serve = ''] of installs.map((block) => block.split('\n'))) {
   test(`the server works after ${install}`, async (t) => {

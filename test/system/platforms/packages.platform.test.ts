@@ -8,10 +8,16 @@ import { after, test } from 'node:test';
 import { read } from '../../architecture/source.ts';
 import { createNetwork, requireMachines } from '../../support/machines.ts';
 import { NEXT_VERSION } from '../../support/next-version.ts';
+import { builtPackage } from '../../support/package.ts';
+import { requirePrograms } from '../../support/programs.ts';
 
 await requireMachines();
+await requirePrograms('dpkg-deb');
 // These are the packages of production.platform.test.ts, so that both tests share one Debian.
-const network = await createNetwork(['age', 'awscli', 'openssh-client', 'openssl']);
+const network = await createNetwork(
+  ['age', 'awscli', 'openssh-client', 'openssl'],
+  builtPackage({ hasDebian: true }),
+);
 after(() => network[Symbol.asyncDispose]());
 const machine = await network.startMachine('keys');
 await machine.run('useradd --create-home ana; cat > /srv/smoke.sh', { input: read('tools/smoke/server.sh') });
