@@ -387,6 +387,7 @@ export interface CustomKeyStoresListEntry {
   readonly CreationDate?: number | undefined;
   readonly CustomKeyStoreType?: CustomKeyStoreType | undefined;
   readonly XksProxyConfiguration?: XksProxyConfigurationType | undefined;
+  readonly XksProxyFailure?: string | undefined;
 }
 
 export interface DescribeCustomKeyStoresResponse {
@@ -1599,6 +1600,7 @@ const customKeyStoresListEntry: StructureShape = {
     CreationDate: dateType,
     CustomKeyStoreType: customKeyStoreType,
     XksProxyConfiguration: xksProxyConfigurationType,
+    XksProxyFailure: encryptionContextKey,
   },
   required: [],
 };
