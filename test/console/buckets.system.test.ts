@@ -132,8 +132,8 @@ test('a version is downloaded and restored with its key and metadata, and a dele
 
   await link(page, 'Up one level').click();
   await checkbox(page, NAME).check();
-  // The table shows the cached row until it has reloaded.
-  await row(page, 'SSE-KMS').waitFor();
+  // The table shows the cached row until it has reloaded. The size comes from the same listing as the ETag.
+  await page.getByRole('cell', { name: '5 B', exact: true }).waitFor();
   await sees(await openDialog(page, 'Delete'), 'This can be undone');
   await submit(dialog, 'Delete');
   assert.deepEqual(await list(), [`${NAME}.bak`]);
@@ -179,12 +179,19 @@ test('with versioning suspended, no null version is lost without a warning', asy
   assert.equal(await read('report'), 'third');
   await submit(dialog, 'Cancel');
 
-  for (const Key of ['gone', 'returns']) await s3.deleteObject({ Bucket, Key });
-  await sees(await openDialog(page, 'Empty bucket'), 'and 2 delete markers');
-  for (const key of ['doc', 'returns']) await put(key, 'new');
+  for (const Key of ['gone', 'gone\x01', 'returns']) await s3.deleteObject({ Bucket, Key });
+  await sees(await openDialog(page, 'Empty bucket'), 'and 3 delete markers');
+  await put('doc', 'new');
+  // This write replaces the marker after the browser has sent the request that deletes it.
+  await page.route(/\?delete/, async (route) => {
+    if (route.request().postData()?.includes('<Key>returns</Key>')) await put('returns', 'new');
+    await route.continue();
+  });
   await confirm(dialog, 'Empty bucket', Bucket);
-  await sees(dialog, 'Could not remove 1 version (3 B) and 1 delete marker.');
+  await sees(dialog, 'Could not remove');
   assert.deepEqual(await list(), ['doc', 'returns']);
+  await sees(dialog, 'Could not remove 1 version (3 B) and 1 delete marker.');
+  assert.equal((await s3.listObjectVersions({ Bucket, EncodingType: 'url' })).DeleteMarkers, undefined);
 });
 
 test('emptying aborts uploads, and keeps a locked version with its delete marker', async (t) => {

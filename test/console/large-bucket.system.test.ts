@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { S3 } from '@aws-sdk/client-s3';
 import { checkPage, REGION, startConsole } from '../support/console.ts';
-import { button, link, openDialog, row, sees, submit } from '../support/console-forms.ts';
+import { button, link, openDialog, sees, submit } from '../support/console-forms.ts';
 import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium');
@@ -33,7 +33,7 @@ test('a folder of 10,000 objects is browsed and deleted, and its bucket is empti
   await button(page, 'Load more').click();
   await sees(page, '(2,000+)');
   await link(page, 'Up one level').click();
-  await row(page, 'logs/').getByRole('checkbox').check();
+  await page.getByRole('checkbox', { name: 'logs/', exact: true }).check();
   const dialog = await openDialog(page, 'Delete');
   await sees(dialog, 'This removes 10,000 objects');
   await checkPage(page, 'bucket-delete-many');

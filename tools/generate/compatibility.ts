@@ -370,6 +370,8 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - Annotations, metadata tables and a default storage class cannot be set. Reading them reports that none is set.
 - A request may be signed for one of the placeholder Regions ${asCode(PLACEHOLDER_REGIONS)}. It then runs in the Region of its bucket,
   which is also the value of \`aws:RequestedRegion\`. Without an existing bucket, it runs in the first Region of the setting \`regions\`, or else in us-east-1.
+- A deletion with a version ID and the empty ETag (\`If-Match: ""\`) succeeds only if that version is a delete marker. This Lockholm extension
+  removes a marker with the ID \`null\` without the risk of deleting an object that has just replaced it.
 - CORS: a response has \`Vary: Origin\` only if the request has an origin, as on AWS.
 - SSE-C needs HTTPS, as on AWS, unless the server runs with \`--s3-customer-keys http\`.
 - DSSE-KMS: the inner layer is under the KMS key, the outer one under the account's default S3 key.

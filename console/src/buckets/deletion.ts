@@ -5,20 +5,20 @@
  * plan is never listed again. But a key alone, or a key with the version ID `null`, may by then refer to new
  * content. Such a deletion is therefore conditional on the listed ETag and time.
  *
- * S3 has no condition that matches a delete marker. So a marker with the ID `null` is looked up again, and is
- * deleted by the next request. A write between those two requests is not detected.
+ * A write can also replace a delete marker with the ID `null`. Its deletion is conditional on the empty ETag,
+ * which Lockholm matches only to a delete marker.
  */
 import { printableJson } from '../../../src/base/text/printable.ts';
 import { awsCommand } from '../api/command.ts';
 import { ApiError, hasCode } from '../api/error.ts';
 import { children, childText, s3, UnaddressableKeyError } from '../api/s3.ts';
 import type { DeletionPlan } from './deletion-plan.ts';
-import { type Item, listAll, listVersionsOfKey, NULL_VERSION, versionIdOf } from './listing.ts';
+import { type Item, NULL_VERSION, versionIdOf } from './listing.ts';
 import type { Transfer } from './transfer.ts';
 import { requireVersioning } from './versioning.ts';
 
 interface Deletion extends DeletionPlan {
-  /** Whether to omit the conditions, for which S3 requires permission to read the objects. */
+  /** Whether to omit the conditions for which S3 requires permission to read the objects. */
   readonly isUnconditional: boolean;
 }
 
@@ -38,13 +38,17 @@ const isNullMarker = (item: Item): boolean => item.kind === 'marker' && item.ver
 /** Whether XML 1.0 can represent the key (section 2.2). */
 const fitsXml = (key: string): boolean => /^[\t\n\r -\ufffd\u{10000}-\u{10ffff}]*$/u.test(key);
 
-const canBeBatched = (item: Item): boolean =>
-  item.kind !== 'upload' && !isNullMarker(item) && fitsXml(item.key);
+const canBeBatched = (item: Item): boolean => item.kind !== 'upload' && fitsXml(item.key);
 
-const conditionsOf = (item: Item, { isUnconditional }: Deletion) =>
-  'etag' in item && canBeOverwritten(item) && !isUnconditional
+function conditionsOf(
+  item: Item,
+  { isUnconditional }: Deletion,
+): { ETag?: string; LastModifiedTime?: string } {
+  if (isNullMarker(item)) return { ETag: '""' };
+  return 'etag' in item && canBeOverwritten(item) && !isUnconditional
     ? { ETag: item.etag, LastModifiedTime: new Date(item.modified).toUTCString() }
-    : undefined;
+    : {};
+}
 
 const identifierOf = (item: Item, deletion: Deletion) => ({
   Key: item.key,
@@ -126,24 +130,16 @@ async function deleteBatch(
   });
 }
 
-async function deleteOne(item: Item, deletion: Deletion, transfer: Transfer): Promise<Error | undefined> {
+async function deleteOne(item: Item, deletion: Deletion, transfer: Transfer): Promise<undefined> {
   const { bucket } = deletion;
   const { key } = item;
-  if (isNullMarker(item)) {
-    const history = await listAll(listVersionsOfKey, bucket, key, transfer.signal);
-    const found = history.find((each) => versionIdOf(each) === NULL_VERSION);
-    if (found === undefined) return undefined;
-    if (found.kind !== 'marker') return new Error(CHANGED);
-    // Prefer the body to the URL, which cannot contain a key with `..`.
-    if (fitsXml(key)) return (await deleteBatch([item], deletion, transfer))[0]?.[1];
-  }
   const query = item.kind === 'upload' ? { uploadId: item.uploadId } : { versionId: versionIdOf(item) };
-  const conditions = conditionsOf(item, deletion);
-  const headers = conditions && {
-    'if-match': conditions.ETag,
-    'x-amz-if-match-last-modified-time': conditions.LastModifiedTime,
+  const { ETag, LastModifiedTime } = conditionsOf(item, deletion);
+  const headers = {
+    ...(ETag && { 'if-match': ETag }),
+    ...(LastModifiedTime && { 'x-amz-if-match-last-modified-time': LastModifiedTime }),
   };
-  await s3({ method: 'DELETE', bucket, key, query, headers: { ...headers } }, transfer);
+  await s3({ method: 'DELETE', bucket, key, query, headers }, transfer);
   return undefined;
 }
 
@@ -168,7 +164,7 @@ export function deletionCommands(deletion: Deletion): string[] {
       commands.push(
         single('delete-object', {
           VersionId: versionIdOf(item),
-          IfMatch: conditionsOf(item, deletion)?.ETag,
+          IfMatch: conditionsOf(item, deletion).ETag,
         }),
       );
   }

@@ -161,3 +161,32 @@ test('the journal names every object that was removed, however long the list', a
     keys.map((key) => ({ key })),
   );
 });
+
+test('the empty ETag deletes a delete marker but never an object, and needs no read permission', async () => {
+  const configure = async (setting: string, body: string) => {
+    const headers = { 'Content-MD5': hash('md5', body, 'base64') };
+    assert.ok((await s3('PUT', `/suspended?${setting}`, { body, headers })).status < 300);
+  };
+  await s3('PUT', '/suspended');
+  await configure(
+    'versioning',
+    '<VersioningConfiguration><Status>Suspended</Status></VersioningConfiguration>',
+  );
+  const Statement = {
+    Effect: 'Deny',
+    Principal: '*',
+    Action: 's3:GetObject*',
+    Resource: 'arn:aws:s3:::suspended/*',
+  };
+  await configure('policy', JSON.stringify({ Version: '2012-10-17', Statement }));
+  const version = '/suspended/doc?versionId=null';
+  const headers = { 'If-Match': '""' };
+  await put('/suspended/doc', '');
+  await refused([412, 'PreconditionFailed'], 'DELETE', version, { headers });
+  await refused([403, 'AccessDenied'], 'DELETE', version, {
+    headers: { ...headers, 'x-amz-if-match-size': '0' },
+  });
+  await s3('DELETE', '/suspended/doc');
+  assert.equal((await s3('DELETE', version, { headers })).headers['x-amz-delete-marker'], 'true');
+  await refused([404, 'NoSuchKey'], 'DELETE', version, { headers });
+});

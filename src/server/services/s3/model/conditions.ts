@@ -134,10 +134,22 @@ export const isConditional = ({ ifMatch, modified, size }: DeleteConditions): bo
   ifMatch !== undefined || modified !== undefined || size !== undefined;
 
 /**
+ * Whether a deletion names a version, and has the empty ETag as its only condition. It then deletes the
+ * version only if that is a delete marker. This extends S3, in which a client cannot safely delete a marker
+ * with the ID `null`, because a concurrent write takes over that ID.
+ */
+export const requiresMarker = (
+  { ifMatch, ...others }: DeleteConditions,
+  version: string | undefined,
+): boolean => version !== undefined && ifMatch === '""' && !isConditional(others);
+
+/**
  * Returns the read permission that a conditional request needs, because its outcome reveals properties of the
- * object (S3 user guide, "Enforce conditional deletes"). `If-Match: *` only tests existence, and needs none.
+ * object (S3 user guide, "Enforce conditional deletes"). `If-Match: *` and the condition of
+ * `requiresMarker` only test existence, and need none.
  */
 export const conditionActions = (conditions: DeleteConditions, version?: string): readonly S3Action[] => {
+  if (requiresMarker(conditions, version)) return [];
   const { ifMatch, ...others } = conditions;
   if (!isConditional(ifMatch?.trim() === '*' ? others : conditions)) return [];
   return [version === undefined ? 's3:GetObject' : 's3:GetObjectVersion'];

@@ -3,7 +3,7 @@
 import { ServiceError } from '../../../../../base/errors.ts';
 import { type JsonObject, withoutUndefined } from '../../../../../base/text/json.ts';
 import { noSuchKey, preconditionFailed } from '../../errors.ts';
-import { type DeleteConditions, failedCondition, isConditional } from '../conditions.ts';
+import { type DeleteConditions, failedCondition, isConditional, requiresMarker } from '../conditions.ts';
 import { isLocked, lockedObject } from '../lock.ts';
 import { prepareCopy, prepareRewind } from '../migration/copy-marks.ts';
 import type { SourceVersion } from '../migration/source-version.ts';
@@ -214,6 +214,8 @@ async function obstacleTo(
   if (version !== undefined && row !== undefined && isObject(row))
     if (await isLocked(row.value, bypasses, s3)) return lockedObject();
   if (!isConditional(removal)) return undefined;
+  if (row !== undefined && requiresMarker(removal, version))
+    return isMarker(row.value) ? undefined : preconditionFailed('If-Match');
   if (row === undefined || !isObject(row)) return noSuchKey(removal.key);
   const { head } = await openMetadata(bucket, removal.key, row, s3);
   const failed = failedCondition(removal, {
