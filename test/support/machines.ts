@@ -158,9 +158,15 @@ interface Sources {
   readonly package: string;
 }
 
-/** A test that names fewer `packages` waits less for the first install of Debian. */
-export async function createNetwork(packages: readonly string[] = TEST_PACKAGES): Promise<Network> {
-  const [debian, built] = await Promise.all([debianRoot([...SYSTEM_PACKAGES, ...packages]), builtPackage()]);
+/**
+ * A test that names fewer `packages` waits less for the first install of Debian. The machines have the folder
+ * of `tarball` as /srv/release.
+ */
+export async function createNetwork(
+  packages: readonly string[] = TEST_PACKAGES,
+  tarball: Promise<string> = builtPackage(),
+): Promise<Network> {
+  const [debian, built] = await Promise.all([debianRoot([...SYSTEM_PACKAGES, ...packages]), tarball]);
   const namespaces = ['--mount', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
   const holder = spawn('unshare', [...namespaces, 'sh', '-ec', NETWORK_SCRIPT], {
     stdio: ['pipe', 'pipe', 'inherit'],
@@ -176,6 +182,7 @@ export const installScript = (): string =>
     .split('\n')
     .filter((line) => !/npm run package|lockholm init/.test(line))
     .join('\n')
+    .replace('linux-x64', `linux-${process.arch}`)
     .replace(' release/', ' /srv/release/');
 
 export interface RunOptions {

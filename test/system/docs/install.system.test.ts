@@ -1,6 +1,6 @@
 /**
  * Runs docs/getting-started/installation.md as an ordinary user without a registry. It packs once, and
- * without compression.
+ * without compression. packages.platform.test.ts tests the Debian package and npx.
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
@@ -41,7 +41,9 @@ const noNode = join(work, 'no-node');
 const user = process.getuid?.() === 0 ? { uid: 65_534, gid: 65_534 } : undefined;
 const [pack = '', sign = '', verify = '', compare = '', ...installs] = shellBlocks(
   'docs/getting-started/installation.md',
-).map((block) => block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`));
+)
+  .filter((block) => !/^(?:sudo|npx) /m.test(block))
+  .map((block) => block.trim().replaceAll('linux-x64', `${process.platform}-${process.arch}`));
 const inRelease = (ending: string): string =>
   join(release, readdirSync(release).find((name) => name.endsWith(ending)) ?? '');
 
@@ -51,7 +53,8 @@ const leftover = join(root, 'examples', 'terraform', 'terraform.tfstate.of-a-tes
 before(() => {
   chmodSync(work, 0o755);
   writeFileSync(leftover, 'a secret');
-  execFileSync('sh', ['-c', `${pack} -- --compression 0 --out "$0"`, release], { cwd: root });
+  const flags = `--arch ${process.arch} --no-deb --compression 0`;
+  execFileSync('sh', ['-c', `${pack} -- ${flags} --out "$0"`, release], { cwd: root });
   // These are copies, because the user may be unable to read the clone.
   cpSync(join(root, 'node_modules', 'pnpm'), join(tools, 'lib'), { recursive: true });
   symlinkSync('lib/bin/pnpm.cjs', join(tools, 'pnpm'));
@@ -136,7 +139,7 @@ test('the package has the examples, but nothing that running them has left in th
 
 test('the bill of materials has every dependency and Node', () => {
   const { components }: { components: Record<string, string>[] } = JSON.parse(
-    readFileSync(inRelease('.cdx.json'), 'utf8'),
+    readFileSync(inRelease(`${process.arch}.cdx.json`), 'utf8'),
   );
   // A package can be there in several versions.
   const listed = components.map(({ name, version }) => `${name}@${version}`);
