@@ -111,6 +111,11 @@ await saveScreenshot('console-bucket');
 await goTo(page, '/activity');
 await page.getByRole('row').nth(5).waitFor();
 await saveScreenshot('console-audit-log');
+
+await page.setViewportSize({ width: 1420, height: 1000 });
+await goTo(page, '/');
+await page.getByText('Stolen server').waitFor();
+await saveScreenshot('console-home');
 console.log(`Wrote the screenshots in ${images}`);
 
 /** Saves the visible part of the page as docs/images/NAME.png, once the page has loaded its data. */

@@ -18,7 +18,7 @@ export const NEW_POLICY = JSON.stringify({
 });
 
 export const POLICY_HINT =
-  'Each statement needs actions, such as "s3:GetObject", and resources, such as "arn:aws:s3:::reports/*".';
+  'Each statement needs an effect ("Allow" or "Deny"), actions, such as "s3:GetObject", and resources, such as "arn:aws:s3:::reports/*".';
 
 export const POLICY_NAME_RULE = 'Up to 128 letters, digits and + = , . @ _ -';
 

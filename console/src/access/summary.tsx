@@ -3,6 +3,7 @@ import Header from '@cloudscape-design/components/header';
 import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';
 import type { Role } from '../api/iam.ts';
 import { Copyable } from '../components/code.tsx';
+import { MIN_COLUMN_WIDTH } from '../components/details.tsx';
 import { Link } from '../components/link.tsx';
 import { Time } from '../components/time.tsx';
 import { pathOf } from './columns.tsx';
@@ -31,7 +32,11 @@ export function Summary({
   ];
   return (
     <Container header={<Header>Summary</Header>}>
-      <KeyValuePairs columns={2} items={items.filter(({ value }) => value)} />
+      <KeyValuePairs
+        minColumnWidth={MIN_COLUMN_WIDTH}
+        columns={2}
+        items={items.filter(({ value }) => value)}
+      />
     </Container>
   );
 }

@@ -8,6 +8,7 @@ import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { type LogWitness, lockholm } from '../api/lockholm.ts';
 import { useCall } from '../api/queries.ts';
+import { MIN_COLUMN_WIDTH } from '../components/details.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Time } from '../components/time.tsx';
 import { Text } from './log.tsx';
@@ -25,6 +26,7 @@ export function Checkpoint() {
       <Loaded query={checkpoint}>
         {({ Time: signed, Size, LogKey, Witnesses }) => (
           <KeyValuePairs
+            minColumnWidth={MIN_COLUMN_WIDTH}
             columns={2}
             items={[
               { label: 'Signed', value: <Time value={signed} /> },

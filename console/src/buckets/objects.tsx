@@ -56,14 +56,17 @@ function columnsOf(bucket: string, folder: string, view: View): Column<Entry>[] 
     {
       header: 'Name',
       value: nameOf,
-      cell: (entry) =>
-        view === 'history' ? (
-          nameOf(entry)
-        ) : (
-          <Link to={pathTo(bucket, entry.key, entry.kind === 'folder' ? view : 'history')}>
-            {nameOf(entry)}
-          </Link>
-        ),
+      cell: (entry) => (
+        <div className="name-cell">
+          {view === 'history' ? (
+            nameOf(entry)
+          ) : (
+            <Link to={pathTo(bucket, entry.key, entry.kind === 'folder' ? view : 'history')}>
+              {nameOf(entry)}
+            </Link>
+          )}
+        </div>
+      ),
     },
     ...(view === 'objects' ? [] : [versionColumn]),
     {

@@ -2,10 +2,12 @@
 import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';
-import SpaceBetween from '@cloudscape-design/components/space-between';
 import Tabs from '@cloudscape-design/components/tabs';
 import type { ReactNode } from 'react';
 import { useSearchParams } from 'react-router';
+
+/** The narrowest column, in pixels, that fits a state or an ID. A phone has room for only one. */
+export const MIN_COLUMN_WIDTH = 220;
 
 interface DetailsProps {
   readonly title: string;
@@ -25,15 +27,14 @@ export const Details = ({ title, description, actions, items }: DetailsProps) =>
   >
     <KeyValuePairs
       columns={3}
+      minColumnWidth={MIN_COLUMN_WIDTH}
       items={Object.entries(items).flatMap(([label, value]) => (value ? [{ label, value }] : []))}
     />
   </Container>
 );
 
 export const Actions = ({ children }: { readonly children: ReactNode }) => (
-  <SpaceBetween direction="horizontal" size="xs">
-    {children}
-  </SpaceBetween>
+  <div className="actions">{children}</div>
 );
 
 export interface Tab {

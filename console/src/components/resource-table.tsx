@@ -8,11 +8,11 @@ import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import Header from '@cloudscape-design/components/header';
 import Pagination from '@cloudscape-design/components/pagination';
-import SpaceBetween from '@cloudscape-design/components/space-between';
 import Table, { type TableProps } from '@cloudscape-design/components/table';
 import TextFilter from '@cloudscape-design/components/text-filter';
 import { type ReactNode, useMemo, useState } from 'react';
 import type { List } from '../api/queries.ts';
+import { Actions } from './details.tsx';
 import { ErrorAlert } from './error-alert.tsx';
 
 export interface Column<Item> {
@@ -125,7 +125,7 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
           {...(!list.isPending && (hasItems || !failure) && { counter: count })}
           description={description}
           actions={
-            <SpaceBetween direction="horizontal" size="xs">
+            <Actions>
               <Button
                 iconName="refresh"
                 formAction="none"
@@ -134,7 +134,7 @@ export function ResourceTable<Item>(props: ResourceTableProps<Item>) {
                 onClick={list.refresh}
               />
               {actions?.(selected)}
-            </SpaceBetween>
+            </Actions>
           }
         >
           {title}

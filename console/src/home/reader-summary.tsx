@@ -23,7 +23,7 @@ export const ReaderSummary = () => (
   <Container
     header={
       <Header
-        description="Without your cooperation, for the keys and stored data of all Regions. Your own users and roles are not shown."
+        description="Without your cooperation, for the keys and stored data of all Regions. Your own users and roles are not shown. Unless you have declared who runs the server, the answers assume the worst case."
         actions={<LinkButton to="/custody">View the custody report</LinkButton>}
       >
         Who can read your data
@@ -53,7 +53,7 @@ function Parties() {
         <div>This account has no keys, and no stored data.</div>
       ) : (
         <KeyValuePairs
-          columns={4}
+          columns={3}
           items={parties.map(({ Actor, Name }) => ({
             label: Name,
             value: <Answers who={Actor} subjects={subjects} isComplete={isComplete} />,

@@ -23,6 +23,7 @@ const twoLines = (first: ReactNode, second: ReactNode) => (
 );
 
 const unbroken = (content: ReactNode) => <span className="no-wrap">{content}</span>;
+const keyIdText = (id: string) => <span className="key-id">{id}</span>;
 
 function endOf({ Details }: ListedKey): string | undefined {
   if (Details?.KeyState === 'PendingReplicaDeletion') return 'Deletion after its replicas';
@@ -61,8 +62,8 @@ export function keyColumns(backends: Backends): readonly Column<ListedKey>[] {
       value: ({ KeyId, aliases }) => [...aliases, KeyId].join(' '),
       cell: ({ KeyId, aliases }) =>
         twoLines(
-          <Link to={keyPath(KeyId)}>{aliases.join(', ') || unbroken(KeyId)}</Link>,
-          aliases.length > 0 && KeyId,
+          <Link to={keyPath(KeyId)}>{aliases.join(', ') || unbroken(keyIdText(KeyId))}</Link>,
+          aliases.length > 0 && keyIdText(KeyId),
         ),
     },
     { ...state, cell: (key) => twoLines(state.cell(key), endOf(key)) },
