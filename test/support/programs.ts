@@ -64,6 +64,7 @@ const sources = {
     binary: 'aws',
   },
   bash: { command: 'apt-get install bash', conda: 'bash' },
+  bindfs: { command: 'apt-get install bindfs' },
   bun: { command: 'install micromamba, then npm run test:system', conda: 'bun=1.3.11' },
   cc: { command: 'apt-get install gcc libc6-dev' },
   'dbus-daemon': { command: 'apt-get install dbus-daemon' },

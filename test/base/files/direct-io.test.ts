@@ -1,4 +1,4 @@
-/** To test another file system, set TMPDIR to a folder on it. */
+/** direct-io.system.test.ts repeats these tests on other file systems, by setting TMPDIR. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { constants, mkdtempDisposableSync, readFileSync, renameSync, writeFileSync } from 'node:fs';

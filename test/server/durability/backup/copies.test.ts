@@ -105,3 +105,14 @@ test('an upload to a bucket no longer reads a buffer that it has accepted', asyn
   await repository.publish(upload);
   assert.ok((await repository.read(COPY, 0, MIB)).equals(Buffer.alloc(MIB, 'own')));
 });
+
+test('a copy to a bucket fails, instead of waiting, if the upload ends in the middle of a buffer', async (t) => {
+  const cipher = new RepositoryCipher({ generation: 1, key: randomBytes(32).toString('base64') });
+  const { client } = useMemoryBucket(t);
+  t.mock.method(client, 'put', async (_key: string, chunks: AsyncIterable<Buffer>) => {
+    for await (const chunk of chunks) if (chunk.length > 1024) throw new Error('the store failed');
+  });
+  const repository = bucketRepository(client, cipher);
+  await assert.rejects(writeCopy(repository, COPY, Buffer.alloc(2 * MIB), ignore), /the store failed/);
+  assert.deepEqual(await repository.list('partial'), []);
+});
