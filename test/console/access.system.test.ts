@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { IAM } from '@aws-sdk/client-iam';
 import type { Page } from 'playwright-core';
-import { apiOf, checkPage, goTo, REGION, startConsole } from '../support/console.ts';
+import { apiOf, checkPage, credentialsIn, goTo, REGION, startConsole } from '../support/console.ts';
 import {
   button,
   choose,
+  entityLoaded,
   field,
   link,
-  loaded,
   openDialog,
   row,
   sees,
@@ -71,10 +71,12 @@ test('a user leads to its group, the group to its policy, and the policy to its 
   await page.getByRole('link', { name: 'alice' }).waitFor();
   await checkPage(page, 'users');
   await page.getByRole('link', { name: 'alice' }).click();
+  await entityLoaded(page, 'user/alice');
   await page.getByRole('button', { name: 'rights' }).click();
   await page.getByText('"kms:ListKeys"').waitFor();
   await checkPage(page, 'user');
   await page.getByRole('link', { name: 'readers' }).click();
+  await entityLoaded(page, 'group/readers');
   await page.getByRole('link', { name: 'decrypt' }).click();
   await page.getByText('"kms:Decrypt"').waitFor();
   await page.getByText(MARKUP, { exact: true }).waitFor();
@@ -88,6 +90,7 @@ test('a new user gets a policy and an access key, whose secret is shown once, an
   const dialog = await openDialog(page, 'Create user');
   await field(dialog, 'User name').fill('billing');
   await submit(dialog, 'Create user');
+  await entityLoaded(page, 'user/billing');
   await openDialog(page, 'Attach policy');
   await choose(page, 'Managed policy', 'AWSCloudHSMFullAccess');
   await submit(dialog, 'Attach');
@@ -119,6 +122,7 @@ test('a group gets a policy and loses it, and a user is deleted with all that it
   const PolicyArn = 'arn:aws:iam::aws:policy/AWSCloudHSMFullAccess';
   const call = () => carl.json('cloudhsm', 'BaldrApiService.DescribeClusters');
   const page = await open(t, '/access/groups/hsms');
+  await entityLoaded(page, 'group/hsms');
   const dialog = await openDialog(page, 'Attach policy');
   await choose(page, 'Managed policy', 'AWSCloudHSMFullAccess');
   await submit(dialog, 'Attach');
@@ -129,7 +133,8 @@ test('a group gets a policy and loses it, and a user is deleted with all that it
 
   await query('iam', 'AttachUserPolicy', { UserName: 'carl', PolicyArn });
   await page.getByRole('link', { name: 'carl' }).click();
-  await submit(await openDialog(page, 'Delete user'), 'Delete user');
+  await sees((await openDialog(page, 'Delete user')).getByRole('listitem').first(), 'Block all access');
+  await submit(dialog, 'Delete user');
   await assert.rejects(query('iam', 'GetUser', { UserName: 'carl' }), /NoSuchEntity/);
   await assert.rejects(call(), /UnrecognizedClient/);
 });
@@ -250,8 +255,12 @@ test('a managed policy is created, edited at its limit of versions, rolled back 
   await field(page, 'Policy name').fill('reports+1');
   await field(page, 'Policy document').fill('{');
   await seesBesideText(page, 'This is not valid JSON.');
-  await savePolicy(page, allowing('GetObject'), 'Create policy');
-  await seesBesideText(page, 'must be prefaced by a vendor');
+  const misspelled = policyOf({ Actions: 's3:GetObject', Resource: '*' });
+  await savePolicy(page, misspelled, 'Create policy');
+  await seesBesideText(page, 'Unknown element Actions in Statement[0].');
+  await assert.rejects(iam.createPolicy({ PolicyName: 'misspelled', PolicyDocument: misspelled }), {
+    message: 'Syntax errors in policy.',
+  });
   await checkPage(page, 'policy-create');
   await savePolicy(page, original, 'Create policy');
   await button(page, 'Edit policy').click();
@@ -303,8 +312,7 @@ test('inline and trust policies are edited, and nothing is overwritten unasked',
   }
   for (const kind of ['User', 'Role', 'Group'] as const) {
     await goTo(page, `/access/${kind.toLowerCase()}s/app`);
-    await sees(page, `:${kind.toLowerCase()}/app`);
-    await loaded(page);
+    await entityLoaded(page, `${kind.toLowerCase()}/app`);
     await create(allowing('kms:Sign'));
     await editorCloses(page);
     assert.equal(await stored(kind), allowing('kms:Sign'));
@@ -328,6 +336,7 @@ test('inline and trust policies are edited, and nothing is overwritten unasked',
   await assert.rejects(stored('Group'), { name: 'NoSuchEntityException' });
 
   await goTo(page, '/access/roles/app');
+  await entityLoaded(page, 'role/app');
   await button(page, 'Edit trust policy').click();
   await savePolicy(page, trusting('root').replace('sts:AssumeRole', 'kms:Sign'));
   await seesBesideText(page, 'may only specify STS AssumeRole actions');
@@ -337,35 +346,47 @@ test('inline and trust policies are edited, and nothing is overwritten unasked',
   assert.match((await iam.getRole(names)).Role?.AssumeRolePolicyDocument ?? '', /user%2Fapp/);
 });
 
-test('a read-only user changes nothing, and a role loses its policies only to a user who may delete it', async (t) => {
+test('a read-only user changes nothing, and a denied deletion gives a role no more access', async (t) => {
   const role = { RoleName: 'old', PolicyName: 'own', InstanceProfileName: 'web' };
   await iam.createRole({ ...role, AssumeRolePolicyDocument: trusting('root') });
-  await iam.putRolePolicy({ ...role, PolicyDocument: allowing('kms:Sign') });
-  await iam.attachRolePolicy({ ...role, PolicyArn: 'arn:aws:iam::aws:policy/IAMReadOnlyAccess' });
+  await iam.putRolePolicy({ ...role, PolicyDocument: allowing('kms:ListKeys') });
+  await iam.attachRolePolicy({ ...role, PolicyArn: 'arn:aws:iam::aws:policy/AWSDenyAll' });
+  const assumed = await apiOf(server, await createUser('sam', ['sts:AssumeRole'])).query(
+    'sts',
+    'AssumeRole',
+    {
+      RoleArn: 'arn:aws:iam::000000000000:role/old',
+      RoleSessionName: 'sam',
+    },
+  );
+  const session = apiOf(server, credentialsIn(assumed));
   await iam.createInstanceProfile(role);
   await iam.addRoleToInstanceProfile(role);
   const page = await open(t, '/access/roles/old', await createUser('rita', ['iam:Get*', 'iam:List*']));
   const allow = (name: string) =>
     iam.putUserPolicy({ UserName: 'rita', PolicyName: name, PolicyDocument: allowing(`iam:${name}`) });
-  await sees(page, ':role/old');
-  await loaded(page);
+  await entityLoaded(page, 'role/old');
   await select(page, 'own');
   await button(page, 'Edit policy').click();
   await savePolicy(page, allowing('*'));
   await sees(page, 'not authorized to perform: iam:PutRolePolicy');
   assert.equal(await field(page, 'Policy document').inputValue(), allowing('*'));
-  assert.match((await iam.getRolePolicy(role)).PolicyDocument ?? '', /Sign/);
+  assert.match((await iam.getRolePolicy(role)).PolicyDocument ?? '', /ListKeys/);
 
   await allow('RemoveRoleFromInstanceProfile');
   await allow('DetachRolePolicy');
   const dialog = await openDialog(page, 'Delete role');
   await button(dialog, 'Delete role').click();
   await sees(dialog, 'not authorized to perform: iam:DeleteRole on');
-  assert.equal((await iam.listAttachedRolePolicies(role)).AttachedPolicies?.length, 1);
   await allow('DeleteRole');
   await button(dialog, 'Delete role').click();
+  await sees(dialog, 'not authorized to perform: iam:PutRolePermissionsBoundary');
+  assert.equal((await iam.listAttachedRolePolicies(role)).AttachedPolicies?.length, 1);
+  await allow('PutRolePermissionsBoundary');
+  await button(dialog, 'Delete role').click();
   await sees(dialog, 'not authorized to perform: iam:DeleteRolePolicy');
-  await sees(dialog, 'Detach the policy IAMReadOnlyAccess (done)');
+  await sees(dialog, 'Detach the policy AWSDenyAll (done)');
+  await assert.rejects(session.json('kms', 'TrentService.ListKeys'), /explicit deny/);
   await checkPage(page, 'role-delete');
   await allow('DeleteRolePolicy');
   await submit(dialog, 'Delete role');
