@@ -186,11 +186,13 @@ test('every view says that a key in locked HSMs is unusable, and the overview ha
   await page.getByText(LOCKED).waitFor({ state: 'detached' });
 });
 
-test('a key store is unusable once its HSMs are zeroized, and once they are deleted', async (t) => {
+test('a key store is unusable once its HSMs are zeroized or deleted, and a key that the backup lacks stays so', async (t) => {
   const { CustomKeyStoreId } = await describeKey('alias/in-hsms');
   const page = await open(t, `/keys/stores/${CustomKeyStoreId}`);
   const claim = page.getByText("KMS can use the store's keys");
   await claim.waitFor();
+  const { KeyId } =
+    (await kms.createKey({ Origin: 'AWS_CLOUDHSM', CustomKeyStoreId })).KeyMetadata ?? assert.fail();
   await run(
     'lockholm hsm cluster zeroize --key-store treasury --user admin --password-file ~/lockholm-secrets/cluster-*.txt --yes',
   );
@@ -207,6 +209,17 @@ test('a key store is unusable once its HSMs are zeroized, and once they are dele
   await waitForHsms();
   await button(page, 'Check again').click();
   await sees(page, 'Unusable: no HSMs');
+
+  const cloudhsm = new CloudHSMV2(settings);
+  const ClusterId = (await cloudhsm.describeClusters()).Clusters?.[0]?.ClusterId;
+  await cloudhsm.createHsm({ ClusterId, AvailabilityZone: `${REGION}a` });
+  await run('lockholm key-store unlock treasury');
+  await assert.rejects(kms.encrypt({ KeyId, Plaintext: Buffer.from('text') }), /no key with this handle/);
+  assert.match(await run('lockholm key-store list'), /keys missing from the HSMs: 1/);
+  await button(page, 'Check again').click();
+  await sees(page, 'Degraded: keys missing');
+  await goTo(page, `/keys/${KeyId}`);
+  await sees(page, 'Unusable: missing from the HSMs');
 });
 
 test('an unused key store, its cluster and a backup are deleted', async (t) => {

@@ -14,6 +14,11 @@ export const CodeBlock = ({ name, children }: { readonly name: string; readonly 
     <pre className="code-block">
       <Box variant="code">{children}</Box>
     </pre>
+    {/^aws /m.test(children) && (
+      <Box variant="small">
+        Select this server’s profile first. Otherwise the AWS CLI uses your default profile.
+      </Box>
+    )}
     <CopyToClipboard
       copyButtonText={`Copy ${name}`}
       copySuccessText="Copied"

@@ -159,6 +159,16 @@ function connectionProblem(store: Store): Problem | undefined {
   }
 }
 
+const MISSING_KEY_ADVICE =
+  'That happens after a restore from a backup that is older than the key. Only a backup that has the key can recover it: see docs/kms/custom-key-stores.md.';
+
+const missingKeysProblem = ({ MissingKeys }: Store): Problem | undefined =>
+  MissingKeys && {
+    kind: 'degraded',
+    title: 'Degraded: keys missing',
+    advice: `The HSMs lack at least one key, which the list of keys marks. ${MISSING_KEY_ADVICE}`,
+  };
+
 export function storeProblem(store: Store, backends: Backends): Problem | undefined {
   const { stores, clusters } = backends;
   if (stores.error) return notLoaded('The key store', stores);
@@ -167,7 +177,9 @@ export function storeProblem(store: Store, backends: Backends): Problem | undefi
   const cluster = clusters.data?.find(({ ClusterId }) => ClusterId === store.CloudHsmClusterId);
   const ofCluster = cluster ? clusterProblem(cluster, backends) : notLoaded('The HSM cluster', clusters);
   // A store can connect only once its HSMs work.
-  return ofCluster?.kind === 'unusable' ? ofCluster : (ofConnection ?? ofCluster);
+  return ofCluster?.kind === 'unusable'
+    ? ofCluster
+    : (ofConnection ?? ofCluster ?? missingKeysProblem(store));
 }
 
 const pendingDeletion = (id: string): Problem =>
@@ -215,8 +227,13 @@ export function keyProblem(id: string, key: KeyFacts | undefined, backends: Back
   if (key.CustomKeyStoreId === undefined || (own && key.KeyState !== 'Unavailable')) return own;
   const store = backends.stores.data?.find((each) => each.CustomKeyStoreId === key.CustomKeyStoreId);
   const ofStore = store ? storeProblem(store, backends) : notLoaded('The key store', backends.stores);
-  if (ofStore?.kind === 'degraded') return own;
-  return ofStore?.kind === 'unusable' ? ofStore : (own ?? ofStore);
+  if (ofStore?.kind === 'unusable') return ofStore;
+  if (store?.MissingKeys?.some(({ KeyArn }) => KeyArn?.endsWith(`/${id}`)))
+    return unusable(
+      'missing from the HSMs',
+      `The HSMs did not have this key when it was last used. ${MISSING_KEY_ADVICE}`,
+    );
+  return ofStore?.kind === 'degraded' ? own : (own ?? ofStore);
 }
 
 /** Returns the problem of a key for which DescribeKey has failed. */

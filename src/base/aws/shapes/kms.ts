@@ -377,6 +377,11 @@ export interface XksProxyConfigurationType {
   readonly VpcEndpointServiceOwner?: string | undefined;
 }
 
+export interface KeyListEntry {
+  readonly KeyId?: string | undefined;
+  readonly KeyArn?: string | undefined;
+}
+
 export interface CustomKeyStoresListEntry {
   readonly CustomKeyStoreId?: string | undefined;
   readonly CustomKeyStoreName?: string | undefined;
@@ -388,6 +393,7 @@ export interface CustomKeyStoresListEntry {
   readonly CustomKeyStoreType?: CustomKeyStoreType | undefined;
   readonly XksProxyConfiguration?: XksProxyConfigurationType | undefined;
   readonly XksProxyFailure?: string | undefined;
+  readonly MissingKeys?: readonly KeyListEntry[] | undefined;
 }
 
 export interface DescribeCustomKeyStoresResponse {
@@ -775,11 +781,6 @@ export interface ListKeysRequest {
   readonly Limit?: number | undefined;
   readonly Marker?: string | undefined;
   readonly ResourceOwners?: readonly ResourceOwnerType[] | undefined;
-}
-
-export interface KeyListEntry {
-  readonly KeyId?: string | undefined;
-  readonly KeyArn?: string | undefined;
 }
 
 export interface ListKeysResponse {
@@ -1588,6 +1589,14 @@ const xksProxyConfigurationType: StructureShape = {
   required: [],
 };
 
+const keyListEntry: StructureShape = {
+  type: 'structure',
+  members: { KeyId: keyIdType, KeyArn: arnType },
+  required: [],
+};
+
+const keyList: Shape = { type: 'list', member: keyListEntry };
+
 const customKeyStoresListEntry: StructureShape = {
   type: 'structure',
   members: {
@@ -1601,6 +1610,7 @@ const customKeyStoresListEntry: StructureShape = {
     CustomKeyStoreType: customKeyStoreType,
     XksProxyConfiguration: xksProxyConfigurationType,
     XksProxyFailure: encryptionContextKey,
+    MissingKeys: keyList,
   },
   required: [],
 };
@@ -2144,14 +2154,6 @@ const listKeysRequest: StructureShape = {
   members: { Limit: limitType, Marker: markerType, ResourceOwners: resourceOwnersList },
   required: [],
 };
-
-const keyListEntry: StructureShape = {
-  type: 'structure',
-  members: { KeyId: keyIdType, KeyArn: arnType },
-  required: [],
-};
-
-const keyList: Shape = { type: 'list', member: keyListEntry };
 
 const listKeysResponse: StructureShape = {
   type: 'structure',

@@ -38,6 +38,7 @@ export function registerList(keyStore: Command): void {
           [
             store.ConnectionErrorCode,
             store.XksProxyFailure,
+            store.MissingKeys && `keys missing from the HSMs: ${store.MissingKeys.length}`,
             ...(cluster
               ? problemsOf(
                   cluster,

@@ -381,7 +381,7 @@ async function addHsms(opening: HsmActivation, wanted: number): Promise<void> {
 async function outcomeText(api: ApiClient, clusterId: string, name: string | undefined): Promise<string> {
   if (name === undefined) return `The HSMs of ${clusterId} are active.`;
   const { ConnectionState: state } = await requireStore(api, name);
-  if (state === 'CONNECTED') return `The key store ${name} is CONNECTED, and its keys work.`;
+  if (state === 'CONNECTED') return `The key store ${name} is CONNECTED.`;
   return `The HSMs of ${name} are active, and the store is still ${state}. To connect it:\n  ${commandLine(api.target, 'key-store', 'connect', name)}`;
 }
 

@@ -3,6 +3,7 @@ import { storeNotFound, validationError } from '../errors.ts';
 import { onAccount } from '../handler.ts';
 import type { HsmClusters } from '../hsm-clusters.ts';
 import type { AnyKeyStore } from '../key-store.ts';
+import type { Kms } from '../kms.ts';
 import { listingIn, pageOf } from '../responses/paging.ts';
 import { isSameCertificate } from '../rules/key-stores.ts';
 
@@ -31,9 +32,7 @@ export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
       (store) => store.id,
     );
     const present = await Promise.all(items.map((store) => withCertificates(store, kms.clusters)));
-    const entries = present.map((store) =>
-      keyStoreListEntry(store, kms.proxies.outcomes.recentFailure(store.id)),
-    );
+    const entries = present.map((store) => ({ ...keyStoreListEntry(store), ...failuresOf(store, kms) }));
     return { CustomKeyStores: entries, ...rest };
   },
 });
@@ -55,13 +54,21 @@ async function withCertificates(store: AnyKeyStore, clusters: HsmClusters): Prom
 }
 
 /**
- * A custom key store as DescribeCustomKeyStores returns it. As on AWS, a store stays CONNECTED while its
- * proxy fails. Lockholm's own member XksProxyFailure then describes the failure.
+ * Returns Lockholm's own members, which describe the failed uses of keys that this node has seen. As on AWS,
+ * a store stays CONNECTED while its proxy fails, or its HSMs lack a key.
  */
-const keyStoreListEntry = (
-  store: AnyKeyStore,
-  proxyFailure: string | undefined,
-): CustomKeyStoresListEntry => ({
+function failuresOf({ id, state }: AnyKeyStore, { proxies, storeBackend }: Kms): CustomKeyStoresListEntry {
+  if (state !== 'CONNECTED') return {};
+  const proxyFailure = proxies.outcomes.recentFailure(id);
+  const missing = storeBackend.missingKeys(id);
+  return {
+    ...(proxyFailure !== undefined && { XksProxyFailure: proxyFailure }),
+    ...(missing.length > 0 && { MissingKeys: missing.map((KeyArn) => ({ KeyArn })) }),
+  };
+}
+
+/** A custom key store as DescribeCustomKeyStores returns it. */
+const keyStoreListEntry = (store: AnyKeyStore): CustomKeyStoresListEntry => ({
   CustomKeyStoreId: store.id,
   CustomKeyStoreName: store.name,
   ...(store.type === 'AWS_CLOUDHSM'
@@ -76,7 +83,6 @@ const keyStoreListEntry = (
       }),
   ConnectionState: store.state,
   ...(store.state === 'FAILED' && store.error !== undefined && { ConnectionErrorCode: store.error }),
-  ...(store.state === 'CONNECTED' && proxyFailure !== undefined && { XksProxyFailure: proxyFailure }),
   CreationDate: store.created,
   CustomKeyStoreType: store.type,
 });
