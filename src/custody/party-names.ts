@@ -28,11 +28,7 @@ const defineNames = (called: string, role: string, ...also: readonly string[]): 
 
 /** The kinds of actor that consist of several parties. */
 type JointKind =
-  | typeof OPERATOR_AS_ONE
-  | 'provider'
-  | 'root-attacker'
-  | 'stolen-server'
-  | 'external-principals';
+  typeof OPERATOR_AS_ONE | 'provider' | 'root-attacker' | 'stolen-server' | 'external-principals';
 /**
  * The kinds of party for the source of a migration. The server records those itself, so they cannot be
  * declared.

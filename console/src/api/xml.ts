@@ -34,12 +34,7 @@ export const childText = (parent: Element | undefined, ...path: readonly string[
 
 /** The content of an XML element. An array repeats the element, and undefined omits it. */
 export type XmlValue =
-  | string
-  | number
-  | boolean
-  | undefined
-  | readonly XmlValue[]
-  | { readonly [name: string]: XmlValue };
+  string | number | boolean | undefined | readonly XmlValue[] | { readonly [name: string]: XmlValue };
 
 export function writeXml(name: string, value: XmlValue): string {
   if (value === undefined) return '';

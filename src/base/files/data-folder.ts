@@ -22,13 +22,7 @@ import { findFilesOpenToOthers } from './private-files.ts';
  * - `full`: its disk is full.
  */
 export type DataFolderErrorCode =
-  | 'locked'
-  | 'permissions'
-  | 'foreign'
-  | 'development'
-  | 'newer-format'
-  | 'path'
-  | 'full';
+  'locked' | 'permissions' | 'foreign' | 'development' | 'newer-format' | 'path' | 'full';
 
 /** Thrown if the data folder cannot be used. The message is meant for the operator. */
 export class DataFolderError extends Error {

@@ -13,12 +13,7 @@ import { CodedError, messageOf } from '../errors.ts';
  * - `EUNREACHABLE`: any other failure, including a certificate for another host name.
  */
 export type ConnectionErrorCode =
-  | 'EUNTRUSTED'
-  | 'ECERTIFICATE'
-  | 'EPROXY'
-  | 'ETIMEDOUT'
-  | 'ETOOLARGE'
-  | 'EUNREACHABLE';
+  'EUNTRUSTED' | 'ECERTIFICATE' | 'EPROXY' | 'ETIMEDOUT' | 'ETOOLARGE' | 'EUNREACHABLE';
 
 /** A request got no usable response. The message is a clause, and never contains proxy credentials. */
 export class ConnectionError extends CodedError<ConnectionErrorCode> {}

@@ -14,14 +14,7 @@ import type { LinkErrors } from '../../base/wire/link.ts';
  * - `unavailable`: there was no reply, so the request may or may not have been carried out.
  */
 export type VolumeErrorCode =
-  | 'not-found'
-  | 'exists'
-  | 'state'
-  | 'refused'
-  | 'full'
-  | 'over-share'
-  | 'internal'
-  | 'unavailable';
+  'not-found' | 'exists' | 'state' | 'refused' | 'full' | 'over-share' | 'internal' | 'unavailable';
 
 /** A request to the volume host failed. `code` gives the reason. */
 export class VolumeError extends CodedError<VolumeErrorCode> {

@@ -18,9 +18,7 @@ export type Consequence = 'fails' | 'unsafe' | 'harmless';
  * the current value. Any other difference is harmless. The test is called only if the values differ.
  */
 export type IfOutdated<T> =
-  | Consequence
-  | { readonly unsafeValue: T }
-  | { unsafeIf(saved: T, present: T): boolean };
+  Consequence | { readonly unsafeValue: T } | { unsafeIf(saved: T, present: T): boolean };
 
 /** Returns the consequence of restoring with `saved`, which differs from `present`. */
 export function consequenceOf<T>(ifOutdated: IfOutdated<T>, saved: T, present: T): Consequence {

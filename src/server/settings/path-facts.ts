@@ -26,11 +26,7 @@ export interface StorageSettings {
  * server/custody/collect/secrets/setting-files.ts describes what each one gives access to.
  */
 export type FileSecret =
-  | 'bucket-credentials'
-  | 'database-password'
-  | 'volume-host-key'
-  | 'key-host-key'
-  | 'init-material';
+  'bucket-credentials' | 'database-password' | 'volume-host-key' | 'key-host-key' | 'init-material';
 
 /**
  * Why the custody report needs no fact about a path: its content is `public`, or is a secret that gives no

@@ -98,9 +98,7 @@ async function levelsOf(subject: string, given: Given): Promise<Readonly<Record<
 
 /** One answer of the operator, or one of the tenant. */
 type Step =
-  | Answers
-  | { readonly hsmsFrom: ReturnType<typeof rentedFrom> }
-  | { readonly accountJurisdiction: string };
+  Answers | { readonly hsmsFrom: ReturnType<typeof rentedFrom> } | { readonly accountJurisdiction: string };
 
 /** Returns the answers in a random order, in which a company's jurisdiction follows its name. */
 function drawSteps(): readonly Step[] {

@@ -34,8 +34,7 @@ export type FirstSource =
   | SdkSource;
 
 export type CredentialSource =
-  | FirstSource
-  | { readonly kind: 'role'; readonly role: Role; readonly source: CredentialSource };
+  FirstSource | { readonly kind: 'role'; readonly role: Role; readonly source: CredentialSource };
 
 /** Returns the source at the beginning of a chain of roles. */
 export const firstSourceOf = (source: CredentialSource): FirstSource =>

@@ -248,12 +248,7 @@ export interface InstanceBlockDeviceMapping {
 }
 
 export type InstanceStateName =
-  | 'pending'
-  | 'running'
-  | 'shutting-down'
-  | 'terminated'
-  | 'stopping'
-  | 'stopped';
+  'pending' | 'running' | 'shutting-down' | 'terminated' | 'stopping' | 'stopped';
 
 export interface InstanceState {
   readonly Code?: number | undefined;

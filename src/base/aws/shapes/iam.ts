@@ -1051,13 +1051,7 @@ export interface Position {
 }
 
 export type PolicySourceType =
-  | 'user'
-  | 'group'
-  | 'role'
-  | 'aws-managed'
-  | 'user-managed'
-  | 'resource'
-  | 'none';
+  'user' | 'group' | 'role' | 'aws-managed' | 'user-managed' | 'resource' | 'none';
 
 export interface Statement {
   readonly EndPosition?: Position | undefined;
@@ -1110,12 +1104,7 @@ export interface InlinePolicyIdentifierType {
 }
 
 export type PolicyIdentifierPolicyType =
-  | 'inline'
-  | 'aws-managed'
-  | 'user-managed'
-  | 'permission-boundary'
-  | 'scp'
-  | 'rcp';
+  'inline' | 'aws-managed' | 'user-managed' | 'permission-boundary' | 'scp' | 'rcp';
 
 export interface PolicyIdentifier {
   readonly InlinePolicyIdentifier?: InlinePolicyIdentifierType | undefined;

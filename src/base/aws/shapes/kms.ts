@@ -107,11 +107,7 @@ export interface CreateGrantResponse {
 }
 
 export type KeyUsageType =
-  | 'SIGN_VERIFY'
-  | 'ENCRYPT_DECRYPT'
-  | 'GENERATE_VERIFY_MAC'
-  | 'KEY_AGREEMENT'
-  | 'ENCAPSULATE_DECAPSULATE';
+  'SIGN_VERIFY' | 'ENCRYPT_DECRYPT' | 'GENERATE_VERIFY_MAC' | 'KEY_AGREEMENT' | 'ENCAPSULATE_DECAPSULATE';
 
 export type CustomerMasterKeySpec =
   | 'RSA_2048'
@@ -184,10 +180,7 @@ export type ExpirationModelType = 'KEY_MATERIAL_EXPIRES' | 'KEY_MATERIAL_DOES_NO
 export type KeyManagerType = 'AWS' | 'CUSTOMER';
 
 export type EncryptionAlgorithmSpec =
-  | 'RSAES_OAEP_SHA_1'
-  | 'RSAES_OAEP_SHA_256'
-  | 'SM2PKE'
-  | 'SYMMETRIC_DEFAULT';
+  'RSAES_OAEP_SHA_1' | 'RSAES_OAEP_SHA_256' | 'SM2PKE' | 'SYMMETRIC_DEFAULT';
 
 export type SigningAlgorithmSpec =
   | 'RSASSA_PSS_SHA_256'
@@ -750,10 +743,7 @@ export interface ListKeyRotationsRequest {
 export type ImportState = 'IMPORTED' | 'PENDING_IMPORT';
 
 export type KeyMaterialState =
-  | 'NON_CURRENT'
-  | 'CURRENT'
-  | 'PENDING_ROTATION'
-  | 'PENDING_MULTI_REGION_IMPORT_AND_ROTATION';
+  'NON_CURRENT' | 'CURRENT' | 'PENDING_ROTATION' | 'PENDING_MULTI_REGION_IMPORT_AND_ROTATION';
 
 export type RotationType = 'AUTOMATIC' | 'ON_DEMAND';
 

@@ -18,8 +18,7 @@ import type { TokenSettings } from '../../pkcs11/token.ts';
  * message.
  */
 export type ToBroker =
-  | { readonly type: 'connect'; readonly settings: TokenSettings }
-  | { readonly type: 'ping' };
+  { readonly type: 'connect'; readonly settings: TokenSettings } | { readonly type: 'ping' };
 
 const FLAGS = ['--disable-warning=ExperimentalWarning'];
 /** A module that blocks for 8 s, or spins for 30 s, counts as hung. */

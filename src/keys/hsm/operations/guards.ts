@@ -24,9 +24,7 @@ import { checkQuorumSize } from './quorum.ts';
  *   only if the cluster has a quorum. It refuses an invalid request at once, before administrators are asked.
  */
 type Guard<Request> =
-  | 'open'
-  | 'export'
-  | ((request: Request, hsm: Hsm, session: Session) => Attempt | undefined);
+  'open' | 'export' | ((request: Request, hsm: Hsm, session: Session) => Attempt | undefined);
 
 const MAX_HSM_ID = 64;
 

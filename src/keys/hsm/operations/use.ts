@@ -18,13 +18,7 @@ import type { Session } from '../users/sessions.ts';
 import type { Hsm, Operations } from './operation.ts';
 
 type Names =
-  | 'encrypt'
-  | 'decrypt'
-  | 'random'
-  | 'kmsEncrypt'
-  | 'kmsDecrypt'
-  | 'kmsGenerateDataKey'
-  | 'kmsReEncrypt';
+  'encrypt' | 'decrypt' | 'random' | 'kmsEncrypt' | 'kmsDecrypt' | 'kmsGenerateDataKey' | 'kmsReEncrypt';
 
 const MAX_RANDOM = 1024;
 /**

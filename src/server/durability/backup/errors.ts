@@ -16,13 +16,7 @@ import { messageOf } from '../../../base/errors.ts';
  * - `seal`: the backup is encrypted for another seal.
  */
 export type BackupErrorCode =
-  | 'damaged'
-  | 'development'
-  | 'newer'
-  | 'target'
-  | 'behind'
-  | 'unavailable'
-  | 'seal';
+  'damaged' | 'development' | 'newer' | 'target' | 'behind' | 'unavailable' | 'seal';
 
 /** A backup cannot be created, read or restored. The message is meant for the operator. */
 export class BackupError extends Error {

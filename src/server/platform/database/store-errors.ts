@@ -20,13 +20,7 @@ export const DATABASE_WAIT_MS = 5000;
  * - `unavailable`: anything else. The change may or may not have been applied, so reread the rows.
  */
 export type StoreErrorCode =
-  | 'conflict'
-  | 'full'
-  | 'corrupt'
-  | 'development'
-  | 'newer-schema'
-  | 'pruned'
-  | 'unavailable';
+  'conflict' | 'full' | 'corrupt' | 'development' | 'newer-schema' | 'pruned' | 'unavailable';
 
 /** A store failure, with a code that is the same for every database. */
 export class StoreError extends CodedError<StoreErrorCode> {

@@ -77,11 +77,7 @@ export interface Tag {
 
 /** `PendingReplicaDeletion`: a primary key that is to be deleted once its replicas are. */
 export type StoredKeyState =
-  | 'Enabled'
-  | 'Disabled'
-  | 'PendingDeletion'
-  | 'PendingReplicaDeletion'
-  | 'PendingImport';
+  'Enabled' | 'Disabled' | 'PendingDeletion' | 'PendingReplicaDeletion' | 'PendingImport';
 /**
  * The effective state. `Unavailable` is never stored: it applies while the key's custom key store is not
  * connected.

@@ -13,14 +13,7 @@ import { hex, readVectors } from '../../../support/vectors.ts';
 
 type Parts = 'ciphertextMetadata' | 'initializationVector' | 'ciphertext' | 'authenticationTag';
 type Inputs =
-  | 'name'
-  | 'material'
-  | 'materialId'
-  | 'account'
-  | 'keyId'
-  | 'aad'
-  | 'plaintext'
-  | 'integrityValue';
+  'name' | 'material' | 'materialId' | 'account' | 'keyId' | 'aad' | 'plaintext' | 'integrityValue';
 const { cases } = readVectors<{ cases: readonly Record<Parts | Inputs, string>[] }>('xks-ciphertext');
 assert.equal(cases.length, 3);
 

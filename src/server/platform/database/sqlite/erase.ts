@@ -20,8 +20,7 @@ const SQLITE_CANTOPEN = 14;
  * SQLite's result code.
  */
 export type ErasureOutcome =
-  | { readonly isBlocked: boolean }
-  | { readonly message: string; readonly errcode: unknown };
+  { readonly isBlocked: boolean } | { readonly message: string; readonly errcode: unknown };
 
 export const blockedErasure = (): StoreError =>
   new StoreError(

@@ -81,8 +81,7 @@ export interface Failure {
 }
 
 export type Reply =
-  | { readonly seq: number; readonly value: unknown }
-  | { readonly seq: number; readonly failure: Failure };
+  { readonly seq: number; readonly value: unknown } | { readonly seq: number; readonly failure: Failure };
 
 /** The `seq` of the worker's first message, which reports whether the store could be opened. */
 export const OPENED = 0;

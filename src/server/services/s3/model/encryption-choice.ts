@@ -8,8 +8,7 @@ import type { BucketEncryption } from './rows.ts';
 
 /** `SSE-C` means encryption under a customer-provided key. */
 export type ObjectEncryption =
-  | BucketEncryption
-  | { readonly algorithm: 'SSE-C'; readonly bucketKey?: boolean };
+  BucketEncryption | { readonly algorithm: 'SSE-C'; readonly bucketKey?: boolean };
 
 /** How new content is encrypted. */
 export interface EncryptionChoice {
