@@ -2,7 +2,7 @@
  * Copies a bucket from MinIO to Lockholm with the copier of `lockholm migrate` and with rclone, on Linux:
  * `npm run bench -- migrate [--small N] [--large N] [--versions N] [--copy-every N]`.
  *
- * The run fails below 0.7 of rclone's rate (docs/internals/measurements.md#migration).
+ * The run fails below 0.7 of rclone's rate (docs/internals/measurements.md#other-benchmarks).
  *
  * The run also fails if a million versions need 400 MiB. For those, a stub server acts as both stores. All
  * versions are listed, planned and compared, but to save time only every 25th key is copied, unless
