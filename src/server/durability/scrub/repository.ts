@@ -47,14 +47,17 @@ export const repositoryChecks = ({ copies, isBucket, everyMs }: RepositoryParts)
 
 /**
  * Converts a function that reports steps through a callback into a generator. The callback's promise resolves
- * when the consumer requests the next step.
+ * when the consumer requests the next step. Once the consumer has stopped, that promise and all later ones
+ * reject, so that `work` ends even if it ignores the failure of a read.
  */
 async function* stepsOf(
   work: (report: (step: Step) => Promise<void>) => Promise<void>,
 ): AsyncGenerator<Step> {
   type Paused = { readonly step: Step } & PromiseWithResolvers<void>;
   let next = Promise.withResolvers<Paused | undefined>();
+  let stopped: Error | undefined;
   const ended = work((step) => {
+    if (stopped) return Promise.reject(stopped);
     const paused = { step, ...Promise.withResolvers<void>() };
     next.resolve(paused);
     return paused.promise;
@@ -72,7 +75,8 @@ async function* stepsOf(
       paused = undefined;
     }
   } finally {
-    paused?.reject(new Error('the check has stopped'));
+    stopped = new Error('the check has stopped');
+    paused?.reject(stopped);
     await ended.catch(() => undefined);
   }
 }

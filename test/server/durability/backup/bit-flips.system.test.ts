@@ -16,6 +16,7 @@ import {
 } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { verifyRestored } from '../../../../src/server/durability/backup/restore/pending-restore.ts';
 import { requireOwnRepository } from '../../../../src/server/durability/backup/write/rollback-check.ts';
+import { repositoryChecks } from '../../../../src/server/durability/scrub/repository.ts';
 import { readRestoredLog } from '../../../../src/server/platform/audit/journal/restored-log.ts';
 import type { Row } from '../../../../src/server/platform/database/contract.ts';
 import { RULES_ROW, rulesTable } from '../../../../src/server/platform/service/custodians/rules.ts';
@@ -23,6 +24,22 @@ import { isLostEntry } from '../../../../src/verify/log/entry.ts';
 import { event } from '../../platform/audit/sample.ts';
 import { authenticator, flipped, openServer, putObjects } from './damaged-server.ts';
 import { ignore } from './in-memory.ts';
+
+/** Opens the repository as the scrub does, for checks that must find no damage. */
+const checksOf = (server: Awaited<ReturnType<typeof openServer>>) =>
+  openBackupCopies({
+    open: () => ({ repository: server.files, [Symbol.dispose]: ignore }),
+    authenticator,
+    backup: {
+      repair: () => assert.fail(),
+      get state() {
+        return assert.fail();
+      },
+    },
+    requireOwn: async () => undefined,
+    scratch: server.source.data,
+    onFinding: () => assert.fail(),
+  });
 
 for (const place of ['folder', 'bucket']) {
   test(`in a ${place}, a wrong bit in the identity, an old log file or an archive of small objects costs little`, async (t) => {
@@ -104,19 +121,7 @@ test('a file that is pruned while the scrub pauses in it is no damage, and does 
   const server = await openServer(t, 'folder');
   await server.save();
   for (const id of ['a', 'b']) await server.put('key', id, {}).then(() => server.save());
-  const copies = openBackupCopies({
-    open: () => ({ repository: server.files, [Symbol.dispose]: ignore }),
-    authenticator,
-    backup: {
-      repair: () => assert.fail(),
-      get state() {
-        return assert.fail();
-      },
-    },
-    requireOwn: async () => undefined,
-    scratch: server.source.data,
-    onFinding: () => assert.fail(),
-  });
+  const copies = checksOf(server);
   let pause = async (): Promise<void> => {};
   const checked: string[] = [];
   for await (const { name, isIntact } of copies.checkFiles('', () => pause())) {
@@ -216,6 +221,24 @@ test('a walk continues after its cursor, and a repository that is away is not da
     assert.deepEqual(await Array.fromAsync(checkFiles(server.files, cursor)), all.slice(i + 1));
   await rm(join(server.source.data, 'repo'), { recursive: true });
   await assert.rejects(server.scrub(), { code: 'unavailable' });
+});
+
+test('the scrub can stop a check of the repository after any step', async (t) => {
+  const server = await openServer(t, 'folder');
+  await putObjects(server);
+  await server.save();
+  for (const check of repositoryChecks({
+    copies: checksOf(server),
+    isBucket: false,
+    everyMs: () => DAY_MS,
+  })) {
+    const { length } = await Array.fromAsync(check.walk(undefined));
+    for (let steps = 1; steps < length; steps++) {
+      const walk = check.walk(undefined);
+      for (let i = 0; i < steps; i++) await walk.next();
+      assert.ok((await walk.return(undefined)).done);
+    }
+  }
 });
 
 test('a row whose version has flipped to 0 is restored with its content', async (t) => {
