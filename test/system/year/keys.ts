@@ -48,6 +48,8 @@ export class Keys implements Holdings {
     const input = { KeyId, PendingWindowInDays: 7 + this.#tenant.random.below(24) };
     const { DeletionDate } = await this.#tenant.json('kms:ScheduleKeyDeletion', input);
     this.#deleted.push({ ...ciphertext, due: DeletionDate * 1000 });
+    // `check` keeps calling the key, which would otherwise raise the alert for a key at risk.
+    await this.#tenant.call('lockholm:AcknowledgeKeyLoss', { KeyId, Date: DeletionDate });
   }
 
   async work(): Promise<void> {

@@ -26,6 +26,7 @@ const RELATION_SIZES = `
       ELSE 'catalogs' END AS name,
     sum(pg_total_relation_size(oid)) AS bytes
   FROM pg_class WHERE relkind = 'r' AND NOT relisshared GROUP BY name`;
+const FEED_TABLES = ['change', 'commit_mark'];
 
 const nextSealOf = (node: Machine): string => join(dirname(sealOf(node)), 'next-seal');
 
@@ -132,13 +133,17 @@ export class Nodes extends Site {
 
   async measureDisks() {
     const relations = await sql(this.#database, RELATION_SIZES);
+    const { feed = [], others = [] } = Object.groupBy(
+      relations.map(({ name, bytes }) => [String(name), Number(bytes)] as const),
+      ([name]) => (FEED_TABLES.includes(name) ? 'feed' : 'others'),
+    );
     const data: Sizes = [
-      ...relations.map(({ name, bytes }) => [`PostgreSQL ${name}`, Number(bytes)] as const),
+      ...others.map(([name, bytes]) => [`PostgreSQL ${name}`, bytes] as const),
       ['data directories of the nodes', bytesIn(...this.servers.map(dataOf))],
       ['volume host', bytesIn(this.#volumes.path('data'))],
       ['object bucket', totalOf(await this.storage.content.list())],
     ];
-    return { data, backup: totalOf(await this.storage.backup.list()) };
+    return { data, changeFeed: totalOf(feed), backup: totalOf(await this.storage.backup.list()) };
   }
 
   async #callStore(method: string, path: string): Promise<string> {

@@ -46,6 +46,6 @@ export class OneServer extends Site {
 
   async measureDisks() {
     const data: Sizes = [['data directory', bytesIn(dataOf(this.operator))]];
-    return { data, backup: bytesIn(this.#backup) };
+    return { data, changeFeed: 0, backup: bytesIn(this.#backup) };
   }
 }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { tileTable } from '../../../src/server/platform/audit/tree-rows.ts';
+import { KEEP_CHANGES } from '../../../src/server/platform/database/contract.ts';
 import type { Sizes, Storage } from './storage.ts';
 
 /** Sizes are in bytes. */
@@ -13,6 +14,8 @@ export interface Sample {
   readonly openFiles: number;
   /** The data folder; on nodes also the database, the bucket of objects and the volume host's folder. */
   readonly data: number;
+  /** The tables of PostgreSQL's change feed, which `data` does not include. */
+  readonly changeFeed: number;
   readonly backup: number;
   /** The hashes of the audit log that are rows, until 65,536 of them become a bundle. */
   readonly newHashes: number;
@@ -87,17 +90,20 @@ const ALLOWANCES = [
 ] as const;
 /** A bundle's worth of hashes in base64, with their ids and the few rows of higher levels. */
 const MAX_NEW_HASHES = 3 * 2 ** 20;
+/** A commit of these tenants takes about 350 bytes. As much again is allowed for dead rows and free space. */
+const MAX_CHANGE_FEED = KEEP_CHANGES * 700;
 
 /**
  * The tenants keep about as much in every month, so each measure must level off too. This compares the median
  * of the latest month with the peak before LEVEL_DAY. A peak is needed because a restart lowers the memory.
  *
- * The new hashes of the audit log rise and fall, and these tenants need most of the year to fill a bundle. So
- * the first months do not show their peak, and they have a fixed limit instead.
+ * The new hashes of the audit log and the change feed are limited by a count, which these tenants need most
+ * of the year to reach. So the first months do not show their peaks, and they have fixed limits instead.
  */
 export function checkGrowth(samples: readonly Sample[]): void {
-  const { newHashes = 0 } = samples.at(-1) ?? {};
+  const { newHashes = 0, changeFeed = 0 } = samples.at(-1) ?? {};
   assert.ok(newHashes <= MAX_NEW_HASHES, `${newHashes} bytes of hashes have not become a bundle`);
+  assert.ok(changeFeed <= MAX_CHANGE_FEED, `the change feed has grown to ${changeFeed} bytes`);
   const early = samples.filter(({ day }) => day < LEVEL_DAY);
   if (samples.length < early.length + MONTH) return;
   for (const [measure, allowance] of ALLOWANCES) {

@@ -49,8 +49,12 @@ export abstract class Site {
   abstract replaceServer(): Promise<void>;
   /** Returns the time of the oldest point in the repository. */
   abstract findOldestBackup(): Promise<number>;
-  /** Returns the bytes on disk: for each place that stores data, and for the whole backup. */
-  abstract measureDisks(): Promise<{ readonly data: Sizes; readonly backup: number }>;
+  /** Returns the bytes on disk: for each place that stores data, the change feed and the whole backup. */
+  abstract measureDisks(): Promise<{
+    readonly data: Sizes;
+    readonly changeFeed: number;
+    readonly backup: number;
+  }>;
   /** The step of the alert about the operator's own certificate. A server that issues its own has none. */
   renewCertificate?(): Promise<void>;
   /** Gives the other nodes the settings of the first, while they run. */

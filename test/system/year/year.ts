@@ -92,7 +92,7 @@ async function takeSample(): Promise<void> {
   const operator = site.machines.flatMap(({ processes }) => processes);
   const machines = customers.map(({ tenant }) => tenant.machine);
   const tenants = machines.flatMap(({ processes }) => processes);
-  const { data, backup } = await site.measureDisks();
+  const { data, changeFeed, backup } = await site.measureDisks();
   const { parts, newHashes, snapshots } = await measureParts(site.storage);
   const kept = customers.flatMap(({ objects, volume, archive, drafts }) => [
     objects,
@@ -105,6 +105,7 @@ async function takeSample(): Promise<void> {
     memory: memoryOf(operator),
     openFiles: openFilesOf(operator),
     data: totalOf(data),
+    changeFeed,
     backup,
     newHashes,
     restOfBackup: backup - snapshots * newHashes,
