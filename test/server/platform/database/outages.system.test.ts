@@ -141,6 +141,32 @@ describe('outages', { concurrency: true }, () => {
     await assert.rejects(silent.query('COMMIT'), /not queryable|terminat/i);
   });
 
+  // PostgreSQL regards these sessions as active, so its timeout for idle transactions does not apply.
+  test('a client that freezes before its Sync message, or within a large result, loses its lock', async (t) => {
+    const { closing, postgres } = await start(t);
+    async function commitBehindFrozenClient(resultBytes: number, waitEvent: string): Promise<void> {
+      const url = await postgres.createDatabase();
+      const store = await open(closing, url);
+      const frozen = new pg.Client(`${url}?application_name=lockholm`).on('error', () => undefined);
+      await frozen.connect();
+      const { connection } = frozen;
+      closing.defer(() => void connection.stream.destroy());
+      connection.stream.pause();
+      const text = `SELECT repeat('a', ${resultBytes}) FROM lockholm.head FOR UPDATE`;
+      connection.parse({ name: '', text, types: [] }, true);
+      connection.bind({}, true);
+      connection.execute({}, true);
+      const holdsLock = `datname = current_database() AND state = 'active' AND backend_xid IS NOT NULL
+        AND wait_event = '${waitEvent}'`;
+      await until('the session waits for its client', () => sessionsThat(url, holdsLock));
+      await store.commit({ put: [row('a')] });
+    }
+    await Promise.all([
+      commitBehindFrozenClient(1, 'ClientRead'),
+      commitBehindFrozenClient(64 * 1024 * 1024, 'ClientWrite'),
+    ]);
+  });
+
   test('while the only synchronous standby is away, one session of a node waits for it', async (t) => {
     const { closing, postgres } = await start(t);
     const store = await open(closing, postgres.url);

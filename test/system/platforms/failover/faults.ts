@@ -50,22 +50,34 @@ async function rejoin(member: Member): Promise<void> {
 }
 
 /**
- * Resolves when another node has taken the lead since the logs had these sizes. A rejection includes the
- * nodes' process states, logs and database sessions, because they are gone when the test ends.
+ * Waits until another node has taken the lead since the logs had these sizes, and returns a remark with the
+ * time that this took. A rejection includes the nodes' process states, heartbeats, logs and database
+ * sessions, because they are gone when the test ends.
  */
-async function untilReplaced({ nodes, url }: Site, node: SiteServer, from: readonly number[]): Promise<void> {
+async function untilReplaced(
+  { nodes, url }: Site,
+  node: SiteServer,
+  from: readonly number[],
+): Promise<string> {
+  const began = performance.now();
   const logs = () => nodes.map(({ server }, i) => server.logged().slice(from[i]));
   try {
     await until('another node leads', () =>
       logs().some((log, i) => nodes[i] !== node && log.includes('this node leads')),
     );
+    return `takeover ${((performance.now() - began) / 1000).toFixed(1)} s`;
   } catch (cause) {
+    const { data } = nodes.find((each) => each !== node) ?? assert.fail();
     const evidence = {
       formerLeader: nodes.indexOf(node),
       // A frozen process has the state T. A process in another state may still be sending heartbeats.
       apiProcesses: nodes.map(({ server }) =>
         processesOf(server.pid, 'server/processes/api-process/main').map(stateOf),
       ),
+      time: new Date(),
+      heartbeats: await callOperator(data, 'GetStatus', {}).then(({ Nodes }) => Nodes, String),
+      // A node does not lead again until the work of its last term has stopped.
+      terms: nodes.map(({ server }) => server.logged().match(/^.*this node (?:no longer )?leads.*/gm)),
       logs: logs(),
       sessions: await sql(url, SESSIONS).catch(String),
     };
@@ -129,20 +141,20 @@ export const faults: Readonly<Record<string, Fault>> = {
     cause: async ({ find }, ledger) => silence(await find('sync'), ledger),
   },
   'The leading node is killed': {
-    async cause(site, ledger) {
+    async cause(site, ledger, report) {
       const from = logSizes(site);
       const node = await site.leader();
       await untilBack(site, node, async () => {
         node.signalApiProcess('SIGKILL');
         await node.server.kill();
-        await untilReplaced(site, node, from);
+        report(await untilReplaced(site, node, from));
         await ledger.grows(2);
         await node.start();
       });
     },
   },
   'The leading node freezes': {
-    async cause(site, ledger) {
+    async cause(site, ledger, report) {
       const from = logSizes(site);
       const node = await site.leader();
       const signal = (name: NodeJS.Signals) => {
@@ -152,6 +164,7 @@ export const faults: Readonly<Record<string, Fault>> = {
       await untilBack(site, node, async () => {
         signal('SIGSTOP');
         await untilReplaced(site, node, from)
+          .then(report)
           .then(() => ledger.grows(2))
           .finally(() => signal('SIGCONT'));
       });
