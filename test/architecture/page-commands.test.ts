@@ -21,18 +21,25 @@ const settings = findAll(read('docs/reference/configuration.md'), /^\| `([\w-]+)
   (name) => `--${name}`,
 );
 
-/** The options of a command, including the common ones and the settings that it accepts. */
+/**
+ * The options of a command, including those of its groups, the common ones and the settings that it accepts.
+ */
 function optionsOf(command: string): string[] {
-  const own = sections.get(command) ?? '';
+  const own = [...sections]
+    .flatMap(([name, text]) => (`${command} `.startsWith(`${name} `) ? [text] : []))
+    .join('\n');
   const common = findAll(own, /\[(\w+)\]\(#\w+-options\)/g).map((name) => sections.get(`${name} options`));
   // A command's notes may name the options of other commands, so only the lists count.
-  const lists = findAll([own, ...common].join('\n'), /^((?:Arguments|Options): .*|- `[^`]+`)/gm);
+  const lists = findAll(
+    [own, ...common].join('\n'),
+    /^((?:Arguments|Options|Options of all subcommands): .*|- `[^`]+`)/gm,
+  );
   const listed = findAll(lists.join('\n'), /(--[\w-]+)/g);
   const builtIn = command === 'lockholm' ? ['--help', '--version'] : ['--help'];
   return [...builtIn, ...listed, ...(/^lockholm (?:serve|init)$/.test(command) ? settings : [])];
 }
 
-/** Whether a heading begins with these words. A group such as `hsm key` has no heading of its own. */
+/** Whether a heading begins with these words. A group such as `hsm member` has no heading of its own. */
 const hasHeading = (start: string): boolean =>
   [...sections.keys()].some((name) => `${name} `.startsWith(start));
 

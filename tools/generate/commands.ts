@@ -82,39 +82,56 @@ function groupedItems(command: Command, options: Option[]): string {
   );
 }
 
-/** Lists the options of a command, with a link in place of each common set. */
-function optionsOf(command: Command): string {
+/** Divides the options of a command into its own options, and links to the common sets. */
+function optionsOf(command: Command): { own: Option[]; links: string[] } {
   const isServe = nameOf(command) === 'lockholm serve';
   const isSetting = (option: Option) => isServe && writtenRows.some(({ key }) => key === option.name());
   const listed = command.options.filter((option) => !option.hidden && !isSetting(option));
   const sets = commonSets.filter(({ items }) => items.every((item) => listed.map(optionItem).includes(item)));
   const own = listed.filter((option) => !sets.some(({ items }) => items.includes(optionItem(option))));
   const links = sets.map(({ title }) => link(title, `${title} options`));
-  if (explained.includes(nameOf(command))) {
-    return [groupedItems(command, own), ...links.map((each) => `- ${each} options`)].join('\n');
-  }
-  const optional = own.filter(({ flags }) => !usageOf(command).includes(flags));
-  const names = [
-    ...optional.map(optionName),
-    ...links,
-    ...(isServe ? ['and [every setting](configuration.md)'] : []),
-  ];
-  return names.length === 0 ? '' : `Options: ${names.join(', ')}.`;
+  return { own, links: isServe ? [...links, 'and [every setting](configuration.md)'] : links };
 }
 
+/** Names the options that a command may be given, or those that all commands of a group share. */
+function optionNames(command: Command): readonly string[] {
+  if (command.commands.length > 0) {
+    return command.commands
+      .map(optionNames)
+      .reduce((shared, names) => shared.filter((name) => names.includes(name)));
+  }
+  const { own, links } = optionsOf(command);
+  return [...own.filter(({ flags }) => !usageOf(command).includes(flags)).map(optionName), ...links];
+}
+
+/** Lists the options of a command or a group. `inherited` has the names that its groups have listed. */
+function optionList(command: Command, inherited: readonly string[]): string {
+  if (explained.includes(nameOf(command))) {
+    const { own, links } = optionsOf(command);
+    return [groupedItems(command, own), ...links.map((each) => `- ${each} options`)].join('\n');
+  }
+  const names = optionNames(command).filter((name) => !inherited.includes(name));
+  const label = command.commands.length > 0 ? 'Options of all subcommands' : 'Options';
+  return names.length === 0 ? '' : `${label}: ${names.join(', ')}.`;
+}
+
+/** A nested group with fewer commands has no entry of its own. */
+const MIN_GROUP_SIZE = 4;
+
 /** Describes a command under its heading, or a group with all of its commands. */
-function describe(command: Command): string {
+function describe(command: Command, inherited: readonly string[]): string {
   const isGroup = command.commands.length > 0;
-  // The help of `hsm key wrap rsa-oaep` and the like names only the mechanism, and its parent's says what it
-  // does.
-  const isMechanism = /^lockholm hsm \w+ (?:wrap|unwrap|sign|verify) /.test(nameOf(command));
-  const purpose = [...(isMechanism && command.parent ? [command.parent] : []), command];
+  const isNested = command.parent !== program;
+  if (isGroup && isNested && leavesOf(command).length < MIN_GROUP_SIZE) {
+    return paragraphs(command.commands.map((each) => describe(each, inherited)));
+  }
+  const options = optionList(command, inherited);
   return paragraphs([
-    `${command.parent === program ? '##' : '###'} ${nameOf(command)}`,
-    purpose.map((each) => sentence(each.description())).join(' '),
+    `${isNested ? '###' : '##'} ${nameOf(command)}`,
+    sentence(command.description()),
     ...(isGroup
-      ? leavesOf(command).map(describe)
-      : [argumentsOf(command), optionsOf(command), notesOf(command)]),
+      ? [options, ...command.commands.map((each) => describe(each, optionNames(command)))]
+      : [argumentsOf(command), options, notesOf(command)]),
   ]);
 }
 
@@ -132,7 +149,7 @@ const body = paragraphs([
   ...[...byHeading].map(([heading, commands]) => overview(heading, commands)),
   '## Common options',
   ...commonSets.flatMap(({ title, items }) => [`### ${title} options`, items.join('\n')]),
-  ...program.commands.map(describe),
+  ...program.commands.map((command) => describe(command, [])),
 ]);
 
 writeFileSync(
@@ -141,6 +158,7 @@ writeFileSync(
 # CLI reference
 
 This page lists every \`lockholm\` command with its arguments and options. **A command's \`--help\` explains each option,** with its default and its limits.
+Options that all commands of a group share are listed once, under the group.
 
 Unless its entry says otherwise, a command exits with 0 if it succeeds, 1 if it fails, and 2 if its arguments are invalid.
 With \`LOCKHOLM_DEBUG=1\`, a command that fails also prints a stack trace.

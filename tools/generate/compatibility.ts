@@ -68,14 +68,14 @@ const namesIn = (support: Iterable<[string, boolean]>, isSupported: boolean): st
   asCode([...support].filter(([, each]) => each === isSupported).map(([name]) => name));
 
 /** The services whose sections say more than their definitions do. */
-const sections: Readonly<Record<string, () => string>> = {
+const sections: Readonly<Record<string, (service: ServiceDefinition) => string>> = {
   kms: kmsSection,
   cloudhsm: cloudHsmSection,
   tagging: taggingSection,
   s3: s3Section,
   cloudtrail: cloudTrailSection,
-  xks: () =>
-    '## XKS proxies (2026-12-01)\n\nAWS has no such service. It manages [the proxies](../kms/xks-proxy.md) that external key stores of AWS KMS call.\n',
+  xks: (service) =>
+    `## XKS proxies (2026-12-01)\n\nAWS has no such service. It manages [the proxies](../kms/xks-proxy.md) that external key stores of AWS KMS call.\n\n${operationLists(service)}\n`,
   lockholm: () =>
     '## Lockholm (2026-12-01)\n\nAWS has no such service. It answers [the custody questions of tenants](../audit/custody-report.md#run-the-report-as-a-tenant), and serves [their logs](../audit/audit-log.md).\n',
 };
@@ -111,8 +111,7 @@ ${[...kmsFirst].flatMap(summaryLines).join('\n')}
 
 The AWS counts come from botocore ${botocore.version}. [A separate list](../../tools/release/botocore-gaps.json) names the operations, members and enumeration values
 of that version that Lockholm lacks. Lockholm's counts include operations that only report that an unsupported feature is not in use,
-such as \`ListMFADevices\`. \`npm run generate\` generates this page from the service definitions, and a test checks
-that it is up to date.
+such as \`ListMFADevices\`.
 
 ## Tested tools
 
@@ -120,13 +119,12 @@ that it is up to date.
 and boto3 before 1.28, including the versions in Debian 12. Upgrade them, or set the endpoint with \`--endpoint-url\` or in the code.
 
 If a machine already has another version of a program, the tests may run that version instead.
-[The tests' list of programs](../../test/support/programs.ts) also has the system tools that they use.
 
 | Tool | Version | What was tested | How |
 |---|---|---|---|
 ${testedTools.map(toolLine).join('\n')}
 
-${[...kmsFirst].map((service) => sections[service.name]?.() ?? plainSection(service)).join('\n')}
+${[...kmsFirst].map((service) => sections[service.name]?.(service) ?? plainSection(service)).join('\n')}
 ${managedPolicySection()}
 ${conditionKeySection()}`;
 }
@@ -208,10 +206,7 @@ For key stores of type \`EXTERNAL_KEY_STORE\`, see [External key stores](../kms/
 
 - There is no Resource Access Manager, so no key has an \`AWS_RAM\` policy. Share a key through its key policy or a grant.
 - A grant takes effect immediately, so grant tokens are accepted but not needed. Only \`RetireGrant\` uses them.
-- A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`,
-  is stored and listed but allows nothing, because no service here uses keys on its own behalf. S3 uses its
-  caller's permissions.
-- Policies are evaluated as on AWS. See [how to test policies](../identity/policy-testing.md).
+- A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`, is stored and listed but allows nothing.
 - \`RotateKeyOnDemand\` is complete when it returns, so \`GetKeyRotationStatus\` never shows an
   \`OnDemandRotationStartDate\` and no \`ConflictException\` arises.
 - A successful import uses up its import token. Reusing the token fails with \`InvalidImportTokenException\`.
@@ -372,7 +367,6 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
   which is also the value of \`aws:RequestedRegion\`. Without an existing bucket, it runs in the first Region of the setting \`regions\`, or else in us-east-1.
 - A deletion with a version ID and the empty ETag (\`If-Match: ""\`) succeeds only if that version is a delete marker. This Lockholm extension
   removes a marker with the ID \`null\` without the risk of deleting an object that has just replaced it.
-- CORS: a response has \`Vary: Origin\` only if the request has an origin, as on AWS.
 - SSE-C needs HTTPS, as on AWS, unless the server runs with \`--s3-customer-keys http\`.
 - DSSE-KMS: the inner layer is under the KMS key, the outer one under the account's default S3 key.
 - With S3 Bucket Keys, the encryption context has the ARN of the bucket, as on AWS; each object still calls KMS.
