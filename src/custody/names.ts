@@ -1,7 +1,7 @@
 /**
  * The names by which custody facts (facts.ts) refer to processes, storage places, secrets and parties
  * (people, companies and roles). The operator's declarations use the same names: see
- * docs/reference/declared-facts.md, "Names".
+ * docs/internals/custody-model.md, "Names in declarations".
  */
 
 import { OPERATOR, partyKinds } from './facts.ts';

@@ -1,7 +1,7 @@
 /**
  * Lists the hosts, users, processes, storage places and secrets that exist on this server. The operator's
  * declarations (statements for the custody report, such as who can read a backup) may refer only to these
- * names: see docs/reference/declared-facts.md, "Names".
+ * names: see docs/internals/custody-model.md, "Names in declarations".
  */
 
 import {

@@ -224,8 +224,8 @@ export function isInYourHsms(evaluation: EvaluatedFacts): boolean {
 }
 
 /**
- * The words for each secret, keyed by its name up to the colon: see docs/reference/declared-facts.md,
- * "Names".
+ * The words for each secret, keyed by its name up to the colon: see docs/internals/custody-model.md,
+ * "Names in declarations".
  */
 const secrets = new Map([
   ['seal', 'the seal'],

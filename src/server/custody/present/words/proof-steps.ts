@@ -79,7 +79,8 @@ export function gainText(atom: string): string {
 }
 
 /**
- * The words for each thing, keyed by its name up to the colon: see docs/reference/declared-facts.md, "Names".
+ * The words for each thing, keyed by its name up to the colon: see docs/internals/custody-model.md, "Names in
+ * declarations".
  */
 const things = new Map([
   ['api-process', 'the server’s API process'],
