@@ -125,6 +125,26 @@ test('concurrent commits, reads, scans and snapshots raise no alarm, nor does th
   }
 });
 
+test('reads that changes overtake accept their rows, and share one record of the replaced states', async (t) => {
+  const { store, start } = await setUp(t);
+  const overtaken = Promise.withResolvers<void>();
+  const { fresh, rows } = await start({ ...store, scan: () => overtaken.promise.then(() => [old]) });
+  await rows.commit(table.insert('a', {}));
+  await fresh.log.catchUp();
+  const old: Row = (await store.get(table.name, 'a')) ?? assert.fail();
+  const read = () => fresh.store.scan(table.name, '', { limit: 9 });
+  const reads = Promise.all([read(), read(), read()]);
+  for (const n of [1, 2]) {
+    await rows.commit(table.upsert('a', await rows.get(table, 'a'), { n }));
+    await fresh.log.catchUp();
+  }
+  const records = new Set(fresh.log.reads.values().flatMap((earlier) => earlier.values()));
+  overtaken.resolve();
+  assert.deepEqual(await reads, [[old], [old], [old]]);
+  await assert.rejects(read(), /is old/);
+  assert.equal(records.size, 2, 'one record for each update, however many reads are in progress');
+});
+
 test('a row that is missing from any page of a scan is noticed, also in a large commit', async (t) => {
   const { start, remove } = await setUp(t);
   const { rows } = await start();

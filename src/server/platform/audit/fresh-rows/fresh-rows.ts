@@ -297,14 +297,15 @@ export class FreshRows {
   async #check(read: Read): Promise<{ rows: readonly Row[]; differing: readonly RefusedRow[] }> {
     const { log, authenticator } = assertDefined(this.#opened, 'states of rows');
     if (read.isBehind()) await log.catchUp();
-    const earlier: EarlierStates = new Map();
+    const earlier: EarlierStates = [];
     log.reads.add(earlier);
     using _ = { [Symbol.dispose]: () => log.reads.delete(earlier) };
     const rows = await read.rows();
     const found = new Map(rows.map((row) => [keyOf(row), row]));
     const differs = (key: string): boolean => {
       const state = stateOf(found.get(key));
-      if (state !== log.states.get(key) && !earlier.get(key)?.includes(state)) return true;
+      const wasCurrent = earlier.some((replaced) => replaced.get(key)?.includes(state));
+      if (state !== log.states.get(key) && !wasCurrent) return true;
       this.refused.delete(key);
       return false;
     };

@@ -29,7 +29,7 @@ import {
   splitChange,
 } from './entries.ts';
 import { SavedStates } from './snapshot.ts';
-import { ABSENT, type KeyAndState, keyOf, StateMap } from './state-map.ts';
+import { ABSENT, keyOf, StateMap } from './state-map.ts';
 
 export interface RowLogParts {
   readonly store: Store;
@@ -44,8 +44,12 @@ export interface RowLogParts {
   readonly log: Pick<Log, 'info' | 'warn' | 'error'>;
 }
 
-/** The states that rows have had since a read began, by key, except their current ones. */
-export type EarlierStates = Map<string, string[]>;
+/**
+ * The states that rows have had since a read began, except their current ones. Each update adds one map, with
+ * the states that it has replaced, by key. All reads share that map: a rotation replaces thousands of states
+ * during a hundred reads, and a copy for each read would block the event loop.
+ */
+export type EarlierStates = ReadonlyMap<string, readonly string[]>[];
 
 /**
  * The states are saved as a snapshot when either limit is reached. Startup can replay this much in a fraction
@@ -101,7 +105,7 @@ export class RowLog {
   /** Retention MUST keep the entries from this index on. */
   savedIndex = 0;
   /**
-   * One map for each database read in progress. It collects the states that are replaced during that read.
+   * One list for each database read in progress. It collects the states that are replaced during that read.
    */
   readonly reads = new Set<EarlierStates>();
   /** Called with the changes that were read from the journal, once `states` has them. */
@@ -328,18 +332,17 @@ export class RowLog {
    */
   async #prepareUpdate(rows: readonly RowEntry[]): Promise<() => void> {
     const next = this.states.copy();
-    const replaced: KeyAndState[] = [];
-    for (const [table, id, state] of rows) {
+    const replaced = new Map<string, string[]>();
+    for (const [at, [table, id, state]] of rows.entries()) {
       const key = keyOf({ table, id });
-      replaced.push([key, next.get(key)]);
+      replaced.getOrInsert(key, []).push(next.get(key));
       next.set(key, state);
       // All tenants wait for these states, so yield as the server, and not in the queue of the tenant that
       // triggered the work.
-      if (replaced.length % ROWS_PER_STEP === 0) await asParty(SERVER_PARTY, yieldIfDue);
+      if ((at + 1) % ROWS_PER_STEP === 0) await asParty(SERVER_PARTY, yieldIfDue);
     }
     return () => {
-      for (const earlier of this.reads)
-        for (const [key, state] of replaced) earlier.getOrInsert(key, []).push(state);
+      for (const earlier of this.reads) earlier.push(replaced);
       this.states.adopt(next);
       this.#unsavedChanges += rows.length;
     };
