@@ -7,8 +7,7 @@
  * more. The first 10,000 objects are uploaded, and clients read those. The others are copies
  * (copied-objects.ts). With the defaults the folder takes about 6 GB, and as much again for the snapshot.
  *
- * The run fails if the API process needs 512 MiB, a use of a key or a read of an object takes 250 ms, a
- * change takes 500 ms, or Encrypt costs 10 % more CPU time than on a new server.
+ * The run fails if the server misses a figure of docs/deployment/sizing.md, which `LIMITS` repeats.
  */
 import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -19,17 +18,17 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { databasePath } from '../src/base/files/data-files.ts';
 import { replaceFileDurably } from '../src/base/files/durable-file.ts';
+import { repeat } from '../src/base/scheduling/repeat.ts';
 import { callOperator } from '../src/cli/client/operator-client.ts';
 import { lockholm } from '../test/support/command-line.ts';
 import { allowOnDemandBackups, startProcess, type TestServer } from '../test/support/server.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
 import { addCopies, scatteredName } from './copied-objects.ts';
 import { addPastCalls } from './filler.ts';
-import { cpuSeconds, peakMib } from './harness/cpu.ts';
-import { measureTurn, spanOf } from './harness/measure.ts';
+import { cpuSeconds, peakMibOfTree } from './harness/cpu.ts';
+import { measureTurn } from './harness/measure.ts';
 import { benchPath } from './harness/paths.ts';
 import { call, type Input, kmsRequest, s3Message, send, type Target, textIn } from './harness/requests.ts';
-import { median } from './harness/results.ts';
 
 allowOnDemandBackups();
 
@@ -38,16 +37,27 @@ const { values } = parseArgs({
     calls: { type: 'string', default: '100000000' },
     objects: { type: 'string', default: '1000000' },
     keys: { type: 'string', default: '100000' },
-    seconds: { type: 'string', default: '5' },
+    seconds: { type: 'string', default: '60' },
   },
 });
 const calls = Number(values.calls);
 const objects = Number(values.objects);
 const keys = Number(values.keys);
-const LIMITS = { mib: 512, waitMs: 250, changeMs: 500, cpuRatio: 1.1 };
+const LIMITS = {
+  /** The resident memory of all the server's processes. It is also the Helm chart's default limit. */
+  mib: 2048,
+  /** The response time of any request during a job. */
+  waitMs: 500,
+  /** The CPU time of Encrypt, relative to a new server. */
+  cpuRatio: 1.1,
+};
 const CONNECTIONS = 64;
-const ROUNDS = 5;
+const WARM_UP_MS = 20_000;
 const SETTLE_MS = 5000;
+const MEMORY_SAMPLE_MS = 1000;
+/** A server is idle once it uses less than this share of a core. */
+const IDLE_SHARE = 0.05;
+const IDLE_WITHIN_MS = 300_000;
 const ENCRYPTION = 'x-amz-server-side-encryption';
 const PROGRESS_EVERY = 50_000;
 const uploaded = Math.min(objects, 10_000);
@@ -85,9 +95,28 @@ function report(line: string, isWithinLimits: boolean): void {
   if (!isWithinLimits) process.exitCode = 1;
 }
 
-async function withServer<T>(work: (server: TestServer) => Promise<T>): Promise<T> {
+interface AgedServer extends TestServer {
+  /** Returns the highest sum so far of the peak resident memory of its running processes. */
+  peakMib(): number;
+}
+
+/**
+ * Runs a server on the data folder. Samples its memory, because a snapshot's process exits when it is done.
+ */
+async function withServer<T>(work: (server: AgedServer) => Promise<T>): Promise<T> {
   const server = await startProcess({ data, args: ['--key-quota', String(2 * keys)] });
-  return work(server).finally(() => server.stop());
+  let highest = 0;
+  const peakMib = () => {
+    highest = Math.max(highest, peakMibOfTree(server.pid));
+    return highest;
+  };
+  const stopSampling = repeat(MEMORY_SAMPLE_MS, peakMib);
+  try {
+    return await work({ ...server, peakMib });
+  } finally {
+    stopSampling();
+    await server.stop();
+  }
 }
 
 async function repeatMany(what: string, to: number, work: (index: number) => Promise<unknown>) {
@@ -151,7 +180,7 @@ async function fill(): Promise<Filled> {
  * waits. The clients run on this thread, so the step MUST NOT block it: the server would get the blame.
  */
 async function measureStep<T>(
-  server: TestServer,
+  server: AgedServer,
   keyIds: readonly string[],
   name: string,
   step: () => Promise<T>,
@@ -180,13 +209,13 @@ async function measureStep<T>(
   ]);
   ownDelay.disable();
   const seconds = (performance.now() - began) / 1000;
-  const mib = peakMib(server.pid);
+  const mib = server.peakMib();
   report(
     `${name}: ${seconds.toFixed(1)} s, ${mib} MiB so far; longest waits: key ${use} ms, read ${read} ms, change ${change} ms`,
-    mib < LIMITS.mib && Math.max(use, read) < LIMITS.waitMs && change < LIMITS.changeMs,
+    mib < LIMITS.mib && Math.max(use, read, change) < LIMITS.waitMs,
   );
   const ownMs = Math.round(ownDelay.max / 1e6);
-  if (ownMs > LIMITS.waitMs / 2) console.log(`  The benchmark itself stood still for ${ownMs} ms.`);
+  if (ownMs > LIMITS.waitMs / 4) console.log(`  The benchmark itself stood still for ${ownMs} ms.`);
   return result;
 }
 
@@ -252,13 +281,34 @@ async function measureQuestion(server: TestServer, KeyId: string | undefined): P
   console.log(`  Alone, it takes ${(cpuOf(server) - before).toFixed(2)} CPU-seconds.`);
 }
 
-async function compareEncrypt(aged: TestServer, KeyId: string | undefined): Promise<void> {
+/** Waits for the background work that follows a start, such as the comparison of rows with the audit log. */
+async function waitUntilIdle(server: TestServer): Promise<void> {
+  for (let waited = 0; waited < IDLE_WITHIN_MS; waited += SETTLE_MS) {
+    const before = cpuOf(server);
+    await delay(SETTLE_MS);
+    if (cpuOf(server) - before < (IDLE_SHARE * SETTLE_MS) / 1000) return;
+  }
+  throw new Error(`the server is still busy ${IDLE_WITHIN_MS / 1000} s after its start`);
+}
+
+/**
+ * Compares the CPU time of Encrypt with that of a new server. Only their data may differ, so `aged` MUST have
+ * just started too. Otherwise it alone would run the scrub, which begins ten minutes after a start, and V8
+ * would have optimized its code for other requests.
+ *
+ * Both servers are loaded at the same time, so that changes in the machine's speed affect them equally. The
+ * load is one long turn, because a server processes its audit events in periodic batches. A short turn would
+ * include or miss a whole batch.
+ */
+async function compareEncrypt(aged: AgedServer, KeyId: string | undefined): Promise<void> {
+  await waitUntilIdle(aged);
   const fresh = await startProcess();
   const turn = async (server: TestServer, key: string | undefined) => {
     const target = targetOf(server);
     const requests = [{ bytes: (await kmsRequest(target, 'Encrypt', encrypt(key))).toString('base64') }];
     const plan = {
-      ...spanOf(Number(values.seconds)),
+      warmUpMs: WARM_UP_MS,
+      measureMs: Number(values.seconds) * 1000,
       host: '127.0.0.1',
       port: target.port,
       connections: CONNECTIONS,
@@ -269,14 +319,11 @@ async function compareEncrypt(aged: TestServer, KeyId: string | undefined): Prom
   };
   try {
     const freshKey = await createKey(targetOf(fresh));
-    const ratios = [] as number[];
-    for (let round = 0; round <= ROUNDS; round += 1)
-      ratios.push((await turn(fresh, freshKey)) / (await turn(aged, KeyId)));
-    // The first round only warms up.
-    const ratio = median(ratios.slice(1));
-    const mib = peakMib(aged.pid);
+    const [freshRate, agedRate] = await Promise.all([turn(fresh, freshKey), turn(aged, KeyId)]);
+    const ratio = freshRate / agedRate;
+    const mib = aged.peakMib();
     report(
-      `Encrypt: ${ratio.toFixed(2)} times the CPU time of a new server, ${mib} MiB so far`,
+      `Encrypt: ${ratio.toFixed(2)} times the CPU time of a new server, ${mib} MiB since a restart`,
       ratio <= LIMITS.cpuRatio && mib < LIMITS.mib,
     );
   } finally {
@@ -290,7 +337,7 @@ await withServer(async (server) => {
   const target = targetOf(server);
   console.log(`${calls} past calls, ${objects} objects, ${keys} keys`);
   console.log(`database: ${Math.round(statSync(databasePath(data)).size / 2 ** 20)} MiB`);
-  console.log(`start: ${((performance.now() - began) / 1000).toFixed(1)} s, ${peakMib(server.pid)} MiB`);
+  console.log(`start: ${((performance.now() - began) / 1000).toFixed(1)} s, ${server.peakMib()} MiB`);
   // A start continues in the background.
   await delay(SETTLE_MS);
   console.log(`  With the next ${SETTLE_MS / 1000} s, it takes ${cpuOf(server).toFixed(2)} CPU-seconds.`);
@@ -306,6 +353,6 @@ await withServer(async (server) => {
   await measure('custody question about another key', () => askCustody(target, keyIds.at(-1)));
   await measureQuestion(server, keyIds.at(-1));
   await measure('checkpoint', () => callOperator(data, 'CreateCheckpoint', {}));
-  await compareEncrypt(server, keyIds[0]);
-}).finally(() => agent.destroy());
+});
+await withServer((server) => compareEncrypt(server, keyIds[0])).finally(() => agent.destroy());
 console.error(`The data stays in ${folder}. Delete it to fill it again.`);

@@ -21,7 +21,7 @@ import { startProcess, type TestServer } from '../test/support/server.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
 import { addCopies } from './copied-objects.ts';
 import { addUploadEntries } from './copied-uploads.ts';
-import { cpuSeconds, peakMibOfProcess } from './harness/cpu.ts';
+import { cpuSeconds, peakMibIfRunning } from './harness/cpu.ts';
 import { benchPath } from './harness/paths.ts';
 import { logProgress } from './harness/workbench.ts';
 
@@ -105,13 +105,7 @@ function commandPeakMib(server: TestServer): number {
   const live = new Set([server.pid, ...processesOf(server.pid, 'main')]);
   const peaks = processesOf(process.pid, 'main')
     .filter((pid) => !live.has(pid))
-    .map((pid) => {
-      try {
-        return peakMibOfProcess(pid) || 0;
-      } catch {
-        return 0; // The process has exited.
-      }
-    });
+    .map(peakMibIfRunning);
   return Math.max(0, ...peaks);
 }
 

@@ -53,9 +53,19 @@ export function peakMibOfProcess(pid: number): number {
   return Math.round(Number(peak?.[1]) / 1024);
 }
 
+/** Like `peakMibOfProcess`, but returns 0 if the process has exited. */
+export function peakMibIfRunning(pid: number): number {
+  try {
+    // The status of a zombie has no memory figures.
+    return peakMibOfProcess(pid) || 0;
+  } catch {
+    return 0;
+  }
+}
+
 /** Returns the sum of the peaks of a process and its running descendants. The peaks need not coincide. */
 export const peakMibOfTree = (root: number): number =>
-  readTree([root]).reduce((sum, { pid }) => sum + peakMibOfProcess(pid), 0);
+  readTree([root]).reduce((sum, { pid }) => sum + peakMibIfRunning(pid), 0);
 
 /** Returns the peak resident memory of the largest child of the supervisor, which is the API process. */
 export function peakMib(pid: number): number {
