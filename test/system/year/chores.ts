@@ -21,6 +21,11 @@ export async function checkAges(site: Site): Promise<void> {
       `the certificate for ${Use} ends on ${Expires}`,
     );
 
+  // A node that has just become the leader may still be pruning.
+  await eventually('the backup keeps to its retention', () => checkOldestBackup(site));
+}
+
+async function checkOldestBackup(site: Site): Promise<void> {
   const oldest = await site.findOldestBackup();
   const point = `the oldest point of the backup is of ${new Date(oldest).toISOString()}`;
   const due = Math.max(oldest, site.backupsKeptFrom) + (periods.backup + 1) * DAY_MS;

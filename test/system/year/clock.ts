@@ -72,9 +72,12 @@ async function becomesIdle(ms: number): Promise<boolean> {
 
 const TIMEOUT_MS = 180_000;
 
-/** On a busy machine some process always waits for a core, so this gives up after a while. */
+/**
+ * Waits long enough for a snapshot and a pruning of the backup, which a skip would interrupt. It then gives
+ * up, because on a busy machine some process always waits for a core.
+ */
 export async function awaitIdle(): Promise<void> {
-  await becomesIdle(options.nodes ? 5000 : 30_000);
+  await becomesIdle(30_000);
 }
 
 /** Moves all clocks ahead, once no process has work to do. */
