@@ -24,7 +24,7 @@ const LONG_FILES = [
   'test/system/events/events.system.test.ts',
   'test/system/examples/memory.system.test.ts',
   'test/system/examples/terraform.system.test.ts',
-  'test/system/fixtures/current.system.test.ts',
+  'test/system/fixtures/0.7.0.system.test.ts',
   'test/system/migrate/moto.system.test.ts',
   'test/system/platforms/production.platform.test.ts',
   'test/tools/cluster/command.system.test.ts',
