@@ -211,14 +211,13 @@ const rules: readonly Rule[] = [
   },
 ];
 
+const sources = sourceFiles().map((path) => ({ path, lines: codeOnly(read(path)).split('\n') }));
+
 const breaches = (rule: Rule): readonly string[] =>
-  sourceFiles()
-    .filter((path) => !rule.allowed.some((prefix) => path.startsWith(`src/${prefix}`)))
-    .flatMap((path) =>
-      codeOnly(read(path))
-        .split('\n')
-        .filter((line) => rule.pattern.test(line))
-        .map((line) => `${path}: ${line.trim()}`),
+  sources
+    .filter(({ path }) => !rule.allowed.some((prefix) => path.startsWith(`src/${prefix}`)))
+    .flatMap(({ path, lines }) =>
+      lines.filter((line) => rule.pattern.test(line)).map((line) => `${path}: ${line.trim()}`),
     );
 
 for (const rule of rules) {

@@ -5,8 +5,21 @@ import ignore from 'ignore';
 
 export const root = join(import.meta.dirname, '..', '..');
 
+/** Many tests scan the same files, so each file is read and analysed once per process. */
+function memoize<T>(compute: (key: string) => T): (key: string) => T {
+  const results = new Map<string, T>();
+  return (key) => results.getOrInsertComputed(key, compute);
+}
+
+let listed: readonly string[] | undefined;
+
 /** Returns the files of the project that .gitignore does not exclude, as paths from the root. */
 export function projectFiles(): readonly string[] {
+  listed ??= listFiles();
+  return listed;
+}
+
+function listFiles(): readonly string[] {
   const excluded = ignore().add('.git').add(read('.gitignore'));
   const filesIn = (folder: string): readonly string[] =>
     readdirSync(join(root, folder), { withFileTypes: true })
@@ -19,26 +32,29 @@ export function projectFiles(): readonly string[] {
 export const sourceFiles = (): readonly string[] =>
   projectFiles().filter((path) => path.startsWith('src/') && path.endsWith('.ts'));
 
-export const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+export const read = memoize((path): string => readFileSync(join(root, path), 'utf8'));
 
 /** One pass over TypeScript: comments, strings and template text; a template's `${...}` parts stay code. */
 const tokens = /\/\/[^\n]*|\/\*[\s\S]*?\*\/|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|`(?:\\.|[^`\\])*`/g;
 
 /** The source without its comments. */
-export const withoutComments = (text: string): string =>
-  text.replace(tokens, (token) => (token.startsWith('/') ? ' ' : token));
+export const withoutComments = memoize((text): string =>
+  text.replace(tokens, (token) => (token.startsWith('/') ? ' ' : token)),
+);
 
 /** The source without comments and without what is said in strings. */
-export const codeOnly = (text: string): string =>
+export const codeOnly = memoize((text): string =>
   text.replace(tokens, (token) => {
     if (token.startsWith('/')) return ' ';
     if (token.startsWith('`')) return `\`${(token.match(/\$\{[^}]*\}/g) ?? []).join(' ')}\``;
     return `${token[0]}${token[0]}`;
-  });
+  }),
+);
 
 const importForms =
   /(?:^|[;\n}])\s*(?:import|export)\s[^;'"]*?from\s*['"]([^'"]+)['"]|(?:^|[;\n])\s*import\s*['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]/g;
 
 /** Returns the imports of a module as written, including those of types. */
-export const importsOf = (text: string): readonly string[] =>
-  [...withoutComments(text).matchAll(importForms)].map((match) => match[1] ?? match[2] ?? match[3] ?? '');
+export const importsOf = memoize((text): readonly string[] =>
+  [...withoutComments(text).matchAll(importForms)].map((match) => match[1] ?? match[2] ?? match[3] ?? ''),
+);

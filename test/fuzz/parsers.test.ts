@@ -1,7 +1,7 @@
 /** Whatever the input, a parser returns a value or throws the error that its callers expect. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { rounds, seeded } from '../support/random.ts';
+import { rounds, sample, seeded } from '../support/random.ts';
 import { hex, readVectors } from '../support/vectors.ts';
 import { mutate } from './mutate.ts';
 import { parsers } from './parsers.ts';
@@ -30,7 +30,7 @@ for (const [name, { seeds, parse }] of Object.entries(parsers))
     for (const seed of seeds)
       assert.notEqual(await parse(Buffer.from(seed)), undefined, `${seed} is not valid`);
     const random = seeded(`${SEED} ${name}`);
-    for (let left = rounds(500 + 20 * seeds.length); left > 0; left--)
+    for (let left = rounds(sample(500 + 20 * seeds.length)); left > 0; left--)
       await assertHandled(name, mutate(random.pick(seeds), random));
   });
 

@@ -52,6 +52,8 @@ function nextPrime(after: bigint): bigint {
   return found;
 }
 const [p, q] = [prime(1024), prime(1024)];
+/** A prime of 1,984 bits. Generating one takes seconds. */
+const LARGE_PRIME = 2n ** 1984n - 815n;
 const { n: order } = p256.Point.CURVE();
 
 /** Returns whether KMS accepts the key, and whether an HSM does. */
@@ -83,7 +85,7 @@ const cases = [
   ['a wrong second CRT exponent', false, 'RSA_2048', CKK.RSA, rsaKey(p, q, E, { dq: 3n })],
   ['a wrong CRT coefficient', false, 'RSA_2048', CKK.RSA, rsaKey(p, q, E, { qi: 3n })],
   ['primes of another modulus', false, 'RSA_2048', CKK.RSA, rsaKey(p, q, E, { n: p * prime(1024) })],
-  ['a small prime', false, 'RSA_2048', CKK.RSA, rsaKey(prime(1984), prime(64), E)],
+  ['a small prime', false, 'RSA_2048', CKK.RSA, rsaKey(LARGE_PRIME, prime(64), E)],
   ['primes that are close together', false, 'RSA_2048', CKK.RSA, rsaKey(p, nextPrime(p), E)],
   ['a factor that is not prime', false, 'RSA_2048', CKK.RSA, rsaKey(p, 3n * ((q / 3n) | 1n), E)],
 ] as const;

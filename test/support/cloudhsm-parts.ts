@@ -25,7 +25,6 @@ import { engineAuthenticator } from '../../src/server/platform/database/engine-a
 import { Leadership } from '../../src/server/platform/database/leader.ts';
 import { openRows } from '../../src/server/platform/database/rows.ts';
 import type { ApiProcessRows } from '../../src/server/platform/database/rows-contract.ts';
-import { openSqliteStore } from '../../src/server/platform/database/sqlite/store.ts';
 import { ClockGuard } from '../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner } from '../../src/server/platform/jobs/job-runner.ts';
 import { buildService } from '../../src/server/platform/service/build.ts';
@@ -38,6 +37,7 @@ import type { CustomerCa } from './customer-ca.ts';
 import { startEngines } from './engines.ts';
 import { openJournal } from './journal.ts';
 import { ACCOUNT, root } from './kms.ts';
+import { openTestStore } from './store-threads.ts';
 
 const REGION = assertDefined(parseRegion('us-east-1'), 'Region');
 export const PLACE: AccountRegion = { account: ACCOUNT, region: REGION };
@@ -62,7 +62,7 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
   const data = await mkdtemp(join(tmpdir(), 'lockholm-hsm-parts-'));
   const engines = await startEngines();
   const clock = { ahead: 0, now: () => Date.now() + clock.ahead };
-  const store = await openSqliteStore(join(data, 'lockholm.db'));
+  const store = await openTestStore(join(data, 'lockholm.db'));
   const rows = await openRows(store, engineAuthenticator(engines.engine));
   const journal = await openJournal(join(data, 'journal'), { node: 'test', clock, isLazy: true });
   const encodeEvent = createEncoder('test');

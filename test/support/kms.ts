@@ -23,7 +23,6 @@ import { engineAuthenticator } from '../../src/server/platform/database/engine-a
 import { parsePostgresUrl } from '../../src/server/platform/database/postgres/address.ts';
 import { openRows } from '../../src/server/platform/database/rows.ts';
 import type { ApiProcessRows } from '../../src/server/platform/database/rows-contract.ts';
-import { openSqliteStore } from '../../src/server/platform/database/sqlite/store.ts';
 import { ClockGuard } from '../../src/server/platform/jobs/clock-guard.ts';
 import { jobsDueAt } from '../../src/server/platform/jobs/due-jobs.ts';
 import { JobRunner, type JobRunnerOptions } from '../../src/server/platform/jobs/job-runner.ts';
@@ -40,6 +39,7 @@ import type { Kms } from '../../src/server/services/kms/kms.ts';
 import { bindKms, kmsJobs } from '../../src/server/services/kms/start.ts';
 import { ERASE } from '../../src/server/services/kms/timers.ts';
 import { openJournal } from './journal.ts';
+import { openTestStore } from './store-threads.ts';
 import './check-bounds.ts';
 import type { Engine } from '../../src/keys/engine/protocol/messages.ts';
 import { startEngines } from './engines.ts';
@@ -260,7 +260,7 @@ export async function startKms({
 
 /** Returns the store of each node. */
 async function openStores(folder: string): Promise<readonly Store[]> {
-  if (NODES_DATABASE === undefined) return [await openSqliteStore(join(folder, 'lockholm.db'))];
+  if (NODES_DATABASE === undefined) return [await openTestStore(join(folder, 'lockholm.db'))];
   const { createDatabase } = await import('./postgres.ts');
   const { openPostgresStore } = await import('../../src/server/platform/database/postgres/store.ts');
   const address = parsePostgresUrl(await createDatabase(NODES_DATABASE));

@@ -28,7 +28,6 @@ import { ownerAuthorizer } from '../../src/server/platform/auth/authorizer.ts';
 import { engineAuthenticator } from '../../src/server/platform/database/engine-authenticator.ts';
 import { openRows } from '../../src/server/platform/database/rows.ts';
 import type { Rows } from '../../src/server/platform/database/rows-contract.ts';
-import { openSqliteStore } from '../../src/server/platform/database/sqlite/store.ts';
 import { ClockGuard } from '../../src/server/platform/jobs/clock-guard.ts';
 import { type JobHandler, JobRunner } from '../../src/server/platform/jobs/job-runner.ts';
 import type { OperatorOperation } from '../../src/server/platform/service/operator/operation.ts';
@@ -36,6 +35,7 @@ import type { EventParts } from '../../src/server/platform/service/server-event.
 import { startEngines, type TestEngines } from './engines.ts';
 import { openJournal } from './journal.ts';
 import { describedSeal } from './seal.ts';
+import { openTestStore } from './store-threads.ts';
 
 export const UID = 4321;
 export const region = assertDefined(parseRegion('us-east-1'), 'Region');
@@ -70,7 +70,7 @@ export async function startOperator(options: TestOperatorOptions = {}): Promise<
   const engines = await startEngines({ onOpen: (lane) => watch.opened(lane) });
   const { engine } = engines;
   const clock = { time: Date.parse('2026-01-15T12:00:00Z'), now: () => clock.time };
-  const store = await openSqliteStore(join(data, 'lockholm.db'));
+  const store = await openTestStore(join(data, 'lockholm.db'));
   const rows = await openRows(store, engineAuthenticator(engine));
   const journal = await openJournal(join(data, 'journal'), { node: 'test', clock, isLazy: true });
   const encodeEvent = createEncoder('test');

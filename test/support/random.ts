@@ -36,3 +36,10 @@ export function seeded(name: string): Random {
 
 export const rounds = (standard: number): number =>
   standard * Math.max(1, Number(process.env.LOCKHOLM_FUZZ ?? 1) || 1);
+
+/**
+ * Returns how many of `count` expensive random cases to run: a fifth under a plain `npm test`, and all of
+ * them in CI, in `npm run verify`, or if the test file is named.
+ */
+export const sample = (count: number): number =>
+  process.env.TEST_SAMPLE === 'small' ? Math.ceil(count / 5) : count;

@@ -1,6 +1,6 @@
 /**
- * Replaces src/base/program-file.ts in a shared test process. Engines, HSMs and threads then start from the
- * tested build, instead of loading hundreds of source files each.
+ * Replaces src/base/program-file.ts in the process of a quick test. Engines, HSMs and threads then start from
+ * the tested build, instead of loading hundreds of source files each.
  */
 import { dirname, join } from 'node:path';
 import type * as original from '../../src/base/program-file.ts';

@@ -15,17 +15,23 @@ export interface Group {
   readonly files: readonly string[];
   /** If false, the group has one file, which is the main module of its process. */
   readonly isShared: boolean;
+  /** Whether engines, HSMs and threads start from the build, and not from the sources. */
+  readonly usesBuild: boolean;
 }
 
 /** Each folder of test/ is one group, except for these large ones, which are split into so many. */
-const SPLIT_FOLDERS: Readonly<Record<string, number>> = { server: 6 };
+const SPLIT_FOLDERS: Readonly<Record<string, number>> = { server: 4 };
 
 const OWN_PROCESS_MARKER = /^\/\/ Own process: \S/m;
+const FROM_SOURCE_MARKER = /^\/\/ From source: \S/m;
 /** Modules such as time-slice.ts keep the times and timers of a mocked clock after it is restored. */
 const CLOCK_MOCK = /\bmock\.(?:timers\b|method\(performance\b)/;
 
+const canUseBuild = (file: string): boolean =>
+  tierOf(file) === 'quick' && !FROM_SOURCE_MARKER.test(readFileSync(file, 'utf8'));
+
 function canShare(file: string): boolean {
-  if (tierOf(file) !== 'quick') return false;
+  if (!canUseBuild(file)) return false;
   const text = readFileSync(file, 'utf8');
   return !OWN_PROCESS_MARKER.test(text) && !CLOCK_MOCK.test(text);
 }
@@ -43,7 +49,11 @@ export function groupFiles(files: readonly string[], isIsolated: boolean): reado
     !isIsolated && canShare(file) ? 'shared' : 'alone',
   );
   return [
-    ...Array.from(Map.groupBy(shared, groupNameOf).values(), (group) => ({ files: group, isShared: true })),
-    ...alone.map((file) => ({ files: [file], isShared: false })),
+    ...Array.from(Map.groupBy(shared, groupNameOf).values(), (group) => ({
+      files: group,
+      isShared: true,
+      usesBuild: true,
+    })),
+    ...alone.map((file) => ({ files: [file], isShared: false, usesBuild: !isIsolated && canUseBuild(file) })),
   ].sort((a, b) => secondsOf(b) - secondsOf(a));
 }

@@ -20,6 +20,9 @@ export interface GroupOptions extends Pick<RunOptions, 'env' | 'execArgv'> {
 }
 
 const SHARED_PROCESS = join(import.meta.dirname, 'shared-process.ts');
+const USE_BUILD = `--import=${import.meta.resolve('./use-build.ts')}`;
+/** Without these, V8 marks all loaded modules each time that tests have allocated a few large buffers. */
+const HEAP_FLAGS = ['--external-memory-accounted-in-global-limit', '--initial-old-space-size=256'];
 
 /** The state of the test file that a process is running. */
 class RunningFile {
@@ -72,14 +75,15 @@ function describeExit(error: object = {}): string {
 
 /** Runs files in one process until one of them fails. Returns the files that have not run. */
 async function* runProcess(
-  { files, isShared }: Group,
+  { files, isShared, usesBuild }: Group,
   { timeoutOf, ...options }: GroupOptions,
 ): AsyncGenerator<RunEvent, readonly string[]> {
   const kill = new AbortController();
   const waiting = [...files];
   const startNext = (name = '') => new RunningFile(name, timeoutOf(name), kill);
   const main = isShared ? { files: [SHARED_PROCESS], argv: files } : { files };
-  const events: AsyncIterable<TestEvent> = run({ ...options, ...main, signal: kill.signal });
+  const execArgv = [...(options.execArgv ?? []), ...(usesBuild ? [USE_BUILD, ...HEAP_FLAGS] : [])];
+  const events: AsyncIterable<TestEvent> = run({ ...options, ...main, execArgv, signal: kill.signal });
   let file = startNext(waiting.shift());
   let hasReported = false;
   let exitError: Error | undefined;

@@ -108,6 +108,9 @@ await main(async () => {
   if (isWholeTier && files.some(isSystemTest)) await ensureBuilt('clone');
   const TESTED_PROGRAM = await ensureBuilt('test');
 
+  // See `sample` in test/support/random.ts.
+  const TEST_SAMPLE = name === 'test' && !process.env.CI ? 'small' : 'full';
+
   // Lockholm checks the permissions of many files that tests create.
   process.umask(0o022);
   process.exitCode = 1;
@@ -116,7 +119,7 @@ await main(async () => {
     const events = runGroups(groups, concurrencyOf(files, option('--test-concurrency')), {
       timeoutOf,
       execArgv: [`--test-timeout=${TIMEOUT_MS}`, ...passedOn],
-      env: { ...env, TESTED_PROGRAM },
+      env: { ...env, TESTED_PROGRAM, TEST_SAMPLE },
     });
     const fileCount = isWholeTier ? files.length : undefined;
     const onEnd = (hasPassed: boolean) => {

@@ -12,10 +12,16 @@ import { pathToFileURL } from 'node:url';
 import { assertNoOpenHandles, assertRealClock, watchProcessState } from './process-state.ts';
 
 const ROOT = new URL('../../', import.meta.url).href;
-const PROGRAM_FILE = `${ROOT}src/base/program-file.ts`;
-const BUILT_PROGRAM_FILE = import.meta.resolve('./built-program-file.ts');
-/** check-bounds.ts wraps methods of src/, and must not wrap them twice. */
-const LOADED_ONCE = ['src/', 'node_modules/', 'test/support/check-bounds.ts'].map((path) => ROOT + path);
+const LOADED_ONCE = [
+  'src/',
+  'node_modules/',
+  'tools/test/built-program-file.ts',
+  // It wraps methods of src/, and must not wrap them twice.
+  'test/support/check-bounds.ts',
+  // These keep what is expensive to create for the files that follow.
+  'test/architecture/source.ts',
+  'test/support/store-threads.ts',
+].map((path) => ROOT + path);
 /** How long a process may stay alive after a failure, to send its report. */
 const EXIT_DELAY_MS = 2000;
 
@@ -34,8 +40,6 @@ registerHooks({
   resolve(specifier, context, nextResolve) {
     const resolved = nextResolve(specifier, context);
     const { url } = resolved;
-    if (url === PROGRAM_FILE && context.parentURL !== BUILT_PROGRAM_FILE)
-      return { ...resolved, url: BUILT_PROGRAM_FILE };
     const isPerFile = url.startsWith(ROOT) && !LOADED_ONCE.some((prefix) => url.startsWith(prefix));
     return isPerFile ? { ...resolved, url: instanceUrl(url) } : resolved;
   },

@@ -90,9 +90,7 @@ export const stages: readonly Stage[] = [
     selects: after('src/server/platform/bucket/', 'src/server/services/s3/content/', 'tools/test/bucket.ts'),
     command: ['tools/test/bucket.ts'],
     files: () =>
-      ['copy.system', 'encryption-modes.system', 'multipart.system', 'versions'].map(
-        (name) => `${S3}/${name}.test.ts`,
-      ),
+      ['copy', 'encryption-modes', 'multipart', 'versions'].map((name) => `${S3}/${name}.system.test.ts`),
   },
   {
     // The tests of the APIs with the most shared state run again, against two nodes on PostgreSQL.
@@ -114,12 +112,12 @@ export const stages: readonly Stage[] = [
       'test/server/services/kms/grants.test.ts',
       'test/server/services/kms/rotation.test.ts',
       `${S3}/endpoint.system.test.ts`,
-      `${S3}/lock.test.ts`,
+      `${S3}/lock.system.test.ts`,
       `${S3}/multipart.system.test.ts`,
       `${S3}/public-access.system.test.ts`,
-      `${S3}/versions.test.ts`,
-      'test/server/services/sts/sessions.test.ts',
-      'test/server/services/tagging/tagging.test.ts',
+      `${S3}/versions.system.test.ts`,
+      'test/server/services/sts/sessions.system.test.ts',
+      'test/server/services/tagging/tagging.system.test.ts',
       'test/system/clients/key-store.system.test.ts',
     ],
   },

@@ -8,7 +8,8 @@ import { lanes } from '../../../src/keys/engine/protocol/ipc.ts';
 import { startEngines } from '../../support/engines.ts';
 import { assertAllRefused, probeFlags } from '../../support/sandbox-outcome.ts';
 
-// Own process: it probes the sandbox of the sources, and changes the environment.
+// Own process: it changes the environment.
+// From source: it probes the sandbox of the sources.
 
 const probe = join(import.meta.dirname, '../../support/sandbox-probe.ts');
 

@@ -1,12 +1,13 @@
 /** Replication under partitions, crashes and joins, in the simulation of ./simulation/. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { sample } from '../../support/random.ts';
 import { conflicts, deleteKeyThroughB, membersOf, runConflict } from './simulation/scenarios.ts';
 import { createInitialCluster, runSeed, Simulation, useSimulatedMachines } from './simulation/simulation.ts';
 
 // Own process: it replaces functions of node:fs and node:tls, and the timers.
 
-const SEEDS = 12;
+const SEEDS = sample(12);
 
 const machines = useSimulatedMachines();
 after(() => machines[Symbol.dispose]());

@@ -13,7 +13,8 @@ import { root } from '../../../tools/bootstrap/project.mjs';
 import { HostedHsm } from '../../support/hsm-host.ts';
 import { assertAllRefused, probeFlags } from '../../support/sandbox-outcome.ts';
 
-// Own process: it probes the sandbox of the sources, and changes the environment.
+// Own process: it changes the environment.
+// From source: it probes the sandbox of the sources.
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-hsm-'));
 after(() => rmSync(folder, { recursive: true, force: true }));

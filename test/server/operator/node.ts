@@ -21,7 +21,6 @@ import type { Store } from '../../../src/server/platform/database/contract.ts';
 import { engineAuthenticator } from '../../../src/server/platform/database/engine-authenticator.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
 import type { ApiProcessRows, RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
-import { openSqliteStore } from '../../../src/server/platform/database/sqlite/store.ts';
 import { ClockGuard } from '../../../src/server/platform/jobs/clock-guard.ts';
 import { JobRunner } from '../../../src/server/platform/jobs/job-runner.ts';
 import { buildService } from '../../../src/server/platform/service/build.ts';
@@ -41,6 +40,7 @@ import { parseBody, parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { startEngines, type TestEngines } from '../../support/engines.ts';
 import { TestJournal, type TestJournalOptions } from '../../support/journal.ts';
 import { noClusters } from '../../support/kms.ts';
+import { openTestStore } from '../../support/store-threads.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 export const REGION = assertDefined(parseRegion('eu-central-1'), 'Region');
@@ -82,7 +82,7 @@ export async function startNode(
   options: NodeOptions = {},
 ): Promise<TestNode> {
   await mkdir(data, { recursive: true, mode: 0o700 });
-  const database = await openSqliteStore(
+  const database = await openTestStore(
     options.database === undefined ? databasePath(data) : join(data, options.database),
   );
   const files = await openLocalStore(journalPath(data), database, options.journal?.segmentBytes);

@@ -9,7 +9,6 @@ import { createEncoder } from '../../../src/server/platform/audit/event.ts';
 import { engineAuthenticator } from '../../../src/server/platform/database/engine-authenticator.ts';
 import { endedSealTable, nodeTable } from '../../../src/server/platform/database/nodes.ts';
 import { openRows } from '../../../src/server/platform/database/rows.ts';
-import { openSqliteStore } from '../../../src/server/platform/database/sqlite/store.ts';
 import {
   defineTable,
   settingTable,
@@ -20,6 +19,7 @@ import { Domain, type DomainParts } from '../../../src/server/rotation/domain-ke
 import { accessKeyBinding } from '../../support/bindings.ts';
 import { openJournal } from '../../support/journal.ts';
 import { localEngine } from '../../support/local-engine.ts';
+import { openTestStore } from '../../support/store-threads.ts';
 
 /** The only table with tokens. The row `orphan` has lost its owner. */
 export const secretTable = defineTable<{ readonly token: string }>({
@@ -38,7 +38,7 @@ export async function openSite() {
   const closing = new AsyncDisposableStack();
   const folder = await mkdtemp(join(tmpdir(), 'lockholm-test-'));
   closing.defer(() => rm(folder, { recursive: true }));
-  const database = await openSqliteStore(join(folder, 'lockholm.db'));
+  const database = await openTestStore(join(folder, 'lockholm.db'));
   closing.defer(() => database.close());
   const journal = await openJournal(join(folder, 'journal'), { node: 'test', database, isLazy: true });
   closing.defer(() => journal.close());

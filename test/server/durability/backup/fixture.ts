@@ -27,10 +27,10 @@ import { readHead } from '../../../../src/server/durability/backup/write/rollbac
 import type { BackupSource } from '../../../../src/server/durability/backup/write/source.ts';
 import { readRestoredLog } from '../../../../src/server/platform/audit/journal/restored-log.ts';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
-import { openSqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
 import { defineTable, type FileRef, untypedTable } from '../../../../src/server/platform/database/table.ts';
 import { silentLog } from '../../../support/calls.ts';
 import { journalAuthenticator as authenticator, openJournal } from '../../../support/journal.ts';
+import { openTestStore } from '../../../support/store-threads.ts';
 import { event, NODE, temporaryFolder } from '../../platform/audit/sample.ts';
 import { row } from '../../platform/database/fixtures.ts';
 import { temporaryStore } from '../../platform/database/temporary.ts';
@@ -48,7 +48,7 @@ export async function setUp(t: TestContext) {
   const backup = join(data, 'repo');
   await initRepository(backup, 'repo');
   await mkdir(join(data, 'notes'));
-  const database = await openSqliteStore(join(data, 'db'), { keepChanges: 10 });
+  const database = await openTestStore(join(data, 'db'), { keepChanges: 10 });
   const journal = await openJournal(join(data, 'journal'), { node: NODE, database, segmentBytes: 6000 });
   const store = journal.journalCommits(database);
   // The backup's own rows are kept apart, so that a test has only the commits that it makes.

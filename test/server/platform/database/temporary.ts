@@ -3,11 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { openRows } from '../../../../src/server/platform/database/rows.ts';
 import type { ApiProcessRows } from '../../../../src/server/platform/database/rows-contract.ts';
-import {
-  openSqliteStore,
-  type SqliteOptions,
-  type SqliteStore,
-} from '../../../../src/server/platform/database/sqlite/store.ts';
+import type { SqliteOptions, SqliteStore } from '../../../../src/server/platform/database/sqlite/store.ts';
+import { openTestStore } from '../../../support/store-threads.ts';
 import type { OpenStore } from './fixtures.ts';
 import { HmacAuthenticator } from './hmac-authenticator.ts';
 
@@ -22,13 +19,13 @@ export async function temporaryStore(
 ): Promise<OpenStore & { readonly store: SqliteStore; readonly file: string }> {
   const folder = await temporaryFolder();
   const file = join(folder.path, 'store.db');
-  let store = await openSqliteStore(file, options);
+  let store = await openTestStore(file, options);
   return {
     store,
     file,
     async reopen() {
       await store.close();
-      store = await openSqliteStore(file, options);
+      store = await openTestStore(file, options);
       return store;
     },
     async destroy() {

@@ -129,6 +129,7 @@ class References {
   /** The members of object literals by name. They stand for the implementations of an interface's methods. */
   readonly #members: ReadonlyMap<string | undefined, readonly Node[]>;
   readonly #cache = new Map<Node, readonly Node[]>();
+  readonly #sites = new Map<Node, readonly Node[]>();
   /** Each question to the checker is a request to another process, so all names are resolved in one. */
   readonly #symbols: ReadonlyMap<Node, CompilerSymbol | undefined>;
   readonly #code = new Map<CompilerSymbol, readonly Node[]>();
@@ -155,7 +156,9 @@ class References {
     for (const node of reached)
       for (const next of this.#cache.getOrInsertComputed(node, () => this.#referredBy(node)))
         reached.add(next);
-    return [...reached].flatMap((node) => valuesIn(node).filter(isSite));
+    return [...reached].flatMap((node) =>
+      this.#sites.getOrInsertComputed(node, () => valuesIn(node).filter(isSite)),
+    );
   }
 
   #referredBy(node: Node): readonly Node[] {

@@ -1,7 +1,7 @@
 /**
  * The permission table: every operation that checks more than one action, resource or context, with the
- * permissions that it needs. table.system.test.ts withholds each permission in turn, and coverage.test.ts
- * fails if an operation is missing.
+ * permissions that it needs. table.system.test.ts withholds each permission in turn, and
+ * coverage.system.test.ts fails if an operation is missing.
  */
 
 import { cloudHsmRows } from './rows/cloudhsm.ts';

@@ -1,6 +1,6 @@
 /**
  * Headers that clients send but that can safely be ignored. The list comes from AWS's model of the S3 API and
- * from captured requests, which test/server/services/s3/clients.test.ts replays. All other unsupported
+ * from captured requests, which test/server/services/s3/clients.system.test.ts replays. All other unsupported
  * headers are refused.
  */
 

@@ -6,6 +6,8 @@ import { lockholm } from '../../../support/command-line.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
 import { expectPut, type S3Call, s3Caller } from './s3-raw.ts';
 
+// Subjects: src/policy/
+
 let server: TestServer;
 let s3: S3Call;
 before(async () => {

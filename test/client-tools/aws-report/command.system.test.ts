@@ -11,6 +11,8 @@ import { registerCustody } from '../../../src/cli/commands/custody/index.ts';
 import { parseFile } from '../../../tools/processes/imports.ts';
 import { inThisProcess, lockholm } from '../../support/command-line.ts';
 
+// Subjects: src/custody/ src/cli/commands/custody/
+
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-aws-'));
 after(() => rmSync(cwd, { recursive: true, force: true }));
 const offline = (...args: readonly string[]) =>

@@ -8,6 +8,9 @@ import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../../su
 import { lockholm } from '../../support/command-line.ts';
 import { startServer } from '../../support/server.ts';
 
+// Subjects: src/server/services/iam/ src/server/services/kms/ src/server/services/s3/
+// Subjects: src/server/services/cloudtrail/ src/server/services/ec2/
+
 const server = await startServer();
 after(() => server.stop());
 const call = anyCaller(server);

@@ -4,6 +4,12 @@ import { test } from 'node:test';
 import { programEnvironment } from '../support/environment.ts';
 import { runTool } from './run-tool.ts';
 
+// Subjects: bench/
+
+/** The scripts run from source, so they share the compile cache of the tests, and not that of the build. */
+const { NODE_COMPILE_CACHE } = process.env;
+const env = { ...programEnvironment, ...(NODE_COMPILE_CACHE !== undefined && { NODE_COMPILE_CACHE }) };
+
 const SCRIPTS = [
   ['tools/release/publish.ts', [], /^Usage: npm run release /],
   ['tools/release/package.ts', [], /^Usage: npm run package /],
@@ -14,7 +20,7 @@ const SCRIPTS = [
 
 for (const [file, args, usage] of SCRIPTS)
   test(`${file} prints its usage for --help`, async () => {
-    const { code, stdout, stderr } = await runTool(file, [...args, '--help'], { env: programEnvironment });
+    const { code, stdout, stderr } = await runTool(file, [...args, '--help'], { env });
     assert.equal(code, 0, stderr);
     assert.match(stdout, usage);
   });
