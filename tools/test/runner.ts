@@ -32,7 +32,7 @@ const OWN_OPTIONS = [
   '--test-concurrency',
 ];
 /** The time that a whole tier needs on two slow cores, by the name of the selection. */
-const EXPECTED_TIME: Readonly<Record<string, string>> = { test: 'about 4 minutes', system: 'over an hour' };
+const EXPECTED_TIME: Readonly<Record<string, string>> = { test: 'about 3 minutes', system: 'over an hour' };
 
 const isSystemTest = (file: string) => tierOf(file) === 'system';
 const isPlatformTest = (file: string) => tierOf(file) === 'platforms';

@@ -32,7 +32,7 @@ const soaks: NamedPrograms = {
   },
   fuzz: {
     file: 'test/fuzz/parsers.test.ts',
-    about: 'fuzzes the parsers with a new seed, and 100 times as many inputs as npm test',
+    about: 'fuzzes the parsers with a new seed, and 100 times as many inputs as CI',
     defaults: { FUZZ_SEED: String(Math.floor(Date.now() / 1000)), LOCKHOLM_FUZZ: '100' },
   },
   rounds: {
