@@ -1,4 +1,4 @@
-/** Single checks of `doctor`. init.test.ts runs all of them on a stopped server. */
+/** Single checks of `doctor`. init.system.test.ts runs all of them on a stopped server. */
 import assert from 'node:assert/strict';
 import { chmodSync, mkdirSync, mkdtempDisposableSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,11 +1,11 @@
 /** Each end of an engine's socket pairs, against a test that writes the frames of the other end. */
 import assert from 'node:assert/strict';
 import { EventEmitter, on, once } from 'node:events';
-import { join } from 'node:path';
 import { text as readText } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { engineFlags, startSandboxed } from '../../../src/base/processes/sandbox.ts';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
+import { programFile } from '../../../src/base/program-file.ts';
 import { type Reader, struct, text, u8, type Writer } from '../../../src/base/wire/codec.ts';
 import { FrameSocket } from '../../../src/base/wire/frame-socket.ts';
 import { ERROR_CODE } from '../../../src/base/wire/frames.ts';
@@ -225,7 +225,7 @@ test('a closed client takes no call and no new pair', async (t) => {
 });
 
 function startEngine(t: TestContext, lane: string) {
-  const main = join(import.meta.dirname, '../../../src/keys/engine/main.ts');
+  const main = programFile('keys/engine/main');
   const child = startSandboxed(engineFlags(), [main, lane], ['ignore', 'ignore', 'pipe', 'ignore', 'ipc']);
   t.after(() => child.kill('SIGKILL'));
   return child;

@@ -48,8 +48,6 @@ import { inThisProcess } from '../support/command-line.ts';
 import { person } from '../support/custodians.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
 
-// Own process: it changes the environment.
-
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-init-')));
 after(() => rmSync(cwd, { recursive: true, force: true }));
 const at = (path: string): string => join(cwd, path);

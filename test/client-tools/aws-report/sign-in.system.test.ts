@@ -18,8 +18,6 @@ import { lockholm } from '../../support/command-line.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 import { OWN, REGION } from './support.ts';
 
-// Own process: it changes the environment.
-
 const home = mkdtempSync(join(tmpdir(), 'lockholm-sign-in-'));
 const certificate = certificateFor('aws.test');
 const Expiration = new Date(Date.now() + 3_600_000).toISOString();
