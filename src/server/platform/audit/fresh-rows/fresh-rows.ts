@@ -304,8 +304,8 @@ export class FreshRows {
     const found = new Map(rows.map((row) => [keyOf(row), row]));
     const differs = (key: string): boolean => {
       const state = stateOf(found.get(key));
-      const wasCurrent = earlier.some((replaced) => replaced.get(key)?.includes(state));
-      if (state !== log.states.get(key) && !wasCurrent) return true;
+      const wasCurrent = () => earlier.some((replaced) => replaced.get(key)?.includes(state));
+      if (state !== log.states.get(key) && !wasCurrent()) return true;
       this.refused.delete(key);
       return false;
     };
