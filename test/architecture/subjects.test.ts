@@ -88,6 +88,7 @@ const SELECTIONS = [
   ['src/server/services/xks/index.ts', 'system/docs/xks-proxy', 'system/docs/iam'],
   ['src/keys/seal/changes.ts', 'server/rotation/attacks', 'server/services/s3/kill'],
   ['src/server/services/kms/index.ts', 'system/fixtures/0.7.0', 'system/docs/iam'],
+  ['src/server/services/kms/new.ts', 'server/services/tagging/tagging', 'system/docs/iam'],
   ['src/verify/new.ts', 'system/fixtures/0.7.0', 'system/docs/iam'],
   ['src/policy/new.ts', 'server/services/s3/policy-keys', 'server/services/s3/kill'],
   ['src/keys/pkcs11/new.ts', 'server/rotation/device', 'system/docs/iam'],

@@ -31,6 +31,8 @@ import { startServer, type TestServer } from '../../../support/server.ts';
 import { kmsClient, readCredentials } from '../../../system/clients/environment.ts';
 import { credentialsIn, query } from '../../../system/clients/query.ts';
 
+// Subjects: src/server/services/kms/ src/server/services/s3/
+
 let server: TestServer;
 let tagging: ResourceGroupsTaggingAPIClient;
 let kms: KMSClient;
