@@ -9,7 +9,6 @@ import type { Job } from './plan.ts';
 const LONG_STAGES = ['two nodes'];
 
 const LONG_FILES = [
-  'test/client-tools/aws-report/moto.system.test.ts',
   'test/console/large-bucket.system.test.ts',
   'test/console/tour.system.test.ts',
   'test/server/custody/set-ups.system.test.ts',
@@ -20,12 +19,9 @@ const LONG_FILES = [
   'test/system/docs/install.system.test.ts',
   'test/system/docs/new-service.system.test.ts',
   'test/system/docs/recipes.system.test.ts',
-  'test/system/docs/seaweedfs.system.test.ts',
   'test/system/events/events.system.test.ts',
-  'test/system/examples/memory.system.test.ts',
   'test/system/examples/terraform.system.test.ts',
   'test/system/fixtures/0.7.0.system.test.ts',
-  'test/system/migrate/moto.system.test.ts',
   'test/system/platforms/production.platform.test.ts',
   'test/tools/cluster/command.system.test.ts',
   'test/verify/verify-log.system.test.ts',

@@ -48,7 +48,8 @@ export const repositoryChecks = ({ copies, isBucket, everyMs }: RepositoryParts)
 /**
  * Converts a function that reports steps through a callback into a generator. The callback's promise resolves
  * when the consumer requests the next step. Once the consumer has stopped, that promise and all later ones
- * reject, so that `work` ends even if it ignores the failure of a read.
+ * reject, so that `work` ends even if it ignores the failure of a read. `work` MUST await each report before
+ * it makes the next.
  */
 async function* stepsOf(
   work: (report: (step: Step) => Promise<void>) => Promise<void>,
