@@ -7,6 +7,7 @@
 import type { BackupCopies, RepairedFile } from '../backup/readers.ts';
 import { type Check, type Damage, inBatches, type Step, type Suspect } from './contract.ts';
 import type { ScrubRecords } from './records.ts';
+import { sideOf } from './repairer.ts';
 
 export interface RepositoryParts {
   readonly copies: Pick<BackupCopies, 'findMissing' | 'checkFiles' | 'repair'>;
@@ -80,6 +81,24 @@ async function* stepsOf(
     paused?.reject(stopped);
     await ended.catch(() => undefined);
   }
+}
+
+/**
+ * Has the backup replace an incomplete snapshot, once all damage on the server is repaired. A snapshot that
+ * lacks a row or an object stops pruning, and only a complete snapshot lets pruning resume.
+ *
+ * The snapshot that found the damage may still be running, and so may not have stopped pruning yet. The
+ * request then waits in the background, so that it does not delay other repairs.
+ */
+export async function replaceIncompleteSnapshot(
+  copies: Pick<BackupCopies, 'repair' | 'pruningStopped'>,
+  records: Pick<ScrubRecords, 'firstFindings'>,
+): Promise<void> {
+  const { listed } = await records.firstFindings(100);
+  if (listed.some(({ suspect }) => sideOf(suspect) === 'server')) return;
+  if (copies.pruningStopped !== undefined) await copies.repair([]);
+  // The backup reports its own failures.
+  else copies.repair([]).catch(() => undefined);
 }
 
 /**

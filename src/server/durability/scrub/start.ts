@@ -36,7 +36,7 @@ import { examineSegment, logCheck, segmentOf } from './log.ts';
 import { failingChecks, readScrubState } from './problems.ts';
 import { REQUEST_ROW, type Finding as Recorded, ScrubRecords, scrubTable } from './records.ts';
 import { RETRY_LOST_MS, Repairer, type RepairerParts, sideOf } from './repairer.ts';
-import { RepositoryRepairs, repositoryChecks } from './repository.ts';
+import { RepositoryRepairs, replaceIncompleteSnapshot, repositoryChecks } from './repository.ts';
 import { RowRepairs, rowsCheck } from './rows.ts';
 import { examineTiles, nameOfBundle, tilesCheck } from './tiles.ts';
 
@@ -130,7 +130,8 @@ export async function openScrub(apiProcess: ScrubStart): Promise<Scrub> {
     run(restart) {
       repairer.afterRepairs = async (repaired) => {
         if (await endsRecoveryMode(apiProcess, records, repaired)) restart();
-        else await resumePruning(apiProcess, records);
+        else if (copies && apiProcess.leader.isLeading && apiProcess.isBackupActive())
+          await replaceIncompleteSnapshot(copies, records);
       };
       runInBackground(
         apiProcess,
@@ -335,14 +336,4 @@ async function endsRecoveryMode(
   for await (const { suspect, state } of records.findings())
     if (suspect.kind === 'log' && state !== 'loss-accepted') return false;
   return true;
-}
-
-/**
- * Takes a new backup snapshot once all damage on the server is repaired. A snapshot that lacks a row or an
- * object stops pruning, and only a complete snapshot lets pruning resume.
- */
-async function resumePruning({ copies, leader, isBackupActive }: ScrubStart, records: ScrubRecords) {
-  if (copies?.pruningStopped === undefined || !leader.isLeading || !isBackupActive()) return;
-  const { listed } = await records.firstFindings(100);
-  if (!listed.some(({ suspect }) => sideOf(suspect) === 'server')) await copies.repair([]);
 }

@@ -6,6 +6,7 @@ import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { DAY_MS } from '../../../../src/base/clock.ts';
 import { JsonLog } from '../../../../src/base/log.ts';
 import { CallProcess } from '../../../../src/base/processes/call-process.ts';
 import { nodeBackup } from '../../../../src/server/durability/backup/deployment-kinds.ts';
@@ -15,10 +16,11 @@ import { IDENTITY_FILE } from '../../../../src/server/durability/backup/reposito
 import type { UnguardedAccess } from '../../../../src/server/durability/backup/repository/removals.ts';
 import { ContinuousBackup } from '../../../../src/server/durability/backup/write/continuous.ts';
 import { OnDemandBackups } from '../../../../src/server/durability/backup/write/on-demand-backups.ts';
+import { replaceIncompleteSnapshot } from '../../../../src/server/durability/scrub/repository.ts';
 import { DatabaseDownError } from '../../../../src/server/platform/database/contract.ts';
 import type { EventParts } from '../../../../src/server/platform/service/server-event.ts';
 import { createVolatileFolder } from '../../../support/power-cut.ts';
-import { failWith, hang, ignore, memoryServer, orWaiting } from './in-memory.ts';
+import { failWith, hang, ignore, memoryServer, orWaiting, rowOf } from './in-memory.ts';
 
 const log = new JsonLog('error', ignore);
 const outage = new Error('the disk is gone');
@@ -113,6 +115,43 @@ test('a drain fails for a volume that was not captured, but saves the rest', asy
   source.captures.takeMissing = async () => ({ failed: ['vol-a'] });
   await assert.rejects((await start()).drain(t.signal), /vol-a could not be captured/);
   assert.ok(backup.state.newest);
+});
+
+test('a row that is repaired before its snapshot has ended gets another snapshot at once', async (t) => {
+  const { backup, source, commits, state } = setUp(t);
+  await backup.start();
+  await backup.maintain(false);
+  const row = rowOf('key', {});
+  const copies = {
+    repair: (names: readonly string[]) => backup.repair(names),
+    get pruningStopped() {
+      return backup.state.pruningStopped;
+    },
+  };
+  commits.push(row);
+  await backup.save();
+  commits[0] = { ...row, mac: Buffer.alloc(33) };
+  const report = t.mock.method(source, 'report', () => {
+    commits[0] = row;
+    void replaceIncompleteSnapshot(copies, { firstFindings: async () => ({ listed: [], unlisted: 0 }) });
+  });
+  state.time += DAY_MS;
+  await backup.maintain(false);
+  await setImmediate();
+  assert.deepEqual([report.mock.callCount(), copies.pruningStopped], [1, undefined]);
+});
+
+test('a drain waits for the snapshot that follows a repair, instead of reporting a loss', async (t) => {
+  const { backup, start, source, commits } = setUp(t);
+  const row = rowOf('key', {});
+  commits.push({ ...row, mac: Buffer.alloc(33) });
+  const writer = await start();
+  await backup.maintain(false);
+  assert.ok((await writer.drain(t.signal)).lost);
+  commits[0] = row;
+  source.captures.take = () => setImmediate({ obsolete: [], failed: [], captured: [] });
+  const [, { lost }] = await Promise.all([backup.repair([]), writer.drain(t.signal)]);
+  assert.equal(lost, undefined);
 });
 
 test('while the repository hangs, waits end and no more work begins', async (t) => {

@@ -70,6 +70,8 @@ export class ContinuousBackup implements Backup {
   #stopPolling: (() => void) | undefined;
   /** The work that is freeing space in a full repository. No session opens until it has settled. */
   #freeing: Promise<unknown> | undefined;
+  /** Resolves when the latest call of `repair` has ended. */
+  #repairing: Promise<unknown> = Promise.resolve();
   /** Whether the last session ended with a refused write. */
   #isFull = false;
   #isStopped = false;
@@ -106,6 +108,7 @@ export class ContinuousBackup implements Backup {
     return drainingWriter({
       session: () => this.#session,
       open: () => this.#open(),
+      repaired: () => this.#repairing,
       run: (work) => this.#parts.term?.run(work) ?? work(),
       writePoint: (last) => {
         this.#wantsLast = last ?? this.#wantsLast;
@@ -219,7 +222,9 @@ export class ContinuousBackup implements Backup {
     if (this.writer === undefined) throw new BackupError('unavailable', 'the backup is not running');
     for (const name of names) this.#damage.add(name);
     this.#damage.mayBeRepaired = true;
-    await this.maintain(false);
+    const repairing = this.maintain(false);
+    this.#repairing = Promise.allSettled([repairing]);
+    await repairing;
     return names.map((name) => this.#damage.outcomeOf(name));
   }
 

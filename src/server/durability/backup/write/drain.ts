@@ -15,6 +15,8 @@ export interface DrainParts {
   session(): BackupSession | undefined;
   /** Returns the current session. After a failure, it opens another. */
   open(): Promise<BackupSession>;
+  /** Resolves when the requested repairs have ended. They can replace a snapshot that lacks content. */
+  repaired(): Promise<unknown>;
   /** Runs `work` as work of the leader, so that its commits fail once this node no longer leads. */
   run<T>(work: () => Promise<T>): Promise<T>;
   writePoint(last?: { readonly isFinal: boolean }): Promise<void>;
@@ -103,7 +105,8 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
         await captureVolumes(session).catch((error: unknown) =>
           writeWithContent(session).then(() => Promise.reject(error)),
         );
-        const point = await writeWithContent(session);
+        let point = await writeWithContent(session);
+        if (session.lacksContent()) point = await parts.repaired().then(() => writeWithContent(session));
         if (point.shortfall)
           return { point, lost: `the repository lacks ${skippedContentText(point.shortfall)}` };
         return { point, lost: session.lacksContent() ? LOST : undefined };
