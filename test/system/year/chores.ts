@@ -21,17 +21,16 @@ export async function checkAges(site: Site): Promise<void> {
       `the certificate for ${Use} ends on ${Expires}`,
     );
 
+  const describe = (time: number) => `the oldest point of the backup is of ${new Date(time).toISOString()}`;
   // A node that has just become the leader may still be pruning.
-  await eventually('the backup keeps to its retention', () => checkOldestBackup(site));
-}
-
-async function checkOldestBackup(site: Site): Promise<void> {
-  const oldest = await site.findOldestBackup();
-  const point = `the oldest point of the backup is of ${new Date(oldest).toISOString()}`;
-  const due = Math.max(oldest, site.backupsKeptFrom) + (periods.backup + 1) * DAY_MS;
-  assert.ok(!site.isOverdue(due), `${point}, and has not expired`);
+  const oldest = await eventually('the backup does not expire', async () => {
+    const time = await site.findOldestBackup();
+    const due = Math.max(time, site.backupsKeptFrom) + (periods.backup + 1) * DAY_MS;
+    assert.ok(!site.isOverdue(due), describe(time));
+    return time;
+  });
   const promised = Math.max(site.logBeganAt + DAY_MS, Date.now() - periods.backup * DAY_MS);
-  assert.ok(oldest <= promised, `${point}, so others have expired early`);
+  assert.ok(oldest <= promised, `${describe(oldest)}, so others have expired early`);
 }
 
 /** The tenant's events must be there until the retention ends, and no longer. */
