@@ -7,7 +7,8 @@
  * more. The first 10,000 objects are uploaded, and clients read those. The others are copies
  * (copied-objects.ts). With the defaults the folder takes about 6 GB, and as much again for the snapshot.
  *
- * The run fails if the server misses a figure of docs/deployment/sizing.md, which `LIMITS` repeats.
+ * The run fails if the server exceeds `LIMITS`. Those for memory and waits are from
+ * docs/deployment/sizing.md.
  */
 import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
