@@ -74,12 +74,28 @@ export async function* readLeaves(read: ReadPage, tree: Tree, range = ALL): Asyn
     if (overlaps(child, range)) yield* readLeaves(read, child, range);
 }
 
-/** Reads all pages, and yields those that are damaged. */
-export async function* findDamage(read: ReadPage, tree: Tree): AsyncGenerator<Place> {
+export interface PageChecker {
+  readonly read: ReadPage;
+  /** Returns the ids of those pages that exist and match their ids. */
+  findIntact(ids: readonly string[]): Promise<ReadonlySet<string>>;
+}
+
+/**
+ * Reads all pages, and yields those that are damaged. A busy server does this about once a minute, so the
+ * leaves of each parent are read together, and are not parsed.
+ */
+export async function* findDamage(pages: PageChecker, tree: Tree): AsyncGenerator<Place> {
   const place = { ...ALL, ...tree };
-  const items = tree.top === '' ? [] : await read(tree.top);
-  if (items === undefined) yield place;
-  else if (tree.height > 0) for (const child of childrenOf(place, items)) yield* findDamage(read, child);
+  const items = tree.top === '' ? [] : await pages.read(tree.top);
+  if (items === undefined) return yield place;
+  if (tree.height === 0) return;
+  const children = childrenOf(place, items);
+  if (tree.height === 1) {
+    const intact = await pages.findIntact(children.map(({ top }) => top));
+    yield* children.filter(({ top }) => !intact.has(top));
+  } else {
+    for (const child of children) yield* findDamage(pages, child);
+  }
 }
 
 /** Changes to a tree. */

@@ -102,6 +102,7 @@ const AFTER_ALL_HASHES = '~';
 const textOf = (row: Row | undefined): string => (row ? Buffer.from(row.content).toString() : '');
 const padded = (generation: number): string => String(generation).padStart(10, '0');
 const hashOf = (content: Uint8Array): string => hash('sha256', content, 'base64url');
+const matchesId = (id: string, content: Uint8Array): boolean => id.endsWith(`/${hashOf(content)}`);
 const rowWithoutMac = (id: string, content: Uint8Array): Row => ({
   table,
   id,
@@ -167,7 +168,9 @@ export class Snapshots {
   /** Reads every page from the store, and returns those that are damaged. */
   findDamage({ top, height }: Snapshot): Promise<readonly Place[]> {
     this.#cache.clear();
-    return Array.fromAsync(findDamage(this.#readPage, { top, height }));
+    return Array.fromAsync(
+      findDamage({ read: this.#readPage, findIntact: this.#findIntact }, { top, height }),
+    );
   }
 
   /**
@@ -261,10 +264,16 @@ export class Snapshots {
     const cached = this.#cache.get(id);
     if (cached !== undefined) return cached.items;
     const row = await this.#store.get(table, this.#pagePrefix + id);
-    if (row === undefined || !id.endsWith(`/${hashOf(row.content)}`)) return undefined;
+    if (row === undefined || !matchesId(id, row.content)) return undefined;
     const items: readonly Item[] = JSON.parse(textOf(row));
     this.#cache.set(id, { items, size: row.content.length });
     return items;
+  };
+
+  readonly #findIntact = async (ids: readonly string[]): Promise<ReadonlySet<string>> => {
+    const rows = await this.#store.getTogether(ids.map((id) => ({ table, id: this.#pagePrefix + id })));
+    const intact = rows.filter(({ id, content }) => matchesId(id, content));
+    return new Set(intact.map(({ id }) => id.slice(this.#pagePrefix.length)));
   };
 
   /**
