@@ -5,6 +5,7 @@
  * in recovery mode. That is safe because a repair only restores bytes that the server itself once wrote.
  */
 
+import { addAbortListener } from 'node:events';
 import type { Clock } from '../../../base/clock.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
@@ -156,7 +157,8 @@ export class Repairer {
       let isAnyGone = false;
       for (const suspect of suspects) {
         signal?.throwIfAborted();
-        const outcome = await this.#attempt(suspect, suspects);
+        const attempt = this.#attempt(suspect, suspects);
+        const outcome = await (sideOf(suspect) === 'backup' ? waitForBackup(attempt, signal) : attempt);
         // Shutdown closes the repository, so a failure during shutdown is not recorded as a finding.
         if (outcome.state === 'repaired') repaired.push(suspect);
         else signal?.throwIfAborted();
@@ -166,10 +168,12 @@ export class Repairer {
         await this.#record(suspect, outcome);
       }
       this.#retry(failed);
-      if (repaired.length > 0 || isAnyGone)
-        await this.afterRepairs?.(repaired).catch((error: unknown) =>
+      if (repaired.length > 0 || isAnyGone) {
+        const followUp = this.afterRepairs?.(repaired).catch((error: unknown) =>
           this.#parts.log.warn('job-failed', { kind: 'scrub', error }),
         );
+        await waitForBackup(Promise.resolve(followUp), signal);
+      }
       return repaired;
     });
   }
@@ -232,6 +236,16 @@ export class Repairer {
     await records.setFinding(suspect, finding);
     if (state === 'lost') await journal(DATA_DAMAGED, factsOf(finding));
   }
+}
+
+/**
+ * Waits for work that may include a snapshot, and rejects as soon as the signal aborts. A snapshot can take
+ * longer than a shutdown may, and the backup stops its own work.
+ */
+async function waitForBackup<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  const aborted = Promise.withResolvers<never>();
+  using _listener = signal && addAbortListener(signal, () => aborted.reject(signal.reason));
+  return await Promise.race([work, aborted.promise]);
 }
 
 const factsOf = ({ suspect, name, place }: Item) => ({ side: sideOf(suspect), place, item: name });

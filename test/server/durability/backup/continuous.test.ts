@@ -1,6 +1,7 @@
 /** What the rest of the server learns from its backup, when the repository fails, hangs or is handed over. */
 
 import assert from 'node:assert/strict';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { existsSync } from 'node:fs';
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -9,6 +10,7 @@ import { setImmediate } from 'node:timers/promises';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { JsonLog } from '../../../../src/base/log.ts';
 import { CallProcess } from '../../../../src/base/processes/call-process.ts';
+import type { Term } from '../../../../src/base/scheduling/term.ts';
 import { nodeBackup } from '../../../../src/server/durability/backup/deployment-kinds.ts';
 import { ReplacedError } from '../../../../src/server/durability/backup/errors.ts';
 import { backupTable, getBackup } from '../../../../src/server/durability/backup/record.ts';
@@ -152,6 +154,35 @@ test('a drain waits for the snapshot that follows a repair, instead of reporting
   source.captures.take = () => setImmediate({ obsolete: [], failed: [], captured: [] });
   const [, { lost }] = await Promise.all([backup.repair([]), writer.drain(t.signal)]);
   assert.equal(lost, undefined);
+});
+
+test('the snapshot that follows a repair is retried after a failure', async (t) => {
+  const { backup, source, commits } = setUp(t);
+  const row = rowOf('key', {});
+  commits.push({ ...row, mac: Buffer.alloc(33) });
+  await backup.start();
+  await backup.maintain(false);
+  commits[0] = row;
+  t.mock.method(source.captures, 'take', failWith(outage), { times: 1 });
+  await assert.rejects(backup.repair([]), outage);
+  assert.ok(backup.state.pruningStopped);
+  await backup.maintain(false);
+  assert.equal(backup.state.pruningStopped, undefined);
+});
+
+test("concurrent repairs share one run, which belongs to the leader's term", async (t) => {
+  const { parts, source } = setUp(t);
+  const isInTerm = new AsyncLocalStorage<boolean>();
+  const term: Term = { signal: t.signal, confirm: ignore, run: (work) => isInTerm.run(true, work) };
+  const backup = new ContinuousBackup({ ...parts, term });
+  await backup.start();
+  const runs: unknown[] = [];
+  source.captures.take = async () => {
+    runs.push(isInTerm.getStore());
+    return { obsolete: [], failed: [], captured: [] };
+  };
+  await Promise.all([backup.repair([]), backup.repair([])]);
+  assert.deepEqual(runs, [true]);
 });
 
 test('while the repository hangs, waits end and no more work begins', async (t) => {

@@ -301,6 +301,21 @@ test('nothing is pruned while a volume cannot be read, or content is lost', asyn
   assert.ok(files.has(pointName(1)));
 });
 
+test('content that a recovery point lacks counts as lost until a later snapshot is complete', async () => {
+  const { open, commits } = await setUp();
+  const { writer, maintain, lacksContent } = await open();
+  commits.push(rowOf('note', { path: 'lost' }));
+  await writer.write(false);
+  await writer.copied();
+  commits[0] = rowOf('key', {});
+  const duringSnapshot: boolean[] = [];
+  await maintain(async (withSnapshot) => {
+    if (withSnapshot) duringSnapshot.push(lacksContent());
+    await writer.write(withSnapshot);
+  }, true);
+  assert.deepEqual([duringSnapshot, lacksContent()], [[true], false]);
+});
+
 test('a server that is replaced after its snapshot does not prune', async () => {
   const { open, plant, files } = await setUp();
   const { writer, maintain } = await open();

@@ -204,3 +204,22 @@ test('the repairer reports when the last finding is gone, so that pruning can re
     calls.push(await repairer.repair([suspect]).then(() => afterRepairs.mock.callCount()));
   assert.deepEqual(calls, [0, 1, 1]);
 });
+
+test('a stop does not wait for the snapshot that a repair has started', { timeout: 30_000 }, async (t) => {
+  const { records, clock } = await setUp(t);
+  const parts = { records, clock, log: silentLog, placeOf: () => '', journal: async () => undefined };
+  const suspects: Suspect[] = [
+    { kind: 'tiles', bundle: 0 },
+    { kind: 'backup', file: 'a' },
+  ];
+  for (const suspect of suspects) {
+    const stop = new AbortController();
+    const endlessSnapshot = () => new Promise<never>(() => setImmediate(() => stop.abort()));
+    const examine = async ({ kind }: Suspect) =>
+      kind === 'backup' ? endlessSnapshot() : { name: '', repair: async () => true };
+    const repairer = new Repairer({ ...parts, examine });
+    repairer.afterRepairs = endlessSnapshot;
+    await assert.rejects(repairer.repair([suspect], stop.signal), { name: 'AbortError' });
+    assert.equal(await records.finding(suspect), undefined);
+  }
+});

@@ -61,6 +61,7 @@ export class ContinuousBackup implements Backup {
   readonly #damage: KnownDamage;
   readonly #maintenance = new TaskQueue();
   readonly #writePoint = coalesceRuns(() => this.#write());
+  readonly #maintainForRepair = coalesceRuns(() => this.#inTerm(() => this.maintain(false)));
   /** The changes whose callers stopped waiting before they were backed up. */
   readonly #late = new LateChanges();
   #pointsBegun = 0n;
@@ -109,7 +110,7 @@ export class ContinuousBackup implements Backup {
       session: () => this.#session,
       open: () => this.#open(),
       repaired: () => this.#repairing,
-      run: (work) => this.#parts.term?.run(work) ?? work(),
+      run: (work) => this.#inTerm(work),
       writePoint: (last) => {
         this.#wantsLast = last ?? this.#wantsLast;
         return this.#writePoint();
@@ -222,7 +223,7 @@ export class ContinuousBackup implements Backup {
     if (this.writer === undefined) throw new BackupError('unavailable', 'the backup is not running');
     for (const name of names) this.#damage.add(name);
     this.#damage.mayBeRepaired = true;
-    const repairing = this.maintain(false);
+    const repairing = this.#maintainForRepair();
     this.#repairing = Promise.allSettled([repairing]);
     await repairing;
     return names.map((name) => this.#damage.outcomeOf(name));
@@ -270,6 +271,11 @@ export class ContinuousBackup implements Backup {
         throw error;
       }
     });
+  }
+
+  /** Runs work that was requested from outside the leader's term, so that its commits require that term. */
+  #inTerm<T>(work: () => Promise<T>): Promise<T> {
+    return this.#parts.term?.run(work) ?? work();
   }
 
   /**

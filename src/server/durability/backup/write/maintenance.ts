@@ -39,8 +39,8 @@ import { removeSuperseded, type SupersededOptions } from './superseded.ts';
 /** What is cached about an open repository (session.ts). It changes as recovery points are written. */
 export interface SessionState {
   snapshots: readonly KnownSnapshot[];
-  /** Whether content could not be copied since the last snapshot began. */
-  hasLostContent: boolean;
+  /** How often content could not be copied, counted from the start of the last finished snapshot. */
+  lossCount: number;
   /**
    * Set until the first snapshot of a server that has replaced another. The other may still prune the files
    * that this snapshot needs.
@@ -129,21 +129,33 @@ async function repairChain(parts: MaintenanceParts, writePoint: WritePoint): Pro
  */
 function snapshotInterval({ state, damage }: MaintenanceParts): number {
   const [last, before] = state.snapshots.toReversed();
-  if (last?.lost === 0 && !state.hasLostContent) return DAY_MS;
+  if (last?.lost === 0 && state.lossCount === 0) return DAY_MS;
   if (damage.mayBeRepaired) return 0;
   return last?.lost && before?.lost ? DAY_MS : RETRY_SNAPSHOT_MS;
 }
 
-async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
-  const { state, writer, damage } = parts;
+async function takeSnapshotIfDue(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
+  const { writer, damage } = parts;
+  const { mayBeRepaired } = damage;
   let interval = snapshotInterval(parts);
+  // Clear the request first, because a repair during this snapshot needs another one.
   damage.mayBeRepaired = false;
-  // While content is being skipped, take a snapshot only if it can be complete. Any other would only use up
-  // the reserve.
-  if (writer.shortfall.current) interval = (await canCatchUp(parts, true)) ? 0 : Infinity;
-  const isDue = parts.source.store.damage() === undefined && isSnapshotDue(parts, interval);
-  await captureVolumes(parts, writePoint, isDue);
-  if (isDue) await takeSnapshot(parts, writePoint);
+  try {
+    // While content is being skipped, take a snapshot only if it can be complete. Any other would only use up
+    // the reserve.
+    if (writer.shortfall.current) interval = (await canCatchUp(parts, true)) ? 0 : Infinity;
+    const isDue = parts.source.store.damage() === undefined && isSnapshotDue(parts, interval);
+    await captureVolumes(parts, writePoint, isDue);
+    if (isDue) await takeSnapshot(parts, writePoint);
+  } catch (error) {
+    damage.mayBeRepaired ||= mayBeRepaired;
+    throw error;
+  }
+}
+
+async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
+  const { state, writer } = parts;
+  await takeSnapshotIfDue(parts, writePoint);
   const kept = await findFirstToKeep(parts);
   // Do not repeat an attempt that damage has stopped. Each attempt reads a whole snapshot, and would find the
   // same damage.
@@ -368,7 +380,7 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
   const { source, pruner, writer, state, damage } = parts;
   // The snapshot may end the shortfall, but the recovery points before it stay incomplete.
   if (writer.shortfall.current) await recordIncomplete(parts, writer.shortfall.current.since);
-  state.hasLostContent = false;
+  const earlierLosses = state.lossCount;
   const { due } = damage;
   await writePoint(true);
   await writer.copied();
@@ -377,6 +389,7 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
   const isDiscarded = source.store.damage() !== undefined && state.snapshots.at(-1)?.id === last?.id;
   if (isDiscarded) return;
   damage.settle(due);
+  state.lossCount -= earlierLosses;
   state.isSuccessor = false;
 }
 
