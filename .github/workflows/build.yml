@@ -213,6 +213,15 @@ jobs:
           pattern: image-*
           merge-multiple: true
           path: images
+      # `npm run release` lists the checksums of the owner's build in the tag's message.
+      - name: Compare the packages with those that the owner built
+        working-directory: release
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          tag=$(gh api "repos/$GITHUB_REPOSITORY/git/ref/tags/$GITHUB_REF_NAME" --jq .object.sha)
+          gh api "repos/$GITHUB_REPOSITORY/git/tags/$tag" --jq .message | grep -E '^[0-9a-f]{64}  ' | diff - SHA256SUMS
+          sha256sum --check --strict SHA256SUMS
       - name: Attest the packages
         uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
         with:

@@ -27,7 +27,6 @@ const FILES = {
   '.gitignore': '/release/\n',
   'package.json': manifest(),
   'package-lock.json': dist.sh('cat package-lock.json'),
-  'console/package.json': '{}',
   'CHANGELOG.md': '# Release notes\n\n## 1.2.0\n\n## 1.1.0\n',
   'docs/getting-started/installation.md': 'lockholm-1.2.0-linux-x64.tgz',
   'test/vectors/1.2.0/README.md': '',

@@ -5,7 +5,7 @@
 import { type SpawnSyncOptions, spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempDisposableSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { parseJson } from '../../src/base/text/parse-json.ts';
 import { readArguments } from '../bootstrap/arguments.ts';
 import { Failure, main } from '../bootstrap/project.mjs';
@@ -79,14 +79,20 @@ function findMachineProblems(key: string, isTested: boolean): readonly string[] 
   ].filter((problem) => problem !== false);
 }
 
-/** Returns a note if the registry gives no answer. Throws Failure if a shipped library is vulnerable. */
+/**
+ * Runs the audits that the workflow runs after the push. Returns a note if the registry gives no answer.
+ * Throws Failure for any advisory on a shipped library, and for a high or critical one on a development tool.
+ */
 function audit(cwd: string): readonly string[] {
-  const args = ['audit', '--omit=dev', '--json', '--fetch-retries=0'];
-  const { status, stdout } = spawnSync('npm', args, { cwd, encoding: 'utf8' });
-  const { vulnerabilities } = Object(parseJson(stdout ?? ''));
-  if (vulnerabilities === undefined) return [`npm audit in ${cwd}/ gave no answer`];
-  if (status === 0) return [];
-  throw new Failure(`npm audit in ${cwd}/ names ${Object.keys(vulnerabilities).join(', ')}. ${NOTHING}`);
+  for (const scope of ['--omit=dev', '--audit-level=high']) {
+    const args = ['audit', scope, '--json', '--fetch-retries=0'];
+    const { status, stdout } = spawnSync('npm', args, { cwd, encoding: 'utf8' });
+    const { vulnerabilities } = Object(parseJson(stdout ?? ''));
+    if (vulnerabilities === undefined) return [`npm audit in ${cwd}/ gave no answer`];
+    if (status !== 0)
+      throw new Failure(`npm audit in ${cwd}/ names ${Object.keys(vulnerabilities).join(', ')}. ${NOTHING}`);
+  }
+  return [];
 }
 
 /** Builds the commit in two new clones that differ in path, time zone and umask, and fills release/. */
@@ -132,7 +138,7 @@ await main(async () => {
   git('push', '--dry-run', REMOTE, `${commit}:refs/tags/${tag}`);
   const unchecked = [
     ...(tested ? ['the tests, because of --tested'] : []),
-    ...['.', 'console'].flatMap(audit),
+    ...git('ls-files', '*package-lock.json').split('\n').map(dirname).flatMap(audit),
     "the repository's settings on GitHub: docs/internals/releasing.md#set-once",
   ];
   run(process.execPath, ['tools/release/botocore.ts'], { stdio: 'inherit' });

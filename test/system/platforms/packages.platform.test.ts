@@ -107,3 +107,20 @@ test('a stopped service stays stopped through an installation and an upgrade, an
   await machine.run('systemctl enable --now lockholm');
   await assertReadable();
 });
+
+test('after an upgrade whose start has failed, a rollback leaves the stopped service stopped', async () => {
+  const override = '/etc/systemd/system/lockholm.service.d/broken.conf';
+  await machine.run(`
+    printf '[Service]\\nExecStartPre=false\\n' | install -D --mode 644 /dev/stdin ${override}
+    systemctl daemon-reload`);
+  assert.notEqual((await machine.attempt('dpkg --install /srv/next.deb')).code, 0);
+  await machine.run(`
+    systemctl stop lockholm
+    systemctl reset-failed lockholm
+    rm ${override}
+    systemctl daemon-reload
+    ${INSTALL} --allow-downgrades`);
+  assert.equal(await stateOf('lockholm'), 'inactive');
+  await machine.run('systemctl start lockholm');
+  await assertReadable();
+});
