@@ -33,12 +33,21 @@ async function readBucket(s3: S3, Bucket: string) {
   return { versions, deleted: DeleteMarkers.map(({ Key }) => Key) };
 }
 
-async function fillBucket(s3: S3, Bucket: string, SSEKMSKeyId: string): Promise<void> {
+/** Uploads the sample, and returns what `readBucket` must find in a copy of the bucket. */
+async function fillBucket(s3: S3, Bucket: string, SSEKMSKeyId: string): ReturnType<typeof readBucket> {
   await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
   for (const Body of ['first', 'second'])
     await s3.putObject({ Bucket, Key: ODD_NAME, Body, ServerSideEncryption: 'aws:kms', SSEKMSKeyId });
   await s3.putObject({ Bucket, Key: 'deleted', Body: 'third' });
   await s3.deleteObject({ Bucket, Key: 'deleted' });
+  return {
+    versions: [
+      { Key: ODD_NAME, IsLatest: true, SSEKMSKeyId, content: 'second' },
+      { Key: ODD_NAME, IsLatest: false, SSEKMSKeyId, content: 'first' },
+      { Key: 'deleted', IsLatest: false, SSEKMSKeyId: undefined, content: 'third' },
+    ],
+    deleted: ['deleted'],
+  };
 }
 
 async function removeBucket(s3: S3, Bucket: string): Promise<void> {
@@ -91,7 +100,7 @@ export async function trySample(
   const location = { LocationConstraint: region as BucketLocationConstraint };
   await s3.createBucket({ Bucket, ...(region !== 'us-east-1' && { CreateBucketConfiguration: location }) });
   removeLater(() => removeBucket(s3, Bucket), `empty and delete the bucket ${Bucket} in AWS's console`);
-  await fillBucket(s3, Bucket, KeyId);
+  const uploaded = await fillBucket(s3, Bucket, KeyId);
   const { CiphertextBlob = Buffer.of() } = await kms.encrypt({ KeyId, Plaintext, EncryptionContext });
 
   gate.admit({ bucket: Bucket, ciphertext: CiphertextBlob });
@@ -99,7 +108,7 @@ export async function trySample(
   const missing = await migrate(commands, Bucket, blob);
   const copied = await readBucket(new S3({ ...commands.here, forcePathStyle: true }), Bucket).catch(() => {});
   const opened = await new KMS(commands.here).decrypt({ CiphertextBlob, EncryptionContext }).catch(() => {});
-  const isEqual = isDeepStrictEqual(copied, await readBucket(s3, Bucket));
+  const isEqual = isDeepStrictEqual(copied, uploaded);
   const isOpen = Plaintext.equals(opened?.Plaintext ?? Buffer.of());
   const line = `the bucket ${isEqual ? 'is equal' : 'DIFFERS'}, and the ciphertext ${isOpen ? 'opens' : 'DOES NOT OPEN'}`;
   return { hasPassed: isEqual && isOpen, line: `${line}; incomplete: ${missing || 'nothing'}` };
