@@ -12,7 +12,6 @@ const LONG_FILES = [
   'test/console/large-bucket.system.test.ts',
   'test/console/tour.system.test.ts',
   'test/server/custody/set-ups.system.test.ts',
-  'test/server/durability/backup/bucket.system.test.ts',
   'test/server/durability/backup/volume-host.system.test.ts',
   'test/server/platform/bucket/objects.system.test.ts',
   'test/system/clients/bun-and-cli-v2.system.test.ts',
@@ -22,7 +21,6 @@ const LONG_FILES = [
   'test/system/events/events.system.test.ts',
   'test/system/examples/terraform.system.test.ts',
   'test/system/fixtures/0.7.0.system.test.ts',
-  'test/system/platforms/production.platform.test.ts',
   'test/tools/cluster/command.system.test.ts',
   'test/verify/verify-log.system.test.ts',
 ];
