@@ -158,6 +158,7 @@ type Options = ReturnType<typeof readOptions>;
 
 await main(async () => {
   const options = readOptions();
+  console.log('Building the program and the console. The first build takes a few minutes ...');
   await ensureConsoleInstalled();
   await writeRelease(options);
   if (options.engine !== undefined) await buildImages(options.engine, options);
