@@ -7,7 +7,8 @@
  * more. The first 10,000 objects are uploaded, and clients read those. The others are copies
  * (copied-objects.ts). With the defaults the folder takes about 6 GB, and as much again for the snapshot.
  *
- * The run fails if the server exceeds `LIMITS`, which are from docs/deployment/sizing.md.
+ * The run fails if the server exceeds `LIMITS`. Those for memory and waits are from
+ * docs/deployment/sizing.md.
  */
 import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
@@ -49,7 +50,7 @@ const LIMITS = {
   /** The response time of any request during a job. */
   waitMs: 500,
   /** The CPU time of Encrypt, relative to a new server. */
-  cpuRatio: 1.25,
+  cpuRatio: 1.1,
 };
 const CONNECTIONS = 64;
 const WARM_UP_MS = 20_000;
