@@ -143,6 +143,11 @@ export interface ServerJournal extends Journal, AccountLog {
    * never the current one.
    */
   readonly lastSegment: number;
+  /**
+   * The day on which the current segment began, in days since the epoch. A quiet server begins one segment a
+   * day, and a busy one may begin one every minute.
+   */
+  readonly lastSegmentDay: number;
   /** Why the last write failed, until one succeeds. */
   readonly failure: JournalError | undefined;
   /** Protects the entries from `index` on against retention. */

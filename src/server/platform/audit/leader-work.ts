@@ -33,6 +33,7 @@ export const journalWork =
   ({ signal, confirm }) => {
     const { journal, follower } = parts;
     let segment = journal.lastSegment;
+    let day = journal.lastSegmentDay;
     const store = async () => {
       await follower.save();
       const needed = Math.min(follower.savedIndex, parts.needed?.() ?? Infinity);
@@ -52,7 +53,8 @@ export const journalWork =
       await follower.follow(signal);
       // Save periodically, and also whenever the log has begun a new segment (its unit of expiry).
       if (tick % STORE_EVERY !== STORE_EVERY - 1 && segment === journal.lastSegment) return;
-      if (segment !== journal.lastSegment) follower.checkPages();
+      if (day !== journal.lastSegmentDay) follower.checkPages();
+      day = journal.lastSegmentDay;
       segment = journal.lastSegment;
       await store();
     });

@@ -141,9 +141,11 @@ async function lead(
   let tick = 0;
   const note = (step: string) => async () => void steps.push(`${tick} ${step}`);
   const expire = (...args: unknown[]) => note('expire')().then(() => onExpiry?.(args.at(-1)));
-  const journal = { lastSegment: 0, catchUp: async () => undefined, expire };
+  const journal = { lastSegment: 0, lastSegmentDay: 0, catchUp: async () => undefined, expire };
   async function follow() {
-    if (++tick === 10) journal.lastSegment = 1;
+    tick += 1;
+    if (tick === 10) Object.assign(journal, { lastSegment: 1, lastSegmentDay: 1 });
+    if (tick === 20) journal.lastSegment = 2;
     if (tick === 60) term.abort();
   }
   const work = journalWork({
@@ -169,15 +171,18 @@ test('entries expire by a time from before the check of the clock', async () => 
     return 30;
   };
   await lead(30, { clock: { now: () => now }, retentionDays: jumpAfterCheck }, (time) => times.push(time));
-  assert.deepEqual(times, [1, 1000]);
+  assert.deepEqual(times, [1, 1000, 1_000_000]);
 });
 
-test('the leader saves each minute and at a new segment, and checks the pages before entries expire', async () => {
+test('the leader saves each minute and at a new segment, and checks the pages once a day', async () => {
   assert.deepEqual(await lead(30), [
     '10 check',
     '10 save',
     '10 confirm',
     '10 expire',
+    '20 save',
+    '20 confirm',
+    '20 expire',
     '60 save',
     '60 confirm',
     '60 expire',
@@ -185,7 +190,7 @@ test('the leader saves each minute and at a new segment, and checks the pages be
 });
 
 test('the leader removes nothing while retention is paused', async () => {
-  assert.deepEqual(await lead(undefined), ['10 check', '10 save', '60 save']);
+  assert.deepEqual(await lead(undefined), ['10 check', '10 save', '20 save', '60 save']);
 });
 
 test('questions that keep meeting a damaged page cannot flood the journal with alarms', async (t) => {

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { DAY_MS } from '../../../../src/base/clock.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
+import { Snapshots } from '../../../../src/server/platform/audit/follower/snapshots.ts';
 import { ROWS_CHANGED, splitChange } from '../../../../src/server/platform/audit/fresh-rows/entries.ts';
 import { FreshRows } from '../../../../src/server/platform/audit/fresh-rows/fresh-rows.ts';
 import {
@@ -296,6 +297,26 @@ test('the snapshot replaces expired entries, and its loss is then noticed and no
   await remove('derived', 'states/root');
   await (await start()).fresh.log.save();
   assert((await start()).fresh.log.isIncomplete);
+});
+
+test("the snapshot is checked only after the day's first segment, and a lost page is then replaced", async (t) => {
+  const { store, journal, clock, start, remove } = await setUp(t);
+  const { fresh, rows } = await start();
+  const pages = () => store.scan('derived', 'states/page/', { limit: 10 });
+  const saveInNewSegment = async () => {
+    const segment = journal.lastSegment;
+    while (journal.lastSegment === segment) await journal.append(event()).then(journal.catchUp);
+    await fresh.log.save();
+  };
+  await rows.commit(table.insert('a', {}));
+  await saveInNewSegment();
+  const findDamage = t.mock.method(Snapshots.prototype, 'findDamage');
+  await saveInNewSegment();
+  assert.equal(findDamage.mock.callCount(), 0);
+  for (const { id } of await pages()) await remove('derived', id);
+  clock.time += DAY_MS;
+  await saveInNewSegment();
+  assert.equal((await pages()).length, 1);
 });
 
 test('a server that stays in recovery mode raises its alarm once', async (t) => {

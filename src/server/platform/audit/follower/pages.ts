@@ -81,8 +81,8 @@ export interface PageChecker {
 }
 
 /**
- * Reads all pages, and yields those that are damaged. A busy server does this about once a minute, so the
- * leaves of each parent are read together, and are not parsed.
+ * Reads all pages, and yields those that are damaged. To save CPU time, the leaves of each parent are read
+ * together, and are not parsed.
  */
 export async function* findDamage(pages: PageChecker, tree: Tree): AsyncGenerator<Place> {
   const place = { ...ALL, ...tree };

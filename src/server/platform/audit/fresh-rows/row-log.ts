@@ -117,6 +117,8 @@ export class RowLog {
   #nextIndex = 0;
   /** How many changes of rows have been applied since the last snapshot was saved. */
   #unsavedChanges = 0;
+  /** The journal's `lastSegmentDay` when all pages of the snapshot were last read. */
+  #checkedDay = 0;
   #lastReadDecision: Decision | undefined;
   /** This node's latest decision, until it is read from the journal. */
   #lastCommittedDecision: Decision | undefined;
@@ -148,6 +150,7 @@ export class RowLog {
     this.onChange?.('unknown');
     this.isIncomplete = index < journal.first;
     this.savedIndex = index;
+    this.#checkedDay = journal.lastSegmentDay;
     this.#nextIndex = Math.min(index, journal.size);
     await this.#readJournal(onDamage);
     // The journal was truncated and will reuse these indexes, so replace the snapshot.
@@ -242,9 +245,10 @@ export class RowLog {
   async #saveSnapshot(): Promise<void> {
     let index = this.savedIndex;
     let savedChanges = 0;
-    // Check every page if retention is about to remove entries. Afterwards, a damaged page would put the next
+    // Check every page once a day. After retention has removed entries, a damaged page would put the next
     // start in recovery mode.
-    const checksPages = this.savedIndex < this.#parts.journal.lastSegment;
+    const day = this.#parts.journal.lastSegmentDay;
+    const checksPages = day !== this.#checkedDay;
     // The states can advance while the stored snapshot is read, so they are captured only after that.
     const captureStates = () => {
       // Save nothing, because a snapshot would make the incomplete states look complete.
@@ -254,6 +258,7 @@ export class RowLog {
       return { index, states: this.states };
     };
     await this.#snapshots.save(captureStates, checksPages);
+    this.#checkedDay = day;
     this.#unsavedChanges -= savedChanges;
     this.savedIndex = index;
   }

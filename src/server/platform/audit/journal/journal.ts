@@ -120,6 +120,9 @@ export class BlockJournal implements ServerJournal {
   get lastSegment(): number {
     return this.#stored?.head.segment ?? 0;
   }
+  get lastSegmentDay(): number {
+    return Math.floor((this.#stored?.head.segmentTime ?? 0) / DAY_MS);
+  }
   get lastTime(): number {
     return this.#stored?.head.lastTime ?? 0;
   }
