@@ -5,7 +5,6 @@
  * in recovery mode. That is safe because a repair only restores bytes that the server itself once wrote.
  */
 
-import { addAbortListener } from 'node:events';
 import type { Clock } from '../../../base/clock.ts';
 import { messageOf } from '../../../base/errors.ts';
 import type { Log } from '../../../base/log.ts';
@@ -13,6 +12,7 @@ import { LruCache, MIB, smallValue } from '../../../base/lru-cache.ts';
 import { asParty, SERVER_PARTY } from '../../../base/scheduling/party.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
 import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import { unlessAborted } from '../../../base/scheduling/unless-aborted.ts';
 import type { JsonObject } from '../../../base/text/json.ts';
 import { type Damage, type Examine, isOutage, type Suspect } from './contract.ts';
 import { type Finding, type Item, keyOf, type ScrubRecords } from './records.ts';
@@ -158,7 +158,9 @@ export class Repairer {
       for (const suspect of suspects) {
         signal?.throwIfAborted();
         const attempt = this.#attempt(suspect, suspects);
-        const outcome = await (sideOf(suspect) === 'backup' ? waitForBackup(attempt, signal) : attempt);
+        // A repair in the backup takes a snapshot, which can last longer than a shutdown may. So does the
+        // follow-up below. The backup stops its own work.
+        const outcome = await (sideOf(suspect) === 'backup' ? unlessAborted(attempt, signal) : attempt);
         // Shutdown closes the repository, so a failure during shutdown is not recorded as a finding.
         if (outcome.state === 'repaired') repaired.push(suspect);
         else signal?.throwIfAborted();
@@ -172,7 +174,7 @@ export class Repairer {
         const followUp = this.afterRepairs?.(repaired).catch((error: unknown) =>
           this.#parts.log.warn('job-failed', { kind: 'scrub', error }),
         );
-        await waitForBackup(Promise.resolve(followUp), signal);
+        await unlessAborted(Promise.resolve(followUp), signal);
       }
       return repaired;
     });
@@ -236,16 +238,6 @@ export class Repairer {
     await records.setFinding(suspect, finding);
     if (state === 'lost') await journal(DATA_DAMAGED, factsOf(finding));
   }
-}
-
-/**
- * Waits for work that may include a snapshot, and rejects as soon as the signal aborts. A snapshot can take
- * longer than a shutdown may, and the backup stops its own work.
- */
-async function waitForBackup<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  const aborted = Promise.withResolvers<never>();
-  using _listener = signal && addAbortListener(signal, () => aborted.reject(signal.reason));
-  return await Promise.race([work, aborted.promise]);
 }
 
 const factsOf = ({ suspect, name, place }: Item) => ({ side: sideOf(suspect), place, item: name });

@@ -12,13 +12,14 @@
 
 import { messageOf } from '../../../../base/errors.ts';
 import { repeat } from '../../../../base/scheduling/repeat.ts';
+import { unlessAborted } from '../../../../base/scheduling/unless-aborted.ts';
 import type { HostClient } from '../../../../keys/hsm-host/client.ts';
 import type { Attachments } from '../../../services/ec2/index.ts';
 import type { StartContext } from '../../../settings/start-context.ts';
 import type { BackupDeployment } from '../deployment.ts';
+import { BackupError } from '../errors.ts';
 import { staleClusterText } from '../repository/recovery-point.ts';
 import type { BackupWriter } from '../write/backup.ts';
-import { unlessAborted } from '../write/drain.ts';
 import type { HandOver } from './hand-over.ts';
 
 export interface DrainingParts extends Pick<StartContext, 'live' | 'log'> {
@@ -76,7 +77,7 @@ export class CleanStop {
         await unlessAborted(
           this.#disconnectClients(),
           signal,
-          () => 'a host of volumes or HSMs does not respond',
+          () => new BackupError('unavailable', 'a host of volumes or HSMs does not respond'),
         );
       const { point, lost } = await writer.drain(signal);
       this.problem = lost;

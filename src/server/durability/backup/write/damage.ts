@@ -38,6 +38,8 @@ export class KnownDamage {
   checked: CheckedChain | undefined;
   /** Whether the server may now have what the last snapshot lacks. */
   mayBeRepaired = false;
+  /** How often content could not be copied, counted from the start of the last finished snapshot. */
+  lossCount = 0;
   readonly #source: Pick<BackupSource, 'report'>;
   /** The files that wait for a snapshot. */
   readonly #due = new Set<string>();

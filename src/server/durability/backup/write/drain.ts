@@ -4,6 +4,7 @@
  */
 
 import { assertDefined } from '../../../../base/ids.ts';
+import { unlessAborted } from '../../../../base/scheduling/unless-aborted.ts';
 import { BLOCK_SIZE } from '../../../../keys/volume-host/layout.ts';
 import { BackupError } from '../errors.ts';
 import { type RecoveryPoint, skippedContentText } from '../repository/recovery-point.ts';
@@ -25,25 +26,17 @@ export interface DrainParts {
 const LOST = 'some content is lost or damaged, and lockholm backup verify names it';
 
 /**
- * Settles like `work`, but rejects with the result of `reason` if the signal aborts first. The work then
- * continues.
- */
-export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal, reason: () => string): Promise<T> {
-  const aborted = Promise.withResolvers<never>();
-  const giveUp = (): void => aborted.reject(new BackupError('unavailable', reason()));
-  if (signal.aborted) giveUp();
-  signal.addEventListener('abort', giveUp);
-  return Promise.race([work, aborted.promise]).finally(() => signal.removeEventListener('abort', giveUp));
-}
-
-/**
  * Creates a `BackupWriter`. If the repository hangs, its process is killed after a minute, and the work
  * fails.
  */
 export function drainingWriter(parts: DrainParts): BackupWriter {
   const run = <T>(work: (session: BackupSession) => Promise<T>) => parts.run(() => parts.open().then(work));
   const within = <T>(signal: AbortSignal, work: (session: BackupSession) => Promise<T>) =>
-    unlessAborted(run(work), signal, () => `the time ran out while ${progress()}`);
+    unlessAborted(
+      run(work),
+      signal,
+      () => new BackupError('unavailable', `the time ran out while ${progress()}`),
+    );
 
   async function captureVolumes({ volumes }: BackupSession): Promise<void> {
     const failed = await volumes.drain(() => parts.writePoint());

@@ -39,8 +39,6 @@ import { removeSuperseded, type SupersededOptions } from './superseded.ts';
 /** What is cached about an open repository (session.ts). It changes as recovery points are written. */
 export interface SessionState {
   snapshots: readonly KnownSnapshot[];
-  /** How often content could not be copied, counted from the start of the last finished snapshot. */
-  lossCount: number;
   /**
    * Set until the first snapshot of a server that has replaced another. The other may still prune the files
    * that this snapshot needs.
@@ -129,7 +127,7 @@ async function repairChain(parts: MaintenanceParts, writePoint: WritePoint): Pro
  */
 function snapshotInterval({ state, damage }: MaintenanceParts): number {
   const [last, before] = state.snapshots.toReversed();
-  if (last?.lost === 0 && state.lossCount === 0) return DAY_MS;
+  if (last?.lost === 0 && damage.lossCount === 0) return DAY_MS;
   if (damage.mayBeRepaired) return 0;
   return last?.lost && before?.lost ? DAY_MS : RETRY_SNAPSHOT_MS;
 }
@@ -380,7 +378,7 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
   const { source, pruner, writer, state, damage } = parts;
   // The snapshot may end the shortfall, but the recovery points before it stay incomplete.
   if (writer.shortfall.current) await recordIncomplete(parts, writer.shortfall.current.since);
-  const earlierLosses = state.lossCount;
+  const earlierLosses = damage.lossCount;
   const { due } = damage;
   await writePoint(true);
   await writer.copied();
@@ -389,7 +387,7 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
   const isDiscarded = source.store.damage() !== undefined && state.snapshots.at(-1)?.id === last?.id;
   if (isDiscarded) return;
   damage.settle(due);
-  state.lossCount -= earlierLosses;
+  damage.lossCount -= earlierLosses;
   state.isSuccessor = false;
 }
 

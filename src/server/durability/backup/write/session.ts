@@ -71,7 +71,6 @@ export async function openSession(
   await repository.removeUploads();
   const state: SessionState = {
     snapshots: await listSnapshots(repository, source),
-    lossCount: 0,
     isSuccessor: head !== undefined && head.summary.timeline !== source.timeline(),
   };
   const reserve = new Reserve(repository);
@@ -87,7 +86,7 @@ export async function openSession(
     announce: pointRecorder(parts, repository, id, state, () => writer.head?.summary.seal ?? 1),
     failed,
     lost() {
-      state.lossCount += 1;
+      damage.lossCount += 1;
     },
   });
   if (damage.breaksChain(state.snapshots.at(-1))) writer.breakChain();
@@ -113,7 +112,7 @@ export async function openSession(
     volumes,
     gauge,
     snapshots: () => state.snapshots,
-    lacksContent: () => state.lossCount > 0 || (state.snapshots.at(-1)?.lost ?? 0) > 0,
+    lacksContent: () => damage.lossCount > 0 || (state.snapshots.at(-1)?.lost ?? 0) > 0,
     describe: () => ({ ...describeSession(maintenance), ...(gauge.current && { space: gauge.current }) }),
     probe: () => repository.probe(),
     maintain: (writePoint, now, allowsIncomplete = false) =>
@@ -167,7 +166,7 @@ export async function freeFullRepository(
   const pruner = prunerOf(access, source);
   const { id, head, damaged } = await requireCurrentHead(access, parts);
   await access.removeUploads();
-  const state = { snapshots: await listSnapshots(access, source), lossCount: 0, isSuccessor: false };
+  const state = { snapshots: await listSnapshots(access, source), isSuccessor: false };
   // This writer only checks that no other server has continued the repository.
   const unused = async () => undefined;
   const writer = new RecoveryPointWriter({
