@@ -1,10 +1,17 @@
 /** `npm run release` in a small project with scripts of its own, and a bare repository as its remote. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { after, test } from 'node:test';
+import { gunzipSync } from 'node:zlib';
+import { parse } from 'yaml';
+import { inRoot } from '../../tools/bootstrap/project.mjs';
 import { programEnvironment } from '../support/environment.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { createNodeDist, lockNode } from './node-dist.ts';
@@ -35,14 +42,14 @@ const FILES = {
   [CHART]: 'version: 1.2.0\nappVersion: 1.2.0\n',
 };
 
-function createProject() {
+function createProject(registry = 'http://127.0.0.1:9') {
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-publish-'));
   const [cwd, key] = [join(folder, 'clone'), join(folder, 'key')];
   const env = {
     ...programEnvironment,
     ...dist.variablesFor(),
     HOME: folder,
-    npm_config_registry: 'http://127.0.0.1:9',
+    npm_config_registry: registry,
   };
   const sh = (line: string) =>
     execFileSync('sh', ['-ec', line], { cwd, env, encoding: 'utf8', stdio: 'pipe' });
@@ -86,6 +93,51 @@ test('the tag is pushed only after its name is typed, and the checksums are sign
       ssh-keygen -Y verify -n lockholm-release -f ../../signers -I builder -s SHA256SUMS.sig < SHA256SUMS
       sha256sum --check SHA256SUMS`);
   assert.match((await release('v1.2.0', '--tested')).stdout, /has the tag v1\.2\.0/);
+});
+
+test("the workflow publishes only the packages that the tag's message lists", async () => {
+  using project = createProject();
+  assert.equal((await project.release('v1.2.0', '--tested')).code, 0);
+  const { jobs } = parse(readFileSync(inRoot('.github/workflows/build.yml'), 'utf8'));
+  const firstScript = jobs.publish.steps.find((step: { run?: string }) => step.run !== undefined);
+  // This function stands for GitHub's API, which returns the tag's message.
+  const gh = `gh() { git tag --list --format='%(contents)' v1.2.0; }`;
+  const compare = () => project.sh(`${gh}; cd ${firstScript['working-directory']}; ${firstScript.run}`);
+  assert.equal(compare(), 'lockholm.tgz: OK\n');
+  project.sh('echo hostile > release/lockholm.tgz');
+  assert.throws(compare, { status: 1 });
+  project.sh('cd release && sha256sum *.tgz > SHA256SUMS');
+  assert.throws(compare, { status: 1 });
+});
+
+test('any advisory on a shipped library, or a high one on a tool, stops the release', async () => {
+  const advisory = { id: 1, title: 'A defect', severity: 'low', vulnerable_versions: '*' };
+  await using registry = createServer(async (request, response) => {
+    if (!request.url?.endsWith('/advisories/bulk')) return void response.writeHead(404).end('{}');
+    const asked = JSON.parse(gunzipSync(await buffer(request)).toString());
+    response.end(JSON.stringify('flawed' in asked ? { flawed: [advisory] } : {}));
+  }).listen(0, '127.0.0.1');
+  await once(registry, 'listening');
+  using project = createProject(`http://127.0.0.1:${(registry.address() as AddressInfo).port}`);
+  for (const [kind, severity, expected] of [
+    ['devDependencies', 'high', /npm audit in part\/ names flawed/],
+    ['dependencies', 'low', /npm audit in part\/ names flawed/],
+    ['devDependencies', 'low', /cannot be undone/],
+  ] as const) {
+    // npm caches each advisory by its id.
+    advisory.id += 1;
+    advisory.severity = severity;
+    const root = { [kind]: { flawed: '1.0.0' } };
+    const packages = {
+      '': root,
+      'node_modules/flawed': { version: '1.0.0', dev: kind === 'devDependencies' },
+    };
+    project.commit({
+      'part/package.json': JSON.stringify(root),
+      'part/package-lock.json': JSON.stringify({ lockfileVersion: 3, packages }),
+    });
+    assert.match((await project.release('no', '--tested')).stdout, expected);
+  }
 });
 
 test('one run names all that is wrong with the commit', async () => {
