@@ -102,7 +102,8 @@ test('removing and purging stop the service, and keep every file of the server',
 });
 
 test('a stopped service stays stopped through an installation and an upgrade, and then has its data', async () => {
-  await machine.run(`${INSTALL}; apt-get install --yes /srv/next.deb`);
+  const output = await machine.run(`${INSTALL}; apt-get install --yes /srv/next.deb`);
+  assert.match(output, /lockholm\.service is not running/);
   assert.equal(await stateOf('lockholm'), 'inactive');
   await machine.run('systemctl enable --now lockholm');
   await assertReadable();
