@@ -173,8 +173,7 @@ export class Load implements Round {
 
   constructor(clients: readonly Client[], workloads: readonly Workload[]) {
     this.#clients = clients;
-    for (const workload of workloads)
-      this.#repeat(() => Promise.race([this.#start(workload(this)), delay(TIMEOUT_MS)]));
+    for (const workload of workloads) this.#repeatRounds(workload);
     for (const client of clients) this.#repeat(() => this.#readRecent(client));
   }
 
@@ -266,6 +265,22 @@ export class Load implements Round {
     const healthy = this.#clients.filter((each) => !late.some(({ client }) => client === each));
     const choices = healthy.length > 0 ? healthy : this.#clients;
     return choices[this.#turn++ % choices.length] as Client;
+  }
+
+  /**
+   * Starts a round when the previous one has ended or is late. The wait grows with each unfinished round. At
+   * a fixed rate, a busy machine would get more calls than it can answer. With a fixed limit, the rounds that
+   * wait for a frozen node could stop the load on the other nodes.
+   */
+  #repeatRounds(workload: Workload): void {
+    let unfinished = 0;
+    this.#repeat(() => {
+      unfinished += 1;
+      const round = this.#start(workload(this)).then(() => {
+        unfinished -= 1;
+      });
+      return Promise.race([round, delay(unfinished * TIMEOUT_MS, undefined, { ref: false })]);
+    });
   }
 
   #repeat(step: () => Promise<unknown>): void {
