@@ -51,9 +51,17 @@ const rotate = (output: string): Promise<string> =>
 
 async function start(): Promise<void> {
   const config = at('server/lockholm.yaml');
-  const options = { env: programEnvironment, stdio: 'ignore' } as const;
-  server = spawn(process.execPath, [lockholmMain, 'serve', '--config', config], options);
-  await run(`admin wait --config ${config}`);
+  server = spawn(process.execPath, [lockholmMain, 'serve', '--config', config], {
+    env: programEnvironment,
+    stdio: ['ignore', 'ignore', 'pipe'],
+  });
+  let log = '';
+  server.stderr?.on('data', (chunk) => {
+    log += chunk;
+  });
+  await run(`admin wait --config ${config}`).catch((cause: unknown) => {
+    throw new Error(`The server did not become ready. Its log:\n${log}`, { cause });
+  });
 }
 
 async function stop(): Promise<void> {
