@@ -1,11 +1,14 @@
 /**
  * Shows that an old, large server starts, rotates its domain key, erases a key, takes a snapshot and answers
  * a custody question in bounded memory, without holding up reads. It runs on Linux, and on SQLite. Usage: npm
- * run bench -- aged [--calls N] [--objects N] [--keys N] [--seconds N]
+ * run bench -- aged [--calls N] [--objects N] [--keys N] [--seconds N] [--backup-folder DIR]
  *
  * The first run fills a data folder in bench/.cache. Later runs use it again, and add objects if they ask for
  * more. The first 10,000 objects are uploaded, and clients read those. The others are copies
  * (copied-objects.ts). With the defaults the folder takes about 6 GB, and as much again for the snapshot.
+ *
+ * The snapshot is written beside the data folder, or into the existing folder `--backup-folder`. If the two
+ * share a disk, writing and deleting the snapshot delay the syncs that every request waits for.
  *
  * The run fails if the server exceeds `LIMITS`. Those for memory and waits are from
  * docs/deployment/sizing.md.
@@ -13,7 +16,7 @@
 import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { Agent } from 'node:http';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -39,6 +42,7 @@ const { values } = parseArgs({
     objects: { type: 'string', default: '1000000' },
     keys: { type: 'string', default: '100000' },
     seconds: { type: 'string', default: '60' },
+    'backup-folder': { type: 'string' },
   },
 });
 const calls = Number(values.calls);
@@ -255,7 +259,7 @@ async function eraseKey(target: Target): Promise<void> {
 /** Returns the id of the snapshot. */
 async function takeSnapshot(): Promise<string> {
   const { BackupId, Path } = await callOperator(data, 'CreateBackup', {
-    Path: join(folder, `snapshot-${Date.now()}`),
+    Path: resolve(values['backup-folder'] ?? folder, `snapshot-${Date.now()}`),
   });
   for (let status = 'Running'; status !== 'Complete'; await delay(500)) {
     status =
