@@ -195,7 +195,7 @@ const rules: readonly Rule[] = [
       // Errors of AWS, of its SDK, and of other S3 stores.
       'client-tools/aws-report/collect/',
       'client-tools/copier/objects/errors.ts',
-      'client-tools/migration/sides.ts',
+      'client-tools/migration/source.ts',
       'client-tools/sdk/error-name.ts',
       // Errors of the PostgreSQL driver.
       'server/platform/database/postgres/failures.ts',

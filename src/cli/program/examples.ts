@@ -32,9 +32,8 @@ logout
 console --open
 
 # See what would be copied, and then copy it.
-migrate --from old --profile new --plan
-migrate --from old --profile new
-migrate --from old --profile new --cutover
+migrate objects s3://invoices s3://invoices --source-profile old --profile new --dryrun
+migrate objects s3://invoices s3://invoices --source-profile old --profile new
 
 key create invoices --user billing --rotate-days 365
 key import invoices my-key.bin

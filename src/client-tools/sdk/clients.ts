@@ -1,9 +1,6 @@
 /** Creates the SDK clients for the source or the destination of a copy, with an explicit endpoint. */
-import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
-import { Organizations } from '@aws-sdk/client-organizations';
 import { S3 } from '@aws-sdk/client-s3';
-import { S3Control } from '@aws-sdk/client-s3-control';
 import { STS } from '@aws-sdk/client-sts';
 import type { ResolvedProfile } from '../../base/aws/profiles/resolve.ts';
 import type { SdkHandler } from '../../base/aws/sdk/handler.ts';
@@ -28,7 +25,7 @@ export interface Endpoint {
 export type Clients = ReturnType<typeof openClients>;
 
 /** Matches the names of the SDK commands that may be sent to the source. */
-const READ = /^(?:Get|List|Describe|Head)|^(?:Decrypt|GenerateMac)Command$/;
+const READ = /^(?:Get|List|Describe|Head)|^DecryptCommand$/;
 const ATTEMPTS = 5;
 
 interface Connection {
@@ -59,12 +56,6 @@ function refuseWrites<Next>(next: Next, { commandName = '' }: { commandName?: st
     throw new Failure(`${commandName} was not sent, because the source is only read.`);
   return next;
 }
-
-/**
- * Fixes the endpoint of the S3 Control client. It would otherwise put the account ID in front of the host
- * name, and only AWS resolves such names.
- */
-const withoutAccountPrefix = (url: URL) => ({ endpointProvider: () => ({ url }) });
 
 /** Returns a function for each service, which creates the client of a Region on its first use. */
 export function openClients({ label, endpoint, credentials, isReadOnly, profile, newHandler }: Connection) {
@@ -97,11 +88,8 @@ export function openClients({ label, endpoint, credentials, isReadOnly, profile,
     // Do not wait for STS during an outage. It is called first, so a failure more likely means a wrong
     // address.
     sts: perRegion((given) => new STS(given), { failsFast: true }),
-    iam: perRegion((given) => new IAM(given)),
     kms: perRegion((given) => new KMS(given)),
     s3: perRegion((given) => new S3({ ...given, forcePathStyle: url !== undefined })),
-    s3Control: perRegion((given) => new S3Control({ ...given, ...(url && withoutAccountPrefix(url)) })),
-    organizations: perRegion((given) => new Organizations(given)),
     close: () => requestHandler.destroy(),
   };
 }

@@ -14,7 +14,6 @@ import {
   type ReadRequest,
   type WriteRequest,
 } from '../../../src/client-tools/copier/objects/connection.ts';
-import { allPages } from '../../../src/client-tools/migration/read/inventory.ts';
 import { GATEWAY_FAULTS, type GatewayFault, startFaultyProxy } from '../../support/faulty-proxy.ts';
 import { newAccount, servers, signIn } from './two-accounts.ts';
 
@@ -83,14 +82,6 @@ test("a tenant's text in a result does not make the result an error", async () =
   const { from, migrate } = await newAccount('200000000032');
   await from.kms.createKey({ Tags: [{ TagKey: '__type', TagValue: '__type' }] });
   assert.doesNotMatch((await migrate(undefined, ['--plan'])).stderr, /did not come from the service/);
-});
-
-test('a result without members is not an empty listing', async () => {
-  const read = async () => ({ $metadata: {}, Keys: undefined });
-  await assert.rejects(
-    allPages(read, () => undefined),
-    /no list/,
-  );
 });
 
 test('a cutover neither drops resources nor skips objects because of a gateway', async (t) => {

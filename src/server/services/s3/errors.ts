@@ -13,8 +13,8 @@ export const badDigest = error(400, 'BadDigest');
 export const invalidDigest = error(400, 'InvalidDigest');
 export const invalidBucketState = error(409, 'InvalidBucketState');
 /**
- * This error and the next two are Lockholm's own. They reject a write of `lockholm migrate` that would copy a
- * version twice, overwrite a local change, or follow the end of the migration.
+ * This error and the next one are Lockholm's own. They reject a write of `lockholm migrate` that would copy a
+ * version twice, or change a version that it did not copy.
  */
 export const sourceVersionExists = (key: string): RestXmlError =>
   error(409, 'SourceVersionExists')(
@@ -25,8 +25,6 @@ export const changedSinceCopy = (key: string): RestXmlError =>
   error(409, 'ChangedSinceCopy')('The object was written or deleted here, so no version is copied over it.', {
     Key: key,
   });
-export const bucketCutOver = (): RestXmlError =>
-  error(409, 'BucketCutOver')('The bucket is cut over, and no longer mirrors this source.');
 export const accessDenied = error(403, 'AccessDenied');
 export const methodNotAllowed = (): RestXmlError =>
   error(405, 'MethodNotAllowed')('The specified method is not allowed against this resource.');

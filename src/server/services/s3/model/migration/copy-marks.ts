@@ -11,8 +11,7 @@
  *   has written here.
  *
  * When the migration mirrors a deletion at the source, the same commit rewinds the mark to the newest
- * remaining copy. After a bucket's cutover, which ends its migration, copies and mirrored deletions are
- * rejected.
+ * remaining copy.
  */
 
 import { hash } from 'node:crypto';
@@ -22,12 +21,10 @@ import type { Rows, RowsChange } from '../../../../platform/database/rows-contra
 import { hasRows } from '../../../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
 import { handlersOf, schedulerOf } from '../../../../platform/service/jobs.ts';
-import { bucketCutOver, changedSinceCopy, sourceVersionExists } from '../../errors.ts';
-import { bucketArn } from '../names.ts';
+import { changedSinceCopy, sourceVersionExists } from '../../errors.ts';
 import { lastModifiedOf, type StatedVersion, type StoredBucket } from '../rows.ts';
 import { VersionChange } from '../versions/version-change.ts';
 import { type VersionRow, versionIdOf } from '../versions/version-rows.ts';
-import { readCutover } from './records.ts';
 import { requireRetrieval } from './retrieval.ts';
 import type { SourceVersion } from './source-version.ts';
 
@@ -95,7 +92,7 @@ export async function describeCopy(rows: Rows, bucket: StoredBucket, key: string
  * @param now The real time of the write, in milliseconds since the epoch.
  * @returns The source's id and date for the new version's row (`stated`), and the change that advances the
  * copy mark.
- * @throws SourceVersionExists, ChangedSinceCopy or BucketCutOver.
+ * @throws SourceVersionExists or ChangedSinceCopy.
  */
 export async function prepareCopy(
   { source, version, date: given, after, retrieved }: SourceVersion,
@@ -116,7 +113,6 @@ export async function prepareCopy(
     if (after !== (newest && listedNameOf(newest))) throw sourceVersionExists(key);
     return { stated: { date: Math.min(given, now), version }, change: {} };
   }
-  const isMirrored = await requireMirror(rows, bucket, source);
   const { id, stored, mark } = await readMark(rows, bucket, key);
   if (mark !== undefined && mark.source !== source) throw changedSinceCopy(key);
   if (mark?.version !== after || mark?.version === version) throw sourceVersionExists(key);
@@ -133,18 +129,8 @@ export async function prepareCopy(
   const value = { bucketCreated: bucket.value.created, copies: position, date: given, source, version };
   return {
     stated: { date, position, ...(since !== undefined && { since }), version },
-    change: joinChanges(copyMarkTable.upsert(id, stored, value), isMirrored),
+    change: copyMarkTable.upsert(id, stored, value),
   };
-}
-
-/**
- * Returns a commit condition that the bucket has not had its cutover. Rejects with BucketCutOver if the
- * cutover has already happened.
- */
-async function requireMirror(rows: Rows, bucket: StoredBucket, source: string): Promise<RowsChange> {
-  const { state, unchanged } = await readCutover(rows, bucket.value.account, source, bucketArn(bucket.id));
-  if (state !== 'mirror') throw bucketCutOver();
-  return unchanged;
 }
 
 interface MirroredDeletion {
@@ -157,27 +143,25 @@ interface MirroredDeletion {
 }
 
 /**
- * Returns the change of the copy mark for a mirrored deletion. Rejects with BucketCutOver, or with
- * ChangedSinceCopy unless the deleted version is the copy of the stated version of this source.
+ * Returns the change of the copy mark for a mirrored deletion. Rejects with ChangedSinceCopy unless
+ * the deleted version is the copy of the stated version of this source.
  */
 export async function prepareRewind(
   { source, version }: SourceVersion,
   { bucket, key, removed, newest }: MirroredDeletion,
   rows: Rows,
 ): Promise<RowsChange> {
-  const isMirrored = await requireMirror(rows, bucket, source);
   const { stored, mark } = await readMark(rows, bucket, key);
-  if (mark === undefined && removed === undefined) return isMirrored;
+  if (mark === undefined && removed === undefined) return {};
   const isCopy = removed?.stated?.position !== undefined && removed.stated.version === version;
   if (stored === undefined || mark?.source !== source || (removed !== undefined && !isCopy))
     throw changedSinceCopy(key);
-  if (newest === undefined) return joinChanges(copyMarkTable.delete(stored), isMirrored);
+  if (newest === undefined) return copyMarkTable.delete(stored);
   const { stated } = newest;
   // A version that was written here still blocks further copies, so the mark stays.
-  if (stated?.position === undefined || isIntact(mark, newest))
-    return joinChanges(copyMarkTable.expect(stored), isMirrored);
+  if (stated?.position === undefined || isIntact(mark, newest)) return copyMarkTable.expect(stored);
   const rewound = { ...mark, copies: stated.position, date: stated.date, version: stated.version };
-  return joinChanges(copyMarkTable.update(stored, rewound), isMirrored);
+  return copyMarkTable.update(stored, rewound);
 }
 
 interface MarksOfBucket {

@@ -65,7 +65,7 @@ export async function removeObjects(
 
 /**
  * Copies a delete marker from the source of a migration. The bucket MUST be versioned. Rejects with
- * SourceVersionExists, ChangedSinceCopy or BucketCutOver.
+ * SourceVersionExists or ChangedSinceCopy.
  */
 export async function copyMarker(
   bucket: StoredBucket,
@@ -91,7 +91,7 @@ export async function copyMarker(
 /**
  * Mirrors a deletion at the source of a migration: deletes the copied version, and rewinds the record of
  * which version was copied last (../migration/copy-marks.ts). Rejects with AccessDenied for a locked version,
- * which it never bypasses, and otherwise with ChangedSinceCopy or BucketCutOver.
+ * which it never bypasses, and otherwise with ChangedSinceCopy.
  */
 export async function removeCopy(
   bucket: StoredBucket,

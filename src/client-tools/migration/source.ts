@@ -1,6 +1,5 @@
 /**
- * The two sides of a migration: the source, which is only read, and the destination. This file signs in to
- * the source, and finds out what kind of server it is.
+ * Signs in to the source of a migration, which is only read, and finds out what kind of server it is.
  *
  * Both profiles share one environment, in which AWS_ENDPOINT_URL would redirect the calls of both. So the
  * source's endpoint comes only from its profile, and each client gets its endpoint explicitly.
@@ -12,7 +11,7 @@ import { AWS_SOURCE } from '../../base/aws/migration.ts';
 import { ProfileError } from '../../base/aws/profiles/errors.ts';
 import type { Environment } from '../../base/aws/profiles/files.ts';
 import { messageOf } from '../../base/errors.ts';
-import { EXIT_USAGE, Failure } from '../../base/failure.ts';
+import { Failure } from '../../base/failure.ts';
 import type { CallLockholm } from '../copier/contract.ts';
 import type { Destination, ServerProfile } from '../copier/destination.ts';
 import type { Endpoint } from '../sdk/clients.ts';
@@ -25,7 +24,7 @@ import type { OnOutage } from '../sdk/retries.ts';
 import { explainProfileError, resolveSource, type SourceProfile } from './source-profile.ts';
 
 export interface Source extends Clients {
-  /** The source's name in the destination's migration records: `aws`, or a host and port. */
+  /** The name under which the destination records the source: `aws`, or a host and port. */
   readonly name: string;
   readonly isLockholm: boolean;
   /** The caller's identity, or undefined for a store that has only the S3 API. */
@@ -33,14 +32,20 @@ export interface Source extends Clients {
 }
 
 export interface Sides {
-  readonly from: Source;
-  readonly to: Destination;
+  readonly source: Source;
+  readonly destination: Destination;
+}
+
+/** One `--map-key SOURCE_KEY=KEY`. Both keys are as the user typed them, and each job resolves them. */
+export interface KeyMapping {
+  readonly source: string;
+  readonly destination: string;
 }
 
 /** The means with which the migration signs in to the source. */
 interface SourceAccess {
   /** The name of the source's profile. */
-  readonly from: string;
+  readonly sourceProfile: string;
   /** The data folder of a local server, whose AWS files are not trusted. */
   readonly data: string;
   readonly env: Environment;
@@ -50,19 +55,14 @@ interface SourceAccess {
   connectToLockholm(profile: ServerProfile): CallLockholm;
 }
 
-/**
- * Signs in to the source, and pairs it with the destination. The caller must `close` both sides. Rejects with
- * a Failure if the profile is unusable, or if both sides are the same account.
- */
-export async function openSides(access: SourceAccess, to: Destination): Promise<Sides> {
-  const { accessKeyId } = await to.endpoint.credentials();
-  const from = await openSource(await resolveSource(access, accessKeyId, access.env), access);
-  if (from.endpoint.url?.origin === to.endpoint.url?.origin && from.identity?.account === to.identity.account)
-    throw new Failure('The source is the destination. Name the Lockholm account with --profile.', EXIT_USAGE);
-  return { from, to };
+/** Signs in to the source. The caller must `close` it. Rejects with a Failure if the profile is unusable. */
+export async function openSource(access: SourceAccess, destination: Destination): Promise<Source> {
+  const { sourceProfile: from, data, env } = access;
+  const { accessKeyId } = await destination.endpoint.credentials();
+  return signIn(await resolveSource({ from, data }, accessKeyId, env), access);
 }
 
-async function openSource({ profile, url }: SourceProfile, access: SourceAccess): Promise<Source> {
+async function signIn({ profile, url }: SourceProfile, access: SourceAccess): Promise<Source> {
   const { askMfaCode, onOutage } = access;
   const { region, ca, credentials, clientSettings } = await connectProfile(profile, undefined, askMfaCode);
   const endpoint = { url, region, credentials, ca, onOutage };
@@ -84,8 +84,7 @@ async function openSource({ profile, url }: SourceProfile, access: SourceAccess)
     return { ...clients, name: AWS_SOURCE, isLockholm: false, identity: await identify(clients) };
   if (await isLockholm(url, endpoint, access))
     return { ...clients, name: url.host, isLockholm: true, identity: await identify(clients) };
-  // A store without STS may return any error, so its credentials are verified only when its buckets are
-  // listed.
+  // A store without STS may return any error, so its credentials are verified only when a bucket is listed.
   const identity = await identifyIfSupported(clients);
   // A server with STS that is not Lockholm is treated as AWS.
   return { ...clients, name: identity ? AWS_SOURCE : url.host, isLockholm: false, identity };
@@ -103,8 +102,8 @@ async function isLockholm(
   return call('GetAccountUsage', {}).then(
     (usage) => typeof usage.RowBytes === 'number',
     (error: unknown) => {
-      // Fail if there is no response. Otherwise a Lockholm source would be mistaken for AWS, and its
-      // migration records would not be found.
+      // Fail if there is no response. Otherwise a Lockholm source would be mistaken for AWS, and be
+      // recorded under the wrong name.
       if (isOutage(error) || (error instanceof Failure && !(error instanceof ApiFailure))) throw error;
       return messageOf(error).includes('lockholm:GetAccountUsage');
     },
