@@ -6,7 +6,6 @@ import { HttpHead } from '../../../src/base/net/http-head.ts';
 import { addressMatcher, clientOf } from '../../../src/base/net/trusted-proxies.ts';
 import { compileForm } from '../../../src/server/platform/api/aws-query/decode.ts';
 import { parseForm } from '../../../src/server/platform/api/aws-query/form.ts';
-import { readRawRequest } from '../../../src/server/platform/api/http/raw-request.ts';
 import { compileDecoder, parseBody } from '../../../src/server/platform/api/json/decode.ts';
 import { compileBody } from '../../../src/server/platform/api/rpc-v2-cbor/decode.ts';
 import { decodeSession } from '../../../src/server/platform/auth/session.ts';
@@ -45,11 +44,6 @@ const CREDENTIAL = 'AKIAIOSFODNN7EXAMPLE/20260115/us-east-1/s3/aws4_request';
 const { token } = readVectors<{ token: string }>('session-token');
 
 export const requestTargets: Targets = {
-  'HTTP request': ofBytes(
-    (bytes) => readRawRequest(bytes, '', 16_384),
-    neverThrows,
-    'POST / HTTP/1.1\r\nHost: a\r\nX-Amz-Target: TrentService.ListKeys\r\nContent-Length: 2\r\n\r\n{}',
-  ),
   'X-Forwarded-For': ofText(
     (text) => findClient(new HttpHead('GET', '/', ['x-forwarded-for', text], '10.0.0.1')),
     neverThrows,

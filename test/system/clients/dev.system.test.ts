@@ -164,7 +164,7 @@ test('a public page cannot use an element that sends no Origin, nor any other pa
   );
 });
 
-test('the fast path for JSON calls checks the host name too', async () => {
+test('the host name of a JSON call is checked too', async () => {
   const listKeys = async (host: string) => {
     const socket = connect(Number(new URL(server.endpoint).port), '127.0.0.1');
     socket.write(

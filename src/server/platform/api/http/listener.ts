@@ -3,9 +3,8 @@
  * without credentials, so it limits connections, body sizes and waiting times. Otherwise one client could use
  * up the server's sockets or memory.
  *
- * A connection normally starts on a fast path (a *raw connection*) that parses simple requests without
- * node:http. It moves to node:http at the first request that needs more, such as a streamed body. On both
- * paths, the first protocol that recognises a request routes it, and the pipeline's reply is written back.
+ * node:http parses every request. The first protocol that recognises the request routes it, and the
+ * pipeline's reply is written back.
  */
 
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
@@ -60,10 +59,6 @@ import { isAnswerWanted, type ListenerLimits, standardLimits } from './listener-
 import type { ListenerOptions } from './listener-options.ts';
 import { LongOperation } from './long-operation.ts';
 import { PipeliningLimit } from './pipelining-limit.ts';
-import { formatRawAnswer } from './raw-answer.ts';
-import type { RawConnection } from './raw-connection.ts';
-import { RawConnections } from './raw-connections.ts';
-import type { RawRequest } from './raw-request.ts';
 import { BodyMemory, discardRest, piecesOf, readBody } from './read-body.ts';
 import { answerBody, answerHeaders } from './response-headers.ts';
 import { releaseWhenSent, sendStream } from './send-stream.ts';
@@ -92,7 +87,6 @@ export class HttpListener {
   readonly #memory: BodyMemory;
   readonly #limits: ListenerLimits;
   readonly #admission: Admission;
-  readonly #rawConnections: RawConnections | undefined;
   readonly #pipelining = new PipeliningLimit();
   /** Servers that accept connections on additional addresses. */
   readonly #further: SocketServer[] = [];
@@ -111,7 +105,7 @@ export class HttpListener {
     // Remove the limit on the number of headers, because Node would silently drop headers beyond the limit.
     // Their total size is already bounded.
     this.#server.maxHeadersCount = 0;
-    this.#rawConnections = this.#admitAll();
+    this.#admitAll();
     this.#server.on('request', (request, response) => this.#receive(request, response, false));
     this.#server.on('checkContinue', (request, response) => this.#receive(request, response, true));
     // Other expectations, including an empty one, are ignored (RFC 9110, section 10.1.1).
@@ -121,35 +115,20 @@ export class HttpListener {
       answerConnect(socket);
     });
     this.#server.on('clientError', (error: NodeJS.ErrnoException, socket: Socket) => {
+      // A client that has sent nothing would take an error for the response to its first request.
+      if (socket.bytesRead === 0) return void socket.destroy();
       options.pipeline.refused.add('MalformedHttp');
       answerMalformed(error, socket);
     });
   }
 
   /**
-   * Sets up the fast path. Connections start there, and move to node:http at the first request that needs it.
-   */
-  #openRawConnections(toNode: (socket: Socket) => void): RawConnections {
-    return new RawConnections({
-      ...this.#limits,
-      serve: (request, connection) => this.#serveRaw(request, connection),
-      handOver: toNode,
-    });
-  }
-
-  /**
    * Applies admission control to each new connection before anything is read from it, even a TLS handshake.
    */
-  #admitAll(): RawConnections | undefined {
+  #admitAll(): void {
     const server = this.#server;
     const { opened } = this.#http;
-    const toNode = detachConnectionHandler(server, opened);
-    // Use the fast path only if the listener needs neither heartbeats nor extra headers. Raw connections
-    // cannot send `102 Processing`, and add no headers.
-    const isRaw = this.#limits.heartbeatMs === 0 && this.#options.headers === undefined;
-    const rawConnections = isRaw ? this.#openRawConnections(toNode) : undefined;
-    const open = (socket: Socket): void =>
-      rawConnections === undefined ? toNode(socket) : rawConnections.open(socket);
+    const open = detachConnectionHandler(server, opened);
     const begin = opened === 'connection' ? open : detachConnectionHandler(server, 'connection');
     server.on('connection', (socket: Socket) => {
       if (this.#admission.admit(socket)) begin(socket);
@@ -163,7 +142,6 @@ export class HttpListener {
         socket.destroy();
       });
     }
-    return rawConnections;
   }
 
   /** Replaces the certificate for new connections. */
@@ -186,40 +164,13 @@ export class HttpListener {
    */
   async drain(graceMs: number): Promise<void> {
     this.#draining = true;
-    const timer = setTimeout(() => {
-      this.#server.closeAllConnections();
-      this.#rawConnections?.closeAll();
-    }, graceMs);
+    const timer = setTimeout(() => this.#server.closeAllConnections(), graceMs);
     const closed = [this.#server, ...this.#further].map(
       (server) => new Promise<void>((resolve) => void server.close(() => resolve())),
     );
     this.#server.closeIdleConnections();
-    this.#rawConnections?.closeIdle();
     await Promise.all(closed);
     clearTimeout(timer);
-  }
-
-  /**
-   * Serves a request on the fast path. Returns false if it needs node:http, for example because its body is
-   * streamed or it is refused.
-   */
-  #serveRaw({ head, body }: RawRequest, connection: RawConnection): boolean {
-    if (this.#options.screen?.(head) !== undefined) return false;
-    const found = this.#find(head);
-    if (found === undefined || found.route instanceof ServiceError || found.route.streamed) return false;
-    const { protocol, route } = found;
-    if (body.length > route.bodyLimit) return false;
-    const named = routeTo(route, body);
-    // Responses that start early or stream a listing need node:http.
-    if (named instanceof ServiceError || named.opening || named.encodeListing) return false;
-    const to = { head, requestId: newUuid() };
-    const { socket } = connection;
-    this.#dispatch(bufferedRequest(to, protocol, named, body), socket, (reply) => {
-      const last = this.#draining || !this.#admission.isKept(socket);
-      connection.answer(formatRawAnswer(reply, to, last, this.#limits.keepAliveMs));
-      this.#logAnswer(head, to.requestId, reply.status);
-    });
-    return true;
   }
 
   #receive(request: IncomingMessage, response: ServerResponse, waits: boolean): void {

@@ -14,6 +14,7 @@ export class PipeliningLimit {
 
   /**
    * Calls `serve` once all earlier responses on the connection are sent, so that only one is held in memory.
+   * A request that follows the connection's last response is never served (RFC 9112, section 9.6).
    * If the request exceeds the limit, closes the connection and returns false.
    */
   enqueue(socket: Socket, response: ServerResponse, serve: () => void): boolean {
@@ -26,7 +27,7 @@ export class PipeliningLimit {
     this.#inFlight.set(socket, count);
     response.once('close', () => this.#inFlight.set(socket, (this.#inFlight.get(socket) ?? 1) - 1));
     if (response.socket === null) response.once('socket', () => process.nextTick(serve));
-    else serve();
+    else if (socket.writable) serve();
     return true;
   }
 }

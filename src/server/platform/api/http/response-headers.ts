@@ -1,8 +1,4 @@
-/**
- * Builds the headers and bodies of HTTP responses, both for node:http and for the fast path
- * (raw-connection.ts).
- */
-
+/** Builds the headers and bodies of HTTP responses. */
 import type { Reply } from '../protocol.ts';
 import type { PlainReply } from './http-replies.ts';
 
