@@ -1,13 +1,8 @@
 /**
- * The process that migrate.ts measures. It does for one bucket what `lockholm migrate` does: it surveys,
- * copies and scans, and compares. The time is that of these steps, without the start of the process.
+ * The process that migrate.ts measures. It does for one bucket what `lockholm migrate objects` does: it
+ * surveys, copies and compares. The time is that of these steps, without the start of the process.
  */
-import assert from 'node:assert/strict';
-import { compareBucket } from '../src/client-tools/copier/objects/compare.ts';
-import { copyBucket } from '../src/client-tools/copier/objects/copy.ts';
-import { surveyBucket } from '../src/client-tools/copier/objects/survey.ts';
-import { Adopter } from '../src/client-tools/migration/ciphertexts/adopter.ts';
-import { copyJob, lockholmOf, type Store } from '../test/support/migration.ts';
+import { runSync, type Store, syncJob } from '../test/support/migration.ts';
 
 export interface CopierOrder {
   readonly from: Store;
@@ -23,24 +18,12 @@ export interface CopierResult {
   readonly peakMib: number;
 }
 
-const { from, to, ...buckets }: CopierOrder = JSON.parse(process.argv[2] ?? '');
-const noKms = () => assert.fail('the objects have no ciphertexts');
-// Random content can begin like a message. Without keys, that is reported and costs no call.
-const scanner = new Adopter({
-  sourceKms: noKms,
-  kms: noKms,
-  regions: [],
-  keyFor: () => undefined,
-  contexts: [],
-  lockholm: lockholmOf(to),
-  report: () => {},
-});
+const { from, to, bucket, toBucket = bucket, toAccount }: CopierOrder = JSON.parse(process.argv[2] ?? '');
+const buckets = { sourceBucket: bucket, destinationBucket: toBucket, destinationAccount: toAccount };
 // The stand-in keeps nothing, so the comparison reports each key that was copied.
-const { job } = copyJob(from, to, { ...buckets, scanner, report: () => {} });
+const { job } = syncJob(from, to, { ...buckets, report: () => {} });
 const began = performance.now();
-await surveyBucket(job);
-const { versions } = await copyBucket(job);
-await compareBucket(job);
+const { versions } = (await runSync(job)).copied;
 const seconds = (performance.now() - began) / 1000;
 const result: CopierResult = {
   versions,

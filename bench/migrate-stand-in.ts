@@ -37,8 +37,12 @@ export async function startStandIn(
   const server = createServer(async (request, response) => {
     const { pathname, searchParams: query } = new URL(request.url ?? '', 'http://stand-in');
     const reply = (): string => {
-      if (request.method === 'POST') return JSON.stringify({ Marks: [], Records: [] });
-      if (query.has('versioning')) return '<Status>Enabled</Status>';
+      if (request.method === 'POST') return JSON.stringify({ Marks: [] });
+      if (query.has('versioning'))
+        return '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
+      if (query.has('object-lock')) return '<ObjectLockConfiguration/>';
+      if (query.has('tagging')) return '<Tagging><TagSet/></Tagging>';
+      if (request.method === 'PUT') return '';
       if (!query.has('versions')) return 'x';
       return page(
         Number(query.get('version-id-marker')),
@@ -46,6 +50,10 @@ export async function startStandIn(
         pathname === '/source' ? undefined : step,
       );
     };
+    const versionId = query.get('versionId');
+    if (versionId !== null) response.setHeader('x-amz-version-id', versionId);
+    if (request.method === 'PUT') response.setHeader('etag', '"1"');
+    response.setHeader('x-amz-request-id', '1').setHeader('content-type', 'binary/octet-stream');
     request.resume().on('end', () => response.end(reply()));
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

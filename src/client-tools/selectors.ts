@@ -1,4 +1,4 @@
-/** The syntax of `--only` and `--except`, which the migration and the report on AWS accounts share. */
+/** The syntax of `--only` and `--except`, for the report on AWS accounts. */
 
 export type Selector = { readonly text: string } & (
   | { readonly arn: string }

@@ -3,7 +3,10 @@ import { hash } from 'node:crypto';
 import type { ListObjectVersionsOutput, S3 } from '@aws-sdk/client-s3';
 import * as model from '../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
-import type { CallLockholm, CopyJob, Problem } from '../../src/client-tools/copier/contract.ts';
+import type { CallLockholm, Problem } from '../../src/client-tools/copier/contract.ts';
+import type { UploadSizes } from '../../src/client-tools/copier/objects/copy.ts';
+import type { SyncJob } from '../../src/client-tools/copier/sync/job.ts';
+import { surveyBucket, syncBucket } from '../../src/client-tools/copier/sync.ts';
 import type { Endpoint } from '../../src/client-tools/sdk/clients.ts';
 import type { Credentials } from '../system/clients/environment.ts';
 import type { Random } from './random.ts';
@@ -34,30 +37,37 @@ export function lockholmOf({ endpoint, credentials }: Store): CallLockholm {
   return (name, input) => client.call(model, name, input);
 }
 
-/** Returns a job, and the list that collects its problems. Keys keep their ARNs. */
-export function copyJob(
-  from: Store,
-  to: Store,
-  job: Pick<CopyJob, 'bucket' | 'toAccount'> & Partial<CopyJob>,
+/** Returns a job that encrypts its copies with SSE-S3, and the list that collects its problems. */
+export function syncJob(
+  source: Store,
+  destination: Store,
+  job: Pick<SyncJob, 'sourceBucket' | 'destinationAccount'> & Partial<SyncJob>,
 ) {
   const problems: Problem[] = [];
-  const whole: CopyJob = {
-    from: endpointOf(from),
-    to: endpointOf(to),
-    toBucket: job.bucket,
-    prefix: '',
-    source: 'aws',
+  const whole: SyncJob = {
+    sourceEndpoint: endpointOf(source),
+    sourceName: 'aws',
     isSourceLockholm: false,
-    keyFor: (arn) => arn,
-    lockholm: lockholmOf(to),
+    destinationEndpoint: endpointOf(destination),
+    destinationBucket: job.sourceBucket,
+    prefix: '',
+    isSelected: () => true,
+    deletes: false,
+    keyMap: { byDefault: { algorithm: 'AES256', keyArn: undefined }, mappings: [] },
+    lockholm: lockholmOf(destination),
     report: (problem) => problems.push(problem),
     onCopied: () => {},
+    onExamined: () => {},
     onPause: () => {},
     signal: new AbortController().signal,
     ...job,
   };
   return { job: whole, problems };
 }
+
+/** Surveys a job and carries it out. Only the problems of the second step are reported. */
+export const runSync = async (job: SyncJob, sizes?: UploadSizes) =>
+  syncBucket(job, await surveyBucket({ ...job, report: () => {} }), sizes && { sizes });
 
 /**
  * Returns what a migration must keep of each version and delete marker, by key and then newest first. Short
@@ -108,7 +118,7 @@ function decoded(listing: ListObjectVersionsOutput): ListObjectVersionsOutput {
 }
 
 /** The keys of the objects that `objectChanges` changes. */
-export const CHANGED_KEYS = ['a', 'b', 'c'];
+const CHANGED_KEYS = ['a', 'b', 'c'];
 
 /**
  * Returns functions that each make one random change in the buckets: a write, a deletion of an object or of a

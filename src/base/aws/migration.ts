@@ -16,6 +16,8 @@ export const KEY_SOURCE_TAG = 'lockholm:source';
 /** The headers with which an S3 write declares that it copies an object version from a source. */
 export const sourceHeaders = {
   source: 'x-amz-lockholm-source',
+  /** The name of the bucket at the source. By default, it is the name of the bucket that is written. */
+  bucket: 'x-amz-lockholm-source-bucket',
   /** The id of the version at the source, URI-encoded. */
   version: 'x-amz-lockholm-source-version',
   /** The date of the version at the source, in ISO 8601. */

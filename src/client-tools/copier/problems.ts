@@ -1,15 +1,13 @@
 /** Collects the problems of a migration or a retrieval, and groups them by cause for the final report. */
 import type { Problem, Report } from './contract.ts';
 
-export interface ProblemGroup extends Omit<Problem, 'subject' | 'command'> {
+export interface ProblemGroup extends Omit<Problem, 'subject'> {
   count: number;
   /**
    * The first MAX_SUBJECTS subjects. The rest are only counted, because a bucket can have millions of
    * objects.
    */
   readonly subjects: string[];
-  /** The command for each of `subjects`, if the cause has commands. */
-  commands?: string[];
 }
 
 const MAX_SUBJECTS = 1000;
@@ -18,24 +16,12 @@ const MAX_SUBJECTS = 1000;
 export class Problems {
   readonly #groups = new Map<string, ProblemGroup>();
 
-  readonly report: Report = ({ subject, command, ...problem }) => {
+  readonly report: Report = ({ subject, ...problem }) => {
     const group = this.#groups.getOrInsert(problem.cause, { ...problem, count: 0, subjects: [] });
     if (group.subjects.includes(subject)) return;
     group.count++;
-    if (group.subjects.length >= MAX_SUBJECTS) return;
-    group.subjects.push(subject);
-    if (command !== undefined) group.commands = [...(group.commands ?? []), command];
+    if (group.subjects.length < MAX_SUBJECTS) group.subjects.push(subject);
   };
-
-  addAll(other: Problems): void {
-    for (const { subjects, count, commands, ...problem } of other.groups) {
-      subjects.forEach((subject, i) => {
-        this.report({ ...problem, subject, ...(commands?.[i] && { command: commands[i] }) });
-      });
-      const group = this.#groups.get(problem.cause);
-      if (group !== undefined) group.count += count - subjects.length;
-    }
-  }
 
   /**
    * The groups. Those that leave the migration incomplete come last, where they stay visible in a terminal.

@@ -11,6 +11,7 @@ import type { BucketRow, Expiry, LifecycleRule } from '../../server/services/s3/
 import type { CopyJob } from './contract.ts';
 import type { Destination } from './destination.ts';
 import { type OpenJob, withConnections } from './objects/connection.ts';
+import { reportError } from './objects/errors.ts';
 import { checkExpiry, createBucket, finishBucket } from './retrieval/bucket.ts';
 import { copySelection } from './retrieval/copy.ts';
 import { withRetrievalAdvice } from './retrieval/problems.ts';
@@ -20,7 +21,9 @@ export { readRules } from './retrieval/bucket.ts';
 /**
  * The objects to retrieve. `prefix` is empty for a bucket, ends in `/` for a folder, or is an object's key.
  */
-interface Retrieval extends Pick<CopyJob, 'bucket' | 'toBucket' | 'prefix' | 'signal'> {
+interface Retrieval extends Pick<CopyJob, 'prefix' | 'signal'> {
+  readonly bucket: string;
+  readonly toBucket: string;
   /** The Unix socket of the temporary copy. */
   readonly socketPath: string;
   readonly live: Destination;
@@ -69,25 +72,25 @@ export function retrieveObjects(retrieval: Retrieval, listener: RetrievalListene
     const token = await retrieval.authorize();
     const bucket = await prepareBucket(job, retrieval, listener);
     listener.onCopyStarted();
-    await copySelection(job, token);
+    await copySelection(job, token).catch((error: unknown) => reportError(job, error));
     return { ...bucket, expiry };
   });
 }
 
 /** Creates the bucket if it is missing, and gives a new bucket its settings. */
 async function prepareBucket(
-  { origin, toBucket, toAccount }: OpenJob,
+  { source, destinationBucket, destinationAccount }: OpenJob,
   { live, old, rules, unfinishedMarker }: Retrieval,
   listener: RetrievalListener,
 ): Promise<PreparedBucket> {
-  const target = { Bucket: toBucket, ExpectedBucketOwner: toAccount };
+  const target = { Bucket: destinationBucket, ExpectedBucketOwner: destinationAccount };
   const s3 = live.s3(old.region);
   if (rules === undefined) await createBucket(s3, target, old, unfinishedMarker);
   const isCreated = existsSync(unfinishedMarker);
   let policy: string | undefined;
   if (isCreated) {
     listener.onBucketCreated();
-    if (old.policy) policy = String(await origin.fetch({ method: 'GET', query: { policy: '' } }));
+    if (old.policy) policy = String(await source.fetch({ method: 'GET', query: { policy: '' } }));
     await finishBucket(s3, target, old);
   }
   // Report the policy now, because a later run would find that the bucket exists, and would not report it.
@@ -106,16 +109,20 @@ function jobOf(
   // The temporary copy does not check request signatures.
   const credentials = async () => ({ accessKeyId: 'unused', secretAccessKey: 'unused' });
   return {
-    from: { url: new URL('http://localhost'), socketPath, region, ca: undefined, credentials, onOutage },
-    to: { ...live.endpoint, region },
-    bucket,
-    toBucket,
-    toAccount: live.identity.account,
+    sourceEndpoint: {
+      url: new URL('http://localhost'),
+      socketPath,
+      region,
+      ca: undefined,
+      credentials,
+      onOutage,
+    },
+    destinationEndpoint: { ...live.endpoint, region },
+    sourceBucket: bucket,
+    destinationBucket: toBucket,
+    destinationAccount: live.identity.account,
     prefix,
-    source: '',
     isSourceLockholm: true,
-    keyFor: (arn) => arn,
-    lockholm: live.lockholm,
     report: (problem) => report(withRetrievalAdvice(problem)),
     onCopied,
     signal,

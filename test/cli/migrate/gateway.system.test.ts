@@ -79,14 +79,18 @@ test('a page that is served from a bucket is not the requested version', async (
 });
 
 test("a tenant's text in a result does not make the result an error", async () => {
-  const { from, migrate } = await newAccount('200000000032');
-  await from.kms.createKey({ Tags: [{ TagKey: '__type', TagValue: '__type' }] });
-  assert.doesNotMatch((await migrate(undefined, ['--plan'])).stderr, /did not come from the service/);
+  const { from } = await newAccount('200000000032');
+  const Tags = [{ TagKey: '__type', TagValue: '__type' }];
+  const KeyId = (await from.kms.createKey({ Tags })).KeyMetadata?.KeyId;
+  const { credentials } = from.kms.config;
+  const requestHandler = new SdkHandler(DIRECT, 60_000);
+  const client = new KMS({ endpoint: servers[0].endpoint, region, credentials, requestHandler });
+  assert.deepEqual((await client.listResourceTags({ KeyId })).Tags, Tags);
 });
 
-test('a cutover neither drops resources nor skips objects because of a gateway', async (t) => {
+test('a copy neither skips nor deletes objects because of a gateway', async (t) => {
   const id = '200000000031';
-  const { from, to, migrate, cutOver } = await newAccount(id);
+  const { from, to, migrate } = await newAccount(id);
   const [source, destination] = [await startGateway(t, servers[0]), await startGateway(t, servers[1])];
   for (const [gateway, side, name] of [
     [source, from, 'old'],
@@ -95,9 +99,9 @@ test('a cutover neither drops resources nor skips objects because of a gateway',
     const { accessKeyId, secretAccessKey } = await side.s3.config.credentials();
     signIn(gateway, name, { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey });
   }
-  const flags = ['--from', 'old', '--profile', 'new', '--endpoint-url', destination.endpoint];
+  const line = `s3://behind-gateway s3://behind-gateway --source-profile old --profile new --endpoint-url ${destination.endpoint} --delete --yes`;
   const object = { Bucket: 'behind-gateway', Key: 'a' };
-  await from.s3.createBucket({ Bucket: object.Bucket });
+  for (const { s3 } of [from, to]) await s3.createBucket({ Bucket: object.Bucket });
   await from.s3.putObject({ ...object, Body: 'content', Tagging: 'kept=yes' });
   const firstOf = (fault: GatewayFault, matches: (request: IncomingMessage) => unknown) => {
     const seen = new Set<string>();
@@ -106,16 +110,7 @@ test('a cutover neither drops resources nor skips objects because of a gateway',
   };
   source.choose = firstOf('not-found', ({ url }) => url !== '/');
   destination.choose = firstOf('page', ({ url }) => url !== '/');
-  await migrate(0, flags);
+  await migrate(0, line);
   assert.equal(await (await to.s3.getObject(object)).Body?.transformToString(), 'content');
   assert.deepEqual((await to.s3.getObjectTagging(object)).TagSet, [{ Key: 'kept', Value: 'yes' }]);
-
-  destination.choose = () => undefined;
-  source.choose = ({ url }) => (url?.includes('ListBuckets') ? 'page' : undefined);
-  const refused = await cutOver(1, flags);
-  assert.match(refused.stderr, /did not come from the service/);
-  assert.doesNotMatch(JSON.stringify(refused), /deleted at the source/);
-  await to.s3.headObject(object);
-  source.choose = () => undefined;
-  await cutOver(0, flags);
 });

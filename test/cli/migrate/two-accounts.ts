@@ -7,13 +7,14 @@ import { after, before } from 'node:test';
 import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
-import { STS } from '@aws-sdk/client-sts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
+import type { ProblemGroup } from '../../../src/client-tools/copier/problems.ts';
+import type { Survey } from '../../../src/client-tools/copier/sync.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 
 export const folder = mkdtempSync(join(tmpdir(), 'lockholm-migrate-'));
-export const env = { HOME: folder, AWS_CONFIG_FILE: join(folder, 'config') };
+const env = { HOME: folder, AWS_CONFIG_FILE: join(folder, 'config') };
 export let servers: readonly [from: TestServer, to: TestServer];
 
 before(async () => {
@@ -47,7 +48,6 @@ export function signIn(
   );
   const settings = { endpoint, region: 'us-east-1', credentials };
   return {
-    sts: new STS(settings),
     iam: new IAM(settings),
     kms: new KMS(settings),
     s3: new S3({ ...settings, forcePathStyle: true }),
@@ -55,19 +55,9 @@ export function signIn(
 }
 
 interface Result {
-  readonly decisions: readonly { id: string; subject: string; keepId?: string }[];
-  readonly problems: readonly {
-    cause: string;
-    subjects: string[];
-    commands?: string[];
-    isIncomplete: boolean;
-  }[];
-  readonly plan: { deletions: Record<string, number> };
-  readonly copied: { versions: number };
-  readonly deleted: number;
-  readonly updated: number;
-  readonly opened: readonly string[];
-  readonly keysToKeep: readonly string[];
+  readonly plan: Survey;
+  readonly problems: readonly ProblemGroup[];
+  readonly copied: { readonly versions: number };
 }
 
 export async function newAccount(id: string) {
@@ -76,29 +66,16 @@ export async function newAccount(id: string) {
     return signIn(server, `${name}-${id}`, Administrator?.AccessKey);
   };
   const [from, to] = await Promise.all([side(servers[0], 'from'), side(servers[1], 'to')]);
-  const migrate = async (
-    expected: number | undefined,
-    flags: readonly string[] = [],
-    input: string | Promise<string> = '',
-  ) => {
-    const line = `migrate --from from-${id} --profile to-${id} --region us-east-1 --yes --json`;
+  /** Runs `lockholm migrate objects` with the words of `line`, and checks its exit code. */
+  const migrate = async (expected: number, line: string) => {
+    const words = `migrate objects --source-profile from-${id} --profile to-${id} ${line}`.split(' ');
     // The variable is meant for the applications, and must not redirect the calls to the source.
-    const { code, stdout, stderr } = await lockholm([...line.split(' '), ...flags], {
+    const { code, stdout, stderr } = await lockholm(words, {
       env: { ...env, AWS_ENDPOINT_URL: servers[1].endpoint },
       cwd: folder,
-      input,
     });
-    if (expected !== undefined) assert.equal(code, expected, stdout + stderr);
-    const result: Result = JSON.parse(stdout || '{}');
-    const subjects = (cause: string) => result.problems.find((each) => each.cause === cause)?.subjects;
-    return { ...result, code, stderr, subjects };
+    assert.equal(code, expected, stdout + stderr);
+    return { text: stdout + stderr, json: (): Result => JSON.parse(stdout) };
   };
-  const cutOver = (expected: number, flags: readonly string[] = []) =>
-    migrate(expected, ['--cutover', ...flags]);
-  return { from, to, migrate, cutOver, arn: (name: string) => `arn:aws:iam::${id}:${name}` };
+  return { from, to, migrate };
 }
-
-export const policy = (...Statement: readonly object[]) =>
-  JSON.stringify({ Version: '2012-10-17', Statement });
-export const allow = (Action: string, more = {}) => ({ Effect: 'Allow', Action, Resource: '*', ...more });
-export const accepting = ({ decisions }: Result) => decisions.flatMap(({ id }) => ['--accept', id]);

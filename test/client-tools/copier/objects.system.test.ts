@@ -9,12 +9,11 @@ import { type PutObjectCommandInput, S3 } from '@aws-sdk/client-s3';
 import { STS } from '@aws-sdk/client-sts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { Failure } from '../../../src/cli/terminal/failure.ts';
-import type { CopyJob, Problem } from '../../../src/client-tools/copier/contract.ts';
-import { compareBucket } from '../../../src/client-tools/copier/objects/compare.ts';
-import { copyBucket } from '../../../src/client-tools/copier/objects/copy.ts';
-import { surveyBucket } from '../../../src/client-tools/copier/objects/survey.ts';
+import type { Problem } from '../../../src/client-tools/copier/contract.ts';
+import type { SyncJob } from '../../../src/client-tools/copier/sync/job.ts';
+import { surveyBucket, syncBucket } from '../../../src/client-tools/copier/sync.ts';
 import { startFaultyProxy } from '../../support/faulty-proxy.ts';
-import { copyJob, describeBucket, endpointOf } from '../../support/migration.ts';
+import { describeBucket, endpointOf, runSync, syncJob } from '../../support/migration.ts';
 import { startServer } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 
@@ -27,8 +26,15 @@ const settings = { ...store, region: 'us-east-1' };
 const s3 = new S3({ ...settings, forcePathStyle: true });
 const { Account: toAccount = '' } = await new STS(settings).getCallerIdentity();
 const inDays = (days: number) => new Date(Math.floor(Date.now() / 1000 + days * 86_400) * 1000);
-const summary = (problems: readonly Problem[]) =>
-  problems.map(({ cause, subject }) => `${cause} ${subject.split('/').slice(3).join('/')}`.trim()).sort();
+/** Leaves out `not-copied`, with which the comparison reports each object that has failed once more. */
+const summary = (problems: readonly Problem[]) => {
+  const causes = problems.filter(({ cause }) => cause !== 'not-copied');
+  return [
+    ...new Set(causes.map(({ cause, subject }) => `${cause} ${subject.split('/').slice(3).join('/')}`)),
+  ].sort();
+};
+const contentsOf = async (bucket: string) =>
+  (await describeBucket(s3, bucket)).map(({ key, content }) => `${key}: ${content}`);
 
 let buckets = 0;
 async function newPair(kind: 'plain' | 'versioned' | 'locked') {
@@ -38,12 +44,11 @@ async function newPair(kind: 'plain' | 'versioned' | 'locked') {
     if (kind === 'versioned')
       await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
   }
-  const run = async <T>(work: (job: CopyJob) => Promise<T>, more: Partial<CopyJob> = {}) => {
-    const { job, problems } = copyJob(store, store, {
-      bucket,
-      toBucket,
-      toAccount,
-      maxDeletions: 100,
+  const run = async <T>(work: (job: SyncJob) => Promise<T>, more: Partial<SyncJob> = {}) => {
+    const { job, problems } = syncJob(store, store, {
+      sourceBucket: bucket,
+      destinationBucket: toBucket,
+      destinationAccount: toAccount,
       ...more,
     });
     return { result: await work(job), problems: summary(problems) };
@@ -55,10 +60,10 @@ async function newPair(kind: 'plain' | 'versioned' | 'locked') {
     put: (Key: string, Body: string | Buffer, more: Partial<PutObjectCommandInput> = {}) =>
       s3.putObject({ Bucket: bucket, Key, Body, ...more }),
     /** Copies, and returns the number of versions and markers. Fails on any problem. */
-    async copy(more: Partial<CopyJob> = {}) {
-      const { result, problems } = await run(copyBucket, more);
+    async copy(more: Partial<SyncJob> = {}) {
+      const { result, problems } = await run(runSync, more);
       assert.deepEqual(problems, []);
-      return result.versions + result.markers;
+      return result.copied.versions + result.copied.markers;
     },
     assertSame: async () =>
       assert.deepEqual(await describeBucket(s3, toBucket), await describeBucket(s3, bucket)),
@@ -84,19 +89,13 @@ test('versions, delete markers, dates, metadata, tags, locks and keys arrive, an
   const odd = ['a//b', 'a b+c%2F&?#', 'line\nend\u0001', "ü/(*)!'", '\uffee', '\u{1f511}', 'folder/'];
   for (const key of odd) await put(key, key);
 
-  const totals = (await run(surveyBucket)).result;
-  assert.deepEqual([totals.toCopy.versions, totals.toCopy.markers], [12, 1]);
-  assert.equal(await copy(), 13);
+  const keyArn = KeyMetadata?.Arn ?? '';
+  const byDefault = { algorithm: 'AES256', keyArn: undefined };
+  const keyMap = { byDefault, mappings: [{ sourceNames: [keyArn], keyArn }] };
+  assert.partialDeepStrictEqual((await run(surveyBucket, { keyMap })).result, { versions: 12, markers: 1 });
+  assert.equal(await copy({ keyMap }), 13);
   await assertSame();
-  assert.equal(await copy(), 0);
-  assert.deepEqual((await run(surveyBucket)).result, {
-    ...totals,
-    copies: 13,
-    toCopy: { versions: 0, markers: 0, bytes: 0, archived: 0 },
-  });
-  const pairs: string[] = [];
-  const { problems } = await run((job) => compareBucket(job, (key) => pairs.push(key)));
-  assert.deepEqual([problems, pairs.length], [[], 13]);
+  assert.equal(await copy({ keyMap }), 0);
 });
 
 test('two runs at once copy each version once', async () => {
@@ -107,7 +106,7 @@ test('two runs at once copy each version once', async () => {
   await assertSame();
 });
 
-test('deletions at the source are mirrored, a deleted copy returns, and what was written here stays', async () => {
+test('copies are deleted only on request, a deleted copy returns, and what was written here stays', async () => {
   const { bucket, toBucket, put, copy, run } = await newPair('versioned');
   for (const key of ['erased', 'gone', 'undeleted', 'written']) await put(key, 'old');
   const doomed = [
@@ -121,79 +120,93 @@ test('deletions at the source are mirrored, a deleted copy returns, and what was
   for (const Key of ['written', 'ours']) await s3.putObject({ Bucket: toBucket, Key, Body: 'ours' });
   for (const key of ['written', 'gone']) await put(key, 'theirs');
 
-  assert.equal((await run(surveyBucket)).result.toDelete, 2);
-  assert.deepEqual((await run(copyBucket, { maxDeletions: 0 })).problems, [
-    'changed-here written',
-    'deletion-waits gone',
-    'deletion-waits undeleted',
-  ]);
-  assert.equal((await run(copyBucket, { source: 'other' })).result.deleted, 0);
-  assert.equal((await run(copyBucket)).result.deleted, 2);
-  assert.deepEqual(
-    (await describeBucket(s3, toBucket)).map(({ key, content }) => `${key}: ${content}`),
-    [
-      'erased: old',
-      'gone: theirs',
-      'gone: old',
-      'ours: ours',
-      'undeleted: old',
-      'written: ours',
-      'written: old',
-    ],
-  );
-  assert.deepEqual((await run(compareBucket)).problems, [
-    'changed-here ours',
-    'changed-here written',
-    'not-copied written',
+  const kept = await run(runSync);
+  assert.deepEqual(kept.problems, ['conflict written', 'kept gone', 'not-deleted undeleted']);
+  assert.equal(kept.result.deleted, 0);
+  const { bucket: empty } = await newPair('versioned');
+  for (const other of [{ sourceName: 'other' }, { sourceBucket: empty }])
+    assert.equal((await run(runSync, { ...other, deletes: true })).result.deleted, 0);
+  const deleted = await run(runSync, { deletes: true });
+  assert.deepEqual([deleted.result.deleted, deleted.problems], [2, ['conflict written']]);
+  assert.deepEqual(await contentsOf(toBucket), [
+    'erased: old',
+    'gone: theirs',
+    'gone: old',
+    'ours: ours',
+    'undeleted: old',
+    'written: ours',
+    'written: old',
   ]);
 });
 
-test('without versioning, overwrites and deletions follow, and a run without changes only lists', async (t) => {
-  const { bucket, put, copy, assertSame } = await newPair('plain');
-  for (const key of ['a', 'lock']) await put(key, 'old');
+test('without versioning, a changed object replaces its copy, but not the copy from another bucket', async () => {
+  const { bucket, toBucket, put, copy, run, assertSame } = await newPair('plain');
+  for (const key of ['a', 'b']) await put(key, 'old');
   await copy();
   await put('a', 'new');
-  await s3.deleteObject({ Bucket: bucket, Key: 'lock' });
-  assert.equal(await copy(), 1);
+  await s3.deleteObject({ Bucket: bucket, Key: 'b' });
+  assert.partialDeepStrictEqual((await run(surveyBucket)).result, { replacements: 1, deletions: 0 });
+  assert.deepEqual((await run(runSync)).problems, ['kept b']);
+  assert.deepEqual(await contentsOf(toBucket), ['a: new', 'b: old']);
+  await copy({ deletes: true });
   await assertSame();
-  await put('lock', 'old');
-  assert.equal(await copy(), 1);
 
-  const paths = new Set<string | undefined>();
-  proxy.choose = ({ url }) => void paths.add(url?.split('?')[0]?.split('/')[2] || undefined);
-  t.after(() => {
-    proxy.choose = () => undefined;
-  });
-  assert.equal(await copy({ from: throughProxy, to: throughProxy }), 0);
-  assert.deepEqual([...paths], [undefined]);
+  const other = await newPair('plain');
+  await other.put('a', 'other');
+  assert.deepEqual((await other.run(runSync, { destinationBucket: toBucket })).problems, ['conflict a']);
+  await assertSame();
+  await s3.deleteObject({ Bucket: toBucket, Key: 'a' });
+  assert.equal(await other.copy({ destinationBucket: toBucket }), 1);
 });
 
-test('tags and locks are updated on request, and a locked copy is never deleted', async () => {
+test('tags and locks follow the source, but a lock is never weakened, and a locked copy stays', async () => {
   const { bucket: Bucket, toBucket, put, copy, run, assertSame } = await newPair('locked');
   const lock = { ObjectLockMode: 'GOVERNANCE', ObjectLockRetainUntilDate: inDays(1) } as const;
-  for (const key of ['longer', 'held', 'retagged', 'untagged'])
+  for (const key of ['longer', 'held', 'retagged', 'untagged', 'tagged-here'])
     await put(key, 'x', { Tagging: 'a=1', ...lock });
   const { VersionId } = await put('bypassed', 'x', lock);
   await copy();
   const Retention = { Mode: 'GOVERNANCE', RetainUntilDate: inDays(2) } as const;
+  const Tagging = { TagSet: [{ Key: 'a b', Value: 'c=d' }] };
   await s3.putObjectRetention({ Bucket, Key: 'longer', Retention });
   await s3.putObjectLegalHold({ Bucket, Key: 'held', LegalHold: { Status: 'ON' } });
-  await s3.putObjectTagging({ Bucket, Key: 'retagged', Tagging: { TagSet: [{ Key: 'a b', Value: 'c=d' }] } });
+  await s3.putObjectTagging({ Bucket, Key: 'retagged', Tagging });
+  await s3.putObjectTagging({ Bucket: toBucket, Key: 'tagged-here', Tagging });
   await s3.deleteObjectTagging({ Bucket, Key: 'untagged' });
-  await copy({ details: { tags: true, locks: true, acls: true, encryption: false } });
+  assert.equal((await run(surveyBucket)).result.updates, 5);
+  await copy();
   await assertSame();
 
-  const heldHere = { Bucket: toBucket, Key: 'longer' };
-  await s3.putObjectLegalHold({ ...heldHere, LegalHold: { Status: 'ON' } });
-  const { problems } = await run(copyBucket, {
-    details: { tags: false, locks: true, acls: false, encryption: false },
-  });
-  assert.deepEqual(problems, ['held-here longer']);
-  assert.equal((await s3.getObjectLegalHold(heldHere)).LegalHold?.Status, 'ON');
-
+  await s3.putObjectLegalHold({ Bucket, Key: 'held', LegalHold: { Status: 'OFF' } });
+  await s3.putObjectRetention({ Bucket: toBucket, Key: 'retagged', Retention });
   await s3.deleteObject({ Bucket, Key: 'bypassed', VersionId, BypassGovernanceRetention: true });
-  assert.deepEqual((await run(copyBucket)).problems, ['locked-here bypassed']);
-  await s3.headObject({ Bucket: toBucket, Key: 'bypassed' });
+  const before = await describeBucket(s3, toBucket);
+  assert.deepEqual((await run(runSync, { deletes: true })).problems, [
+    'locked-here bypassed',
+    'locked-more held',
+    'locked-more retagged',
+    'not-deleted bypassed',
+  ]);
+  assert.deepEqual(await describeBucket(s3, toBucket), before);
+});
+
+test('what changes after the survey gets no other key, and is not deleted', async () => {
+  const { bucket, toBucket, put, copy, run } = await newPair('plain');
+  await put('doomed', 'x');
+  await copy();
+  await put('planned', 'x');
+  const { problems } = await run(
+    async (job) => {
+      const survey = await surveyBucket(job);
+      await put('late', 'x');
+      await put('secret', 'x', { ServerSideEncryption: 'aws:kms' });
+      await s3.deleteObject({ Bucket: bucket, Key: 'doomed' });
+      return syncBucket(job, survey);
+    },
+    { deletes: true },
+  );
+  assert.deepEqual(problems, ['changed-at-source doomed', 'not-deleted doomed', 'not-planned secret']);
+  assert.deepEqual(await contentsOf(toBucket), ['doomed: x', 'late: x', 'planned: x']);
 });
 
 test("a version under a customer's key is listed", async () => {
@@ -201,7 +214,7 @@ test("a version under a customer's key is listed", async () => {
   const Rules = [{ BlockedEncryptionTypes: { EncryptionType: ['NONE' as const] } }];
   await s3.putBucketEncryption({ Bucket: bucket, ServerSideEncryptionConfiguration: { Rules } });
   await put('a', 'x', { SSECustomerAlgorithm: 'AES256', SSECustomerKey: 'k'.repeat(32) });
-  assert.deepEqual((await run(copyBucket)).problems, ['customer-key a']);
+  assert.deepEqual((await run(runSync)).problems, ['customer-key a']);
 });
 
 test('a lack of space ends the run with one error, and the next run finishes', async (t) => {
@@ -212,36 +225,37 @@ test('a lack of space ends the run with one error, and the next run finishes', a
     callOperator(server.data, 'SetStorageLimit', { AccountId: toAccount, ...limit });
   t.after(() => setLimit());
   await setLimit({ Limit: 1 });
-  const scanner = { limit: 1, scan: async () => false };
-  for (const more of [{ prefix: 'large' }, { prefix: 'small' }, { scanner }])
-    await assert.rejects(run(copyBucket, more), /no space left/);
+  for (const prefix of ['large', 'small']) await assert.rejects(run(runSync, { prefix }), /no space left/);
   await setLimit();
   assert.equal(await copy(), 2);
   await assertSame();
 });
 
-test('a version that cannot come stops its key, and no other', async () => {
-  const { toBucket, put, copy, run, assertSame } = await newPair('versioned');
-  await put('a', 'first');
-  await put('a', 'second', { ServerSideEncryption: 'aws:kms' });
-  await put('a', 'third');
-  await put('b', 'other');
-  assert.deepEqual((await run(copyBucket, { keyFor: () => undefined })).problems, ['key-missing a']);
-  assert.deepEqual(
-    (await describeBucket(s3, toBucket)).map(({ content }) => content),
-    ['first', 'other'],
-  );
-  assert.equal(await copy({ keyFor: () => 'aws/s3' }), 2);
+test('a version that the default retention would lock stops its key, and no other', async () => {
+  const { toBucket, put, copy, run, assertSame } = await newPair('locked');
+  const setRule = (Rule = {}) =>
+    s3.putObjectLockConfiguration({
+      Bucket: toBucket,
+      ObjectLockConfiguration: { ObjectLockEnabled: 'Enabled', ...Rule },
+    });
+  await setRule({ Rule: { DefaultRetention: { Mode: 'COMPLIANCE', Days: 9 } } });
+  const lock = { ObjectLockMode: 'GOVERNANCE', ObjectLockRetainUntilDate: inDays(1) } as const;
+  await put('a', 'first', lock);
+  await put('a', 'second');
+  await put('a', 'third', lock);
+  await put('b', 'other', lock);
+  assert.deepEqual((await run(runSync)).problems, ['default-retention a']);
+  assert.deepEqual(await contentsOf(toBucket), ['a: first', 'b: other']);
+  await setRule();
+  assert.equal(await copy(), 2);
   await assertSame();
 });
 
-test("nothing is written to a bucket that would lose versions, or to another account's", async () => {
-  const { put, run } = await newPair('versioned');
+test("nothing is written to a bucket that is missing, or is another account's", async () => {
+  const { put, run } = await newPair('plain');
   await put('a', 'x');
-  const { toBucket } = await newPair('plain');
-  assert.deepEqual((await run(copyBucket, { toBucket })).problems, ['not-versioned a']);
-  assert.deepEqual((await run(copyBucket, { toAccount: '999999999999' })).problems, ['refused-here']);
-  assert.equal((await run(surveyBucket, { toBucket: 'not-yet' })).result.toCopy.versions, 1);
+  await assert.rejects(run(runSync, { destinationAccount: '999999999999' }), /destination: AccessDenied/);
+  await assert.rejects(run(runSync, { destinationBucket: 'not-yet' }), /destination: NoSuchBucket/);
 });
 
 test('a reader who may not see locks or tags does not copy versions without them', async () => {
@@ -271,9 +285,9 @@ test('a reader who may not see locks or tags does not copy versions without them
       PolicyName: 'read',
       PolicyDocument: JSON.stringify({ Version: '2012-10-17', Statement }),
     });
-    const { result, problems } = await run(copyBucket, { from });
+    const { result, problems } = await run(runSync, { sourceEndpoint: from });
     assert.deepEqual(
-      [result.versions, problems],
+      [result.copied.versions, problems],
       denied === 's3:PutObject' ? [1, []] : [0, ['refused a']],
       denied,
     );
@@ -289,7 +303,7 @@ test('cut bodies and lost replies neither damage nor duplicate a version', async
     (method === 'GET' || method === 'PUT') && /^\/[\w-]+\/a(?:\?versionId=[^&]+)?$/.test(url ?? '')
       ? faults[method][counts[method]++]
       : undefined;
-  await copy({ from: throughProxy, to: throughProxy });
+  await copy({ sourceEndpoint: throughProxy, destinationEndpoint: throughProxy });
   assert.equal(proxy.faults.length, 5);
   await assertSame();
 });
@@ -306,7 +320,7 @@ test('a large version is copied in parts, and one without a digest gets a checks
     UploadId,
     MultipartUpload: { Parts: [{ PartNumber: 1, ETag, ChecksumSHA256 }] },
   });
-  assert.deepEqual((await run((job) => copyBucket(job, { maxPutBytes: partBytes, partBytes }))).problems, []);
+  assert.deepEqual((await run((job) => runSync(job, { maxPutBytes: partBytes, partBytes }))).problems, []);
   await assertSame();
   assert.match((await s3.headObject({ Bucket: toBucket, Key: 'large' })).ETag ?? '', /-2"$/);
 });
@@ -321,27 +335,10 @@ test('a refused upload of a large version is one problem, and an invalid login e
     Bucket: toBucket,
     Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
   });
-  assert.deepEqual((await run(copyBucket)).problems, ['refused-here a']);
+  assert.deepEqual((await run(runSync)).problems, ['refused-here a']);
   const from = endpointOf({
     ...store,
     credentials: { ...store.credentials, accessKeyId: 'AKIAIOSFODNN7EXAMPLE' },
   });
-  await assert.rejects(run(copyBucket, { from }), Failure);
-});
-
-test('a version whose blobs were not adopted is copied, and scanned again until they are', async () => {
-  const { put, copy } = await newPair('versioned');
-  for (const content of ['fails', 'works']) await put('a', content, { Metadata: { kind: 'test' } });
-  const scanned = async (fails: string) => {
-    const seen: string[] = [];
-    const scan = async (_: string, head: Uint8Array, { kind }: Readonly<Record<string, string>>) => {
-      seen.push(`${kind} ${Buffer.from(head)}`);
-      return `${Buffer.from(head)}` !== fails;
-    };
-    return [await copy({ scanner: { limit: 100, scan } }), ...seen];
-  };
-  assert.deepEqual(await scanned('fails'), [2, 'test fails', 'test works']);
-  assert.deepEqual(await scanned('fails'), [0, 'test fails']);
-  assert.deepEqual(await scanned(''), [0, 'test fails']);
-  assert.deepEqual(await scanned(''), [0]);
+  await assert.rejects(run(runSync, { sourceEndpoint: from }), Failure);
 });

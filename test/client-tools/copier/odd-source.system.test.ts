@@ -8,11 +8,9 @@ import { after, test } from 'node:test';
 import { STS } from '@aws-sdk/client-sts';
 import { SdkHandler } from '../../../src/base/aws/sdk/handler.ts';
 import { DIRECT } from '../../../src/base/net/outgoing.ts';
-import { compareBucket } from '../../../src/client-tools/copier/objects/compare.ts';
-import { copyBucket } from '../../../src/client-tools/copier/objects/copy.ts';
 import { identifyIfSupported } from '../../../src/client-tools/sdk/identity.ts';
 import { encodeWords } from '../../../src/server/platform/api/rest-xml/encoded-words.ts';
-import { copyJob } from '../../support/migration.ts';
+import { runSync, syncJob } from '../../support/migration.ts';
 import { startServer } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
 import { s3Of } from '../../system/migrate/sides.ts';
@@ -36,13 +34,12 @@ const listing = (...entries: readonly string[]): Reply => [
 ];
 
 /** Returns the problems of the copy, and the keys that have arrived. */
-async function copyFrom(bucket: string, script: Script, { compares = false, hasAcls = false } = {}) {
+async function copyFrom(bucket: string, script: Script) {
   const store = createServer(({ method, url = '' }, response) => {
     assert.match(method ?? '', /^(GET|HEAD)$/);
     const [path = '', search] = url.split('?');
     const query = new URLSearchParams(search);
-    const unknown = ['object-lock', 'tagging', 'ownershipControls', ...(hasAcls ? [] : ['acl'])];
-    const isDetail = unknown.some((name) => query.has(name));
+    const isDetail = ['object-lock', 'tagging'].some((name) => query.has(name));
     const [status, body, headers] = isDetail ? [501, ''] : script(path.slice(bucket.length + 2), query);
     const versionId = query.get('versionId');
     if (versionId !== null) response.setHeader('x-amz-version-id', versionId);
@@ -52,13 +49,17 @@ async function copyFrom(bucket: string, script: Script, { compares = false, hasA
   try {
     await s3.createBucket({ Bucket: bucket });
     const from = { ...to, endpoint: `http://127.0.0.1:${(store.address() as AddressInfo).port}` };
-    const details = { tags: false, locks: false, acls: hasAcls, encryption: false } as const;
-    const { job, problems } = copyJob(from, to, { bucket, toAccount, details, maxDeletions: 100 });
-    await copyBucket(job, { maxPutBytes: MAX_PUT_BYTES, partBytes: 5 * 1024 ** 2 });
-    if (compares) await compareBucket(job);
+    const { job, problems } = syncJob(from, to, {
+      sourceBucket: bucket,
+      destinationAccount: toAccount,
+      deletes: true,
+    });
+    await runSync(job, { maxPutBytes: MAX_PUT_BYTES, partBytes: 5 * 1024 ** 2 });
+    // The comparison reports each object that has failed once more.
+    const causes = problems.filter(({ cause }) => cause !== 'not-copied');
     const { Contents = [] } = await s3.listObjectsV2({ Bucket: bucket });
     return {
-      problems: problems.map(({ cause, subject }) => cause + subject.slice(`s3://${bucket}`.length)).sort(),
+      problems: causes.map(({ cause, subject }) => cause + subject.slice(`s3://${bucket}`.length)).sort(),
       keys: Contents.map(({ Key }) => Key),
     };
   } finally {
@@ -90,9 +91,12 @@ test('a version that is archived, redirected, or differs from its size or digest
   });
 });
 
-test('a listing that never advances is a problem of its bucket', async () => {
+test('a listing that never advances ends the run', async () => {
   const endless = listing(entry('a', 1), '<IsTruncated>true</IsTruncated><NextKeyMarker>a</NextKeyMarker>');
-  assert.deepEqual(await copyFrom('endless', () => endless), { problems: ['bad-listing'], keys: [] });
+  await assert.rejects(
+    copyFrom('endless', () => endless),
+    /endless/,
+  );
 });
 
 test('a store without versions is copied, with dots in keys and only the known headers', async () => {
@@ -180,8 +184,7 @@ test('a version that appears behind one that was copied is missing until the new
   await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
   const run = async (...ids: readonly string[]) => {
     const versions = ids.map((id) => entry('a', 1).replace('<Size>', `<VersionId>${id}</VersionId><Size>`));
-    return (await copyFrom(Bucket, (key) => (key ? [200, 'x'] : listing(...versions)), { compares: true }))
-      .problems;
+    return (await copyFrom(Bucket, (key) => (key ? [200, 'x'] : listing(...versions)))).problems;
   };
   assert.deepEqual(await run('v4', 'v3', 'v2', 'v1'), []);
   assert.deepEqual(await run('v4', 'v3', 'v2', 'v1', 'upload'), ['out-of-order/a']);
@@ -202,7 +205,7 @@ test('a listing alone neither deletes a copy, nor shows that an object is not de
         return listing(...entries.filter((each) => each.includes(`<Key>${query.get('prefix')}`)));
       return query.has('versionId') ? [200, 'x'] : [404, ''];
     };
-    return (await copyFrom(Bucket, script, { compares: true })).problems;
+    return (await copyFrom(Bucket, script)).problems;
   };
   assert.deepEqual(await run(withId('a', 'DeleteMarker'), withId('a', 'Version')), []);
   assert.deepEqual(await run(withId('a', 'Version'), withId('b', 'Version'), withId('b', 'DeleteMarker')), [
@@ -231,27 +234,16 @@ test('a copy is deleted only if the source says that the object is missing', asy
   assert.deepEqual(keys, ['bucket', 'denied', 'omitted', 'proxy']);
 });
 
-test('objects with ACL grants for others come without them, and a comparison of details lists them', async () => {
-  const grant = (grantee: string) =>
-    `<Grant><Grantee>${grantee}</Grantee><Permission>READ</Permission></Grant>`;
-  const acl = (more = ''): Reply => [
-    200,
-    `<AccessControlPolicy><Owner><ID>me</ID></Owner><AccessControlList>${grant('<ID>me</ID>')}${more}</AccessControlList></AccessControlPolicy>`,
-  ];
-  const acls: Record<string, Reply> = {
-    hidden: [403, '<Error><Code>AccessDenied</Code></Error>'],
-    private: acl(),
-    public: acl(grant('<URI>http://acs.amazonaws.com/groups/global/AllUsers</URI>')),
-    shared: acl(grant('<ID>other</ID>')),
-  };
-  const keys = Object.keys(acls);
-  const script: Script = (key, query) =>
-    query.has('versions')
-      ? listing(...keys.map((each) => entry(each, 1)))
-      : (query.has('acl') && acls[key]) || [200, 'x'];
-  const problems = ['acl-grants/public', 'acl-grants/shared', 'acl-unread/hidden'];
-  for (const _ of [1, 2])
-    assert.deepEqual(await copyFrom('acls', script, { hasAcls: true }), { problems, keys });
+test('metadata that is lost or has changed leaves the copy incomplete', async () => {
+  const run = async (headers: OutgoingHttpHeaders) =>
+    (await copyFrom('metadata', (key) => (key ? [200, 'x', headers] : listing(entry('a', 1))))).problems;
+  const headers = { 'x-amz-meta-a': '1', 'content-encoding': 'gzip, aws-chunked' };
+  assert.deepEqual(await run(headers), []);
+  for (const change of [{ 'x-amz-meta-a': '2' }, { 'x-amz-meta-b': '' }, { 'cache-control': 'no-store' }])
+    assert.deepEqual(await run({ ...headers, ...change }), ['copy-differs/a']);
+  assert.deepEqual(await run({ ...headers, 'x-amz-website-redirect-location': '/b' }), [
+    'metadata-dropped/a',
+  ]);
 });
 
 test('a store that switches to another protocol does not leave the run waiting', {

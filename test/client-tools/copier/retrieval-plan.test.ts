@@ -14,7 +14,6 @@ const listing = (names: string) =>
       date: 0,
       size: id.startsWith('-') ? undefined : 1,
       etag: undefined,
-      isArchived: false,
       sourceName: id.endsWith("'") ? id.slice(0, -1) : undefined,
       position: undefined,
       exposures: undefined,
@@ -35,9 +34,16 @@ const cases = [
   ['a version that was left out does not go on top of newer ones', 'a b', "b'", false, '', 'below-newer'],
 ] as const;
 
-for (const [name, there, here, overwrites, pending, skipped] of cases)
+for (const [name, sourceVersions, destinationVersions, overwrites, pending, skipped] of cases)
   test(name, () => {
-    const plan = planKey({ key: 'k', there: listing(there), here: listing(here) }, overwrites);
+    const plan = planKey(
+      {
+        key: 'k',
+        sourceVersions: listing(sourceVersions),
+        destinationVersions: listing(destinationVersions),
+      },
+      overwrites,
+    );
     assert.deepEqual([plan.pending.map(({ id }) => id).join(' '), plan.skipped], [pending, skipped]);
   });
 
@@ -50,10 +56,13 @@ const unversioned = [
   ['a version under a newer one', 'null', 'null x', true, true],
 ] as const;
 
-for (const [name, there, here, overwrites, isRefused] of unversioned)
+for (const [name, sourceVersions, destinationVersions, overwrites, isRefused] of unversioned)
   test(`without versioning, ${name} is ${isRefused ? 'left alone' : 'written'}`, () => {
-    const later = listing(here).map((version) => ({ ...version, date: 1 }));
-    const plan = planKey({ key: 'k', there: listing(there), here: later }, overwrites);
+    const later = listing(destinationVersions).map((version) => ({ ...version, date: 1 }));
+    const plan = planKey(
+      { key: 'k', sourceVersions: listing(sourceVersions), destinationVersions: later },
+      overwrites,
+    );
     assert.ok(plan.pending.length > 0);
     assert.equal(needsVersioning(plan, overwrites), isRefused);
   });

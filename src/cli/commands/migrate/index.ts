@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { registerObjects } from './objects/index.ts';
 import { explainRemovedOptions } from './removed.ts';
 
 /** Registers the commands of `lockholm migrate`. Each loads its implementation only when it runs. */
@@ -9,5 +10,6 @@ export function registerMigrate(program: Command): void {
     .description(
       'Move data from AWS, another Lockholm server or any S3 store. These commands only read the source. They copy no users, policies or keys: create those first, as docs/deployment/migrating-from-aws.md describes.',
     );
+  registerObjects(migrate);
   explainRemovedOptions(migrate);
 }

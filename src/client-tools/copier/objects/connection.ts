@@ -299,31 +299,36 @@ function awsUrl(region: string): URL {
   return new URL(`https://s3.${region}.amazonaws.${region.startsWith('eusc-') ? 'eu' : 'com'}`);
 }
 
-/** A copy job with its connections. `origin` is the source, and its type allows only reads. */
-export interface OpenJob extends CopyJob {
-  readonly origin: BucketConnection;
+interface Connections {
+  /** Its type allows only reads. */
+  readonly source: BucketConnection;
   readonly destination: BucketConnection<ReadRequest | WriteRequest>;
 }
 
+/** A copy job with its connections. */
+export interface OpenJob extends CopyJob, Connections {}
+
 /** Runs `work` with connections to both buckets, and closes them when it ends or the job is aborted. */
-export async function withConnections<T>(job: CopyJob, work: (job: OpenJob) => Promise<T>): Promise<T> {
+export async function withConnections<Job extends CopyJob, T>(
+  job: Job,
+  work: (job: Job & Connections) => Promise<T>,
+): Promise<T> {
   const { signal } = job;
-  const origin = new BucketConnection('source', job.from, job.bucket, signal);
-  const owner = { 'x-amz-expected-bucket-owner': job.toAccount };
+  const source = new BucketConnection('source', job.sourceEndpoint, job.sourceBucket, signal);
   const destination: OpenJob['destination'] = new BucketConnection(
     'destination',
-    job.to,
-    job.toBucket,
+    job.destinationEndpoint,
+    job.destinationBucket,
     signal,
-    owner,
+    { 'x-amz-expected-bucket-owner': job.destinationAccount },
   );
   const close = () => {
-    origin.close();
+    source.close();
     destination.close();
   };
   signal.addEventListener('abort', close);
   try {
-    return await work({ ...job, origin, destination });
+    return await work({ ...job, source, destination });
   } finally {
     signal.removeEventListener('abort', close);
     close();

@@ -1,13 +1,13 @@
 /**
- * Reads the Object Lock settings and the tags of an object version at the source of a migration.
+ * Reads the Object Lock settings and the tags of an object version.
  *
  * S3 silently omits their headers if the caller lacks the permission to read them. So a missing header counts
  * as "not set" only after a separate request has shown that the caller has that permission.
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import { parseXml, type XmlNode } from '../../../server/platform/api/rest-xml/xml.ts';
+import { parseXml } from '../../../server/platform/api/rest-xml/xml.ts';
 import type { BucketConnection, ReadRequest } from './connection.ts';
-import { isTransient, RequestError, throwIfFatal } from './errors.ts';
+import { isDeleted, isTransient, Obstacle, RequestError, throwIfFatal } from './errors.ts';
 import { type ListedVersion, NULL_VERSION } from './page.ts';
 
 export const LOCK_MODE = 'x-amz-object-lock-mode';
@@ -19,6 +19,8 @@ export interface VersionLock {
   readonly retention: { readonly mode: string; readonly until: number } | undefined;
   readonly isHeld: boolean;
 }
+
+type Reader = Pick<BucketConnection, 'side' | 'retry' | 'open' | 'fetch' | 'fetchSubresource'>;
 
 /** The part of a request that selects one version. */
 export type VersionAddress = Required<Omit<ReadRequest, 'method'>>;
@@ -35,94 +37,106 @@ export function addressOf(key: string, { id, etag }: ListedVersion, isCurrent: b
 
 /** Returns the headers of a version. Rejects with RequestError. */
 export async function head(
-  connection: Pick<BucketConnection, 'retry' | 'open'>,
+  connection: Pick<Reader, 'retry' | 'open'>,
   address: Omit<ReadRequest, 'method'>,
 ): Promise<IncomingHttpHeaders> {
-  const reply = await connection.retry(() => connection.open({ method: 'HEAD', ...address }));
-  return reply.resume().headers;
+  const open = (method: ReadRequest['method']) =>
+    connection.retry(() => connection.open({ method, ...address }));
+  try {
+    return (await open('HEAD')).resume().headers;
+  } catch (error) {
+    // A reply to HEAD has no error code, so let a GET request fail with the reason for the refusal.
+    if (error instanceof RequestError && [400, 403].includes(error.status)) (await open('GET')).destroy();
+    throw error;
+  }
 }
-
-/** Returns the lock that the headers of a version state. */
-export function lockOf(headers: IncomingHttpHeaders): VersionLock {
-  const mode = headers[LOCK_MODE];
-  const until = Date.parse(String(headers[LOCK_UNTIL]));
-  if (mode !== undefined && Number.isNaN(until)) throw new RequestError('source', 200, 'InvalidRetention');
-  const isRetained = typeof mode === 'string' && until > Date.now();
-  return { retention: isRetained ? { mode, until } : undefined, isHeld: headers[LEGAL_HOLD] === 'ON' };
-}
-
-/** Returns each tag of a `Tagging` document as `key=value`, URI-encoded. */
-export const tagsOf = (tagging: XmlNode): readonly string[] =>
-  (tagging.one('TagSet')?.all('Tag') ?? []).map((tag) =>
-    ['Key', 'Value'].map((name) => encodeURIComponent(tag.one(name)?.text ?? '')).join('='),
-  );
 
 /** Whether a store's error means that something is not configured, or that the store has no such feature. */
-export function meansAbsent(error: unknown): boolean {
+function meansAbsent(error: unknown): boolean {
   if (!(error instanceof RequestError) || isTransient(error)) return false;
   throwIfFatal(error);
   return [400, 404, 405, 501].includes(error.status);
 }
 
-/** Reads locks and tags from one source bucket. */
+/** Reads locks and tags from one bucket. */
 export class VersionDetails {
-  readonly #source: BucketConnection;
+  readonly #bucket: Reader;
   /** Whether the bucket has Object Lock. */
   readonly hasLocks: boolean;
+  /** Whether the bucket gives a retention period to each version that is written without one. */
+  readonly hasDefaultRetention: boolean;
   /**
    * Whether the permission to read tags is confirmed. Current objects and versions need different
    * permissions.
    */
   readonly #mayReadTags = { current: false, version: false };
 
-  private constructor(source: BucketConnection, hasLocks: boolean) {
-    this.#source = source;
-    this.hasLocks = hasLocks;
+  private constructor(bucket: Reader, lockConfiguration: string) {
+    this.#bucket = bucket;
+    this.hasLocks = lockConfiguration.includes('>Enabled<');
+    this.hasDefaultRetention = lockConfiguration.includes('<DefaultRetention>');
   }
 
-  static async open(source: BucketConnection): Promise<VersionDetails> {
+  static async open(bucket: Reader): Promise<VersionDetails> {
     try {
-      const configuration = await source.fetch({ method: 'GET', query: { 'object-lock': '' } });
-      return new VersionDetails(source, configuration.includes('>Enabled<'));
+      const configuration = await bucket.fetch({ method: 'GET', query: { 'object-lock': '' } });
+      return new VersionDetails(bucket, configuration.toString());
     } catch (error) {
-      if (meansAbsent(error)) return new VersionDetails(source, false);
+      if (meansAbsent(error)) return new VersionDetails(bucket, '');
       throw error;
     }
   }
 
   /** Returns the lock of a version with these headers. Rejects if the caller may not read it. */
   async readLock(address: VersionAddress, headers: IncomingHttpHeaders): Promise<VersionLock> {
-    if (this.hasLocks && headers[LOCK_MODE] === undefined)
-      await this.#requirePermission(address, 'retention');
-    if (this.hasLocks && headers[LEGAL_HOLD] === undefined)
-      await this.#requirePermission(address, 'legal-hold');
-    return lockOf(headers);
+    const mode = headers[LOCK_MODE];
+    if (this.hasLocks && mode === undefined) await this.#read(address, 'retention');
+    if (this.hasLocks && headers[LEGAL_HOLD] === undefined) await this.#read(address, 'legal-hold');
+    const until = Date.parse(String(headers[LOCK_UNTIL]));
+    if (mode !== undefined && Number.isNaN(until))
+      throw new RequestError(this.#bucket.side, 200, 'InvalidRetention');
+    const isRetained = typeof mode === 'string' && until > Date.now();
+    return { retention: isRetained ? { mode, until } : undefined, isHeld: headers[LEGAL_HOLD] === 'ON' };
   }
 
-  /**
-   * Returns the tags of a version in the form of `x-amz-tagging`. Rejects if the caller may not read them.
-   */
-  async readTags(address: VersionAddress, headers: IncomingHttpHeaders): Promise<string | undefined> {
-    const { key, query } = address;
-    if (!(Number(headers['x-amz-tagging-count']) > 0)) {
-      const kind = query.versionId === undefined ? 'current' : 'version';
-      if (!this.#mayReadTags[kind]) await this.#requirePermission(address, 'tagging');
-      this.#mayReadTags[kind] = true;
-      return undefined;
-    }
-    const body = await this.#source.fetch({ method: 'GET', key, query: { ...query, tagging: '' } });
+  /** Returns each tag of a version as `key=value`, URI-encoded. Rejects if the caller may not read them. */
+  async readTags(address: VersionAddress): Promise<readonly string[]> {
+    const body = await this.#read(address, 'tagging');
     try {
-      return tagsOf(parseXml(body, 'Tagging')).join('&');
+      const tags = body && parseXml(body, 'Tagging').one('TagSet')?.all('Tag');
+      return (tags ?? []).map((tag) =>
+        ['Key', 'Value'].map((name) => encodeURIComponent(tag.one(name)?.text ?? '')).join('='),
+      );
     } catch {
-      throw new RequestError('source', 200, 'MalformedTags');
+      throw new RequestError(this.#bucket.side, 200, 'MalformedTags');
     }
   }
 
-  async #requirePermission({ key, query }: VersionAddress, subresource: string): Promise<void> {
+  /** Like `readTags`, but saves the request if the version's headers show that it has no tags. */
+  async readTagsIfAny(address: VersionAddress, headers: IncomingHttpHeaders): Promise<readonly string[]> {
+    const kind = address.query.versionId === undefined ? 'current' : 'version';
+    if (this.#mayReadTags[kind] && countTags(headers) === 0) return [];
+    const tags = await this.readTags(address);
+    if (tags.length < countTags(headers)) throw new Obstacle('changed-at-source');
+    this.#mayReadTags[kind] = true;
+    return tags;
+  }
+
+  /** Returns the document of a subresource, or undefined if it is not set or the store lacks the feature. */
+  async #read({ key, query }: VersionAddress, subresource: string): Promise<Buffer | undefined> {
     try {
-      await this.#source.fetchSubresource({ method: 'GET', key, query: { ...query, [subresource]: '' } });
+      return await this.#bucket.fetchSubresource({
+        method: 'GET',
+        key,
+        query: { ...query, [subresource]: '' },
+      });
     } catch (error) {
-      if (!meansAbsent(error)) throw error;
+      if (isDeleted(error) || !meansAbsent(error)) throw error;
+      return undefined;
     }
   }
 }
+
+/** Returns the number of tags that a version's headers state. */
+export const countTags = (headers: IncomingHttpHeaders): number =>
+  Number(headers['x-amz-tagging-count']) || 0;

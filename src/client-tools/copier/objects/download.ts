@@ -14,8 +14,6 @@ export class Download {
   readonly #source: Source;
   readonly #reply: IncomingMessage;
   readonly #chunks: AsyncIterator<Buffer>;
-  /** The bytes that `peek` has read, and that `chunks` has not yielded yet. */
-  #start: Buffer = Buffer.alloc(0);
   #received = 0;
 
   private constructor(source: Source, reply: IncomingMessage, size: number) {
@@ -45,27 +43,11 @@ export class Download {
   }
 
   /**
-   * Returns the first `length` bytes, or the whole content if it is shorter. `chunks` still yields these
-   * bytes.
-   */
-  async peek(length: number): Promise<Buffer> {
-    const chunks = [this.#start];
-    while (this.#received < length || length >= this.size) {
-      const chunk = await this.#next();
-      if (chunk === undefined) break;
-      chunks.push(chunk);
-    }
-    this.#start = Buffer.concat(chunks);
-    return this.#start.subarray(0, length);
-  }
-
-  /**
    * Yields the content. The last chunk is held back until the size is verified, so a response of the wrong
    * size throws before the content is complete.
    */
   async *chunks(): AsyncGenerator<Buffer> {
-    let held = this.#start;
-    this.#start = Buffer.alloc(0);
+    let held: Buffer = Buffer.alloc(0);
     for (let chunk = await this.#next(); chunk !== undefined; chunk = await this.#next()) {
       if (held.length > 0) yield held;
       held = chunk;

@@ -39,87 +39,66 @@ export class Obstacle extends Error {
 
 const AGAIN = 'Then run the command again.';
 
-const UNTIL_DELETED = 'They are listed until you delete those versions at the source.';
+const EXCLUDE = 'To continue without them, add --exclude.';
 
-const LEAVE_OUT = 'To continue without such a bucket, add --except arn:aws:s3:::BUCKET.';
-
-/** The advice for each cause that leaves the migration incomplete. */
+/** The advice for each cause that leaves the copy incomplete. */
 const incomplete = {
-  archived:
-    'These objects have archived versions, and their newer versions wait. Restore those with aws s3api restore-object, ' +
-    `or accept the plan's decision to skip them, if it has one. ${AGAIN}`,
-  'customer-key': `These objects have versions under a key that their client supplies (SSE-C). Copy them with that client. ${UNTIL_DELETED}`,
+  archived: `These objects have archived versions, and their newer versions wait. Restore those with aws s3api restore-object. ${AGAIN}`,
+  'customer-key': `These objects have versions under a key that their client supplies (SSE-C). Copy them with that client. ${EXCLUDE}`,
   'event-hold': `These objects have versions under an event hold, which Lockholm lacks. Release it at the source. ${AGAIN}`,
-  'key-missing': `These objects have versions under a KMS key that was not migrated. Select that key too. If it belongs to another account, migrate that account first, and add --keep-account NUMBER to both migrations. ${AGAIN}`,
-  'not-versioned': `These objects have versions, but their bucket here would keep only one. Enable its versioning. ${AGAIN}`,
-  'changed-here': `These objects have versions here that this migration did not copy, and are left as they are. Save what you need, and delete those versions here. ${AGAIN}`,
+  'not-versioned': `These objects have versions, but the bucket here would keep only one. Enable its versioning. ${AGAIN}`,
+  'not-lockable': `These objects have a retention period or a legal hold, but the bucket here has no Object Lock. Enable it. ${AGAIN}`,
+  'default-retention': `These objects have versions without a retention period, and the bucket here would lock their copies. Remove its default retention until they are copied. ${AGAIN}`,
+  'not-planned':
+    'These objects have versions with an encryption that the plan did not show. Run the command again to see it.',
+  conflict:
+    'These objects have versions here that were not copied from this source bucket, and are left as they are. ' +
+    "To keep those versions, add --exclude. To get the source's instead, save what you need, delete those versions here, and run the command again.",
   'out-of-order':
-    'These objects lack a version behind one that was copied already, as after a slow multipart upload. ' +
-    `Delete the newer versions here, so that all are copied again in order. ${AGAIN}`,
-  'size-differs': `These objects have a version with another size here than at the source. Delete all their versions here. ${AGAIN}`,
-  'encryption-differs':
-    'These objects have a version whose encryption has changed at the source, and whose copy could not be re-encrypted. ' +
-    'Check here that the copy is not locked, and that its old and new keys are enabled and allow you to use them. ' +
-    `Or, if you can still read all their versions at the source, delete those versions here. ${AGAIN}`,
+    'These objects lack a version that is older than one that was copied, as after a deletion here or a slow multipart upload. ' +
+    `Delete the newer copies here, so that all are copied again in order. ${AGAIN}`,
+  'copy-differs': `These objects have a copy whose size or metadata differs from its original. Delete that copy here, and any newer ones. ${AGAIN}`,
+  'metadata-dropped': `These objects have a website redirect, or metadata that HTTP cannot carry. Their copies lack it. ${EXCLUDE}`,
+  'locked-more':
+    'These objects have a legal hold or a stricter retention here than at the source. The command never weakens a lock. ' +
+    `Change the lock on either side, or wait until it ends. ${EXCLUDE}`,
   'readable-here':
     "These objects are deleted at the source, but the order of the source's listing makes them readable here. " +
     `Restore them at the source, or delete their versions there. ${AGAIN}`,
   'not-deleted':
-    'These objects have versions here that the source no longer lists. If no other line gives a cause, they were ' +
-    'deleted during the run: run the command again.',
-  'deletion-waits':
-    "These objects have versions that the source no longer lists. Their deletion needs the plan's decision: run the command again to see it.",
+    'These objects have versions or delete markers here that the source has deleted. If no other line gives a cause, run the command with --delete.',
   unlisted:
     "These objects have versions that the source still has, but that its listing omits. They were not deleted here. Run the command again. If this remains, repair the source's listing.",
   'locked-here': `These objects have versions that were deleted at the source, but are locked here. Remove the lock here, or wait until it ends. ${AGAIN}`,
-  'written-after-cutover': `These objects were written at the source, but their bucket is cut over and is no longer mirrored. Stop the writer, and copy what you need by hand. ${UNTIL_DELETED}`,
-  'differs-after-cutover':
-    'These objects differ between the source and Lockholm. Their bucket is already cut over, so the command does not ' +
-    'change them. Check which side has changed, and repeat any change of the source here that you need. ' +
-    LEAVE_OUT,
-  'unchecked-after-cutover':
-    'These buckets or objects are already cut over, and Lockholm denies you access, so they could not be checked. ' +
-    `Allow yourself to read them, or check them in another way. ${LEAVE_OUT}`,
-  'changed-at-source': 'These objects changed at the source while they were read. Run the command again.',
+  'changed-at-source': 'These objects changed at the source during the run. Run the command again.',
   'not-copied':
     'These objects have versions that are not here yet. If no other line gives a cause, they were written during ' +
     'the run: run the command again.',
-  'bad-listing': 'The listing of these buckets is malformed, out of order or endless. Copy them with rclone.',
+  'bad-listing': 'The listing of the bucket is malformed, out of order or endless. Copy it with rclone.',
   corrupt: `These objects have versions whose content does not match the source's size or checksum. Check them there. ${AGAIN}`,
   refused: `The source refuses to show these objects, or their tags or locks. Check the permissions of its profile. ${AGAIN}`,
   'refused-here': `Lockholm refuses access to these objects. Check your permissions, the bucket policy and the key policy. ${AGAIN}`,
 };
 
 /** The advice for each cause that is only a note. */
-const listed = {
-  'archived-skipped':
-    'These objects have archived noncurrent versions that you chose to skip. Those exist only at the source.',
-  'locked-longer':
-    'These objects have a version whose retention was shortened at the source. It keeps the longer retention here.',
-  'held-here':
-    'These objects have a version with a legal hold here, but not at the source. The hold stays. ' +
-    'If it is no longer needed, remove it with aws s3api put-object-legal-hold.',
-  'acl-grants':
-    'These objects have ACL grants for principals other than their owner, which are not copied. If you need them, write a bucket policy.',
-  'acl-unread':
-    'These objects may have ACL grants, which are not copied. To find out, allow s3:GetObjectAcl and s3:GetObjectVersionAcl ' +
-    'at the source.',
+const notes = {
+  kept: 'These objects have versions that the source has deleted or replaced. Their copies remain here. To delete them, add --delete.',
+  'other-key':
+    'These objects have earlier copies under another key than this run would use. Those copies keep their encryption. To change it, use lockholm key rekey.',
   'storage-class': 'These objects have a storage class that Lockholm lacks, and are STANDARD here.',
-  'metadata-dropped':
-    'These objects were copied without their website redirect, or without metadata that HTTP cannot carry.',
 };
 
-export type Cause = keyof typeof incomplete | keyof typeof listed;
+export type Cause = keyof typeof incomplete | keyof typeof notes;
 
-const subjectOf = ({ bucket }: CopyJob, key: string | undefined): string =>
-  key === undefined ? `s3://${bucket}` : `s3://${bucket}/${key}`;
+const subjectOf = ({ sourceBucket }: CopyJob, key: string | undefined): string =>
+  key === undefined ? `s3://${sourceBucket}` : `s3://${sourceBucket}/${key}`;
 
 function problemOfCause(cause: Cause): Omit<Problem, 'subject'> {
-  return { cause, advice: { ...incomplete, ...listed }[cause], isIncomplete: cause in incomplete };
+  return { cause, advice: { ...incomplete, ...notes }[cause], isIncomplete: cause in incomplete };
 }
 
-export function reportCause(job: CopyJob, cause: Cause, key: string, command?: string): void {
-  job.report({ ...problemOfCause(cause), subject: subjectOf(job, key), ...(command && { command }) });
+export function reportCause(job: CopyJob, cause: Cause, key: string): void {
+  job.report({ ...problemOfCause(cause), subject: subjectOf(job, key) });
 }
 
 /**
@@ -133,11 +112,24 @@ export function reportError(job: CopyJob, error: unknown, key?: string): void {
   else if (!(failed instanceof Obstacle)) throw error;
   if (key === undefined && failed instanceof RequestError && isTransient(failed)) throw unavailable(failed);
   const problem = failed instanceof Obstacle ? problemOfCause(failed.cause) : problemOfRequest(failed);
-  const isUnchecked = job.isCutOver && problem.cause === 'refused-here';
-  job.report({
-    ...(isUnchecked ? problemOfCause('unchecked-after-cutover') : problem),
-    subject: subjectOf(job, key),
-  });
+  job.report({ ...problem, subject: subjectOf(job, key) });
+}
+
+/** Returns the error that ends a run which cannot read the settings or the listing of a bucket. */
+export function explainBucketError(job: CopyJob, error: unknown): unknown {
+  if (error instanceof Obstacle) return new Failure(problemOfCause(error.cause).advice);
+  const failed = error instanceof ApiFailure ? fromApiFailure(error) : error;
+  if (!(failed instanceof RequestError)) return error;
+  throwIfFatal(failed);
+  if (isTransient(failed)) return unavailable(failed);
+  const [bucket, advice] =
+    failed.side === 'source'
+      ? [job.sourceBucket, 'Check its name, and the permissions of the source profile.']
+      : [
+          job.destinationBucket,
+          'Create it in your own account if it is missing, and check your permissions.',
+        ];
+  return new Failure(`Cannot read s3://${bucket} at the ${failed.side}: ${failed.message}\n${advice}`);
 }
 
 const LOGIN_CODES = [
@@ -156,16 +148,11 @@ const NO_SPACE_CODES = ['QuotaExceeded', 'LimitExceededException'];
 export function throwIfFatal({ side, status, code, message }: RequestError): void {
   if (LOGIN_CODES.includes(code))
     throw new Failure(`The login for the ${side} is not valid any more (${code}). Renew it. ${AGAIN}`);
-  if (side === 'destination' && code === 'BucketCutOver')
-    throw new Failure('Another run has cut this bucket over. Run the command again to see what remains.');
   if (code === 'RequestTimeTooSkewed')
     throw new Failure(`The clocks of this machine and the ${side} differ too much. Set them. ${AGAIN}`);
   if (side === 'destination' && (status === 507 || NO_SPACE_CODES.includes(code)))
     throw new Failure(`Lockholm has no space left (${message}). Ask its operator for more. ${AGAIN}`);
 }
-
-/** Throws Failure if a refusal by Lockholm's own API would recur for every later call. */
-export const throwIfFatalRefusal = (refusal: ApiFailure): void => throwIfFatal(fromApiFailure(refusal));
 
 const fromApiFailure = ({ status, code, message }: ApiFailure) =>
   new RequestError('destination', status, code, message);
@@ -173,14 +160,14 @@ const fromApiFailure = ({ status, code, message }: ApiFailure) =>
 function causeOf({ side, status, code, message }: RequestError): Cause | undefined {
   if (code === 'BadDigest') return 'corrupt';
   if (side === 'destination') {
-    if (code === 'ChangedSinceCopy') return 'changed-here';
+    if (code === 'ChangedSinceCopy' || status === 412) return 'conflict';
     // A reply to HEAD has only a status.
     return code.startsWith('AccessDenied') || code === 'HTTP403' ? 'refused-here' : undefined;
   }
   if (code === 'InvalidObjectState') return 'archived';
   // S3 has no specific error code for a missing SSE-C key.
   if (status === 400 && message.includes('Server Side Encryption')) return 'customer-key';
-  if (status === 412 || code === 'NoSuchKey' || code === 'NoSuchVersion') return 'changed-at-source';
+  if (status === 412 || ['NoSuchKey', 'NoSuchVersion', 'HTTP404'].includes(code)) return 'changed-at-source';
   return status === 403 ? 'refused' : undefined;
 }
 

@@ -2,19 +2,14 @@
 
 import type { OpenJob } from './connection.ts';
 import { isTransient, RequestError, reportError, unavailable } from './errors.ts';
-import { type KeyPlan, planKeys } from './plan.ts';
 
 const PARALLEL_KEYS = 32;
 
 /**
- * Runs `work` for each key in either bucket, several keys at once. Errors of a key or of the listing are
- * reported as problems. Rejects only with an error that stops the whole run, after all work in progress has
+ * Runs `work` for the plan of each key, several keys at once. An error of one key is reported as a problem.
+ * Rejects with an error of `plans`, or with one that stops the whole run, after all work in progress has
  * ended.
  */
-export const forEachKey = (job: OpenJob, work: (plan: KeyPlan) => Promise<void>): Promise<void> =>
-  forEachPlan(job, planKeys(job), work);
-
-/** Like `forEachKey`, but takes the plans from the caller. */
 export async function forEachPlan<Plan extends { readonly key: string }>(
   job: OpenJob,
   plans: AsyncGenerator<Plan>,
@@ -38,8 +33,8 @@ export async function forEachPlan<Plan extends { readonly key: string }>(
 
   async function runWorker(): Promise<void> {
     while (stop === undefined) {
-      const next = await plans.next().catch((error: unknown) => reportError(job, error));
-      if (next === undefined || next.done) return;
+      const next = await plans.next();
+      if (next.done) return;
       await workOn(next.value);
     }
   }

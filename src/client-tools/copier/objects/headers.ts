@@ -3,21 +3,19 @@
  * headers named in this file are passed on, so a hostile source cannot add others, such as an ACL.
  */
 import type { IncomingHttpHeaders } from 'node:http';
-import { sourceHeaders } from '../../../base/aws/migration.ts';
+import { isDeepStrictEqual } from 'node:util';
 import { algorithms } from '../../../server/platform/api/rest-xml/checksums.ts';
 import { decodeWords, encodeWords } from '../../../server/platform/api/rest-xml/encoded-words.ts';
-import type { CopyJob, IsSameKey } from '../contract.ts';
 import type { Headers } from './connection.ts';
 import { LEGAL_HOLD, LOCK_MODE, LOCK_UNTIL, type VersionLock } from './details.ts';
 import { type Cause, Obstacle } from './errors.ts';
-import { type ListedVersion, nameOf } from './page.ts';
 
 const META = 'x-amz-meta-';
 /** S3's limit for the names and decoded values of an object's user metadata. */
 const MAX_METADATA_BYTES = 2048;
-const SSE = 'x-amz-server-side-encryption';
+export const SSE = 'x-amz-server-side-encryption';
 export const KEY_ID = `${SSE}-aws-kms-key-id`;
-const BUCKET_KEY = `${SSE}-bucket-key-enabled`;
+export const BUCKET_KEY = `${SSE}-bucket-key-enabled`;
 const STORAGE_CLASS = 'x-amz-storage-class';
 const CONTENT_HEADERS = [
   'cache-control',
@@ -37,32 +35,47 @@ const STORAGE_CLASSES = [
   'GLACIER_IR',
 ];
 
-/**
- * Returns the headers that identify the source version of a write. `after` names the previous copy. The
- * server accepts the write only if that copy is still the object's newest version.
- */
-export const sourceHeadersOf = (
-  job: CopyJob,
-  version: ListedVersion,
-  after: string | undefined,
-): Headers => ({
-  [sourceHeaders.source]: job.source,
-  [sourceHeaders.version]: encodeURIComponent(nameOf(version)),
-  [sourceHeaders.date]: new Date(version.date).toISOString(),
-  ...(after !== undefined && { [sourceHeaders.after]: encodeURIComponent(after) }),
-  ...(job.isSourceLockholm && version.exposures && { [sourceHeaders.exposures]: version.exposures }),
-});
+const ARCHIVE_CLASSES = ['GLACIER', 'DEEP_ARCHIVE'];
 
-/** Returns the headers for a version's metadata, storage class and encryption. Throws Obstacle. */
-export function objectHeadersOf(job: CopyJob, reply: IncomingHttpHeaders): Headers {
+/** Throws Obstacle if the headers of a version show that it cannot be copied. */
+export function requireCopyable(reply: IncomingHttpHeaders): void {
   if (reply['x-amz-object-lock-event-hold'] === 'ON') throw new Obstacle('event-hold');
+  if (reply[`${SSE}-customer-algorithm`] !== undefined) throw new Obstacle('customer-key');
+  const isRestored = reply['x-amz-restore']?.includes('ongoing-request="false"');
+  if (ARCHIVE_CLASSES.includes(String(reply[STORAGE_CLASS])) && !isRestored) throw new Obstacle('archived');
+}
+
+/** Returns the headers for a version's metadata and storage class. */
+export function objectHeadersOf(reply: IncomingHttpHeaders): Headers {
   const headers: Record<string, string> = { 'content-type': 'binary/octet-stream' };
   for (const [name, value] of Object.entries(reply)) {
     if (typeof value !== 'string') continue;
     if (CONTENT_HEADERS.includes(name)) headers[name] = value;
     else if (name === STORAGE_CLASS && STORAGE_CLASSES.includes(value)) headers[name] = value;
   }
-  return { ...headers, ...metadataHeadersOf(reply), ...encryptionHeadersOf(job, reply) };
+  return { ...headers, ...metadataHeadersOf(reply) };
+}
+
+/** Whether a copy has the content headers and user metadata of its original, given the headers of both. */
+export function hasSameMetadata(original: IncomingHttpHeaders, copy: IncomingHttpHeaders): boolean {
+  const written = objectHeadersOf(original);
+  const expected = Object.entries(metadataOf(written)).map(([name, value]) => [
+    name,
+    encodeWords(decodeWords(value)),
+  ]);
+  return (
+    CONTENT_HEADERS.every((name) => storedFormOf(name, written[name]) === storedFormOf(name, copy[name])) &&
+    isDeepStrictEqual(Object.fromEntries(expected), metadataOf(copy))
+  );
+}
+
+/** Leaves out the encoding `aws-chunked`. It describes only a transfer, although some stores keep it. */
+function storedFormOf(name: string, value: IncomingHttpHeaders[string] = ''): string {
+  if (name !== 'content-encoding') return String(value);
+  const encodings = String(value)
+    .split(',')
+    .map((each) => each.trim());
+  return encodings.filter((each) => each !== '' && each.toLowerCase() !== 'aws-chunked').join();
 }
 
 /**
@@ -84,60 +97,12 @@ function metadataHeadersOf(reply: IncomingHttpHeaders): Headers {
   return Object.fromEntries(entries.map(([name, value]) => [META + name, encode(value)]));
 }
 
-/**
- * Returns the encryption headers of a copy, whose encryption is never weaker than the original's. An
- * unencrypted version gets the bucket's default encryption.
- */
-function encryptionHeadersOf(job: CopyJob, reply: IncomingHttpHeaders): Headers {
-  if (reply[`${SSE}-customer-algorithm`] !== undefined) throw new Obstacle('customer-key');
-  const algorithm = reply[SSE];
-  if (algorithm === undefined) return {};
-  if (algorithm === 'AES256') return { [SSE]: algorithm };
-  const key = reply[KEY_ID] === undefined ? 'aws/s3' : job.keyFor(String(reply[KEY_ID]));
-  if (key === undefined) throw new Obstacle('key-missing');
-  return {
-    [SSE]: String(algorithm),
-    [BUCKET_KEY]: String(usesBucketKey(reply)),
-    ...(key !== 'aws/s3' && { [KEY_ID]: key }),
-  };
-}
-
-/**
- * Returns whether a copy has the encryption of its original, given the headers of both. The use of an S3
- * Bucket Key counts too, because it changes the encryption context that policies can test. The copy of an
- * unencrypted version may have any encryption.
- */
-export function hasSameEncryption(
-  original: IncomingHttpHeaders,
-  copy: IncomingHttpHeaders,
-  isSameKey: IsSameKey,
-): boolean {
-  const algorithm = original[SSE];
-  if (algorithm === undefined) return true;
-  if (algorithm !== copy[SSE]) return false;
-  if (algorithm === 'AES256') return true;
-  if (algorithm === 'aws:kms' && usesBucketKey(original) !== usesBucketKey(copy)) return false;
-  return isSameKey(original[KEY_ID]?.toString(), String(copy[KEY_ID]));
-}
-
-/**
- * Returns the parameters with which UpdateObjectEncryption gives a copy the encryption of its original.
- * Throws Obstacle unless that is SSE-KMS under a migrated key.
- */
-export function encryptionUpdateOf(job: CopyJob, original: IncomingHttpHeaders) {
-  const { [SSE]: algorithm, [KEY_ID]: KMSKeyArn } = encryptionHeadersOf(job, original);
-  if (algorithm !== 'aws:kms' || KMSKeyArn === undefined) throw new Obstacle('encryption-differs');
-  return { KMSKeyArn, BucketKeyEnabled: String(usesBucketKey(original)) };
-}
-
-const usesBucketKey = (reply: IncomingHttpHeaders): boolean => reply[BUCKET_KEY] === 'true';
-
 export const lockHeadersOf = ({ retention, isHeld }: VersionLock): Headers => ({
   ...(retention && { [LOCK_MODE]: retention.mode, [LOCK_UNTIL]: new Date(retention.until).toISOString() }),
   ...(isHeld && { [LEGAL_HOLD]: 'ON' }),
 });
 
-/** Returns the notes to report about properties of a version that its copy will lack. */
+/** Returns the causes to report for the properties of a version that no copy can have. */
 export function lossesOf(reply: IncomingHttpHeaders): readonly Cause[] {
   const isClassKept = STORAGE_CLASSES.includes(String(reply[STORAGE_CLASS] ?? 'STANDARD'));
   const isMetadataKept = !reply['x-amz-website-redirect-location'] && !reply['x-amz-missing-meta'];
@@ -148,7 +113,7 @@ export function lossesOf(reply: IncomingHttpHeaders): readonly Cause[] {
 }
 
 /** Returns the user metadata, by names without their prefix. */
-export const metadataOf = (reply: IncomingHttpHeaders): Headers =>
+const metadataOf = (reply: IncomingHttpHeaders): Headers =>
   Object.fromEntries(
     Object.entries(reply)
       .filter(([name]) => name.startsWith(META))

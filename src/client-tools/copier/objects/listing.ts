@@ -18,14 +18,14 @@ const KEY_PAGE_SIZE = 100;
 const MAX_VERSIONS_OF_KEY = 5_000_000;
 const MAX_EMPTY_PAGES = 10_000;
 
-/** The versions of a key at the source (`there`) and at the destination (`here`), newest first. */
+/** The versions of a key at the source and at the destination, newest first. */
 export interface KeyPair {
   readonly key: string;
-  readonly there: readonly ListedVersion[];
-  readonly here: readonly ListedVersion[];
+  readonly sourceVersions: readonly ListedVersion[];
+  readonly destinationVersions: readonly ListedVersion[];
 }
 
-export interface KeyHistory {
+interface KeyHistory {
   readonly key: string;
   readonly versions: ListedVersion[];
 }
@@ -37,20 +37,18 @@ interface Listing {
   readonly pageSize: number;
 }
 
-const listThere = (job: OpenJob, prefix: string, pageSize: number) =>
-  listKeys({ connection: job.origin, isLockholm: job.isSourceLockholm, prefix, pageSize });
-
-/** Yields each key of the source, with its versions in the order of the listing. */
-export const listSource = (job: OpenJob): AsyncGenerator<KeyHistory> => listThere(job, job.prefix, PAGE_SIZE);
+const listSource = (job: OpenJob, prefix: string, pageSize: number) =>
+  listKeys({ connection: job.source, isLockholm: job.isSourceLockholm, prefix, pageSize });
 
 /**
  * Whether the source may list delete markers apart from versions. AWS and Lockholm never do, but other stores
  * may.
  */
-export const mayMisorder = (job: OpenJob): boolean => !job.isSourceLockholm && job.from.url !== undefined;
+export const mayMisorder = (job: OpenJob): boolean =>
+  !job.isSourceLockholm && job.sourceEndpoint.url !== undefined;
 
 /** Yields each key of the destination. A bucket that does not exist yet counts as empty. */
-async function* listHere(job: OpenJob, prefix: string, pageSize: number): AsyncGenerator<KeyHistory> {
+async function* listDestination(job: OpenJob, prefix: string, pageSize: number): AsyncGenerator<KeyHistory> {
   try {
     yield* listKeys({ connection: job.destination, isLockholm: true, prefix, pageSize });
   } catch (error) {
@@ -60,24 +58,29 @@ async function* listHere(job: OpenJob, prefix: string, pageSize: number): AsyncG
 
 /** Yields each key that has a version on either side, in S3's order. Throws RequestError or Obstacle. */
 export async function* listPairs(job: OpenJob): AsyncGenerator<KeyPair> {
-  const theirs = listSource(job);
-  const ours = listHere(job, job.prefix, PAGE_SIZE);
-  let [there, here] = [await nextOf(theirs), await nextOf(ours)];
+  const sourceKeys = listSource(job, job.prefix, PAGE_SIZE);
+  const destinationKeys = listDestination(job, job.prefix, PAGE_SIZE);
+  let [source, destination] = [await nextOf(sourceKeys), await nextOf(destinationKeys)];
   for (;;) {
-    const first = there && here && compareKeys(here.key, there.key) < 0 ? here : (there ?? here);
+    const isDestinationFirst = source && destination && compareKeys(destination.key, source.key) < 0;
+    const first = isDestinationFirst ? destination : (source ?? destination);
     if (first === undefined) return;
     const { key } = first;
-    yield await inTrueOrder(job, { key, there: versionsOf(key, there), here: versionsOf(key, here) });
-    if (there?.key === key) there = await nextOf(theirs);
-    if (here?.key === key) here = await nextOf(ours);
+    yield await inTrueOrder(job, {
+      key,
+      sourceVersions: versionsOf(key, source),
+      destinationVersions: versionsOf(key, destination),
+    });
+    if (source?.key === key) source = await nextOf(sourceKeys);
+    if (destination?.key === key) destination = await nextOf(destinationKeys);
   }
 }
 
 /** Lists one key on both sides. */
 export async function listPair(job: OpenJob, key: string): Promise<KeyPair> {
-  const here = versionsOf(key, await nextOf(listHere(job, key, KEY_PAGE_SIZE)));
-  const there = versionsOf(key, await nextOf(listThere(job, key, KEY_PAGE_SIZE)));
-  return inTrueOrder(job, { key, there, here });
+  const destinationVersions = versionsOf(key, await nextOf(listDestination(job, key, KEY_PAGE_SIZE)));
+  const sourceVersions = versionsOf(key, await nextOf(listSource(job, key, KEY_PAGE_SIZE)));
+  return inTrueOrder(job, { key, sourceVersions, destinationVersions });
 }
 
 /**
@@ -86,17 +89,19 @@ export async function listPair(job: OpenJob, key: string): Promise<KeyPair> {
  * order, the key is listed again with one entry per page, which reveals it.
  */
 async function inTrueOrder(job: OpenJob, pair: KeyPair): Promise<KeyPair> {
-  const { key, there } = pair;
+  const { key, sourceVersions } = pair;
   if (!mayMisorder(job)) return pair;
-  const markers = there.filter(({ size }) => size === undefined).length;
-  const isDescending = there.every(({ date }, i) => date < (there[i - 1]?.date ?? Number.POSITIVE_INFINITY));
-  if (markers === 0 || markers === there.length || isDescending) return pair;
+  const markers = sourceVersions.filter(({ size }) => size === undefined).length;
+  const isDescending = sourceVersions.every(
+    ({ date }, i) => date < (sourceVersions[i - 1]?.date ?? Number.POSITIVE_INFINITY),
+  );
+  if (markers === 0 || markers === sourceVersions.length || isDescending) return pair;
   // If all versions were copied already, reuse the order that the earlier run determined.
-  const places = new Map(pair.here.map(({ sourceName }, i) => [sourceName, i]));
+  const places = new Map(pair.destinationVersions.map(({ sourceName }, i) => [sourceName, i]));
   const placeOf = (version: ListedVersion) => places.get(nameOf(version)) ?? -1;
-  if (there.every((version) => placeOf(version) >= 0))
-    return { ...pair, there: there.toSorted((a, b) => placeOf(a) - placeOf(b)) };
-  return { ...pair, there: versionsOf(key, await nextOf(listThere(job, key, 1))) };
+  if (sourceVersions.every((version) => placeOf(version) >= 0))
+    return { ...pair, sourceVersions: sourceVersions.toSorted((a, b) => placeOf(a) - placeOf(b)) };
+  return { ...pair, sourceVersions: versionsOf(key, await nextOf(listSource(job, key, 1))) };
 }
 
 const versionsOf = (key: string, history: KeyHistory | undefined): readonly ListedVersion[] =>

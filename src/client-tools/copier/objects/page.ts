@@ -15,7 +15,6 @@ export interface ListedVersion {
   readonly size: number | undefined;
   /** The ETag with its quotes. It is kept only for the version id `null`, which every overwrite reuses. */
   readonly etag: string | undefined;
-  readonly isArchived: boolean;
   /** The name of the original version, if this version is a copy on a Lockholm server. */
   readonly sourceName: string | undefined;
   /** The position of such a copy among the copies of its key, starting at 1. */
@@ -45,7 +44,6 @@ export const nameOf = ({ id, etag = '', date }: ListedVersion): string =>
 export const isMarker = ({ size }: ListedVersion): boolean => size === undefined;
 
 const ENTRIES = ['Version', 'DeleteMarker', 'Contents'];
-const ARCHIVES = ['GLACIER', 'DEEP_ARCHIVE'];
 const MAX_TEXT = 1024;
 
 /** Parses one page of a listing. Throws Obstacle unless the body is well-formed and has this root element. */
@@ -88,7 +86,6 @@ function versionOf(entry: XmlNode): ListedVersion {
     date,
     size,
     etag: id === NULL_VERSION ? optional(entry.one('ETag')?.token.replaceAll(/[^!-~]/g, '')) : undefined,
-    isArchived: ARCHIVES.includes(entry.one('StorageClass')?.token ?? ''),
     sourceName: optional(entry.one('SourceVersionId')?.text),
     position: Number(entry.one('CopyPosition')?.token) || undefined,
     exposures: optional(exposures.join(',').replaceAll(/[^!-~]/g, '')),

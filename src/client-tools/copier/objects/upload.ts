@@ -34,7 +34,7 @@ export async function payloadOf(download: Download, digest: Headers | undefined)
   const { size } = download;
   return {
     headers: { ...digest, 'content-length': String(size), 'x-amz-content-sha256': 'UNSIGNED-PAYLOAD' },
-    body: size <= SMALL_BYTES ? await download.peek(size) : download.chunks(),
+    body: size <= SMALL_BYTES ? Buffer.concat(await Array.fromAsync(download.chunks())) : download.chunks(),
   };
 }
 
@@ -117,7 +117,7 @@ async function uploadParts(
     const start = index * partBytes;
     const length = Math.min(partBytes, size - start);
     const range = `bytes=${start}-${start + length - 1}`;
-    const download = await Download.open(job.origin, address, length, { range });
+    const download = await Download.open(job.source, address, length, { range });
     try {
       const query = { uploadId, partNumber: String(index + 1) };
       const request = {
@@ -137,7 +137,7 @@ async function uploadParts(
   for (let first = 0; first < count; first += PARALLEL_PARTS) {
     const indexes = Array.from({ length: Math.min(PARALLEL_PARTS, count - first) }, (_, i) => first + i);
     const results = await Promise.allSettled(
-      indexes.map((index) => retryWhilePaused(() => job.origin.retry(() => uploadPart(index)), job)),
+      indexes.map((index) => retryWhilePaused(() => job.source.retry(() => uploadPart(index)), job)),
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }

@@ -77,19 +77,17 @@ export async function checkExpiry(
 ): Promise<Expiry | undefined> {
   if (!rules.some(({ isEnabled, expires, noncurrent }) => isEnabled && (expires ?? noncurrent)))
     return undefined;
-  const details = await VersionDetails.open(job.origin);
+  const details = await VersionDetails.open(job.source);
   let first: Expiry | undefined;
   for await (const plan of planRetrieval(job))
     for (const version of plan.pending) {
       const address = addressOf(plan.key, version, false);
       const tags = async () =>
-        Object.fromEntries(
-          new URLSearchParams(await details.readTags(address, { 'x-amz-tagging-count': '1' })),
-        );
+        Object.fromEntries(new URLSearchParams((await details.readTags(address)).join('&')));
       const expiry = await findExpiry(rules, plan, version, { key: plan.key, size: version.size, tags });
       if (expiry !== undefined && expiry.at <= Date.now() + SOON_DAYS * DAY_MS)
         throw new Failure(
-          `The lifecycle rule ${JSON.stringify(expiry.rule)} of ${job.toBucket} would expire retrieved versions within ${SOON_DAYS} days. Disable it, or name another bucket with --to.`,
+          `The lifecycle rule ${JSON.stringify(expiry.rule)} of ${job.destinationBucket} would expire retrieved versions within ${SOON_DAYS} days. Disable it, or name another bucket with --to.`,
         );
       first = earlierOf(first, expiry);
     }

@@ -1,16 +1,17 @@
 /**
  * Copies the object versions that plan.ts selects from the restored backup to the live server, using the
  * same code as a migration. A version that cannot be restored is reported, and does not stop the others.
- * In a plan, `there` lists the versions in the backup, and `here` lists those on the live server.
  */
+import type { IncomingHttpHeaders } from 'node:http';
 import { HISTORY_PARAMETER, sourceHeaders } from '../../../base/aws/migration.ts';
 import type { Headers } from '../objects/connection.ts';
-import { BucketCopy, isSuperseded } from '../objects/copy.ts';
+import { isSuperseded, readBucketSettings, VersionCopier } from '../objects/copy.ts';
 import { addressOf } from '../objects/details.ts';
 import { isTransient, reportError } from '../objects/errors.ts';
 import { forEachPlan } from '../objects/for-each-key.ts';
+import { BUCKET_KEY, KEY_ID, SSE } from '../objects/headers.ts';
 import { listPair } from '../objects/listing.ts';
-import { type ListedVersion, NULL_VERSION } from '../objects/page.ts';
+import type { ListedVersion } from '../objects/page.ts';
 import type { RetrievalJob } from './plan.ts';
 import { needsVersioning, originOf, planKey, planRetrieval, type RetrievalPlan, readsAlike } from './plan.ts';
 import { reportSkipped } from './problems.ts';
@@ -23,14 +24,14 @@ const NO_HISTORY = { [sourceHeaders.history]: Buffer.from('{"earlier":[]}').toSt
 
 /**
  * Copies all selected objects. `token` comes from the operator call RetrieveObjects, and authorizes the
- * writes. Reports problems and rejects in the same way as `copyBucket`.
+ * writes. Reports the problems of single objects, and rejects with any other error.
  */
 export async function copySelection(job: RetrievalJob, token: string): Promise<void> {
-  const copy = await BucketCopy.open(job).catch((error: unknown) => reportError(job, error));
-  if (copy === undefined) return;
+  const settings = await readBucketSettings(job);
+  const copier = new VersionCopier({ ...job, ...settings });
 
   const write: Write = async (plan, version, top) => {
-    const { key, there } = plan;
+    const { key, sourceVersions } = plan;
     const history = version.size === undefined ? NO_HISTORY : await readHistory(job, key, version);
     const described: Headers = { ...history, [sourceHeaders.retrieval]: token };
     // These headers identify the original version, and the version that the write expects to be the newest.
@@ -42,20 +43,16 @@ export async function copySelection(job: RetrievalJob, token: string): Promise<v
       ...(top && { [sourceHeaders.after]: `${top.id}:${Math.floor(top.date / 1000)}` }),
       ...(version.exposures && { [sourceHeaders.exposures]: version.exposures }),
     };
-    const reply = await copy.copyVersion(
-      addressOf(key, version, version === there[0]),
-      version,
+    const id = await copier.copy(addressOf(key, version, version === sourceVersions[0]), version, {
       stated,
-      described,
-    );
-    const id = String(reply['x-amz-version-id'] ?? NULL_VERSION);
-    job.onCopied({ key, sourceVersion: version.id, version: id, bytes: version.size ?? 0 });
+      describe: (original) => ({ ...encryptionHeadersOf(original), ...described }),
+    });
     return { ...version, id, sourceName: originOf(version) };
   };
 
   await forEachPlan(job, planRetrieval(job), async (first) => {
     for (let plan = first; ; ) {
-      if (!copy.keepsVersions && needsVersioning(plan, job.overwrites))
+      if (!settings.keepsVersions && needsVersioning(plan, job.overwrites))
         return reportSkipped(job, 'not-versioned', plan.key);
       try {
         return await copyKey(job, plan, write);
@@ -64,7 +61,11 @@ export async function copySelection(job: RetrievalJob, token: string): Promise<v
         // change.
         if (!isSuperseded(error)) throw error;
         const next = planKey(await listPair(job, plan.key), job.overwrites);
-        if (next.here[0]?.id === plan.here[0]?.id && next.here[0]?.date === plan.here[0]?.date) throw error;
+        if (
+          next.destinationVersions[0]?.id === plan.destinationVersions[0]?.id &&
+          next.destinationVersions[0]?.date === plan.destinationVersions[0]?.date
+        )
+          throw error;
         plan = next;
       }
     }
@@ -82,11 +83,11 @@ type Write = (
 ) => Promise<ListedVersion>;
 
 async function copyKey(job: RetrievalJob, plan: RetrievalPlan, write: Write): Promise<void> {
-  const { key, there, here, pending, skipped } = plan;
-  let [top] = here;
+  const { key, sourceVersions, destinationVersions, pending, skipped } = plan;
+  let [top] = destinationVersions;
   for (const version of pending) {
     // Skip the backup's newest version if the live server already returns the same data.
-    if (version === there[0] && readsAlike(version, top)) continue;
+    if (version === sourceVersions[0] && readsAlike(version, top)) continue;
     try {
       top = await write(plan, version, top);
     } catch (error) {
@@ -98,8 +99,20 @@ async function copyKey(job: RetrievalJob, plan: RetrievalPlan, write: Write): Pr
   if (skipped !== undefined) reportSkipped(job, skipped, key);
 }
 
+/** Returns the headers that give a copy the encryption of its original. */
+function encryptionHeadersOf(original: IncomingHttpHeaders): Headers {
+  const { [SSE]: algorithm, [KEY_ID]: keyArn, [BUCKET_KEY]: usesBucketKey = 'false' } = original;
+  if (algorithm === undefined) return {};
+  if (algorithm === 'AES256') return { [SSE]: algorithm };
+  return {
+    [SSE]: String(algorithm),
+    [BUCKET_KEY]: String(usesBucketKey),
+    ...(keyArn !== undefined && { [KEY_ID]: String(keyArn) }),
+  };
+}
+
 /** Returns the headers that describe a version's encryption history, from the temporary copy. */
-async function readHistory({ origin }: RetrievalJob, key: string, { id }: ListedVersion): Promise<Headers> {
-  const body = await origin.fetch({ method: 'GET', key, query: { [HISTORY_PARAMETER]: '', versionId: id } });
+async function readHistory({ source }: RetrievalJob, key: string, { id }: ListedVersion): Promise<Headers> {
+  const body = await source.fetch({ method: 'GET', key, query: { [HISTORY_PARAMETER]: '', versionId: id } });
   return JSON.parse(body.toString());
 }

@@ -1,6 +1,6 @@
 /**
- * Decides which versions of an object `lockholm backup retrieve` restores. `there` lists the versions in the
- * backup, and `here` those on the live server, both newest first.
+ * Decides which versions of an object `lockholm backup retrieve` restores. `sourceVersions` lists the versions in the
+ * backup, and `destinationVersions` those on the live server, both newest first.
  *
  * The plan needs only those two listings. Unlike a migration, a retrieval keeps no record of what it has
  * copied, because it is meant to bring back deleted versions. Each copy carries the name of its original
@@ -41,25 +41,31 @@ export const readsAlike = (a: ListedVersion, b: ListedVersion | undefined): bool
 
 /** Plans the retrieval of one object. `overwrites` is the flag `--overwrite`. */
 export function planKey(pair: KeyPair, overwrites: boolean): RetrievalPlan {
-  const { there, here } = pair;
-  const [newest] = there;
-  const [top] = here;
-  const present = new Set(here.map(originOf));
+  const { sourceVersions, destinationVersions } = pair;
+  const [newest] = sourceVersions;
+  const [top] = destinationVersions;
+  const present = new Set(destinationVersions.map(originOf));
   const isMissing = (version: ListedVersion) => !present.has(originOf(version));
-  if (newest === undefined || (readsAlike(newest, top) && !there.some(isMissing)))
+  if (newest === undefined || (readsAlike(newest, top) && !sourceVersions.some(isMissing)))
     return { ...pair, pending: [] };
   // Versions can only be added on top, so the newest is written last even if it is already present.
   const toWrite = (versions: readonly ListedVersion[]) =>
     versions.filter((version) => version === newest || isMissing(version)).reverse();
-  if (top === undefined || isMarker(top) || overwrites) return { ...pair, pending: toWrite(there) };
+  if (top === undefined || isMarker(top) || overwrites) return { ...pair, pending: toWrite(sourceVersions) };
   // Find the newest live version that no earlier run restored. If there is no such version, or it is a delete
   // marker, an earlier run was interrupted or skipped versions, and this run continues it.
-  const names = new Set(there.map(originOf));
-  const own = here.find(({ sourceName }) => sourceName === undefined || !names.has(sourceName));
+  const names = new Set(sourceVersions.map(originOf));
+  const own = destinationVersions.find(
+    ({ sourceName }) => sourceName === undefined || !names.has(sourceName),
+  );
   if (own !== undefined && !isMarker(own)) return { ...pair, pending: [], skipped: 'exists' };
-  const reached = there.findLastIndex((version) => originOf(version) === originOf(top));
-  const pending = toWrite(there.slice(0, reached));
-  return { ...pair, pending, ...(there.slice(reached).some(isMissing) && { skipped: 'below-newer' }) };
+  const reached = sourceVersions.findLastIndex((version) => originOf(version) === originOf(top));
+  const pending = toWrite(sourceVersions.slice(0, reached));
+  return {
+    ...pair,
+    pending,
+    ...(sourceVersions.slice(reached).some(isMissing) && { skipped: 'below-newer' }),
+  };
 }
 
 /**
@@ -67,12 +73,15 @@ export function planKey(pair: KeyPair, overwrites: boolean): RetrievalPlan {
  * write replaces the version `null`. That is allowed only with `--overwrite`, and only if that version is
  * current and is replaced by content, not by a delete marker.
  */
-export function needsVersioning({ here, pending }: RetrievalPlan, overwrites: boolean): boolean {
-  const replaced = here.find((version) => version.id === NULL_VERSION && !isMarker(version));
+export function needsVersioning(
+  { destinationVersions, pending }: RetrievalPlan,
+  overwrites: boolean,
+): boolean {
+  const replaced = destinationVersions.find((version) => version.id === NULL_VERSION && !isMarker(version));
   return pending.some(
     (version) =>
       version.id !== NULL_VERSION ||
-      (replaced !== undefined && (!overwrites || replaced !== here[0] || isMarker(version))),
+      (replaced !== undefined && (!overwrites || replaced !== destinationVersions[0] || isMarker(version))),
   );
 }
 
@@ -81,5 +90,5 @@ export async function* planRetrieval(job: RetrievalJob): AsyncGenerator<Retrieva
   const { prefix, overwrites } = job;
   const isOneObject = prefix !== '' && !prefix.endsWith('/');
   for await (const pair of isOneObject ? [await listPair(job, prefix)] : listPairs(job))
-    if (pair.there.length > 0) yield planKey(pair, overwrites);
+    if (pair.sourceVersions.length > 0) yield planKey(pair, overwrites);
 }

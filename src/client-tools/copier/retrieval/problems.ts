@@ -48,5 +48,5 @@ export function withRetrievalAdvice(problem: Problem): Problem {
   return cause === undefined ? problem : problemOf(cause, problem.subject);
 }
 
-export const reportSkipped = ({ report, bucket }: CopyJob, cause: Cause, key: string): void =>
-  report(problemOf(cause, `s3://${bucket}/${key}`));
+export const reportSkipped = ({ report, sourceBucket }: CopyJob, cause: Cause, key: string): void =>
+  report(problemOf(cause, `s3://${sourceBucket}/${key}`));

@@ -115,6 +115,7 @@ test('a version is copied once, and never over what was written or deleted here'
   const mark = {
     Key: 'a',
     Source: 'aws',
+    SourceBucket: 'once',
     SourceVersionId: 'v1',
     SourceDate: Date.parse(OLD) / 1000,
     Copies: 1,
@@ -153,7 +154,7 @@ test('a bucket without versioning takes a newer copy, and its successor starts a
   succeeded(await copy('/plain/a', 'null:1'));
 });
 
-test('a mirrored deletion removes only a copy and rewinds its mark, until the cutover', async () => {
+test('a deletion that states its source removes only that copy, and rewinds its mark', async () => {
   await createVersioned('mirror');
   const idOf = (reply: S3Reply) => reply.headers['x-amz-version-id'];
   const remove = (path: string, id: unknown, headers: Record<string, string>) =>
@@ -165,27 +166,41 @@ test('a mirrored deletion removes only a copy and rewinds its mark, until the cu
     await remove('/mirror/own', own, stating('v1')),
     await remove('/mirror/a', second, stating('v1')),
     await remove('/mirror/a', second, { ...stating('v2'), [sourceHeaders.source]: 'other' }),
+    await remove('/mirror/a', second, { ...stating('v2'), [sourceHeaders.bucket]: 'other' }),
+    await s3('PUT', '/mirror/a', { headers: { ...stating('v3', 'v2'), [sourceHeaders.bucket]: 'other' } }),
   ])
     assert.equal(refused.code, 'ChangedSinceCopy');
-  succeeded(await remove('/mirror/a', second, stating('v2')));
+  succeeded(await remove('/mirror/a', second, { ...stating('v2'), [sourceHeaders.bucket]: 'mirror' }));
   assert.partialDeepStrictEqual(await marksOf('mirror', 'a'), [{ SourceVersionId: 'v1', IsIntact: true }]);
-
-  const put = (Name: string, Value: string, Expected?: string) =>
-    call('lockholm:PutMigrationRecord', { Source: 'other', Name, Value, Expected });
-  const Name = 'cutover arn:aws:s3:::mirror';
-  succeeded(await put(Name, 'opening'));
-  const other = { ...stating('v1'), [sourceHeaders.source]: 'other' };
-  assert.equal((await s3('PUT', '/mirror/b', { headers: other })).code, 'BucketCutOver');
-  succeeded(await put(Name, 'mirror', 'opening'));
-  const third = idOf(await s3('PUT', '/mirror/b', { headers: other }));
-  succeeded(await put(Name, 'open', 'mirror'));
-  assert.equal((await remove('/mirror/b', third, other)).code, 'BucketCutOver');
-  assert.equal((await s3('DELETE', '/mirror/c', { headers: other })).code, 'BucketCutOver');
-  assert.equal(errorOf(await put(Name, 'mirror', 'open')), 'ConflictException');
-  assert.equal(errorOf(await put('store arn:aws:s3:::mirror#policy', 'begun')), 'ConflictException');
 
   succeeded(await remove('/mirror/a', first, stating('v1')));
   assert.deepEqual(await marksOf('mirror', 'a'), []);
+});
+
+test('a change of tags or locks that states its source applies only to that copy', async () => {
+  succeeded(await s3('PUT', '/details', { headers: { 'x-amz-bucket-object-lock-enabled': 'true' } }));
+  for (const key of ['copy', 'replaced']) succeeded(await copy(`/details/${key}`, 'v1'));
+  for (const key of ['own', 'replaced']) succeeded(await s3('PUT', `/details/${key}`));
+  for (const [subresource, body] of Object.entries({
+    tagging: '<Tagging><TagSet/></Tagging>',
+    'legal-hold': '<LegalHold><Status>ON</Status></LegalHold>',
+    retention:
+      '<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>2999-01-01T00:00:00Z</RetainUntilDate></Retention>',
+  })) {
+    const change = (key: string, more = {}) =>
+      s3('PUT', `/details/${key}?${subresource}`, {
+        body,
+        headers: { ...md5(body), ...stating('v1'), ...more },
+      });
+    for (const refused of [
+      await change('own'),
+      await change('replaced'),
+      await change('copy', stating('v2')),
+      await change('copy', { [sourceHeaders.bucket]: 'other' }),
+    ])
+      assert.equal(refused.code, 'ChangedSinceCopy', subresource);
+    succeeded(await change('copy'));
+  }
 });
 
 test('a stated date does not shorten the default retention', async () => {

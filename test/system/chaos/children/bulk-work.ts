@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { copyBucket } from '../../../../src/client-tools/copier/objects/copy.ts';
 import { initRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
 import { restoreBackup } from '../../../../src/server/durability/backup/restore/restore.ts';
 import type { Status } from '../../../../src/server/operator/operations/get-status.ts';
@@ -12,7 +11,7 @@ import { startSite } from '../../../server/durability/backup/site.ts';
 import { succeeded } from '../../../support/any-service.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { lockholmMain, programEnvironment } from '../../../support/environment.ts';
-import { copyJob } from '../../../support/migration.ts';
+import { runSync, syncJob } from '../../../support/migration.ts';
 import { readCredentials } from '../../clients/environment.ts';
 
 const disk = process.argv[2] ?? assert.fail();
@@ -68,16 +67,21 @@ const store = { endpoint, credentials: readCredentials(credentialsFile) };
 const pauses = [0, 1].map(() => Promise.withResolvers<string>());
 /** The first copy writes whole objects, and the second writes parts. */
 const copies = pauses.map(({ resolve: onPause }, index) => {
-  const scope = { bucket: 'files', toBucket: 'copies', toAccount: '000000000000', prefix: `${index + 1}` };
-  const { job } = copyJob(store, store, { ...scope, onPause });
-  return copyBucket(job, { maxPutBytes: index === 0 ? Infinity : 0, partBytes: 2 ** 20 });
+  const scope = {
+    sourceBucket: 'files',
+    destinationBucket: 'copies',
+    destinationAccount: '000000000000',
+    prefix: `${index + 1}`,
+  };
+  const { job } = syncJob(store, store, { ...scope, onPause });
+  return runSync(job, { maxPutBytes: index === 0 ? Infinity : 0, partBytes: 2 ** 20 });
 });
 const waited = await Promise.all(pauses.map(({ promise }, index) => Promise.race([promise, copies[index]])));
 const waiting = { outcome: second.outcome, copies: waited, lacking: await countLacking() };
 execFileSync('mount', ['-o', 'remount,size=200m', disk]);
 const resumed = {
   code: await second.ended,
-  copied: (await Promise.all(copies)).map(({ versions }) => versions),
+  copied: (await Promise.all(copies)).map(({ copied }) => copied.versions),
   lacking: await countLacking(),
 };
 console.log(JSON.stringify({ paused, forced, asked, pruned, waiting, resumed }));

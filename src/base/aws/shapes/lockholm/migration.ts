@@ -21,6 +21,7 @@ const migrationSource = doc(
 const copyMark = structure({
   Key: objectKey,
   Source: migrationSource,
+  SourceBucket: text,
   SourceVersionId: text,
   SourceDate: timestamp,
   Copies: doc(count, 'The number of versions of the key that were ever copied.'),

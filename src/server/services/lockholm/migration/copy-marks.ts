@@ -22,10 +22,11 @@ export const listCopyMarks = operation('ListCopyMarks', {
       await budget.nextItem();
       const copy = await describeCopy(rows, bucket, Key);
       if (copy === undefined) continue;
-      const { source, version, date, copies, isIntact } = copy;
+      const { source, sourceBucket, version, date, copies, isIntact } = copy;
       Marks.push({
         Key,
         Source: source,
+        SourceBucket: sourceBucket,
         SourceVersionId: version,
         SourceDate: date,
         Copies: copies,

@@ -46,8 +46,8 @@ export const deleteObject = operation<Input>('DeleteObject', {
     const bucket = assertDefined(found, 'bucket');
     checkBypassable(head, bucket.value.lock);
     const addsMarker = removal.version === undefined && bucket.value.versioning !== undefined;
-    const isMirrored = removal.version !== undefined && !sourceVersion?.retrieved;
-    if (sourceVersion && (!(addsMarker || isMirrored) || isConditional(removal))) {
+    const deletesCopy = removal.version !== undefined && !sourceVersion?.retrieved;
+    if (sourceVersion && (!(addsMarker || deletesCopy) || isConditional(removal))) {
       const message =
         'Only an unconditional request that adds a delete marker or deletes a copied version can state its source.';
       throw invalidArgument(message, sourceHeaders.source, sourceVersion.source);

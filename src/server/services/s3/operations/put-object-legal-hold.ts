@@ -3,6 +3,12 @@ import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { malformedXml, parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { lockAuditFields, missingLockConfiguration } from '../model/lock.ts';
+import { requireCopy } from '../model/migration/copy-marks.ts';
+import {
+  requestedSourceVersion,
+  type SourceVersion,
+  sourceVersionHeaders,
+} from '../model/migration/source-version.ts';
 import { changeObject } from '../model/versions/version-change.ts';
 import { versionIdOf } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
@@ -12,6 +18,8 @@ interface Input {
   readonly head: HttpHead;
   readonly body: Buffer;
   readonly version: string | undefined;
+  /** Set if a migration changes its copy of this version of the source. */
+  readonly sourceVersion: SourceVersion | undefined;
   readonly hold: boolean;
 }
 
@@ -22,20 +30,21 @@ export const putObjectLegalHold = operation<Input>('PutObjectLegalHold', {
   marker: ['legal-hold'],
   readOnly: false,
   body: 'document',
-  headers: checksumHeaders,
+  headers: { ...checksumHeaders, ...sourceVersionHeaders },
   query: ['versionId'],
   decode(request) {
     const { head, body } = request;
     const status = parseXml(body, 'LegalHold').only('Status').one('Status')?.token;
     if (status !== 'ON' && status !== 'OFF') throw malformedXml();
-    return { head, body, version: requestedVersion(request), hold: status === 'ON' };
+    const sourceVersion = requestedSourceVersion(head);
+    return { head, body, version: requestedVersion(request), sourceVersion, hold: status === 'ON' };
   },
   lock: ({ hold }) => ({ hold }),
-  async run({ head, body, version, hold }, { key, bucket: found }, call, s3) {
+  async run({ head, body, version, sourceVersion, hold }, { key, bucket: found }, call, s3) {
     checkDocument(head, body, 'required');
     const bucket = assertDefined(found, 'bucket');
     if (bucket.value.lock === undefined) throw missingLockConfiguration();
-    const name = { key, version };
+    const name = { key, version, check: requireCopy(sourceVersion, bucket, key, s3.rows) };
     await changeObject(
       bucket,
       name,

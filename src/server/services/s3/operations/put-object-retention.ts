@@ -13,6 +13,12 @@ import {
   parseMode,
   wantsBypass,
 } from '../model/lock.ts';
+import { requireCopy } from '../model/migration/copy-marks.ts';
+import {
+  requestedSourceVersion,
+  type SourceVersion,
+  sourceVersionHeaders,
+} from '../model/migration/source-version.ts';
 import type { Retention } from '../model/rows.ts';
 import { changeObject } from '../model/versions/version-change.ts';
 import { versionIdOf } from '../model/versions/version-rows.ts';
@@ -23,6 +29,8 @@ interface Input {
   readonly head: HttpHead;
   readonly body: Buffer;
   readonly version: string | undefined;
+  /** Set if a migration changes its copy of this version of the source. */
+  readonly sourceVersion: SourceVersion | undefined;
   /** Undefined removes the retention. */
   readonly retention: Retention | undefined;
 }
@@ -34,16 +42,17 @@ export const putObjectRetention = operation<Input>('PutObjectRetention', {
   marker: ['retention'],
   readOnly: false,
   body: 'document',
-  headers: { ...checksumHeaders, ...bypassHeaders },
+  headers: { ...checksumHeaders, ...bypassHeaders, ...sourceVersionHeaders },
   query: ['versionId'],
   decode: (request) => ({
     head: request.head,
     body: request.body,
     version: requestedVersion(request),
+    sourceVersion: requestedSourceVersion(request.head),
     retention: parseRetention(request.body),
   }),
   lock: ({ retention }) => ({ ...(retention && { retention }) }),
-  async run({ head, body, version, retention }, { key, bucket: found, may }, call, s3) {
+  async run({ head, body, version, sourceVersion, retention }, { key, bucket: found, may }, call, s3) {
     checkDocument(head, body, 'required');
     const bucket = assertDefined(found, 'bucket');
     if (bucket.value.lock === undefined) throw missingLockConfiguration();
@@ -61,7 +70,8 @@ export const putObjectRetention = operation<Input>('PutObjectRetention', {
       };
       return { ...value, lock };
     };
-    await changeObject(bucket, { key, version }, change, call, s3);
+    const check = requireCopy(sourceVersion, bucket, key, s3.rows);
+    await changeObject(bucket, { key, version, check }, change, call, s3);
     return {};
   },
 });

@@ -2,6 +2,12 @@ import { assertDefined } from '../../../../base/ids.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import { parseXml } from '../../../platform/api/rest-xml/xml.ts';
 import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
+import { requireCopy } from '../model/migration/copy-marks.ts';
+import {
+  requestedSourceVersion,
+  type SourceVersion,
+  sourceVersionHeaders,
+} from '../model/migration/source-version.ts';
 import { objectTagLimit, parseTagging, type Tags } from '../model/tags.ts';
 import { changeMetadata } from '../model/versions/change-metadata.ts';
 import { operation } from '../operation.ts';
@@ -11,6 +17,8 @@ interface Input {
   readonly head: HttpHead;
   readonly body: Buffer;
   readonly version: string | undefined;
+  /** Set if a migration changes its copy of this version of the source. */
+  readonly sourceVersion: SourceVersion | undefined;
   readonly tags: Tags;
 }
 
@@ -22,19 +30,21 @@ export const putObjectTagging = operation<Input>('PutObjectTagging', {
   versionAction: 's3:PutObjectVersionTagging',
   readOnly: false,
   body: 'document',
-  headers: checksumHeaders,
+  headers: { ...checksumHeaders, ...sourceVersionHeaders },
   query: ['versionId'],
   decode: (request) => ({
     head: request.head,
     body: request.body,
     version: requestedVersion(request),
+    sourceVersion: requestedSourceVersion(request.head),
     tags: parseTagging(parseXml(request.body, 'Tagging'), objectTagLimit),
   }),
   tags: ({ tags }) => tags,
-  async run({ head, body, version, tags }, target, call, s3) {
+  async run({ head, body, version, sourceVersion, tags }, target, call, s3) {
     checkDocument(head, body, 'required');
     const bucket = assertDefined(target.bucket, 'bucket');
-    const row = await changeMetadata(bucket, { key: target.key, version }, { tags }, call, s3);
+    const check = requireCopy(sourceVersion, bucket, target.key, s3.rows);
+    const row = await changeMetadata(bucket, { key: target.key, version, check }, { tags }, call, s3);
     return { headers: versionReply(bucket, row) };
   },
 });

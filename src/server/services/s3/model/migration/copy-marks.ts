@@ -10,8 +10,9 @@
  * - The marked version must still be the newest. A copy therefore never replaces or hides what an application
  *   has written here.
  *
- * When the migration mirrors a deletion at the source, the same commit rewinds the mark to the newest
- * remaining copy.
+ * A request that deletes a version, or changes its tags or its lock, can state a source version too. It then
+ * succeeds only on the copy of that version. A deletion rewinds the mark to the newest remaining copy, in the
+ * same commit.
  */
 
 import { hash } from 'node:crypto';
@@ -29,6 +30,8 @@ import { requireRetrieval } from './retrieval.ts';
 import type { SourceVersion } from './source-version.ts';
 
 interface CopyMark extends Pick<SourceVersion, 'source' | 'version' | 'date'> {
+  /** The name of the bucket at the source. If it is absent, both buckets have the same name. */
+  readonly sourceBucket?: string;
   /** When the bucket was created. The mark of an earlier bucket with the same name counts as absent. */
   readonly bucketCreated: number;
   /** The position of the marked version among the copies of its key. */
@@ -63,6 +66,17 @@ async function readMark(rows: Rows, bucket: StoredBucket, key: string) {
   };
 }
 
+const sourceBucketOf = ({ sourceBucket }: CopyMark | SourceVersion, { id }: StoredBucket): string =>
+  sourceBucket ?? id;
+
+/** Whether a key's copies came from the source and the source bucket that a request states. */
+const hasSameSource = (mark: CopyMark, stated: SourceVersion, bucket: StoredBucket): boolean =>
+  mark.source === stated.source && sourceBucketOf(mark, bucket) === sourceBucketOf(stated, bucket);
+
+/** Whether a version is the copy of the stated one. A version from the backup has no position. */
+const isCopyOf = ({ stated }: VersionRow, { version }: SourceVersion): boolean =>
+  stated?.position !== undefined && stated.version === version;
+
 /** Whether the marked version is still the newest. Without a mark, the key must have no versions. */
 const isIntact = (mark: CopyMark | undefined, newest: VersionRow | undefined): boolean =>
   mark === undefined ? newest === undefined : newest?.stated?.version === mark.version;
@@ -80,9 +94,10 @@ export async function describeCopy(rows: Rows, bucket: StoredBucket, key: string
     const { mark, stored } = await readMark(rows, bucket, key);
     if (mark === undefined) return undefined;
     const newest = await (await VersionChange.begin(bucket, key, rows)).newest();
-    if (isIntact(mark, newest)) return { ...mark, isIntact: true };
+    const copy = { ...mark, sourceBucket: sourceBucketOf(mark, bucket) };
+    if (isIntact(mark, newest)) return { ...copy, isIntact: true };
     // Another run may have copied the next version between the two reads.
-    if ((await readMark(rows, bucket, key)).stored?.mac === stored?.mac) return { ...mark, isIntact: false };
+    if ((await readMark(rows, bucket, key)).stored?.mac === stored?.mac) return { ...copy, isIntact: false };
   }
 }
 
@@ -95,7 +110,7 @@ export async function describeCopy(rows: Rows, bucket: StoredBucket, key: string
  * @throws SourceVersionExists or ChangedSinceCopy.
  */
 export async function prepareCopy(
-  { source, version, date: given, after, retrieved }: SourceVersion,
+  sourceVersion: SourceVersion,
   {
     bucket,
     key,
@@ -104,6 +119,7 @@ export async function prepareCopy(
   now: number,
   rows: Rows,
 ): Promise<{ readonly stated: StatedVersion; readonly change: RowsChange }> {
+  const { source, sourceBucket, version, date: given, after, retrieved } = sourceVersion;
   // The mark is read last, so that a concurrent copy is not mistaken for a write of an application.
   const newest = await versions.newest();
   if (retrieved) {
@@ -114,7 +130,7 @@ export async function prepareCopy(
     return { stated: { date: Math.min(given, now), version }, change: {} };
   }
   const { id, stored, mark } = await readMark(rows, bucket, key);
-  if (mark !== undefined && mark.source !== source) throw changedSinceCopy(key);
+  if (mark !== undefined && !hasSameSource(mark, sourceVersion, bucket)) throw changedSinceCopy(key);
   if (mark?.version !== after || mark?.version === version) throw sourceVersionExists(key);
   if (!isIntact(mark, newest)) throw changedSinceCopy(key);
   const date = Math.min(given, now);
@@ -126,14 +142,34 @@ export async function prepareCopy(
       ? undefined
       : Math.max(date, lastModifiedOf(newest), newest.stated?.since ?? 0);
   const position = (mark?.copies ?? 0) + 1;
-  const value = { bucketCreated: bucket.value.created, copies: position, date: given, source, version };
+  const value = {
+    bucketCreated: bucket.value.created,
+    copies: position,
+    date: given,
+    source,
+    ...(sourceBucket !== undefined && { sourceBucket }),
+    version,
+  };
   return {
     stated: { date, position, ...(since !== undefined && { since }), version },
     change: copyMarkTable.upsert(id, stored, value),
   };
 }
 
-interface MirroredDeletion {
+/**
+ * Returns the check for a request that changes the tags or the lock of a version. If the request states a
+ * source version, the check rejects with ChangedSinceCopy unless the row is its copy.
+ */
+export const requireCopy =
+  (sourceVersion: SourceVersion | undefined, bucket: StoredBucket, key: string, rows: Rows) =>
+  async (row: VersionRow): Promise<void> => {
+    if (sourceVersion === undefined) return;
+    const { mark } = await readMark(rows, bucket, key);
+    if (mark === undefined || !hasSameSource(mark, sourceVersion, bucket) || !isCopyOf(row, sourceVersion))
+      throw changedSinceCopy(key);
+  };
+
+interface CopyDeletion {
   readonly bucket: StoredBucket;
   readonly key: string;
   /** The version that is deleted. It is undefined if it does not exist, and then only the mark changes. */
@@ -143,19 +179,21 @@ interface MirroredDeletion {
 }
 
 /**
- * Returns the change of the copy mark for a mirrored deletion. Rejects with ChangedSinceCopy unless
+ * Returns the change of the copy mark for the deletion of a copy. Rejects with ChangedSinceCopy unless
  * the deleted version is the copy of the stated version of this source.
  */
 export async function prepareRewind(
-  { source, version }: SourceVersion,
-  { bucket, key, removed, newest }: MirroredDeletion,
+  sourceVersion: SourceVersion,
+  { bucket, key, removed, newest }: CopyDeletion,
   rows: Rows,
 ): Promise<RowsChange> {
   const { stored, mark } = await readMark(rows, bucket, key);
   if (mark === undefined && removed === undefined) return {};
-  const isCopy = removed?.stated?.position !== undefined && removed.stated.version === version;
-  if (stored === undefined || mark?.source !== source || (removed !== undefined && !isCopy))
-    throw changedSinceCopy(key);
+  if (stored === undefined || mark === undefined) throw changedSinceCopy(key);
+  // The mark of a key without versions protects nothing, so a run from another source may remove it too.
+  const isEmpty = removed === undefined && newest === undefined;
+  if (!isEmpty && !hasSameSource(mark, sourceVersion, bucket)) throw changedSinceCopy(key);
+  if (removed !== undefined && !isCopyOf(removed, sourceVersion)) throw changedSinceCopy(key);
   if (newest === undefined) return copyMarkTable.delete(stored);
   const { stated } = newest;
   // A version that was written here still blocks further copies, so the mark stays.

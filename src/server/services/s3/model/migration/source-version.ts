@@ -21,6 +21,8 @@ import { type Retrieved, requestedRetrieval } from './retrieval.ts';
 /** What a request states about the version that it copies. */
 export interface SourceVersion {
   readonly source: string;
+  /** The name of the bucket at the source. If it is undefined, both buckets have the same name. */
+  readonly sourceBucket: string | undefined;
   /** The id of the version at the source. */
   readonly version: string;
   /** The version's date at the source, in milliseconds since the epoch. */
@@ -56,17 +58,21 @@ export function requestedSourceVersion(head: HttpHead): SourceVersion | undefine
     if (value === undefined) throw invalidArgument(`The header ${name} is missing or invalid.`, name, text);
     return value;
   };
-  const { source, version, date, after, exposures } = sourceHeaders;
+  const { source, bucket, version, date, after, exposures } = sourceHeaders;
   const retrieved = requestedRetrieval(head);
   return {
     retrieved,
     source: retrieved ? BACKUP : read(source, (text) => (isSourceName(text) ? text : undefined)),
+    sourceBucket: head.get(bucket) === undefined ? undefined : read(bucket, toBucketName),
     version: read(version, toVersionId),
     date: read(date, toDate),
     after: head.get(after) === undefined ? undefined : read(after, toVersionId),
     exposures: read(exposures, toExposures),
   };
 }
+
+/** Accepts the legacy names of us-east-1 too, which may have capital letters and underscores. */
+const toBucketName = (text: string): string | undefined => (/^[\w.-]{1,255}$/.test(text) ? text : undefined);
 
 function toVersionId(text: string): string | undefined {
   try {
@@ -112,12 +118,13 @@ export const sourceVersionTargets = (
       ]
     : [];
 
-/** Returns the source, version and date as request parameters for the audit log. */
+/** Returns the source, bucket, version and date as request parameters for the audit log. */
 export const sourceVersionAudit = (stated: SourceVersion | undefined): JsonObject =>
   stated === undefined
     ? {}
     : {
         [sourceHeaders.source]: stated.source,
+        ...(stated.sourceBucket !== undefined && { [sourceHeaders.bucket]: stated.sourceBucket }),
         [sourceHeaders.version]: stated.version,
         [sourceHeaders.date]: new Date(stated.date).toISOString(),
       };

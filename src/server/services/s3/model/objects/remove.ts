@@ -89,7 +89,7 @@ export async function copyMarker(
 }
 
 /**
- * Mirrors a deletion at the source of a migration: deletes the copied version, and rewinds the record of
+ * Repeats a deletion at the source of a migration: deletes the copied version, and rewinds the record of
  * which version was copied last (../migration/copy-marks.ts). Rejects with AccessDenied for a locked version,
  * which it never bypasses, and otherwise with ChangedSinceCopy.
  */

@@ -5,11 +5,10 @@
 
 import { randomBytes } from '../../../../../base/crypto/random.ts';
 import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
-import type { ObjectName } from '../names.ts';
 import { bindingOf, type ObjectRow, type StoredBucket, type StoredObject } from '../rows.ts';
 import type { S3, S3Call } from '../s3.ts';
 import { bucketKeyOf, openMetadata } from '../stored-object.ts';
-import { changeObject } from './version-change.ts';
+import { changeObject, type VersionToChange } from './version-change.ts';
 
 const ID_SIZE = 16;
 
@@ -34,7 +33,7 @@ export async function sealChangedMetadata(
  */
 export function changeMetadata(
   bucket: StoredBucket,
-  name: ObjectName,
+  name: VersionToChange,
   changed: Partial<ObjectMetadata>,
   call: S3Call,
   s3: S3,

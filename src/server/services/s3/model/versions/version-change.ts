@@ -312,18 +312,24 @@ export async function commitVersions(
 export const tableOfRow = (bucket: string, key: string, { id }: StoredVersion): Table<VersionRow> =>
   id === objectRowId(bucket, key) ? objectTable : versionTable;
 
+export interface VersionToChange extends ObjectName {
+  /** Rejects if the version must not be changed. The commit fails if the row has changed since this check. */
+  check?(row: ObjectRow): Promise<void>;
+}
+
 /**
  * Updates the row of a version in place, without touching its content. Throws NoSuchKey, NoSuchVersion, or
  * MethodNotAllowed for a delete marker.
  */
 export async function changeObject(
   bucket: StoredBucket,
-  name: ObjectName,
+  name: VersionToChange,
   change: (object: StoredObject) => Promise<ObjectRow>,
   call: Pick<S3Call, 'commit'>,
   s3: S3,
 ): Promise<ObjectRow> {
   const found = await requireObject(bucket, name, s3);
+  await name.check?.(found.value);
   const value = await change(found);
   const table = tableOfRow(bucket.id, name.key, found);
   await call.commit(joinChanges(bucketTable.expect(bucket), table.update(found, value)));

@@ -1,0 +1,73 @@
+/** Formats the plan and the result of `lockholm migrate objects`. Key names from the source are escaped. */
+import { backupBytesOf } from '../../../../base/aws/bulk-work.ts';
+import { printable, unpadded } from '../../../../base/text/printable.ts';
+import type { CopyJob } from '../../../../client-tools/copier/contract.ts';
+import type { Risk, Survey, SyncResult } from '../../../../client-tools/copier/sync.ts';
+import { readableSize } from '../../../terminal/progress.ts';
+
+type Buckets = Omit<CopyJob, 'report' | 'onCopied'>;
+
+const totalsText = ({ versions, markers, bytes }: SyncResult['copied']): string =>
+  `versions: ${versions}, delete markers: ${markers}; ${readableSize(bytes)}`;
+
+export function planLines(job: Buckets, plan: Survey): readonly string[] {
+  const { sourceBucket, destinationBucket, prefix } = job;
+  const hostOf = ({ url }: Buckets['sourceEndpoint']) => url?.host ?? 'AWS';
+  const ifAny = (count: number, label: string) => (count > 0 ? [`${label}: ${count}.`] : []);
+  return [
+    printable(
+      `From s3://${sourceBucket}/${prefix} at ${hostOf(job.sourceEndpoint)} to s3://${destinationBucket}/${prefix} at ${hostOf(job.destinationEndpoint)}.`,
+    ),
+    `Selected objects: ${plan.objects}. To copy: ${totalsText(plan)}.`,
+    ...ifAny(
+      plan.replacements,
+      'Earlier copies that changed objects replace, because the bucket keeps no versions',
+    ),
+    ...ifAny(plan.updates, 'Copies whose tags or locks are to be updated'),
+    ...(plan.versions > 0 ? copyLines(plan) : []),
+    ...plan.unusedMappings.map(
+      (key) => `Note: No selected object uses the key ${printable(key)} of --map-key.`,
+    ),
+  ];
+}
+
+const copyLines = ({ encryption, bytes, versions }: Survey): readonly string[] => [
+  'Encryption at the source, and here:',
+  ...encryption.map(
+    (each) => `  ${unpadded(each.source)} -> ${printable(each.destination)} (versions: ${each.versions})`,
+  ),
+  'Encryption contexts are not copied, nor are ACLs and policies. The policies here decide who can read the copies.',
+  `The server’s backup, if it has one, needs about ${readableSize(backupBytesOf(bytes, versions))} more.`,
+];
+
+const WARNINGS: Readonly<Record<Risk, string>> = {
+  'merges-keys':
+    'Several KMS keys become one, so key policies no longer separate their objects. To keep them apart, use --map-key.',
+  'loses-key':
+    'Objects lose their KMS key, so no key policy protects their copies. To give them a key, use --map-key.',
+  'gains-key':
+    'Objects gain the bucket’s default KMS key, so their copies become unreadable if that key is disabled or deleted.',
+};
+
+/** Returns the effects of a plan that the user must confirm. */
+export const warningLines = ({ risks, deletions }: Survey): readonly string[] => [
+  ...risks.map((risk) => `Warning: ${WARNINGS[risk]}`),
+  ...(deletions > 0
+    ? [`Warning: Versions and delete markers to delete permanently here: ${deletions}.`]
+    : []),
+];
+
+export const resultLine = ({ copied, deleted, updated }: SyncResult): string =>
+  `Copied ${totalsText(copied)}. Updated: ${updated}. Deleted: ${deleted}.`;
+
+export function conclusionOf(
+  { destinationBucket }: Buckets,
+  { objects }: Survey,
+  { dryrun, isIncomplete }: { readonly dryrun: boolean; readonly isIncomplete: boolean },
+): string {
+  if (dryrun) return 'This was a dry run. Nothing was changed.';
+  if (isIncomplete) return 'The copy is not complete. Follow the advice above, and run the command again.';
+  if (objects === 0)
+    return 'The source has no selected objects. Check the bucket, the prefix and the patterns.';
+  return `The selected objects are in s3://${destinationBucket}, and equal to their originals.`;
+}
