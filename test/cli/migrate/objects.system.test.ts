@@ -55,7 +55,7 @@ test('a bucket that cannot hold versions or locks is refused, and the printed co
   ]);
   const line = 's3://records s3://records --source-profile reader --profile writer';
 
-  assert.match((await migrate(1, line)).text, /NoSuchBucket/);
+  assert.match((await migrate(1, line)).text, /Create it first: aws s3 mb s3:\/\/records/);
   await to.s3.createBucket({ Bucket });
   assert.match((await migrate(1, line)).text, /put-bucket-versioning --bucket records .* Status=Enabled/);
   await to.s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });

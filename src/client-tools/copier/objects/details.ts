@@ -103,7 +103,7 @@ export class VersionDetails {
   async readTags(address: VersionAddress): Promise<readonly string[]> {
     const body = await this.#read(address, 'tagging');
     try {
-      const tags = body && parseXml(body, 'Tagging').one('TagSet')?.all('Tag');
+      const tags = body?.length ? parseXml(body, 'Tagging').one('TagSet')?.all('Tag') : undefined;
       return (tags ?? []).map((tag) =>
         ['Key', 'Value'].map((name) => encodeURIComponent(tag.one(name)?.text ?? '')).join('='),
       );

@@ -2,6 +2,7 @@
 import { Failure } from '../../../base/failure.ts';
 import { isObject } from '../../../base/text/json.ts';
 import type { Clients } from '../../sdk/clients.ts';
+import { errorName } from '../../sdk/error-name.ts';
 import { describeError, statusOf, throwIfFatal } from '../../sdk/errors.ts';
 import type { KeyMap } from './encryption.ts';
 
@@ -43,7 +44,13 @@ export async function readKeyMap(
   const { ServerSideEncryptionConfiguration } = await destination.clients
     .s3(destination.region)
     .getBucketEncryption({ Bucket })
-    .catch(failure(destination, `the default encryption of s3://${Bucket}`));
+    .catch((error: unknown) => {
+      if (errorName(error) === 'NoSuchBucket')
+        throw new Failure(
+          `The destination has no bucket ${Bucket}. Create it first: aws s3 mb s3://${Bucket}`,
+        );
+      return failure(destination, `the default encryption of s3://${Bucket}`)(error);
+    });
   const { SSEAlgorithm: algorithm = 'AES256', KMSMasterKeyID: defaultKey = 'alias/aws/s3' } =
     ServerSideEncryptionConfiguration?.Rules?.[0]?.ApplyServerSideEncryptionByDefault ?? {};
   const keyArn = algorithm === 'AES256' ? undefined : await findKeyArn(destination, defaultKey);
