@@ -84,7 +84,6 @@ export function openClients({ label, endpoint, credentials, isReadOnly, profile,
   return {
     label,
     endpoint,
-    settings,
     // Do not wait for STS during an outage. It is called first, so a failure more likely means a wrong
     // address.
     sts: perRegion((given) => new STS(given), { failsFast: true }),

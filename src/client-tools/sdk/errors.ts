@@ -95,11 +95,3 @@ export function throwIfFatal(error: unknown, side: string): void {
   if (isOutage(error))
     throw fail(`The server of ${side} is unavailable or overloaded (${describeError(error)}). Wait`);
 }
-
-/** Returns a handler for `catch` that turns the errors with these codes into undefined. */
-export const ignoring =
-  (...codes: readonly string[]) =>
-  (error: unknown): undefined => {
-    if (!codes.includes(errorName(error))) throw error;
-    return undefined;
-  };
