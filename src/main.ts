@@ -20,7 +20,7 @@ import { addVersionFlag } from './cli/program/version.ts';
 import { EXIT_USAGE, Failure } from './cli/terminal/failure.ts';
 import type { KindName } from './server/platform/machines/names.ts';
 import { backupBucket } from './server/settings/backup.ts';
-import { loadSettings, type Settings, type WrittenRow } from './server/settings/settings.ts';
+import { loadDataFolder, loadSettings, type Settings, type WrittenRow } from './server/settings/settings.ts';
 import { IN_MEMORY, writtenRows } from './server/settings/table.ts';
 
 const { argv, env } = process;
@@ -309,7 +309,11 @@ export async function programFor(words: readonly string[]): Promise<Command> {
 const program = await programFor(argv.slice(2));
 if (process.platform === 'win32')
   (await import('./cli/program/server-commands.ts')).refuseServerCommands(program);
-resolveDataFolders(program, (given) => settingsFor(given).data);
+resolveDataFolders(program, (given, isEmergency) => {
+  if (!isEmergency) return settingsFor(given).data;
+  const flags = { ...given, config: findSettingsFile(given.config) };
+  return asUsageError(() => loadDataFolder({ flags, env, cwd: process.cwd() }));
+});
 if (isServe) process.exitCode = await runProgram(program, argv, env);
 else {
   using _ = (await import('./cli/terminal/partial-changes.ts')).reportPartialChanges(program);

@@ -3,7 +3,7 @@
  * disabled, and is refused. The tests run in order, on a server that `init` has set up.
  */
 import assert from 'node:assert/strict';
-import { appendFileSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { appendFileSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import type { Page } from 'playwright-core';
@@ -186,7 +186,11 @@ test('login without an address uses the pinned server, also with a code, and old
   assert.equal(readFileSync(join(ana.home, '.aws/config'), 'utf8'), config);
   const { refreshToken = '' } = ana.readLogin().tokens ?? {};
   assert.ok(await provider.isValid(refreshToken));
-  await outputOf(ana.run('logout'));
+  // The unreadable login of another server is reported, and does not prevent this sign-out.
+  const damaged = join(dirname(ana.stateFile()), 'damaged.json');
+  writeFileSync(damaged, '{');
+  assert.match(await outputOf(ana.run('logout'), 1), /neither deleted nor revoked/);
+  rmSync(damaged);
   assert.ok(!(await provider.isValid(refreshToken)));
   assert.ok(!readFileSync(ana.stateFile(), 'utf8').includes(refreshToken));
   assert.match(await outputOf(credentials(), 1), /not signed in/);

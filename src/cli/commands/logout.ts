@@ -17,10 +17,18 @@ export function registerLogout(program: Command): void {
     .argument('[url]', 'the server to sign out of (default: all)')
     .action(async (url) => {
       const origins =
-        url === undefined ? (await listLogins()).map(({ server }) => server.origin) : [originOf(url)];
+        url === undefined
+          ? (await listLogins(warnOfUnreadable)).map(({ server }) => server.origin)
+          : [originOf(url)];
       const ended = await Promise.all(origins.map(signOut));
-      if (!ended.includes(true)) print('You are not signed in.');
+      if (!ended.includes(true) && !process.exitCode) print('You are not signed in.');
     });
+}
+
+/** Reports a login file that cannot be read. The user is still signed out of the other servers. */
+function warnOfUnreadable(error: unknown): undefined {
+  printNotice(`${messageOf(error)}\nThe tokens in that file are neither deleted nor revoked.`);
+  process.exitCode = EXIT_FAILURE;
 }
 
 /**

@@ -37,9 +37,14 @@ const NOT_FOR_TENANTS =
   "error: unknown option '--profile'. This command uses no access key. If it needs the server, ask the operator to run it.\n";
 
 /**
- * Returns the data folder according to the server's configuration. Throws if the configuration is invalid.
+ * Returns the data folder according to the server's configuration. Throws if the configuration is invalid,
+ * unless `isEmergency` is set and the mistake is in another setting.
  */
-export type FindData = (flags: Flags) => string;
+export type FindData = (flags: Flags, isEmergency: boolean) => string;
+
+/** The names of the commands that end access or erase keys. An unrelated mistake must not stop them. */
+const EMERGENCY =
+  /^(?:change-password|deactivate|delete|disable|disconnect|erase|mark-lost|suspend|unshare|zeroize)$|^(?:remove|revoke)\b/;
 
 /** How the current command has found each data folder. */
 const origins = new Map<string, 'flag' | 'settings' | 'current-directory'>();
@@ -66,8 +71,9 @@ export function recordDataFolder(data: string, flags: Flags): void {
  * Resolves `--data` of every command to an absolute path, as the server does: from the flag, the environment
  * or the configuration file. Refuses a folder that a development version wrote.
  */
-export function resolveDataFolders(program: Command, find: FindData): void {
+export function resolveDataFolders(program: Command, findData: FindData): void {
   program.hook('preAction', (_, command) => {
+    const find = (flags: Flags) => findData(flags, EMERGENCY.test(command.name()));
     // Skip `init`. It creates a new server, whose folder must not come from another server's configuration.
     if (command.name() === 'init' && command.parent === program) return;
     useServerSettings(command, find);
@@ -97,7 +103,7 @@ const hasOption = (command: CommandUnknownOpts, name: string): boolean =>
  * LOCKHOLM_DATA names the server, because a server that is started for a test would otherwise use the
  * production server's seal and backup.
  */
-function useServerSettings(command: CommandUnknownOpts, find: FindData): void {
+function useServerSettings(command: CommandUnknownOpts, find: (flags: Flags) => string): void {
   const flags = givenFlags(command);
   const isStart = command.name() === 'serve' && flags.check === undefined;
   if (isStart && !process.env.LOCKHOLM_DATA) return;
@@ -112,7 +118,7 @@ function useServerSettings(command: CommandUnknownOpts, find: FindData): void {
  * variable, returns the file that `lockholm init` installed, unless ./lockholm.yaml exists. Neither applies
  * if `--data` names another folder.
  */
-function findServerFile(flags: Flags, find: FindData): string | undefined {
+function findServerFile(flags: Flags, find: (flags: Flags) => string): string | undefined {
   const { LOCKHOLM_DATA } = process.env;
   const installed = findInstalledFile();
   if (LOCKHOLM_DATA) {

@@ -54,11 +54,32 @@ export function loadSettings(sources: SettingSources): Settings {
 }
 
 /**
+ * Returns the data folder, and ignores mistakes in the other settings. Throws like `loadSettings` if the folder
+ * is not named explicitly, or if a variable is unknown. The mistake could then be a misspelled `data`, and a
+ * command would reach another server.
+ */
+export function loadDataFolder(sources: SettingSources): string {
+  try {
+    return loadSettings(sources).data;
+  } catch (error) {
+    const data = error instanceof SettingsError ? configuredDataFolder(sources) : undefined;
+    if (data === undefined) throw error;
+    refuseUnknownVariables(sources.env, settingNames());
+    return data;
+  }
+}
+
+const settingNames = () => ({
+  env: writtenRows.map(({ env }) => env),
+  keys: writtenRows.map(({ key }) => key),
+});
+
+/**
  * Throws if the configuration file belongs to the data of a development version. Correcting such a file would
  * not help, and the development version could then no longer read it.
  */
 function refuseDevelopmentConfiguration(sources: SettingSources): void {
-  const data = configuredDataFolder(sources);
+  const data = configuredDataFolder(sources, 'data');
   if (data === undefined) return;
   try {
     refuseDevelopmentFolder(data);
@@ -99,7 +120,7 @@ function mergeSettings(sources: SettingSources): Settings {
  */
 function readValues(sources: SettingSources, problems: string[]): Record<string, unknown> {
   const { flags, env, cwd } = sources;
-  const names = { env: writtenRows.map((known) => known.env), keys: writtenRows.map(({ key }) => key) };
+  const names = settingNames();
   refuseUnknownVariables(env, names);
   const file = flags.config ?? env[CONFIG_VARIABLE];
   const inFile =

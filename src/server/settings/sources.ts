@@ -142,18 +142,22 @@ export function givenInputs(
 
 /**
  * Returns the data folder that belongs to the configuration file, without validating any setting. Returns
- * undefined if there is no readable file.
+ * undefined if there is no readable file, or if no source names a folder and there is no `fallback`.
  */
-export function configuredDataFolder({ flags, env, cwd, configFolder }: SettingSources): string | undefined {
+export function configuredDataFolder(
+  { flags, env, cwd, configFolder }: SettingSources,
+  fallback?: string,
+): string | undefined {
   const file = flags.config ?? env[CONFIG_VARIABLE];
   if (file === undefined) return undefined;
   const path = resolve(cwd, file);
   try {
     const inFile = parseDocument(readText(path)).get('data');
     const given = flags.data ?? env.LOCKHOLM_DATA;
-    return given === undefined && typeof inFile === 'string'
-      ? resolve(configFolder ?? dirname(path), inFile)
-      : resolve(cwd, given ?? 'data');
+    if (given === undefined && typeof inFile === 'string')
+      return resolve(configFolder ?? dirname(path), inFile);
+    const folder = given ?? fallback;
+    return folder === undefined ? undefined : resolve(cwd, folder);
   } catch {
     return undefined;
   }

@@ -89,10 +89,13 @@ async function readFileOf(path: string): Promise<Login | undefined> {
   );
 }
 
-/** Returns the logins of all servers, the latest first. */
-export async function listLogins(): Promise<readonly Login[]> {
+/**
+ * Returns the logins of all servers, the latest first. Rejects if a file cannot be read, unless `skip` is
+ * given, which then gets the error.
+ */
+export async function listLogins(skip?: (error: unknown) => undefined): Promise<readonly Login[]> {
   const names = await Array.fromAsync(glob('*.json', { cwd: statePath('logins') }));
-  const logins = await Promise.all(names.map((name) => readFileOf(statePath('logins', name))));
+  const logins = await Promise.all(names.map((name) => readFileOf(statePath('logins', name)).catch(skip)));
   return logins.filter((login) => login !== undefined).toSorted((a, b) => b.signedIn - a.signedIn);
 }
 

@@ -40,24 +40,30 @@ export function registerRevokeAccess(parent: Command, settingsFor: (flags: Flags
     )
     .option('--key <id>', 'show only this key, with each signature and the totals of its other uses')
     .option('--dry-run', 'show which keys were used, without revoking access');
-  addServerOptions(command).action(async ({ json, since, key: Key, dryRun }, self) => {
-    const settings = settingsFor(givenFlags(self));
-    if (settings.keyHost !== null)
-      throw new Failure(`This is a server. Run this on its key host, ${settings.keyHost.host}.`, EXIT_USAGE);
-    const ability = settings.as === 'server' ? 'yes' : machineKinds[settings.as].revokeAccess;
-    if (ability !== 'yes')
-      throw new Failure(`Only a key host can revoke the access of its servers. ${ability.not}`, EXIT_USAGE);
+  addServerOptions(command).action(async ({ data, json, since, key: Key, dryRun }, self) => {
+    const loadSettings = () => requireKeyHost(settingsFor(givenFlags(self)));
     const question = { Since: parseSince(since), Key };
-    const result = dryRun ? undefined : await revokeAccess(settings);
+    if (dryRun) loadSettings();
+    const result = dryRun ? undefined : await revokeAccess(data, loadSettings);
     if (result && !json) showRevocation(result);
     // An unreadable record of key usage must not make a successful revocation look like a failure.
-    const uses = await readUses(settings, question).catch((error: unknown): UseReport => {
+    const uses = await readUses(data, question).catch((error: unknown): UseReport => {
       if (result === undefined) throw error;
       return { Keys: [], RecordProblem: `Every key is unknown. ${messageOf(error)}` };
     });
     if (json) printJson({ ...result, ...uses });
     else showUses(uses, question);
   });
+}
+
+/** Returns the settings, or throws a Failure if they are those of another kind of machine. */
+function requireKeyHost(settings: Settings): Settings {
+  if (settings.keyHost !== null)
+    throw new Failure(`This is a server. Run this on its key host, ${settings.keyHost.host}.`, EXIT_USAGE);
+  const ability = settings.as === 'server' ? 'yes' : machineKinds[settings.as].revokeAccess;
+  if (ability !== 'yes')
+    throw new Failure(`Only a key host can revoke the access of its servers. ${ability.not}`, EXIT_USAGE);
+  return settings;
 }
 
 function parseSince(text: string | undefined): number | undefined {
@@ -69,16 +75,18 @@ function parseSince(text: string | undefined): number | undefined {
 
 /**
  * Replaces the pre-shared key. A running key host does that itself, because its flags may name another key
- * file than these settings do.
+ * file than the settings do. The settings are loaded only if that fails, so that a mistake in them does not
+ * prevent the revocation.
  */
-const revokeAccess = (settings: Settings): Promise<Revocation> =>
-  callKeyHost(settings.data, 'RevokeAccess').catch((error: unknown) => {
+const revokeAccess = (data: string, loadSettings: () => Settings): Promise<Revocation> =>
+  callKeyHost(data, 'RevokeAccess').catch((error: unknown) => {
+    const settings = loadSettings();
     if (error instanceof OperatorFailure || !existsSync(settings.keyHostKey)) throw error;
     return revokeWhileStopped(settings, error);
   });
 
 /** Reads the record of key usage from the running key host, or from its files if it is stopped. */
-const readUses = ({ data }: Settings, question: UseQuestion): Promise<UseReport> =>
+const readUses = (data: string, question: UseQuestion): Promise<UseReport> =>
   callKeyHost(data, 'DescribeUses', question).catch(async (error: unknown) => {
     if (error instanceof OperatorFailure || !existsSync(useRecordPath(data))) throw error;
     using _owner = actAsOwner(data);

@@ -6,6 +6,7 @@
 
 import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { encodeBinding, tokenKinds } from '../../../../src/keys/engine/protocol/binding.ts';
@@ -138,7 +139,13 @@ test('with a key host, root finds no secret, and signs only until it is cut off'
   await t.test('after the revocation, neither it nor the server can sign', async () => {
     await engine.call('loadDomain', { blob });
     await engine.call('sign', forgery);
-    assert.equal((await lockholm(['machine', 'revoke-access', '--data', host.data])).code, 0);
+    // A mistake in the configuration file does not prevent the revocation.
+    const config = `${host.data}.yaml`;
+    writeFileSync(config, 'lisen: 1\n');
+    assert.equal(
+      (await lockholm(['machine', 'revoke-access', '--data', host.data, '--config', config])).code,
+      0,
+    );
     const refused = assert.rejects(engine.call('sign', forgery), { code: 'unavailable' });
     const request = { KeyId: signer.facts.keyId, Message, SigningAlgorithm: 'ECDSA_SHA_256' };
     assert.ok((await anyCaller(server)('kms:Sign', request)).status >= 500);
