@@ -55,9 +55,9 @@ export const settledStore = (api: ApiClient, name: string): Promise<DescribedKey
 export async function disconnectStore(api: ApiClient, store: DescribedKeyStore): Promise<DescribedKeyStore> {
   const { CustomKeyStoreId, CustomKeyStoreName: name, ConnectionState: state } = store;
   if (state === 'DISCONNECTED') return store;
-  showStep('Disconnecting the key store, which needs every HSM to be unlocked');
   if (state !== 'DISCONNECTING') await api.call(kms, 'DisconnectCustomKeyStore', { CustomKeyStoreId });
   recordChange(`The key store ${name}`, 'is disconnecting, unless another client connects it.');
+  showStep('KMS can no longer use the keys. Waiting until every HSM has discarded the password of KMS');
   const settled = await settledStore(api, name);
   if (settled.ConnectionState !== 'DISCONNECTED')
     throw new Failure(`Another client has connected ${name} again.`);

@@ -27,13 +27,22 @@ export async function discardPasswordAt(login: Login, store: KeyStoreRecord): Pr
   return { state, since: store.credential.since, receipt, time, notReached };
 }
 
-/** Asks the remaining HSMs to discard the password. HSMs that have left the cluster are skipped. */
+/** Returns the HSMs that may know the store's password: those of its cluster that are not zeroized. */
+export async function findPasswordHolders(
+  store: KeyStoreRecord,
+  clusters: StoreParts['clusters'],
+): Promise<readonly HsmMember[]> {
+  const { hsms = [] } = (await clusters.find(store, store.clusterId)) ?? {};
+  return hsms.filter(({ state }) => state !== 'zeroized');
+}
+
+/** Asks the remaining HSMs to discard the password. HSMs that were deleted or zeroized are skipped. */
 export async function discardPasswordAtRemaining(
   credential: DiscardedCredential,
   store: KeyStoreRecord,
   { clusters, credentials }: StoreParts,
 ): Promise<DiscardedCredential> {
-  const members = (await clusters.find(store, store.clusterId))?.hsms ?? [];
+  const members = await findPasswordHolders(store, clusters);
   const passwords = await storedPasswords(store, credentials);
   const later = [...(credential.later ?? [])];
   const notReached: string[] = [];

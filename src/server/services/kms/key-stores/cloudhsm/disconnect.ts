@@ -20,7 +20,7 @@ import {
 } from '../../key-store.ts';
 import type { AttemptTimer } from '../../timers.ts';
 import { commitWithStoreEvent } from './connect.ts';
-import { discardPasswordAt, discardPasswordAtRemaining } from './discard-password.ts';
+import { discardPasswordAt, discardPasswordAtRemaining, findPasswordHolders } from './discard-password.ts';
 import type { ConnectionFailure } from './failures.ts';
 import { findLogin } from './find-login.ts';
 import type { StoreParts } from './stores.ts';
@@ -82,8 +82,8 @@ async function mayHaveLoggedIn(store: KeyStoreRecord, { credentials }: StorePart
 }
 
 /**
- * Handles a failed login. If the HSMs refuse the stored passwords, or the cluster has no HSMs, the store
- * becomes disconnected. Otherwise the job is retried.
+ * Handles a failed login. If the HSMs refuse the stored passwords, or all are deleted or zeroized, the
+ * store becomes disconnected. Otherwise the job is retried.
  */
 async function withoutLogin(
   stored: StoredKeyStore,
@@ -92,15 +92,11 @@ async function withoutLogin(
 ): Promise<void> {
   // `passing` means that the failure is temporary.
   const { code, passing } = failure;
-  const none = await hasNoHsm(stored.value, parts);
+  const none = (await findPasswordHolders(stored.value, parts.clusters)).length === 0;
   if ((!passing && code !== 'INTERNAL_ERROR') || none)
     return finish(stored, { state: 'destroyed', since: stored.value.credential.since }, parts);
   parts.warn('disconnecting a key store is waiting for a usable HSM', { store: stored.value.id, ...failure });
   await parts.rows.commit(parts.timers.disconnectAt(stored.value, parts.clock.now() + RETRY_MS));
-}
-
-async function hasNoHsm(store: KeyStoreRecord, { clusters }: StoreParts): Promise<boolean> {
-  return ((await clusters.find(store, store.clusterId))?.hsms.length ?? 0) === 0;
 }
 
 /**
