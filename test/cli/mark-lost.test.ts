@@ -5,6 +5,7 @@ import { PassThrough, Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { parse, stringify } from 'yaml';
 import type { Cluster, Hsm } from '../../src/base/aws/shapes/cloudhsmv2.ts';
+import { ApiFailure } from '../../src/cli/client/api-client.ts';
 import { registerHsm } from '../../src/cli/commands/hsm/index.ts';
 import { registerMachines } from '../../src/cli/commands/machine/index.ts';
 import { terminal } from '../../src/cli/terminal/prompt.ts';
@@ -17,10 +18,10 @@ const withCluster = (t: TestContext, changes: Cluster = {}) =>
   scriptServer(t, registerHsm, {
     DescribeClusters: { Clusters: [{ ClusterId: 'cluster-a', State: 'ACTIVE', Hsms: [lost], ...changes }] },
     GetHsmImage: { KeyIds: ['a', 'b'], NewerKeyIds: [] },
-    MarkHsmLost: {},
+    MarkHsmLost: { IsErasing: false },
   });
 
-test('an HSM is erased only if the user types yes', async (t) => {
+test('an HSM is given up only if the user types yes, and a failure to erase it is reported', async (t) => {
   const { run, calls } = withCluster(t);
   const before = { ...terminal };
   t.after(() => void Object.assign(terminal, before));
@@ -31,18 +32,30 @@ test('an HSM is erased only if the user types yes', async (t) => {
   };
   for (const line of ['', 'no']) assertRefused(await typing(line), /Nothing was changed\.\n$/);
   assert.ok(!calls.includes('MarkHsmLost'));
-  assert.match((await typing('yes')).stdout, /hsm-lost was marked as lost/);
+  const { code, stdout } = await typing('yes');
+  assert.equal(code, 3);
+  assert.match(stdout, /NOT erased.*hsm-lost was marked as lost/s);
 });
 
-const withOther = (State: Hsm['State']) => ({ Hsms: [lost, { HsmId: 'hsm-other', State }] });
+const withOther = (State: Hsm['State'], more: Pick<Hsm, 'StateCode'> = {}) => ({
+  Hsms: [lost, { HsmId: 'hsm-other', State, ...more }],
+});
 for (const [what, changes, loss] of [
   ['was never activated', { State: 'UNINITIALIZED' }, /cluster-a has no keys yet/],
   ['has another HSM', withOther('ACTIVE'), /has its keys only in hsm-other\./],
   ['has no backup, and only an empty HSM', withOther('CREATE_IN_PROGRESS'), /LOSES every key.*KMS keys: 2/],
+  ['has only a zeroized HSM', withOther('DEGRADED', { StateCode: 'ZEROIZED' }), /LOSES every key/],
 ] as const)
   test(`marking an HSM as lost shows the loss of a cluster that ${what}`, async (t) => {
     assert.match((await withCluster(t, changes).run('hsm', 'mark-lost', 'hsm-lost', '--yes')).stderr, loss);
   });
+
+test('an HSM can be given up although the backup cannot be read', async (t) => {
+  const { run, answers, calls } = withCluster(t);
+  answers.GetHsmImage = new ApiFailure(400, 'ConflictException');
+  assert.match((await run('hsm', 'mark-lost', 'hsm-lost', '--yes')).stderr, /LOSES every key/);
+  assert.ok(calls.includes('MarkHsmLost'));
+});
 
 test('an unknown HSM is not marked as lost', async (t) => {
   const outcome = await withCluster(t).run('hsm', 'mark-lost', 'hsm-typo', '--yes');

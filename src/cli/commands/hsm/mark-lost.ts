@@ -5,12 +5,12 @@
 
 import type { Command } from 'commander';
 import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { ApiClient } from '../../client/api-client.ts';
+import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions, type TaskOptions } from '../../client/task.ts';
-import { describeCluster, listClusters } from '../../hsm-client/cluster.ts';
+import { awaitCluster, describeCluster, listClusters } from '../../hsm-client/cluster.ts';
 import { confirm } from '../../terminal/confirm.ts';
-import { Failure } from '../../terminal/failure.ts';
+import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
@@ -26,7 +26,7 @@ const defineMarkLost = (hsm: Command) =>
       .description(
         'Mark an HSM as lost, and remove it without a final backup. Use this command for an HSM that is permanently lost or cannot be unlocked.',
       )
-      .option('--erase', 'also erase the HSM’s files, if its machine is reachable')
+      .option('--erase', 'also erase the HSM’s files; exits with code 3 if its machine is unreachable')
       .option('--yes', 'do not ask for confirmation'),
   );
 
@@ -47,24 +47,42 @@ async function markHsmLost(HsmId: string, options: Options): Promise<void> {
     await lossText(api, ClusterId, [HsmId]),
   ];
   await confirm(effects, 'Mark it as lost?', options.yes);
-  await api.call(model, 'MarkHsmLost', { ClusterId, HsmId, ...(options.erase && { Erase: true }) });
-  if (options.json) printJson({ ClusterId, HsmId });
-  else
-    print(
-      `${HsmId} was marked as lost. To replace it:\n  ${commandLine(options, 'key-store', 'restore', ClusterId)}`,
-    );
+  const input = { ClusterId, HsmId, ...(options.erase && { Erase: true }) };
+  const { IsErasing } = await api.call(model, 'MarkHsmLost', input);
+  if (IsErasing) await awaitErasure(api, ClusterId, HsmId);
+  const isIncomplete = options.erase === true && !IsErasing;
+  if (isIncomplete) process.exitCode = EXIT_INCOMPLETE;
+  if (options.json) return printJson({ ClusterId, HsmId, IsErased: IsErasing });
+  if (isIncomplete)
+    print(`${HsmId} was NOT erased, because its machine is unreachable. Destroy its files on that machine.`);
+  const outcome = IsErasing ? 'is erased and deleted' : 'was marked as lost';
+  print(`${HsmId} ${outcome}. To replace it:\n  ${commandLine(options, 'key-store', 'restore', ClusterId)}`);
+}
+
+/** Waits until the cluster no longer lists the HSM, which a background job of the server erases. */
+async function awaitErasure(api: ApiClient, clusterId: string, hsmId: string): Promise<void> {
+  recordChange(`The HSM ${hsmId}`, 'is being deleted, and may not be erased yet.');
+  await awaitCluster(api, clusterId, ({ Hsms = [] }) => Hsms.every(({ HsmId }) => HsmId !== hsmId));
 }
 
 /** Describes what a cluster loses if the HSMs in `lost` are removed. */
 export async function lossText(api: ApiClient, ClusterId: string, lost: readonly string[]): Promise<string> {
   const { Hsms = [], State } = await describeCluster(api, ClusterId);
   const left = Hsms.filter(
-    ({ HsmId = '', State }) => !lost.includes(HsmId) && State !== 'CREATE_IN_PROGRESS',
+    ({ HsmId = '', State, StateCode }) =>
+      !lost.includes(HsmId) && State !== 'CREATE_IN_PROGRESS' && StateCode !== 'ZEROIZED',
   );
   if (State !== 'ACTIVE' && State !== 'DEGRADED') return `${ClusterId} has no keys yet.`;
   if (left.length > 0)
     return `${ClusterId} then has its keys only in ${left.map(({ HsmId }) => HsmId).join(', ')}.`;
-  const { Image, KeyIds, NewerKeyIds } = await api.call(model, 'GetHsmImage', { ClusterId });
+  // A damaged backup must not prevent the erasure of an HSM.
+  const found = await api.call(model, 'GetHsmImage', { ClusterId }).catch((error: unknown) => {
+    if (error instanceof ApiFailure) return error;
+    throw error;
+  });
+  if (found instanceof ApiFailure)
+    return `The backup of ${ClusterId} could not be checked, so assume that it LOSES every key. ${found.message}`;
+  const { Image, KeyIds, NewerKeyIds } = found;
   if (Image === undefined)
     return `${ClusterId} is not in the server's backup. It LOSES every key that no file in hsm-backups has (KMS keys: ${KeyIds.length}).`;
   const lacks = NewerKeyIds.length === 0 ? 'no KMS key' : `the KMS keys ${NewerKeyIds.join(', ')}`;

@@ -127,7 +127,9 @@ export const hsmOperations = declareOperations({
       },
       ['Erase'],
     ),
-    output: null,
+    output: structure({
+      IsErasing: doc(flag, 'Whether its files are being erased. DescribeClusters lists the HSM until then.'),
+    }),
   },
 
   MarkHsmMachineLost: {

@@ -55,7 +55,8 @@ export const markHsmLost = operation('MarkHsmLost', {
     const { value: cluster } = stored;
     const hsm = cluster.hsms.find(({ id }) => id === HsmId);
     if (hsm === undefined) {
-      if (cluster.lost?.some(({ id, markedLost }) => id === HsmId && markedLost !== undefined)) return;
+      if (cluster.lost?.some(({ id, markedLost }) => id === HsmId && markedLost !== undefined))
+        return { IsErasing: false };
       throw resourceNotFound(`The cluster has no HSM ${HsmId}.`);
     }
     const isReachable = machineProblem(cluster, hsm, parts.host) === undefined;
@@ -74,6 +75,7 @@ export const markHsmLost = operation('MarkHsmLost', {
         : markHsmsLost(stored, ({ id }) => id === HsmId, call.time, parts),
     );
     parts.reconcile(stored.id);
+    return { IsErasing: isErased };
   },
 });
 
