@@ -349,32 +349,59 @@ test('a joining HSM is approved only by its identity', async () => {
   await commands.fails(1, /not waiting to join/, ...approve, ...login, '--identity', joined);
 });
 
-test('zeroizing needs confirmation, and zeroizing a cluster needs all its HSMs', async () => {
+const AS_ADMIN = ['--user', 'admin', '--password-file', 'admin.txt'];
+const ZEROIZE = ['cluster', 'zeroize', '--yes', ...AS_ADMIN];
+const stateOf = async (each: HostedHsm) => (await each.describe()).state;
+
+test('nothing is zeroized without confirmation, with a wrong password, or across clusters', async (t) => {
   const [, joined] = cluster.hsms;
   assert.ok(joined !== undefined);
   const both = new HsmCommands(cluster, hsm, joined);
-  both.write('alice.txt', 'alice-password-3');
-  const login = ['--user', 'admin', '--password-file', 'admin.txt'];
-  await commands.fails(2, new RegExp(`has ${joined.plan.hsmId} too`), 'cluster', 'zeroize', ...login);
-  await both.fails(2, /add --yes/, 'cluster', 'zeroize', ...login);
-  await commands.fails(2, /None of the selected HSMs is hsm-x/, 'zeroize', 'hsm-x', ...login);
-  await both.fails(2, /add --yes/, 'zeroize', joined.plan.hsmId, ...login);
-  const { hsmId } = joined.plan;
-  await hsm.asked.call('removeMember', { hsmId });
-  for (const selection of [both, new HsmCommands(cluster, joined, hsm)])
-    await selection.fails(
-      2,
-      new RegExp(`does not include ${hsmId}`),
-      'cluster',
-      'zeroize',
-      '--yes',
-      ...login,
-    );
-  const admin = await cluster.login(hsm, ADMIN);
-  await admin.call('approveMember', { hsmId, identity: (await joined.describe()).identity });
-  const shown = await both.run(['cluster', 'zeroize', '--yes', ...login]);
-  assert.equal(shown.code, 0, shown.stderr);
-  await cluster.reaches(hsm, 'zeroized');
-  await cluster.reaches(joined, 'zeroized');
-  await commands.fails(1, /has been erased|Nothing was sent/, 'key', 'list', ...login);
+  const unselected = new RegExp(`${joined.plan.hsmId}: .*--hsm.*add --yes`, 's');
+  await commands.fails(2, unselected, 'cluster', 'zeroize', ...AS_ADMIN);
+  await both.fails(2, /add --yes/, 'cluster', 'zeroize', ...AS_ADMIN);
+  await commands.fails(2, /None of the selected HSMs is hsm-x/, 'zeroize', 'hsm-x', ...AS_ADMIN);
+  await both.fails(2, /add --yes/, 'zeroize', joined.plan.hsmId, ...AS_ADMIN);
+  await both.fails(1, /password is wrong/, ...ZEROIZE, '--password-file', 'alice.txt');
+
+  const foreign = new TestCluster('cluster-otherone234');
+  t.after(() => foreign.remove());
+  const stranger = await foreign.active();
+  const mixed = new HsmCommands(cluster, hsm, joined, stranger);
+  await mixed.fails(2, /different clusters/, ...ZEROIZE);
+  // A locked HSM proves its cluster too, although nobody can log in to it.
+  await stranger.kill();
+  await stranger.start();
+  await mixed.fails(2, /different clusters/, ...ZEROIZE);
+  assert.deepEqual(await Promise.all([hsm, joined].map(stateOf)), ['active', 'active']);
+});
+
+test('a damaged cluster is zeroized as far as possible, and every other HSM is named', async (t) => {
+  const [, locked] = cluster.hsms;
+  assert.ok(locked !== undefined);
+  const stopped = await cluster.join(hsm, 'hsm-stopped2345');
+  await Promise.all([locked.kill(), stopped.kill()]);
+  await locked.start();
+  // The impostor has the IDs of the cluster and of the stopped HSM, and reports that it is zeroized.
+  const foreign = new TestCluster();
+  t.after(() => foreign.remove());
+  const impostor = await foreign.active({ hsmId: stopped.plan.hsmId });
+  await (await foreign.login(impostor, ADMIN)).call('zeroize', { hsmId: stopped.plan.hsmId });
+
+  const all = new HsmCommands(cluster, stopped, impostor, locked, hsm);
+  const { code, stdout, stderr } = await all.run([...ZEROIZE, '--json']);
+  assert.equal(code, 3, stdout + stderr);
+  const { data } = JSON.parse(stdout);
+  assert.deepEqual(data['hsm-ids'], [hsm.plan.hsmId]);
+  assert.equal(await stateOf(hsm), 'zeroized');
+  const named = JSON.stringify(data['may-hold-keys']);
+  for (const part of [locked.plan.hsmId, stopped.plan.hsmId, stopped.address.port, impostor.address.port])
+    assert.ok(named.includes(String(part)), `${part} is not in ${named}`);
+  assert.match(named, /lockholm hsm unlock/);
+
+  await new HsmCommands(cluster, locked).json('unlock', '--unlock-code-file', 'next.txt');
+  await all.admin('zeroize', locked.plan.hsmId, '--yes');
+  assert.equal(await stateOf(locked), 'zeroized');
+  await all.fails(1, /may still hold keys/, ...ZEROIZE);
+  await commands.fails(1, /has been erased|Nothing was sent/, 'key', 'list', ...AS_ADMIN);
 });

@@ -8,7 +8,7 @@ import { readdir } from 'node:fs/promises';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import { ignoreMissing } from '../../base/files/missing-files.ts';
 import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
-import { callOperatorIfRunning, OperatorFailure } from '../client/operator-client.ts';
+import { callOperator } from '../client/operator-client.ts';
 import { readState, statePath, writePrivateFile, writeState } from '../installation/user-state.ts';
 import { Failure } from '../terminal/failure.ts';
 
@@ -63,10 +63,16 @@ export async function updateClusterProfile(
   if (profile !== undefined) await saveClusterProfile({ ...profile, ...change });
 }
 
-export async function listClusterProfiles(): Promise<readonly ClusterProfile[]> {
+/** Returns the saved profiles, and the errors of those that cannot be read. */
+export async function listClusterProfiles(): Promise<{
+  readonly profiles: readonly ClusterProfile[];
+  readonly errors: readonly unknown[];
+}> {
   const names = (await readdir(statePath('clusters')).catch(ignoreMissing)) ?? [];
-  const profiles = await Promise.all(names.filter((name) => CLUSTER_ID.test(name)).map(readClusterProfile));
-  return profiles.filter((profile) => profile !== undefined);
+  const errors: unknown[] = [];
+  const read = (id: string) => readClusterProfile(id).catch((error: unknown) => void errors.push(error));
+  const found = await Promise.all(names.filter((name) => CLUSTER_ID.test(name)).map(read));
+  return { profiles: found.flatMap((profile) => profile ?? []), errors };
 }
 
 /**
@@ -100,13 +106,26 @@ export async function replaceSavedAnchor(clusterId: string, former: string, next
 export const existingFile = (path: string | undefined): string | undefined =>
   path !== undefined && existsSync(path) ? path : undefined;
 
+export type LocalCluster = HsmClusters['Clusters'][number];
+
 /**
- * The clusters of the server on the folder `data`, if this user can reach its socket. The list is empty if a
- * host runs on that folder, as on a tenant's own machine.
+ * The clusters of the server on the folder `data`. The list is empty if this user cannot reach its socket, if
+ * the server cannot answer, or if a host runs on that folder. HSMs can be used without their server.
  */
-export async function localClusters(data: string): Promise<HsmClusters['Clusters']> {
-  const listed = await callOperatorIfRunning(data, 'ListHsmClusters', {}).catch((error: unknown) => {
-    if (!(error instanceof OperatorFailure && error.code === 'MachineException')) throw error;
-  });
-  return listed?.Clusters ?? [];
-}
+export const localClusters = (data: string): Promise<readonly LocalCluster[]> =>
+  callOperator(data, 'ListHsmClusters', {}).then(
+    ({ Clusters }) => Clusters,
+    (error: unknown) => {
+      if (error instanceof Failure) return [];
+      throw error;
+    },
+  );
+
+/** Returns the cluster with this id among `localClusters`, if there is one. */
+export const findLocalCluster = async (
+  data: string,
+  clusterId: string | undefined,
+): Promise<LocalCluster | undefined> =>
+  clusterId === undefined
+    ? undefined
+    : (await localClusters(data)).find(({ ClusterId }) => ClusterId === clusterId);

@@ -58,7 +58,7 @@ function isForAdmin(command: CommandUnknownOpts | null): boolean {
 async function savedOptions(command: CommandUnknownOpts, given: Given) {
   const local = await localClusters(given.data);
   const { clusterId, hsms, host, passwordFile, unlockCodeFile } = selectProfile(
-    await listClusterProfiles(),
+    await namedProfiles(given),
     given,
     local,
   );
@@ -80,7 +80,22 @@ async function savedOptions(command: CommandUnknownOpts, given: Given) {
   };
 }
 
-function selectProfile(all: readonly ClusterProfile[], given: Given, local: Clusters): ClusterProfile {
+/**
+ * Returns the profiles that match `--cluster-id` and `--key-store`. A profile that cannot be read is an error
+ * unless the user has named another one, because it may be the one that the user means.
+ */
+async function namedProfiles(given: Given): Promise<readonly ClusterProfile[]> {
+  const { profiles, errors } = await listClusterProfiles();
+  const named = profiles.filter(
+    ({ clusterId, keyStore }) =>
+      clusterId === (given.clusterId ?? clusterId) && keyStore === (given.keyStore ?? keyStore),
+  );
+  const isFound = (given.clusterId ?? given.keyStore) !== undefined && named.length > 0;
+  if (!isFound && errors.length > 0) throw errors[0];
+  return named;
+}
+
+function selectProfile(named: readonly ClusterProfile[], given: Given, local: Clusters): ClusterProfile {
   const addresses = [given.hsm ?? given.joining ?? []].flat().map(addressText);
   const onServer = ({ clusterId }: ClusterProfile) => local.find(({ ClusterId }) => ClusterId === clusterId);
   const hasAddress = (profile: ClusterProfile): boolean =>
@@ -88,10 +103,6 @@ function selectProfile(all: readonly ClusterProfile[], given: Given, local: Clus
       onServer(profile)?.Hsms.map(({ Address: host, Port: port }) => addressText({ host, port })) ??
       profile.hsms
     ).some((address) => addresses.includes(address));
-  const named = all.filter(
-    ({ clusterId, keyStore }) =>
-      clusterId === (given.clusterId ?? clusterId) && keyStore === (given.keyStore ?? keyStore),
-  );
   const [first, ...others] = prefer(prefer(named, hasAddress), onServer);
   if (first === undefined)
     throw new Failure(

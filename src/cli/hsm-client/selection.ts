@@ -31,7 +31,7 @@ export interface Selection extends OptionsOf<typeof addHsmOptions> {
   readonly identity?: string;
   /**
    * Accepts expired certificates if the fingerprint of the cluster's key is known. Only the commands needed
-   * for a renewal set this.
+   * for a renewal or for zeroization set this.
    */
   readonly allowExpired?: true;
 }

@@ -250,7 +250,12 @@ export class HsmStateMachine {
     if (this.state === 'active' && this.#lifecycle.open !== undefined)
       this.exports.keep(this.#lifecycle.open.keys);
     this.#lifecycle.forgetKeys();
-    store.zeroize(isTampered);
+    try {
+      store.zeroize(isTampered);
+    } catch (error) {
+      this.#halt(`its files could not be erased. ${HOW_TO_RECOVER}`);
+      throw error;
+    }
     this.#lifecycle.close('zeroized', `erased ${why}`);
   }
 

@@ -157,9 +157,9 @@ test('an erased HSM keeps only its audit log', async () => {
   assert.equal(await refusal(alice.call('zeroize', { hsmId: hsm.plan.hsmId })), 'not-allowed');
   assert.equal(await refusal(admin.call('zeroize', { hsmId: 'hsm-other' })), 'refused');
   await admin.call('zeroize', { hsmId: hsm.plan.hsmId });
-  await cluster.reaches(hsm, 'zeroized');
-  assert.equal(readFileSync(hsm.path('log')).length, 0);
+  // The reply is the client's evidence, so a crash just after it must not leave the keys.
   await hsm.kill();
+  assert.equal(readFileSync(hsm.path('log')).length, 0);
   await hsm.start();
   assert.equal((await hsm.describe()).state, 'zeroized');
   const { lines } = await hsm.asked.call('readAudit', { first: 1, limit: 500 });

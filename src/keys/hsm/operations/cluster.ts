@@ -162,8 +162,8 @@ export function clusterOperations({ hsm, device }: Hsm, hooks: ClusterHooks): Op
 
     zeroize({ hsmId: named }, { user }) {
       if (named !== hsmId) throw new HsmError('refused', `this is ${hsmId}`);
-      // Erase after the reply is sent, because erasing closes the connection.
-      setTimeout(() => hooks.zeroize(`by ${user}`), 50);
+      // Erase before the reply, which is the client's evidence. Connections close only after it is sent.
+      hooks.zeroize(`by ${user}`);
       return {};
     },
 

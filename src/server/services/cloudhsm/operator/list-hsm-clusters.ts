@@ -32,8 +32,10 @@ const cluster = structure(
      */
     FirstKey: text,
     Hsms: listOf(hsm),
+    /** The HSMs that were removed from the cluster without being erased. Absent if there are none. */
+    LostHsmIds: listOf(text),
   },
-  ['FirstKey'],
+  ['FirstKey', 'LostHsmIds'],
 );
 
 const output = structure({ Clusters: listOf(cluster) });
@@ -51,7 +53,7 @@ export const listHsmClusters = (clusters: Pick<ClusterDirectory, 'everywhere'>) 
     },
   });
 
-const shown = ({ id, account, region, state, start, firstKey, hsms }: ClusterEntry) => ({
+const shown = ({ id, account, region, state, start, firstKey, hsms, lost }: ClusterEntry) => ({
   ClusterId: id,
   AccountId: account,
   Region: region,
@@ -65,4 +67,5 @@ const shown = ({ id, account, region, state, start, firstKey, hsms }: ClusterEnt
     ...(each.state !== undefined && { State: each.state }),
     ...(each.identity !== '' && { Identity: each.identity }),
   })),
+  ...(lost.length > 0 && { LostHsmIds: lost }),
 });
