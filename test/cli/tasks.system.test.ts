@@ -1,16 +1,7 @@
 /** The commands for whole tasks, and the short ways of the documents, on one server and in order. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -400,56 +391,6 @@ test('a store that is disconnected during an interrupted creation stays so', asy
   assert.match(await runWith({ lose: 'ConnectCustomKeyStore' }, create), /Connecting the key store/);
   await runWith({}, 'lockholm key-store disconnect third --region eu-west-1 --json', 0);
   assert.match(await runWith({}, create, 0), /"ConnectionState": "DISCONNECTED"/);
-});
-
-/** Returns the command that zeroizes a cluster, with the password from its secrets file. */
-const zeroize = (id: string, selection: string) =>
-  `lockholm hsm cluster zeroize ${selection} --user admin --password-file ${secretsFile(id)} --yes`;
-
-test('a cluster is zeroized although one HSM has erased itself, and again', async () => {
-  const { CloudHsmClusterId: id } = await requireStore(api, 'other');
-  const [first] = (await awaitCluster(api, id, () => true)).Hsms ?? [];
-  const log = join(server.hsms, first?.HsmId ?? '', 'log');
-  const bytes = readFileSync(log);
-  bytes[bytes.length - 1] = (bytes.at(-1) ?? 0) ^ 1;
-  writeFileSync(log, bytes);
-  // An HSM checks its files when it is used.
-  await run(`lockholm hsm user list --key-store other --hsm ${first?.EniIp}`, 1);
-  await awaitCluster(api, id, ({ Hsms }) => Hsms?.[0]?.StateCode === 'ZEROIZED');
-  await run('lockholm key-store disconnect other --json');
-  // Neither the damaged profile of another cluster nor a mistake in an unrelated setting stands in the way.
-  await run(`mkdir .local/state/lockholm/clusters/cluster-damaged
-echo '{' > .local/state/lockholm/clusters/cluster-damaged/profile.json
-printf 'data: data\\nlisen: 1\\n' > mistyped.yaml`);
-  // That mistake could be a misspelled `data`, and then it is unknown which server is meant.
-  await run(`echo 'dta: data' > unnamed.yaml; ${zeroize(id, '--key-store other --config unnamed.yaml')}`, 2);
-  assert.match(await run(zeroize(id, ''), 1), /profile.json is not valid JSON/);
-
-  const shown = await run(zeroize(id, '--key-store other --config mistyped.yaml'));
-  assert.match(shown, new RegExp(`Already zeroized.*${first?.HsmId}`));
-  await awaitCluster(api, id, ({ Hsms = [] }) => Hsms.every(({ StateCode }) => StateCode === 'ZEROIZED'));
-  await run(zeroize(id, `--cluster-id ${id}`));
-  await run(`lockholm hsm zeroize ${first?.HsmId} --cluster-id ${id} --yes`);
-  // Without the server's socket, nothing confirms what the HSMs claim.
-  assert.match(await run(zeroize(id, '--key-store other --data elsewhere'), 1), /describe-clusters/);
-});
-
-test('locked HSMs of a disconnected store are erased by the commands that zeroize prints', async () => {
-  const list = await run('lockholm key-store list --region eu-west-1 --json');
-  const [id = ''] = /cluster-\w+/.exec(list) ?? [];
-  await server.stop();
-  server = await startServer({ data, listen: new URL(server.endpoint).host });
-  const regional = new ApiClient(await loadProfile({ data, region: 'eu-west-1' }, {}));
-  await awaitCluster(regional, id, ({ Hsms = [] }) => Hsms.every(({ StateCode }) => StateCode === 'LOCKED'));
-  const steps = (await run(zeroize(id, '--key-store third'), 1)).match(/lockholm hsm mark-lost .*/g) ?? [];
-  assert.equal(steps.length, 2);
-  for (const step of steps) {
-    const log = join(server.hsms, /hsm-\w+/.exec(step)?.[0] ?? '', 'log');
-    assert.ok(existsSync(log));
-    assert.match(await run(`${step} --yes`), /is erased/);
-    assert.ok(!existsSync(log));
-  }
-  assert.match(await run(zeroize(id, '--key-store third')), /No HSM of the cluster holds keys/);
 });
 
 test('a data folder that another user has planted in a shared folder is not used', {

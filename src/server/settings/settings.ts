@@ -54,9 +54,9 @@ export function loadSettings(sources: SettingSources): Settings {
 }
 
 /**
- * Returns the data folder, and ignores mistakes in the other settings. Throws like `loadSettings` if the folder
- * is not named explicitly, or if a variable is unknown. The mistake could then be a misspelled `data`, and a
- * command would reach another server.
+ * Returns the data folder, and ignores mistakes in the other settings. Throws like `loadSettings` if the
+ * folder is not named explicitly, or if a variable is unknown. The mistake could then be a misspelled `data`,
+ * and a command would reach another server.
  */
 export function loadDataFolder(sources: SettingSources): string {
   try {

@@ -147,7 +147,7 @@ const failure = async (hsm: ConnectedHsm, error: unknown): Promise<Failed> => ({
   problem: messageOf(await addStateAdvice(error, hsm)),
 });
 
-/** Returns the cluster ID of the authenticated HSMs, if there are any. Throws a Failure if they have several. */
+/** Returns the cluster ID of the authenticated HSMs, if any. Throws a Failure if they have several. */
 function requireOneCluster(contacts: readonly (Reached | Failed)[]): string | undefined {
   const peers = contacts.flatMap(({ peer }) => peer ?? []);
   if (new Set(peers.map(({ clusterId }) => clusterId)).size <= 1) return peers[0]?.clusterId;
