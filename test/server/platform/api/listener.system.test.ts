@@ -264,10 +264,10 @@ describe('the listener', () => {
   test('an idle connection is closed, before its first call and after', async () => {
     await restart(impatient);
     assert.equal(await raw(''), '');
-    await restart({ keepAliveMs: 300 });
+    await restart({ keepAliveMs: 1000 });
     const body = '{"Name":"a"}';
     const answer = await raw(`POST / HTTP/1.1\r\n${signed('GetNote', body)}\r\n${body}`);
-    assert.match(answer, /\r\nKeep-Alive: timeout=0\.3\r\n/);
+    assert.match(answer, /\r\nKeep-Alive: timeout=1\r\n/);
   });
 
   test('an oversized body is refused by its declared length, or while it arrives', async () => {
