@@ -264,6 +264,21 @@ export const s3Rows: readonly Row[] = [
         s3('POST', `/${bucket}?delete`, withBody(deletionOf(...keys.map((key) => `<Key>${key}</Key>`)))),
     };
   }),
+  row('s3:DeleteObject', 'of the version null, with a condition', async (site) => {
+    const { path, arn, etag } = await newObject(site);
+    return {
+      needs: on(arn, 'DeleteObjectVersion', 'GetObjectVersion'),
+      send: ({ s3 }) => s3('DELETE', `${path}?versionId=null`, { headers: { 'If-Match': etag } }),
+    };
+  }),
+  row('s3:DeleteObjects', 'of the version null, and of its key', async (site) => {
+    const { bucket, arn } = await newObject(site);
+    const body = deletionOf('<Key>a</Key><VersionId>null</VersionId>', '<Key>a</Key>');
+    return {
+      needs: on(arn, 'DeleteObjectVersion', 'DeleteObject'),
+      send: ({ s3 }) => s3('POST', `/${bucket}?delete`, withBody(body)),
+    };
+  }),
   row('s3:DeleteObjects', 'of a locked version, with a condition', async (site) => {
     const { bucket, arn, version, etag } = await newObject(site, RETAINED, LOCKABLE);
     const body = deletionOf(`<Key>a</Key><VersionId>${version}</VersionId><ETag>${etag}</ETag>`);
