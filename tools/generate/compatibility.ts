@@ -176,8 +176,8 @@ itself has refused \`RSAES_PKCS1_V1_5\` since October 2023.
 
 | Wrapping | Supported | Not supported |
 |---|---|---|
-| algorithms | ${namesIn(wrappingAlgorithms, true)} | ${namesIn(wrappingAlgorithms, false)} |
-| key specs | ${namesIn(wrappingKeySpecs, true)} | ${namesIn(wrappingKeySpecs, false)} |
+| algorithms | ${namesIn(Object.entries(wrappingAlgorithms), true)} | ${namesIn(Object.entries(wrappingAlgorithms), false)} |
+| key specs | ${namesIn(Object.entries(wrappingKeySpecs), true)} | ${namesIn(Object.entries(wrappingKeySpecs), false)} |
 
 ### Attested calls
 

@@ -4,6 +4,7 @@
  *
  * Calls go through a `Scope`, which records anything that could not be examined as a "gap".
  */
+import type { KeyState, OriginType } from '../../../base/aws/shapes/kms.ts';
 import type { CallResult } from './calls.ts';
 import { meansDeleted } from './deletions.ts';
 import { type Opening, policyOpenings, toAccounts } from './external-principals.ts';
@@ -63,24 +64,28 @@ type Metadata = NonNullable<CallResult<'kms:DescribeKey'>['KeyMetadata']>;
 type KeyStore = NonNullable<CallResult<'kms:DescribeCustomKeyStores'>['CustomKeyStores']>[number];
 
 /** The protection of a customer managed key, by its origin. */
-const origins = new Map<string | undefined, Protection>([
-  ['AWS_KMS', 'kms'],
-  ['EXTERNAL', 'imported'],
-  ['AWS_CLOUDHSM', 'cloudhsm'],
-  ['EXTERNAL_KEY_STORE', 'external'],
-]);
+const origins = new Map<string | undefined, Protection>(
+  Object.entries({
+    AWS_KMS: 'kms',
+    EXTERNAL: 'imported',
+    AWS_CLOUDHSM: 'cloudhsm',
+    EXTERNAL_KEY_STORE: 'external',
+  } satisfies Record<OriginType, Protection>),
+);
 
 /** For each key state, a phrase that says why the key is unusable, or undefined if the key works. */
-const risks = new Map<string | undefined, string | undefined>([
-  ['Enabled', undefined],
-  ['Creating', undefined],
-  ['Updating', undefined],
-  ['Disabled', 'is disabled'],
-  ['PendingDeletion', 'will be deleted'],
-  ['PendingReplicaDeletion', 'will be deleted'],
-  ['PendingImport', 'has no key material'],
-  ['Unavailable', 'is in a key store that is disconnected'],
-]);
+const risks = new Map<string | undefined, string | undefined>(
+  Object.entries({
+    Enabled: undefined,
+    Creating: undefined,
+    Updating: undefined,
+    Disabled: 'is disabled',
+    PendingDeletion: 'will be deleted',
+    PendingReplicaDeletion: 'will be deleted',
+    PendingImport: 'has no key material',
+    Unavailable: 'is in a key store that is disconnected',
+  } satisfies Record<KeyState, string | undefined>),
+);
 
 const KEY_USE = [
   'Decrypt',

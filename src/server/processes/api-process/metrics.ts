@@ -4,6 +4,7 @@
  */
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { connectionStateTypeValues } from '../../../base/aws/shapes/kms.ts';
 import { lockholmVersion } from '../../../base/files/version.ts';
 import { lanes } from '../../../keys/engine/protocol/ipc.ts';
 import { hsmStates } from '../../../keys/hsm/protocol/values.ts';
@@ -61,7 +62,6 @@ const largest = (usage: readonly AccountUsage[], measure: (used: AccountUsage) =
     .slice(0, 10)
     .map((value, i) => [String(i + 1), value] as const);
 
-const STORE_STATES = ['CONNECTED', 'CONNECTING', 'FAILED', 'DISCONNECTED', 'DISCONNECTING'];
 /** The histogram buckets for the duration of calls, in seconds. */
 const BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5, 30];
 
@@ -171,7 +171,7 @@ const rows: Readonly<Record<string, Metric>> = {
     ({ state }) => countStates(deviceStates, state.hsm?.devices),
   ),
   key_stores: by('state', 'Number of custom key stores in all accounts, by state.', ({ state }) =>
-    countStates(STORE_STATES, state.keyStores),
+    countStates(connectionStateTypeValues, state.keyStores),
   ),
   xks_client_calls_total: by('outcome', 'Calls to the proxies of external key stores.', ({ kms }) => [
     ...kms.proxies.outcomes.counts,

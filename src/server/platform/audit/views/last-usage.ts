@@ -2,7 +2,10 @@
  * Derives from the audit log the last successful cryptographic use of each KMS key (KMS API reference,
  * "GetKeyLastUsage").
  */
-import type { KeyLastUsageTrackingOperation } from '../../../../base/aws/shapes/kms.ts';
+import {
+  type KeyLastUsageTrackingOperation,
+  keyLastUsageTrackingOperationValues,
+} from '../../../../base/aws/shapes/kms.ts';
 import type { Reducer } from '../follower/fold.ts';
 
 export type KeyUsage = {
@@ -13,22 +16,7 @@ export type KeyUsage = {
   readonly requestId: string;
 };
 
-const TRACKED: ReadonlySet<string> = new Set<KeyLastUsageTrackingOperation>([
-  'Decrypt',
-  'DeriveSharedSecret',
-  'Encrypt',
-  'GenerateDataKey',
-  'GenerateDataKeyPair',
-  'GenerateDataKeyPairWithoutPlaintext',
-  'GenerateDataKeyWithoutPlaintext',
-  'GenerateMac',
-  'ReEncrypt',
-  'Sign',
-  'Verify',
-  'VerifyMac',
-  'Encapsulate',
-  'Decapsulate',
-]);
+const TRACKED: ReadonlySet<string> = new Set(keyLastUsageTrackingOperationValues);
 const isTracked = (name: string): name is KeyLastUsageTrackingOperation => TRACKED.has(name);
 
 /**

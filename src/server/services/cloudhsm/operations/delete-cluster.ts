@@ -1,3 +1,4 @@
+import type { ClusterState } from '../../../../base/aws/shapes/cloudhsmv2.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { existing } from '../../../platform/service/resolvers.ts';
 import { operation } from '../cloudhsm.ts';
@@ -6,7 +7,11 @@ import { putCluster } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 import { clusterResource } from '../resources.ts';
 
-const refusedIn = ['CREATE_IN_PROGRESS', 'INITIALIZE_IN_PROGRESS', 'DELETE_IN_PROGRESS'];
+const refusedIn: readonly ClusterState[] = [
+  'CREATE_IN_PROGRESS',
+  'INITIALIZE_IN_PROGRESS',
+  'DELETE_IN_PROGRESS',
+];
 
 /** CloudHSM API reference, "DeleteCluster". The cluster's backups are kept. */
 export const deleteCluster = operation('DeleteCluster', {

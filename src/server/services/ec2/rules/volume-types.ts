@@ -1,20 +1,32 @@
 /** The sizes and speeds that each volume type accepts (EC2 API reference, "CreateVolume"). */
-import type { ModifyVolumeRequest } from '../../../../base/aws/shapes/ec2.ts';
+import type { ModifyVolumeRequest, VolumeType } from '../../../../base/aws/shapes/ec2.ts';
 import { invalidCombination, invalidValue, missingParameter, unsupported } from '../errors.ts';
 import type { Performance } from '../tables.ts';
 
 type Range = readonly [min: number, max: number];
 type Request = Omit<ModifyVolumeRequest, 'VolumeId'>;
 
-const types = new Map<string, { readonly size: Range; readonly iops?: Range; readonly throughput?: Range }>([
-  ['standard', { size: [1, 1024] }],
-  ['gp2', { size: [1, 16_384] }],
-  ['gp3', { size: [1, 65_536], iops: [3000, 80_000], throughput: [125, 2000] }],
-  ['io1', { size: [4, 16_384], iops: [100, 64_000] }],
-  ['io2', { size: [4, 65_536], iops: [100, 256_000] }],
-  ['st1', { size: [125, 16_384] }],
-  ['sc1', { size: [125, 16_384] }],
-]);
+interface Limits {
+  /** In GiB. */
+  readonly size: Range;
+  readonly iops?: Range;
+  /** In MiB/s. */
+  readonly throughput?: Range;
+}
+
+const types: Readonly<Record<VolumeType, Limits>> = {
+  standard: { size: [1, 1024] },
+  gp2: { size: [1, 16_384] },
+  gp3: { size: [1, 65_536], iops: [3000, 80_000], throughput: [125, 2000] },
+  gp3a: { size: [1, 65_536], iops: [1000, 80_000], throughput: [125, 2000] },
+  io1: { size: [4, 16_384], iops: [100, 64_000] },
+  io2: { size: [4, 65_536], iops: [100, 256_000] },
+  io2a: { size: [4, 65_536], iops: [100, 256_000] },
+  st1: { size: [125, 16_384] },
+  sc1: { size: [125, 16_384] },
+};
+
+const limitsByType = new Map(Object.entries(types));
 
 /**
  * Returns the requested type, IOPS and throughput. Missing values come from `before` or the defaults. Nothing
@@ -23,13 +35,13 @@ const types = new Map<string, { readonly size: Range; readonly iops?: Range; rea
 export function performanceOf(request: Request, size: number, before?: Performance): Performance {
   const type = request.VolumeType ?? before?.type ?? 'gp2';
   if (type === 'gp2') return { type, iops: Math.min(Math.max(100, 3 * size), 16_000) };
-  if (type === 'gp3')
+  if (type === 'gp3' || type === 'gp3a')
     return {
       type,
-      iops: request.Iops ?? Math.max(3000, before?.iops ?? 0),
+      iops: request.Iops ?? Math.max(type === before?.type ? 0 : 3000, before?.iops ?? 0),
       throughput: request.Throughput ?? before?.throughput ?? 125,
     };
-  const iops = types.get(type)?.iops && (request.Iops ?? before?.iops);
+  const iops = limitsByType.get(type)?.iops && (request.Iops ?? before?.iops);
   return iops === undefined ? { type } : { type, iops };
 }
 
@@ -39,9 +51,9 @@ export function requireValidVolume(
   { type, iops, throughput }: Performance,
 ): void {
   if (request.MultiAttachEnabled) throw unsupported('Multi-Attach');
-  const limits = types.get(type);
+  const limits = limitsByType.get(type);
   if (limits === undefined)
-    throw invalidValue(`The volume type must be one of ${[...types.keys()].join(', ')}.`);
+    throw invalidValue(`The volume type must be one of ${Object.keys(types).join(', ')}.`);
   for (const [name, value, range] of [
     ['Size', size, limits.size],
     ['Iops', iops, limits.iops],

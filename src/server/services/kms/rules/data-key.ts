@@ -4,7 +4,7 @@
  */
 import type { EncryptionContext } from '../../../../base/aws/encryption-context.ts';
 import { supportedSpec } from '../../../../base/aws/key-specs.ts';
-import type { DataKeyPairSpec } from '../../../../base/aws/shapes/kms.ts';
+import type { DataKeyPairSpec, DataKeySpec } from '../../../../base/aws/shapes/kms.ts';
 import type { KeyWith } from '../backend.ts';
 import { invalidKeyUsage, unsupported, validationError } from '../errors.ts';
 import { arnOf, type KeyRecord } from '../key.ts';
@@ -21,13 +21,13 @@ interface DataKeyDelivery {
 }
 
 interface DataKeyRequest {
-  readonly KeySpec?: keyof typeof DATA_KEY_BYTES | undefined;
+  readonly KeySpec?: DataKeySpec | undefined;
   readonly NumberOfBytes?: number | undefined;
   readonly EncryptionContext?: EncryptionContext | undefined;
   readonly DryRun?: boolean | undefined;
 }
 
-const DATA_KEY_BYTES = { AES_128: 16, AES_256: 32 } as const;
+const DATA_KEY_BYTES: Readonly<Record<DataKeySpec, number>> = { AES_128: 16, AES_256: 32 };
 
 /** Throws ValidationException unless exactly one of KeySpec and NumberOfBytes is given. */
 export function requireOneLength({ KeySpec: spec, NumberOfBytes: bytes }: DataKeyRequest): void {

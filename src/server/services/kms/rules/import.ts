@@ -2,8 +2,10 @@
 
 import { isKeyPair, keySpecs } from '../../../../base/aws/key-specs.ts';
 import type {
+  AlgorithmSpec,
   GetParametersForImportRequest,
   ImportKeyMaterialRequest,
+  WrappingKeySpec,
 } from '../../../../base/aws/shapes/kms.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
 import type { ServiceError } from '../../../../base/errors.ts';
@@ -16,27 +18,27 @@ import { isReplica } from '../related-keys.ts';
 const MAX_VALIDITY_MS = 365 * DAY_MS;
 
 /** AWS's wrapping algorithms, and whether Lockholm supports each. AWS dropped RSAES_PKCS1_V1_5 in 2023. */
-export const wrappingAlgorithms: ReadonlyMap<string, boolean> = new Map([
-  ['RSAES_OAEP_SHA_256', true],
-  ['RSA_AES_KEY_WRAP_SHA_256', true],
-  ['RSAES_OAEP_SHA_1', true],
-  ['RSA_AES_KEY_WRAP_SHA_1', true],
-  ['RSAES_PKCS1_V1_5', false],
-  ['SM2PKE', false],
-]);
-export const wrappingKeySpecs: ReadonlyMap<string, boolean> = new Map([
-  ['RSA_2048', true],
-  ['RSA_3072', true],
-  ['RSA_4096', true],
-  ['SM2', false],
-]);
+export const wrappingAlgorithms: Readonly<Record<AlgorithmSpec, boolean>> = {
+  RSAES_OAEP_SHA_256: true,
+  RSA_AES_KEY_WRAP_SHA_256: true,
+  RSAES_OAEP_SHA_1: true,
+  RSA_AES_KEY_WRAP_SHA_1: true,
+  RSAES_PKCS1_V1_5: false,
+  SM2PKE: false,
+};
+export const wrappingKeySpecs: Readonly<Record<WrappingKeySpec, boolean>> = {
+  RSA_2048: true,
+  RSA_3072: true,
+  RSA_4096: true,
+  SM2: false,
+};
 
 /** Returns the requested wrapping algorithm and key spec, or throws UnsupportedOperationException. */
 export function requireWrapping(input: GetParametersForImportRequest): Wrapping {
   const { WrappingAlgorithm: algorithm, WrappingKeySpec: keySpec } = input;
-  if (wrappingAlgorithms.get(algorithm) !== true)
+  if (wrappingAlgorithms[algorithm] !== true)
     throw unsupported(`The wrapping algorithm ${algorithm} is not supported.`);
-  if (wrappingKeySpecs.get(keySpec) !== true)
+  if (wrappingKeySpecs[keySpec] !== true)
     throw unsupported(`The wrapping key spec ${keySpec} is not supported.`);
   return { algorithm, keySpec } as Wrapping;
 }
