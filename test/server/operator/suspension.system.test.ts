@@ -61,6 +61,10 @@ async function unsigned(path: string, init?: RequestInit) {
   const response = await fetch(site.server().endpoint + path, init);
   return { status: response.status, text: await response.text() };
 }
+function presigned(path: string, credentials = readCredentials(site.server().credentialsFile)): string {
+  const request = { host: new URL(site.server().endpoint).host, path, service: 's3', signQuery: true };
+  return aws4.sign(request, credentials).path ?? '';
+}
 const allow = (Principal: unknown, Action: string | readonly string[], Resource?: string) =>
   policyOf({ Effect: 'Allow', Principal, Action, Resource });
 
@@ -86,6 +90,7 @@ const headers = {
   'x-amz-server-side-encryption-bucket-key-enabled': 'true',
 };
 succeeded(await s3('PUT', '/theirs/a', { ...other, headers, body: 'a' }));
+succeeded(await s3('PUT', '/theirs/large', { ...other, headers, body: Buffer.alloc(48 << 20) }));
 const { Proxy: proxy } = JSON.parse(await command('xks', 'create', 'aws', '--json'));
 const xks = xksCaller(proxy.UriEndpoint, JSON.parse(readFileSync(site.path('aws.xks.json'), 'utf8')));
 
@@ -154,11 +159,7 @@ const ways: Record<string, () => Promise<{ readonly status: number; readonly tex
   "a user's access key": () => s3('GET', '/files/a', user),
   'a session': () => encrypt(sharedKey, session),
   'a call that needs no permission': () => call('sts:GetCallerIdentity'),
-  'a presigned URL'() {
-    const { endpoint, credentialsFile } = site.server();
-    const request = { host: new URL(endpoint).host, path: '/files/a', service: 's3', signQuery: true };
-    return unsigned(aws4.sign(request, readCredentials(credentialsFile)).path ?? '');
-  },
+  'a presigned URL': () => unsigned(presigned('/files/a')),
   'an anonymous request': () => unsigned('/files/a'),
   async 'a web identity'() {
     const WebIdentityToken = await issuer.token({ aud: 'app', sub: 'job' });
@@ -202,14 +203,27 @@ const askCustody = () =>
 await assertAllWays(true);
 const answers = await askCustody();
 
-test('a suspension ends the uploads and downloads that have begun', async () => {
-  const download = await fetch(`${site.server().endpoint}/files/large`);
+test('a suspension ends the uploads and downloads that have begun in the account', async () => {
+  const begin = async (path: string) => {
+    const response = await fetch(site.server().endpoint + path);
+    assert.equal(response.status, 200);
+    return response;
+  };
+  const downloads = {
+    anonymous: await begin('/files/large'),
+    'by the owner': await begin(presigned('/files/large')),
+    'by another account': await begin(presigned('/files/large', other.credentials)),
+  };
+  const underKey = await begin(presigned('/theirs/large', other.credentials));
   let printed = '';
   const beforeBody = async () => {
     printed = await command('account', 'suspend', 'default', '--yes');
   };
   assert.match((await s3('PUT', '/files/late', { body: Buffer.alloc(1 << 20), beforeBody })).text, SUSPENDED);
-  await assert.rejects(download.arrayBuffer(), /terminated/);
+  for (const [name, download] of Object.entries(downloads))
+    await assert.rejects(download.arrayBuffer(), /terminated/, name);
+  // SECURITY.md lists this limitation: the other account's download already has its data key.
+  assert.equal((await underKey.arrayBuffer()).byteLength, 48 << 20);
   assert.match(printed, /is suspended.*Not stopped:.*account resume/s);
   assert.match(await command('account', 'list'), /SUSPENDED\n.*default +\d{4}-/);
 });

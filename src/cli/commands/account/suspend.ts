@@ -47,6 +47,7 @@ export function showSuspended(result: OperatorOutput<'SuspendAccount'>, data: st
     ...Unconfirmed.map((id) => `  ${id}, until its host confirms. To check, repeat this command.`),
     '  Any keys and data outside the account, such as exported keys, external key managers and copies',
     '  Any sessions that its users already have in roles of other accounts',
+    '  Any transfers under its keys that other accounts have already begun in their own buckets',
     `To undo the suspension: ${commandLine({ data }, 'account', 'resume', AccountId)}`,
   ];
   print(lines.join('\n'));
