@@ -84,8 +84,21 @@ async function askUntilValid<T>(
   }
 }
 
-const readVisible = async ({ input, output }: Terminal): Promise<string> =>
-  (await readAnswer(createInterface({ input, output, terminal: false }))).trim();
+async function readVisible({ input, output }: Terminal): Promise<string> {
+  const lines = createInterface({ input, output, terminal: false });
+  // The terminal turns Ctrl-C into a signal here. Handle it, so that the command can clean up and report what
+  // it has changed so far.
+  const cancel = () => lines.close();
+  process.once('SIGINT', cancel);
+  try {
+    return (await readAnswer(lines)).trim();
+  } catch (error) {
+    output.write('\n');
+    throw error;
+  } finally {
+    process.off('SIGINT', cancel);
+  }
+}
 
 async function readHidden({ input, output }: Terminal): Promise<string> {
   const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
