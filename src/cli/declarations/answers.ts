@@ -142,6 +142,9 @@ export const jurisdictionsOf = (name: string, facts: readonly DeclaredItem[]): r
     fact.fact === 'jurisdiction' && fact.party === name ? (fact.jurisdiction ?? []) : [],
   );
 
+/** Returns the default answer to `--self-hosted`. A server that accepts legal orders has customers. */
+export const defaultSelfHosted = (allowsOrders: boolean): 'yes' | 'no' => (allowsOrders ? 'no' : 'yes');
+
 /** Declares which accounts belong to the operator itself. */
 const selfHosted: Topic = (answer, { known }) => {
   const isNobodys = answer === 'no' || answer === OWN_HARDWARE;

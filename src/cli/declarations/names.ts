@@ -23,6 +23,8 @@ interface ServerNames {
   readonly accounts: readonly { readonly AccountId: string; readonly Name: string }[];
   /** The names of the approvers in multi-party approval. */
   readonly custodians: readonly string[];
+  /** Whether the custodians' rules allow legal orders. */
+  readonly allowsOrders?: boolean;
   /** The parties that the report names, if it has been fetched. */
   readonly reported?: readonly string[];
 }
@@ -64,8 +66,17 @@ export class DeclaredNames {
     const custodians = JSON.parse(described?.Custodians ?? 'null') as Custodians | null;
     const people = custodians?.rules.people ?? [];
     return new DeclaredNames(
-      listed && { accounts: listed.Accounts, custodians: people.map(({ name }) => name) },
+      listed && {
+        accounts: listed.Accounts,
+        custodians: people.map(({ name }) => name),
+        allowsOrders: custodians?.rules.actions.disclose !== undefined,
+      },
     );
+  }
+
+  /** Whether the server is running and accepts legal orders. */
+  get allowsOrders(): boolean {
+    return this.#server?.allowsOrders === true;
   }
 
   /**

@@ -2,12 +2,18 @@
  * Edits the YAML configuration file while preserving its other content, including comments. It sets settings,
  * and replaces declared facts: statements for the custody report that the server cannot detect, such as who
  * hosts it.
+ *
+ * Every command that creates or changes a configuration file gets its text from `validText`, which checks the
+ * text with the server's own reader.
  */
 
 import { readFile } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
 import { type Document, isMap, isSeq, parseDocument } from 'yaml';
 import { replaceFileDurably } from '../../base/files/durable-file.ts';
 import { rewriteFile } from '../../base/files/rewrite-file.ts';
+import { checkEachSetting, loadSettings, SettingsError } from '../../server/settings/settings.ts';
+import { isEmptyDocument, type SettingSources } from '../../server/settings/sources.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
 /** An item of the setting `facts`, without its author and date. */
@@ -36,18 +42,22 @@ export interface DeclaredBy {
 export class DeclarationsFile {
   readonly path: string;
   readonly #document: Document;
+  /** The text before any change. */
+  readonly #original: string;
   readonly isNew: boolean;
 
   /** `text` is undefined for a file that does not exist yet. */
   constructor(path: string, text: string | undefined) {
     this.path = path;
     this.isNew = text === undefined;
-    this.#document = parseDocument(text ?? '');
+    this.#original = text ?? '';
+    this.#document = parseDocument(this.#original);
     const [error] = this.#document.errors;
     const { contents } = this.#document;
     const facts = this.#document.get('facts');
     if (error !== undefined) throw new Failure(`${path} is not valid YAML: ${error.message}`, EXIT_USAGE);
-    if ((contents !== null && !isMap(contents)) || (facts !== undefined && !isSeq(facts)))
+    if (isEmptyDocument(this.#document)) removeNull(this.#document);
+    else if (!isMap(contents) || (facts !== undefined && !isSeq(facts)))
       throw new Failure(
         `${path} is not a configuration file: it must be a map, and facts must be a list.`,
         EXIT_USAGE,
@@ -60,6 +70,11 @@ export class DeclarationsFile {
       throw new Failure(`${path} cannot be read: ${error.message}`, EXIT_USAGE, error);
     });
     return new DeclarationsFile(path, text);
+  }
+
+  /** Returns an independent copy of the file as it was before any change. */
+  unchanged(): DeclarationsFile {
+    return new DeclarationsFile(this.path, this.isNew ? undefined : this.#original);
   }
 
   get facts(): readonly DeclaredItem[] {
@@ -104,14 +119,52 @@ export class DeclarationsFile {
     if (this.#document.has(key)) this.#document.delete(key);
   }
 
-  get text(): string {
-    return this.#document.toString({ lineWidth: 0 });
+  /**
+   * Returns the text of the changed file. Throws Failure if the server would refuse it.
+   *
+   * A file may be incomplete, because flags or environment variables supply the other settings. If the file
+   * was not valid by itself before the change, each setting is therefore checked only separately.
+   */
+  validText(): string {
+    // The YAML library would print a document without content as `null`.
+    const text =
+      this.#document.contents === null ? this.#original : this.#document.toString({ lineWidth: 0 });
+    const wasComplete = this.#problemsIn(this.#original, loadSettings).length === 0;
+    const problems = this.#problemsIn(text, wasComplete ? loadSettings : checkEachSetting);
+    if (problems.length === 0) return text;
+    throw new Failure(
+      [`${this.path} was not changed, because the server would refuse the result:`, ...problems].join('\n  '),
+      EXIT_USAGE,
+    );
   }
 
-  /** Writes the file. It keeps its owner, group and mode, because the server may run as another user. */
-  async write(): Promise<void> {
-    await (this.isNew ? replaceFileDurably(this.path, this.text, 0o600) : rewriteFile(this.path, this.text));
+  #problemsIn(configText: string, read: (sources: SettingSources) => unknown): readonly string[] {
+    const config = resolve(this.path);
+    try {
+      read({ flags: { config }, env: {}, cwd: dirname(config), configText });
+      return [];
+    } catch (error) {
+      if (error instanceof SettingsError) return error.problems;
+      throw error;
+    }
   }
+
+  /**
+   * Replaces the file atomically. It keeps its owner, group and mode, because the server may run as another
+   * user. Rejects with Failure, and changes nothing, if the server would refuse the new text.
+   */
+  async write(): Promise<void> {
+    const text = this.validText();
+    await (this.isNew ? replaceFileDurably(this.path, text, 0o600) : rewriteFile(this.path, text));
+  }
+}
+
+/** Removes the value `null` from an empty document so that settings can be added, and keeps its comments. */
+function removeNull(document: Document): void {
+  const { commentBefore, contents } = document;
+  const comments = [commentBefore, contents?.commentBefore, contents?.comment];
+  document.commentBefore = comments.filter(Boolean).join('\n') || null;
+  document.contents = null;
 }
 
 /**

@@ -34,7 +34,7 @@ export function readAnswers(flags: Answers): Answers {
   // Accept the key `as`, because the configuration file of a key, HSM or volume host is also read as an
   // answers file.
   const names = { env: [], keys: [...all.map(({ key }) => key), 'as'] };
-  const inFile = file === undefined ? undefined : asUsageError(() => readYaml(file, cwd, names));
+  const inFile = file === undefined ? undefined : asUsageError(() => readYaml(file, { cwd }, names));
   const answers: Record<string, string> = {};
   const fromFlag = (key: string) => {
     const flag = flags[key];

@@ -71,7 +71,7 @@ export function planServer(answers: Answers): Plan {
     layout,
     settings,
     url,
-    settingsText: file.text,
+    settingsText: file.validText(),
     backup: assertDefined(settings.backup ?? undefined, 'backup'),
     recovery: assertDefined(settings.recoveryFolder ?? undefined, 'recovery folder'),
     sealNeeds: SEAL_NEEDS.find((each) => each === answers['seal-needs']) ?? 'nothing',

@@ -18,7 +18,7 @@ import { parsePostgresUrl } from '../../server/platform/database/postgres/addres
 import { integer, networks, oneOf, path } from '../../server/settings/parsers.ts';
 import { NotAllowed } from '../../server/settings/problems.ts';
 import { machinesRow, type WrittenRow, writtenRows } from '../../server/settings/table.ts';
-import { jurisdictionsIn, tryDeclaring } from '../declarations/answers.ts';
+import { defaultSelfHosted, jurisdictionsIn, tryDeclaring } from '../declarations/answers.ts';
 import { OURSELVES } from '../declarations/names.ts';
 import { defaultInstallPaths, layoutFor } from '../installation/layout.ts';
 import { parseAdministrators } from './administrators.ts';
@@ -344,8 +344,7 @@ export const questions: readonly Question[] = [
     isForProviders: true,
     ...yesOrNo,
     text: 'whether the server is for your own data, rather than for customers',
-    // A server that accepts legal orders stores its customers' data.
-    fallback: (answers) => (allowsOrders(answers) ? 'no' : 'yes'),
+    fallback: (answers) => defaultSelfHosted(allowsOrders(answers)),
   },
   {
     key: 'account',

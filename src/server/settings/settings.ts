@@ -75,6 +75,16 @@ const settingNames = () => ({
 });
 
 /**
+ * Checks each setting's name and value like `loadSettings`, but not whether the settings fit together. Throws
+ * SettingsError listing the problems.
+ */
+export function checkEachSetting(sources: SettingSources): void {
+  const problems: string[] = [];
+  readValues(sources, problems);
+  if (problems.length > 0) throw new SettingsError(problems);
+}
+
+/**
  * Throws if the configuration file belongs to the data of a development version. Correcting such a file would
  * not help, and the development version could then no longer read it.
  */
@@ -123,8 +133,7 @@ function readValues(sources: SettingSources, problems: string[]): Record<string,
   const names = settingNames();
   refuseUnknownVariables(env, names);
   const file = flags.config ?? env[CONFIG_VARIABLE];
-  const inFile =
-    file === undefined ? new Map<string, SettingInput>() : readYaml(file, cwd, names, sources.configFolder);
+  const inFile = file === undefined ? new Map<string, SettingInput>() : readYaml(file, sources, names);
 
   const values: Record<string, unknown> = {};
   // If the data folder is invalid, use `cwd` in its place, so that the error is not repeated for each default

@@ -63,18 +63,17 @@ export function refuseUnknownVariables(env: Readonly<NodeJS.ProcessEnv>, names: 
  */
 export function readYaml(
   file: string,
-  cwd: string,
+  { cwd, configFolder, configText }: Omit<SettingSources, 'flags' | 'env'>,
   names: Names,
-  folder?: string,
 ): ReadonlyMap<string, SettingInput> {
   const path = resolve(cwd, file);
   const lines = new LineCounter();
-  const document = parseDocument(readText(path), { lineCounter: lines, prettyErrors: false });
+  const document = parseDocument(configText ?? readText(path), { lineCounter: lines, prettyErrors: false });
   const at = (offset: number) => `${file}:${lines.linePos(offset).line}`;
   const wrong = [...document.errors, ...document.warnings];
   if (wrong.length > 0) throw new SettingsError(wrong.map(({ pos, message }) => `${at(pos[0])}: ${message}`));
   const found = new Map<string, SettingInput>();
-  if (document.contents === null) return found;
+  if (isEmptyDocument(document)) return found;
   if (!isMap(document.contents))
     throw new SettingsError([`${file}:1: settings are a map of names and values`]);
   const problems: string[] = [];
@@ -89,13 +88,17 @@ export function readYaml(
     }
     found.set(name, {
       raw: value?.toJS(document),
-      folder: folder ?? dirname(path),
+      folder: configFolder ?? dirname(path),
       place: (inner) => `${inner.length === 0 ? place : at(offsetOf(document, [name, ...inner]))}: ${name}`,
     });
   }
   if (problems.length > 0) throw new SettingsError(problems);
   return found;
 }
+
+/** Whether a YAML document has no content besides comments, or only the value `null`. */
+export const isEmptyDocument = ({ contents }: Document): boolean =>
+  contents === null || (isScalar(contents) && contents.value === null);
 
 function readText(path: string): string {
   try {
@@ -124,6 +127,8 @@ export interface SettingSources {
    * the file's own folder.
    */
   readonly configFolder?: string;
+  /** The text to read in place of the file's content, in order to check it before it is written. */
+  readonly configText?: string;
 }
 
 /**

@@ -1,10 +1,12 @@
 /** `lockholm custody declare`: questions, options, and what it leaves alone. */
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { after, test } from 'node:test';
 import { declare } from '../../../src/cli/commands/custody/declare.ts';
+import { DeclarationsFile } from '../../../src/cli/installation/declarations-file.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { typing } from '../../support/typing.ts';
@@ -141,4 +143,79 @@ test('your own machine stays yours under new administrators, and its former host
     ['root', 'Bob', 'box'],
     ['provider', 'Bob', 'box'],
   ]);
+});
+
+test('pressing Enter at every question declares nothing, and creates no file', async () => {
+  const config = join(folder.path, 'enter.yaml');
+  await declare({ ...none, config }, {}, typing([]));
+  await assert.rejects(readFile(config), { code: 'ENOENT' });
+});
+
+test('an answer that only removes facts leaves a new file empty', async () => {
+  const config = join(folder.path, 'removed.yaml');
+  await declare({ ...none, config, tlsProxy: 'no' }, {});
+  assert.equal(await readFile(config, 'utf8'), '');
+});
+
+test('a file that contains only null has no settings, and keeps its comments when it gets some', async () => {
+  const config = join(folder.path, 'null.yaml');
+  for (const text of ['null\n', '# mine\n\nnull\n', '# mine\nnull\n', '---\n']) {
+    await writeFile(config, text);
+    assert.deepEqual(factsIn(config), []);
+    await declare({ ...none, config, selfHosted: 'no' }, {});
+    assert.deepEqual(factsIn(config), [['hosted']]);
+    assert.equal((await readFile(config, 'utf8')).includes('# mine'), text.includes('# mine'));
+  }
+});
+
+test('an answer that the server would refuse is not written, and its question is repeated', async () => {
+  const config = join(folder.path, 'refused.yaml');
+  const long = 'x'.repeat(501);
+  for (const options of [{ provider: long }, { provider: 'Acme', by: '' }])
+    await assert.rejects(declare({ ...none, config, ...options }, {}), { exitCode: 2 });
+  await assert.rejects(readFile(config), { code: 'ENOENT' });
+  await declare({ ...none, config }, {}, typing(['', '', long, 'nobody']));
+  assert.deepEqual(factsIn(config), [['provider', 'root', 'box']]);
+});
+
+test('no change is written that the server would refuse, even to a file that flags must complete', async () => {
+  const config = join(folder.path, 'changed.yaml');
+  const change = async (text: string, key: string, value: string) => {
+    await writeFile(config, text);
+    const file = await DeclarationsFile.open(config);
+    file.set(key, value);
+    await file.write();
+  };
+  const incomplete = 'tls-cert: cert.pem\n';
+  for (const [text, key, value] of [
+    ['', 'log-levle', 'debug'],
+    ['', 'log-level', 'loud'],
+    ['', 'tls-cert', 'cert.pem'],
+    [incomplete, 'log-level', 'loud'],
+  ] as const) {
+    await assert.rejects(change(text, key, value), { exitCode: 2, message: /was not changed/ });
+    assert.equal(await readFile(config, 'utf8'), text);
+  }
+  await change(incomplete, 'log-level', 'debug');
+});
+
+test('the first description of the server makes the first account your own, as with init', async () => {
+  const config = join(folder.path, 'default.yaml');
+  const ownership = async (text: string, options: object, typed: readonly string[] = []) => {
+    await writeFile(config, text);
+    await declare({ ...none, config, machine: hostname(), ...options }, {}, typing(typed));
+    return factsIn(config).flatMap(([fact]) => (fact === 'selfhosted' || fact === 'hosted' ? fact : []));
+  };
+  const declared = (fact: string) => `facts: [{${fact}, declared-by: Eve, declared-at: 2026-11-24}]`;
+  for (const options of [{ jurisdiction: ['DE'] }, { provider: 'nobody' }, { root: 'Bob' }])
+    assert.deepEqual(await ownership('', options), ['selfhosted']);
+  assert.deepEqual(await ownership('', {}, ['', 'DE']), ['selfhosted']);
+  assert.deepEqual(await ownership('', { provider: 'Acme', selfHosted: 'no' }), ['hosted']);
+  assert.deepEqual(await ownership(declared('fact: hosted'), { provider: 'Acme' }), ['hosted']);
+  assert.deepEqual(await ownership('', { provider: 'Acme', machine: 'vault' }), []);
+  assert.deepEqual(await ownership('', { jurisdiction: ['US', 'owner=DE'] }), []);
+  assert.deepEqual(await ownership('', { tlsProxy: 'yes' }), []);
+  const described = declared('fact: jurisdiction, party: operator, jurisdiction: DE');
+  assert.deepEqual(await ownership(described, { provider: 'Acme' }), []);
+  assert.deepEqual(await ownership(described, { provider: 'Acme', json: false }, ['yes']), ['selfhosted']);
 });

@@ -40,7 +40,7 @@ test('the off-site backup and its holders count until the operator declares thei
   let facts: readonly Declared[] = [];
   async function declareOn(day: number, answers: Answers) {
     declareAnswers(file, answers, { host: HOST, known: new DeclaredNames(), by: 'A', at: isoDay(day) });
-    facts = declaredFacts(parse(file.text)?.facts ?? []);
+    facts = declaredFacts(parse(file.validText())?.facts ?? []);
     const change = await changedDeclaration(
       kms.rows,
       START + day * DAY_MS,

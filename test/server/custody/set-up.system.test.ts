@@ -68,7 +68,7 @@ test('a declaration in a file that the server does not read is reported as not i
   const { code, stderr } = await server.custody('declare', '--provider', 'Acme', '--config', other);
   assert.equal(code, 0, stderr);
   assert.match(stderr, /not in force yet: the server reads \S+lockholm\.yaml/);
-  assert.match(stderr, /repeat this with --self-hosted yes/);
+  assert.match(stderr, /repeat this with --self-hosted no/);
   assert.equal(await level('US government', shop), 'no');
 });
 

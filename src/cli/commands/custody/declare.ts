@@ -10,8 +10,9 @@ import { type Command, Option } from 'commander';
 import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { processUser } from '../../../base/processes/process-user.ts';
 import { listOf } from '../../../base/text/comma-list.ts';
-import { OPERATOR } from '../../../custody/facts.ts';
+import { OPERATOR, TENANT } from '../../../custody/facts.ts';
 import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
+import { OWNER } from '../../../custody/names.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { loadSettings } from '../../../server/settings/settings.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
@@ -23,12 +24,13 @@ import {
   answered,
   companiesOn,
   declareAnswers,
+  defaultSelfHosted,
   IN_MACHINE,
   jurisdictionsOf,
   partiesOn,
 } from '../../declarations/answers.ts';
 import { DeclaredNames, OURSELVES, UnknownParty } from '../../declarations/names.ts';
-import { DeclarationsFile } from '../../installation/declarations-file.ts';
+import { DeclarationsFile, type DeclaredItem } from '../../installation/declarations-file.ts';
 import {
   asUsageError,
   findFileBeside,
@@ -43,6 +45,8 @@ import { print, printJson, printNotice, quoteForShell } from '../../terminal/out
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { ask, requireTerminal, type Terminal, terminal } from '../../terminal/prompt.ts';
 import { declareAsTenant } from './declare-tenant.ts';
+
+const SELF_HOSTED_QUESTION = `Account ${FIRST_ACCOUNT} was created with the server. Is it for your own data, and not a customer’s? yes or no`;
 
 const repeated = (value: string, before: readonly string[] = []) => [...before, value];
 
@@ -69,7 +73,7 @@ const defineCommand = (custody: Command) =>
         .optionsGroup('For the operator only:')
         .option(
           '--self-hosted <yes|no>',
-          `whether the operator owns account ${FIRST_ACCOUNT}, which was created with the server; you can also list the operator’s accounts`,
+          `whether the operator owns account ${FIRST_ACCOUNT}, which was created with the server; you can also list the operator’s accounts (default when you first describe the server: yes, unless it accepts legal orders)`,
         )
         .option(
           '--issuer <url=name>',
@@ -168,9 +172,15 @@ async function declareAsOperator(
   const { data, machine: host, by } = options;
   const known = await DeclaredNames.open(data);
   const about = { host, known, by, at: new Date().toISOString().slice(0, 10) };
-  const validate = (typed: Answers) =>
-    declareAnswers(new DeclarationsFile(file.path, file.isNew ? undefined : file.text), typed, about);
-  const answers = answered(options).length > 0 ? options : await promptForAnswers(file, host, validate, on);
+  const validate = (typed: Answers): void => {
+    const draft = file.unchanged();
+    declareAnswers(draft, typed, about);
+    draft.validText();
+  };
+  const hasOptions = answered(options).length > 0;
+  const answers = hasOptions ? options : await promptForAnswers(file, host, validate, on);
+  if (answered(answers).length === 0)
+    return options.json ? printJson(file.facts) : print('Nothing was changed.');
   try {
     declareAnswers(file, answers, about);
   } catch (error) {
@@ -179,6 +189,9 @@ async function declareAsOperator(
     if (all === undefined) throw error;
     declareAnswers(file, answers, { ...about, known: all });
   }
+  const isAboutServer = [answers.jurisdiction, answers.provider, answers.root].some(Boolean);
+  const canAsk = on.input.isTTY === true && hasOptions && !options.json;
+  const assumption = isAboutServer && (await completeOwnership(file, about, canAsk ? on : undefined));
   await file.write();
   recordChange(`The file ${file.path}`, 'has your answers. To apply them: lockholm admin reload');
   const obstacle = await applyToServer(file.path, data);
@@ -186,13 +199,50 @@ async function declareAsOperator(
   else print(`Your answers are saved in ${file.path}.${obstacle ? '' : ' They are in force.'}`);
   for (const name of listOf(String(answers.root ?? '')).filter((each) => known.isTenant(each, file.facts)))
     printNotice(`${name} administers ${host} as a tenant, and not for the operator.`);
-  if ((answers.jurisdiction || answers.provider) && !answers.selfHosted && ownAccounts(file).length === 0)
-    printNotice(
-      'All accounts count as your customers’, so the answers call you "the provider". ' +
-        `If account ${FIRST_ACCOUNT}, which was created with the server, is your own, repeat this with --self-hosted yes.`,
-    );
+  if (assumption) printNotice(assumption);
   if (obstacle) printNotice(obstacle);
 }
+
+/**
+ * Declares whether the first account is the operator's own, if the facts describe the server but do not say
+ * that. Returns a message if the custody report then relies on an assumption.
+ *
+ * The first description of the server gets the default of `lockholm init`, unless it names tenants. In other
+ * cases, a default could turn a customer's account into the operator's own, and the report would understate
+ * the operator's access. The question is then asked on the terminal `on`, if there is one.
+ */
+async function completeOwnership(
+  file: DeclarationsFile,
+  about: Parameters<typeof declareAnswers>[2],
+  on: Terminal | undefined,
+): Promise<string | undefined> {
+  if (statesOwnership(file.facts) || !describesServer(file.facts)) return undefined;
+  const declareOwnership = (selfHosted: string) => declareAnswers(file, { selfHosted }, about);
+  if (!describesServer(file.unchanged().facts) && !namesTenants(file.facts))
+    declareOwnership(defaultSelfHosted(about.known.allowsOrders));
+  else if (on !== undefined) {
+    await ask(`${SELF_HOSTED_QUESTION}: `, '', declareOwnership, on);
+    if (statesOwnership(file.facts)) return undefined;
+  }
+  return ownAccounts(file).length > 0
+    ? `Account ${FIRST_ACCOUNT}, which was created with the server, counts as your own. ` +
+        'If it has a customer’s data, repeat this with --self-hosted no.'
+    : 'All accounts count as your customers’, so the answers call you "the provider". ' +
+        `If account ${FIRST_ACCOUNT}, which was created with the server, is your own, repeat this with --self-hosted yes.`;
+}
+
+/** Whether the facts give the operator's jurisdiction, or the provider or administrators of this machine. */
+const describesServer = (facts: readonly DeclaredItem[]): boolean =>
+  jurisdictionsOf(OPERATOR, facts).length > 0 ||
+  (['provider', 'root'] as const).some((role) => partiesOn(role, { facts, host: hostname() }).length > 0);
+
+/** Whether the facts describe a tenant or the data's owner separately from the operator. */
+const namesTenants = (facts: readonly DeclaredItem[]): boolean =>
+  facts.some(({ party, owner }) => party === OWNER || party === TENANT || owner === TENANT);
+
+/** Whether the facts have an answer to `--self-hosted`. */
+const statesOwnership = (facts: readonly DeclaredItem[]): boolean =>
+  facts.some(({ fact }) => fact === 'selfhosted' || fact === 'hosted');
 
 /** Returns the accounts that are declared to belong to the operator. */
 const ownAccounts = ({ facts }: Pick<DeclarationsFile, 'facts'>): readonly string[] =>
@@ -233,21 +283,19 @@ async function promptForAnswers(
       validate({ ...answers, [name]: answer });
       return answer;
     };
-    answers[name] = await ask(
+    const answer = await ask(
       `${text}${now.length === 0 ? '' : ` [${now.join(', ')}]`}: `,
       instead,
       parse,
       on,
     );
+    if (answer !== '') answers[name] = answer;
   }
   requireTerminal(on.input, instead);
   on.output.write('Press Enter to keep the current answer.\n');
   const own = ownAccounts({ facts });
-  await question(
-    'selfHosted',
-    `Account ${FIRST_ACCOUNT} was created with the server. Is it for your own data, and not a customer’s? yes or no`,
-    own.join() === FIRST_ACCOUNT ? ['yes'] : own,
-  );
+  const ownership = own.length === 0 && statesOwnership(facts) ? ['no'] : own;
+  await question('selfHosted', SELF_HOSTED_QUESTION, own.join() === FIRST_ACCOUNT ? ['yes'] : ownership);
   await question(
     'jurisdiction',
     'Which jurisdiction are you subject to? For example DE, or US,DE',

@@ -92,6 +92,7 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
     await fetchKey(code, settings.keyHostKey);
     await requireSameSeal(before, settings, givenShares(self));
     if (!yes) throw refusal(`The key host has this seal. To erase ${before.seal}, add --yes.`);
+    const file = await draftSettings(site);
     await adoptKey(site);
     const outcome = existsSync(before.seal)
       ? 'is erased'
@@ -101,7 +102,7 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
       `The seal ${before.seal}`,
       `${outcome}, but ${config} does not name the key host yet. Run the command again to continue.`,
     );
-    await writeSettings(site);
+    await file.write();
     print(`${before.seal} ${outcome}, and ${config} names the key host.\n${nextSteps(host)}`);
   });
 }
@@ -162,9 +163,14 @@ async function eraseSeal(seal: string): Promise<void> {
   await syncFolder(dirname(seal));
 }
 
-async function writeSettings({ layout, settings }: Site): Promise<void> {
+/**
+ * Returns the configuration file with the key host in place of the seal, without writing it. Rejects with
+ * Failure if the server would refuse that file, so that the seal is not erased in that case.
+ */
+async function draftSettings({ layout, settings }: Site): Promise<DeclarationsFile> {
   const file = await DeclarationsFile.open(layout.settings);
   for (const key of ['seal', 'seal-command', 'seal-pkcs11']) file.delete(key);
   setMachines(file, settings);
-  await file.write();
+  file.validText();
+  return file;
 }

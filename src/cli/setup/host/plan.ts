@@ -12,6 +12,7 @@ import type { KindName } from '../../../server/platform/machines/names.ts';
 import type { ListenAddress } from '../../../server/settings/settings.ts';
 import { loadSettings } from '../../../server/settings/settings.ts';
 import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
+import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { defaultInstallPaths, type Layout } from '../../installation/layout.ts';
 import { asUsageError } from '../../installation/settings-file.ts';
 import { refusal } from '../../terminal/refusal.ts';
@@ -98,7 +99,7 @@ export function planMachine(name: KindName, layout: Layout, given: Answers): Hos
     answers,
     layout,
     settings,
-    settingsText: document.toString({ lineWidth: 0 }),
+    settingsText: new DeclarationsFile(layout.settings, document.toString({ lineWidth: 0 })).validText(),
     recovery: assertDefined(settings.recoveryFolder ?? undefined, 'recovery folder'),
     rules: undefined,
   };

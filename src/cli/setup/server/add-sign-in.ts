@@ -164,7 +164,7 @@ async function writeWithCopy(file: DeclarationsFile, { recoveryFolder }: Setting
   const isCurrent =
     copy !== undefined && (await readFileIfExists(copy)) === (await readFile(file.path, 'utf8'));
   await file.write();
-  if (isCurrent) await replaceFileDurably(copy, file.text, PRIVATE);
+  if (isCurrent) await replaceFileDurably(copy, file.validText(), PRIVATE);
   return isCurrent;
 }
 
