@@ -64,7 +64,7 @@ function parseConsent(answer: string): boolean {
 }
 
 async function askUntilValid<T>(
-  read: (on: Terminal) => Promise<string>,
+  read: (question: string, on: Terminal) => Promise<string>,
   question: string,
   instead: string,
   parse: ParseAnswer<T>,
@@ -74,8 +74,7 @@ async function askUntilValid<T>(
   for (;;) {
     // Readline would wait forever on an input that has already ended.
     if (!on.input.readable) throw cancelled();
-    on.output.write(question);
-    const answer = await read(on);
+    const answer = await read(question, on);
     try {
       return parse(answer);
     } catch (error) {
@@ -84,12 +83,13 @@ async function askUntilValid<T>(
   }
 }
 
-async function readVisible({ input, output }: Terminal): Promise<string> {
+async function readVisible(question: string, { input, output }: Terminal): Promise<string> {
   const lines = createInterface({ input, output, terminal: false });
   // The terminal turns Ctrl-C into a signal here. Handle it, so that the command can clean up and report what
   // it has changed so far.
   const cancel = () => lines.close();
   process.once('SIGINT', cancel);
+  output.write(question);
   try {
     return (await readAnswer(lines)).trim();
   } catch (error) {
@@ -100,10 +100,14 @@ async function readVisible({ input, output }: Terminal): Promise<string> {
   }
 }
 
-async function readHidden({ input, output }: Terminal): Promise<string> {
+async function readHidden(question: string, { input, output }: Terminal): Promise<string> {
   const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
+  // Switch the terminal to raw mode before the question appears. Until then, the terminal would echo a
+  // secret, and Ctrl-D would be lost.
+  const lines = createInterface({ input, output: nowhere, terminal: true, historySize: 0 });
+  output.write(question);
   try {
-    return await readAnswer(createInterface({ input, output: nowhere, terminal: true, historySize: 0 }));
+    return await readAnswer(lines);
   } finally {
     output.write('\n');
   }
