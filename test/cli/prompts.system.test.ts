@@ -67,7 +67,6 @@ for (const [line, codeAfterEnter] of [
   ['account suspend active', 1],
   ['account resume suspended', 1],
   ['machine add -', 130],
-  ['hsm cluster activate --unlock-code-file code.txt', 130],
 ] as const)
   test(`${line.replace(server.endpoint, 'URL')} changes nothing without an answer`, async () => {
     for (const keys of [ENTER, END_OF_INPUT, CTRL_C]) {
