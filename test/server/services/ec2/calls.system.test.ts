@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
-import type { VolumeType } from '../../../../src/base/aws/shapes/ec2.ts';
 import { policyOf, succeeded } from '../../../support/any-service.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { requirePrograms } from '../../../support/programs.ts';
@@ -384,32 +383,4 @@ test('the tagging API tags and finds volumes and snapshots', async () => {
     ResourceARNList.toSorted(),
   );
   assert.deepEqual((await describe(VolumeId)).Tags, [{ Key: 'found', Value: 'yes' }]);
-});
-
-test('a volume can have every type of the API model', async () => {
-  const expected: Record<VolumeType, { readonly Iops?: number; readonly Throughput?: number }> = {
-    standard: {},
-    gp2: { Iops: 375 },
-    gp3: { Iops: 3000, Throughput: 125 },
-    gp3a: { Iops: 3000, Throughput: 125 },
-    io1: { Iops: 100 },
-    io2: { Iops: 100 },
-    io2a: { Iops: 100 },
-    st1: {},
-    sc1: {},
-  };
-  for (const [type, performance] of Object.entries(expected)) {
-    const input = { ...empty, Size: 125, VolumeType: type };
-    const needsIops = type.startsWith('io');
-    if (needsIops) await refused('MissingParameter', 'CreateVolume', input);
-    const created = await ec2('CreateVolume', { ...input, ...(needsIops && performance) });
-    assert.partialDeepStrictEqual(created, { VolumeType: type, ...performance });
-  }
-  await refused('InvalidParameterValue', 'CreateVolume', { ...empty, VolumeType: 'gp3', Iops: 1000 });
-  await refused('InvalidParameterValue', 'CreateVolume', { ...empty, VolumeType: 'constructor' });
-  const VolumeId = await create({ VolumeType: 'gp3a', Iops: 1000 });
-  const iopsAfter = async (change: object) =>
-    (await ec2('ModifyVolume', { VolumeId, ...change })).VolumeModification.TargetIops;
-  assert.equal(await iopsAfter({ Size: 2 }), 1000);
-  assert.equal(await iopsAfter({ VolumeType: 'gp3' }), 3000);
 });

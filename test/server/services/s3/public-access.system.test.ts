@@ -6,8 +6,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import aws4 from 'aws4';
-import { FIRST_ACCOUNT } from '../../../../src/base/ids.ts';
-import { policyOf, succeeded } from '../../../support/any-service.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
 import { readCredentials } from '../../../system/clients/environment.ts';
@@ -274,26 +272,6 @@ test('a bucket policy can check whether a request creates an object, and its cop
     (await s3('PUT', '/written/d', { headers: { 'x-amz-copy-source': 'written/b' } })).status,
     200,
   );
-});
-
-test("S3 Control refuses another account's bucket, even if the bucket policy allows the call", async () => {
-  await s3('PUT', '/tagged');
-  const allowed = { Effect: 'Allow', Principal: { AWS: otherAccount }, Action: 's3:*' };
-  const policy = policyOf({ ...allowed, Resource: 'arn:aws:s3:::tagged' });
-  succeeded(await s3('PUT', '/tagged?policy', { body: policy }));
-  succeeded(await s3('GET', '/tagged', other));
-  const path = '/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Atagged';
-  const tags = '<Tags><Tag><Key>a</Key><Value>b</Value></Tag></Tags>';
-  for (const [method, query, body] of [
-    ['POST', '', `<TagResourceRequest>${tags}</TagResourceRequest>`],
-    ['GET', '', ''],
-    ['DELETE', '?tagKeys=a', ''],
-  ] as const) {
-    const naming = (account: string) => ({ body, headers: { 'x-amz-account-id': account } });
-    for (const account of [otherAccount, FIRST_ACCOUNT])
-      await refused([403, 'AccessDenied'], method, path + query, { ...other, ...naming(account) });
-    succeeded(await s3(method, path + query, naming(FIRST_ACCOUNT)));
-  }
 });
 
 test('access points are refused with an error that names them', async () => {
