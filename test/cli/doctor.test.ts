@@ -9,6 +9,7 @@ import { runChecks } from '../../src/cli/doctor/diagnose.ts';
 import { type DoctorContext, examine } from '../../src/cli/doctor/examine.ts';
 import type { Status } from '../../src/server/operator/operations/get-status.ts';
 import { loadSettings } from '../../src/server/settings/settings.ts';
+import { both, forbidProbe, startChecksumStore } from '../server/platform/bucket/checksum-store.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { certificateFor } from '../support/xks-proxy.ts';
 
@@ -75,6 +76,21 @@ test('a dependency that cannot be reached is a problem, also while the server is
   assert.equal(await levels('sign-in'), 'skipped problem');
   assert.equal(await levels('connections', undefined, ['connections:store']), 'accepted problem');
 });
+
+for (const [name, behaviour, expected] of [
+  ['verifies MD5', both('md5'), 'ok'],
+  ['verifies no checksum', both(), 'problem'],
+  ['forbids the probe of checksums', { ...both('md5'), intercept: forbidProbe }, 'note'],
+] as const)
+  test(`a store that ${name}: ${expected}`, async (t) => {
+    const { url, endpoint, credentials } = (await startChecksumStore(t, behaviour)).settings;
+    for (const setting of ['objects', 'backup']) {
+      const lines = `${setting}: ${url}\n${setting}-endpoint: ${endpoint}\n${setting}-credentials: ${credentials}`;
+      const { levels } = await setUp(t, lines);
+      // Accepting that a store is unreachable does not hide that it ignores checksums.
+      assert.equal(await levels('connections', undefined, [`connections:${setting}`]), expected);
+    }
+  });
 
 test('a proxy’s password is kept out of a file that every user can read', async (t) => {
   const proxy = 'http://ana:precious@proxy.test';

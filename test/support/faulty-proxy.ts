@@ -1,7 +1,8 @@
-/** An HTTP proxy in front of a store that fails requests, loses answers, stalls and cuts bodies short. */
+/** An HTTP proxy in front of a store that fails requests, loses answers, stalls, and damages bodies. */
 import { once } from 'node:events';
 import { Agent, createServer, type IncomingMessage, request, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
+import { buffer } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 
 const PAGE = '<html><head><title>Maintenance</title></head><body>Back soon.</body></html>';
@@ -41,6 +42,7 @@ export const GATEWAY_FAULTS = Object.keys(GATEWAY_REPLIES).filter(isGatewayFault
  * - `stall`: half of the answer's body arrives, and then nothing.
  * - `cut`: half of the answer's body arrives, and the connection closes.
  * - `cut-request`: the store gets at most half of the request's body.
+ * - `flip`: the store gets the request with one bit changed, in the middle of its body.
  * - `slow`: the store gets the request two seconds late.
  * - `unconditional`: acts like a store that ignores If-None-Match, by answering 200 instead of 412.
  * - `no-request-id`: acts like a store that sends no request IDs.
@@ -52,6 +54,7 @@ export type Fault =
   | 'stall'
   | 'cut'
   | 'cut-request'
+  | 'flip'
   | 'slow'
   | 'unconditional'
   | 'no-request-id'
@@ -85,12 +88,19 @@ export function usualFaults(): () => Fault | undefined {
   return () => (++count % 20 === 3 ? 'fail' : others[count % 100]);
 }
 
-/** A stalled connection closes after `stallMs`, which spares tests the client's own timeout. */
+/** Whether a request belongs to the bucket client's probe of checksums, which runs in the background. */
+export const isChecksumProbe = ({ url = '' }: IncomingMessage): boolean => url.includes('/probe/checksums-');
+
+/**
+ * A stalled connection closes after `stallMs`, which spares tests the client's own timeout. The probe of
+ * checksums passes unchanged and unrecorded, so that it cannot take a fault that is meant for another request.
+ */
 export async function startFaultyProxy(target: string, stallMs = 500): Promise<FaultyProxy> {
   const agent = new Agent({ keepAlive: true });
   const server = createServer(async (incoming, outgoing) => {
-    const fault = proxy.choose(incoming);
-    proxy.requests.push(`${incoming.method} ${incoming.url}`);
+    const isProbe = isChecksumProbe(incoming);
+    const fault = isProbe ? undefined : proxy.choose(incoming);
+    if (!isProbe) proxy.requests.push(`${incoming.method} ${incoming.url}`);
     if (fault !== undefined) proxy.faults.push(fault);
     if (fault === 'fail') {
       incoming.resume().on('end', () => outgoing.writeHead(503).end('<Error><Code>SlowDown</Code></Error>'));
@@ -113,6 +123,7 @@ export async function startFaultyProxy(target: string, stallMs = 500): Promise<F
     upstream.on('error', () => outgoing.destroy()).on('response', (reply) => answer(reply, outgoing, fault));
     outgoing.on('close', () => outgoing.writableFinished || upstream.destroy());
     if (fault === 'cut-request') void passHalf(incoming, upstream).then(() => outgoing.destroy());
+    else if (fault === 'flip') void passFlipped(incoming, upstream).catch(() => outgoing.destroy());
     else incoming.pipe(upstream);
   });
   const answer = async (reply: IncomingMessage, outgoing: ServerResponse, fault: Fault | undefined) => {
@@ -124,7 +135,7 @@ export async function startFaultyProxy(target: string, stallMs = 500): Promise<F
     }
     if (fault === 'no-request-id')
       for (const name of ['x-amz-request-id', 'x-amz-id-2', 'x-amzn-requestid']) delete reply.headers[name];
-    if (fault === undefined || ['slow', 'unconditional', 'no-request-id'].includes(fault))
+    if (fault === undefined || ['flip', 'slow', 'unconditional', 'no-request-id'].includes(fault))
       return void reply.pipe(outgoing.writeHead(status, reply.headers));
     if (fault !== 'lose' && Number(reply.headers['content-length']) > 1)
       await passHalf(reply, outgoing.writeHead(status, reply.headers));
@@ -143,6 +154,13 @@ export async function startFaultyProxy(target: string, stallMs = 500): Promise<F
     },
   };
   return proxy;
+}
+
+async function passFlipped(from: IncomingMessage, to: NodeJS.WritableStream): Promise<void> {
+  const body = await buffer(from);
+  const middle = body.length >> 1;
+  if (body.length > 0) body.writeUInt8(body.readUInt8(middle) ^ 1, middle);
+  to.end(body);
 }
 
 async function passHalf(from: IncomingMessage, to: NodeJS.WritableStream): Promise<void> {

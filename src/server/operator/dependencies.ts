@@ -1,6 +1,6 @@
 /**
  * Tests the services that the configuration names, by connecting to each with the server's own clients and
- * routes. It writes nothing.
+ * routes. It stores nothing, but it starts and aborts a multipart upload in each bucket.
  *
  * The database, key hosts, HSM hosts and volume hosts are not tested. A running server stays connected to
  * those, and reports their state in its status.
@@ -12,6 +12,7 @@ import { createFetch } from '../../base/net/fetch.ts';
 import { printable } from '../../base/text/printable.ts';
 import { refuseDevelopmentBucket } from '../durability/backup/inspect.ts';
 import { submissionUrl, witnessFetch } from '../log-tree/tree/witnesses.ts';
+import { probeChecksums } from '../platform/bucket/checksums.ts';
 import { BucketClient } from '../platform/bucket/client.ts';
 import type { BucketSettings } from '../platform/bucket/settings.ts';
 import {
@@ -33,24 +34,42 @@ export interface Dependency {
   readonly Target: string;
   /** Why the service cannot be used. It is absent if the test passed. */
   readonly Problem?: string | undefined;
+  /**
+   * The checksum that a bucket's store verifies: `crc32`, `md5`, `sha256` or `none`. It is absent for other
+   * services, and if the test or the probe of checksums failed.
+   */
+  readonly Checksum?: string | undefined;
+  /** Why the probe of a bucket's checksums failed. */
+  readonly ProbeFailure?: string | undefined;
 }
 
-export type Test = readonly [setting: string, target: string, run: () => Promise<unknown>];
+type ChecksumReport = Pick<Dependency, 'Checksum' | 'ProbeFailure'>;
+
+export type Test = readonly [
+  setting: string,
+  target: string,
+  run: () => Promise<unknown>,
+  /** Runs after `run` has passed. */
+  probe?: () => Promise<ChecksumReport>,
+];
 
 const TIMEOUT_MS = 10_000;
 
 /** Runs all tests at once, including `more`, and resolves within about ten seconds. It never rejects. */
 export function testDependencies(settings: Settings, more: readonly Test[] = []): Promise<Dependency[]> {
   return Promise.all(
-    [...more, ...testsFor(settings)].map(async ([Setting, Target, run]) => {
+    [...more, ...testsFor(settings)].map(async ([Setting, Target, run, probe]) => {
       const { promise: expired, reject } = Promise.withResolvers<never>();
       using _ = setTimeout(() => reject(new Error('no response in time')), TIMEOUT_MS);
       try {
         await Promise.race([run(), expired]);
-        return { Setting, Target };
       } catch (error) {
         return { Setting, Target, Problem: printable(messageOf(error)) };
       }
+      const report = await Promise.race([probe?.(), expired]).catch((error: unknown) => ({
+        ProbeFailure: printable(messageOf(error)),
+      }));
+      return { Setting, Target, ...report };
     }),
   );
 }
@@ -63,7 +82,9 @@ function testsFor(settings: Settings): readonly Test[] {
     (url: string): Test => [setting, url, () => testIssuer(settings, url)];
   return [
     ...Object.entries(buckets).flatMap(([setting, bucket]): Test[] =>
-      bucket === undefined ? [] : [[setting, bucket.url, () => testBucket(bucket, setting)]],
+      bucket === undefined
+        ? []
+        : [[setting, bucket.url, () => testBucket(bucket, setting), () => probeBucket(bucket)]],
     ),
     ...(signIn === null ? [] : [signIn]).map(issuerTest('sign-in')),
     ...webIdentityIssuers
@@ -86,6 +107,10 @@ async function testBucket(bucket: BucketSettings, setting: string): Promise<void
   } finally {
     client.close();
   }
+}
+
+async function probeBucket(bucket: BucketSettings): Promise<ChecksumReport> {
+  return { Checksum: (await probeChecksums(bucket)).verified ?? 'none' };
 }
 
 /**

@@ -5,7 +5,7 @@ import type { Dependency } from '../../../server/operator/dependencies.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import { exposesPassword } from '../../setup/proxy.ts';
 import { quoteForShell } from '../../terminal/output.ts';
-import { type Check, fault, NEEDS_SERVER, passUnless, problem, skipped } from '../check.ts';
+import { type Check, fault, NEEDS_SERVER, note, passUnless, problem, skipped } from '../check.ts';
 import type { DoctorContext } from '../examine.ts';
 
 const describe = ({ Setting, Target, Problem = '' }: Dependency): string =>
@@ -37,8 +37,27 @@ const connections: Check = (doctorContext) => {
     others === undefined && untested,
     others?.length === 0 && skipped('No bucket, witness or additional token issuer is configured.'),
     ...failed.map((each) => problem(describe(each), command('doctor'), causeOf(each))),
+    ...(others ?? []).map((each) => checkChecksum(each, command('doctor'))),
   );
 };
+
+/** Returns a finding unless the store of a bucket is known to refuse uploads that were changed in transit. */
+function checkChecksum({ Setting, Target, Checksum, ProbeFailure }: Dependency, again: string) {
+  if (ProbeFailure !== undefined)
+    return note(
+      `Could not test whether the store of ${Target} (${Setting}) verifies checksums: ${ProbeFailure.replace(/\.$/, '')}.`,
+      again,
+    );
+  return (
+    Checksum === 'none' &&
+    problem(
+      `The store of ${Target} (${Setting}) accepts uploads with a wrong checksum, so data that is changed in transit ` +
+        'is stored and cannot be read. Update the store, or use another. See docs/deployment/external-object-storage.md#checksums.',
+      again,
+      `${Setting}-checksum`,
+    )
+  );
+}
 
 /**
  * Returns the name under which `--accept` suppresses this problem. For a setting that lists several hosts,

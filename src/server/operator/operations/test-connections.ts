@@ -12,7 +12,13 @@ export const testConnections = (settings: () => Settings) =>
     name: 'TestConnections',
     input: structure({}),
     output: structure({
-      Dependencies: listOf(structure({ Setting: text, Target: text, Problem: text }, ['Problem'])),
+      Dependencies: listOf(
+        structure({ Setting: text, Target: text, Problem: text, Checksum: text, ProbeFailure: text }, [
+          'Problem',
+          'Checksum',
+          'ProbeFailure',
+        ]),
+      ),
     }),
     readOnly: true,
     audit: [],

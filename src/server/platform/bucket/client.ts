@@ -3,8 +3,10 @@
  * for backups. The client encrypts nothing, so callers MUST pass only ciphertext and opaque object keys.
  */
 import type { IncomingMessage } from 'node:http';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { randomUUID } from '../../../base/crypto/random.ts';
 import type { XmlNode } from '../api/rest-xml/xml.ts';
+import { ChecksumChoice } from './checksums.ts';
 import { BucketError } from './errors.ts';
 import type { BucketSettings } from './settings.ts';
 import { defaultLimits, type RetryLimits, Transport } from './transport.ts';
@@ -77,6 +79,7 @@ export class BucketClient {
   readonly url: string;
   readonly #transport: Transport;
   readonly #budget: PartBudget;
+  readonly #checksums: ChecksumChoice;
 
   constructor(
     settings: BucketSettings,
@@ -84,6 +87,7 @@ export class BucketClient {
   ) {
     this.#transport = new Transport(settings, { ...defaultLimits, ...limits }, progress);
     this.#budget = new PartBudget(uploadMemory);
+    this.#checksums = new ChecksumChoice(settings);
     this.url = this.#transport.url;
   }
 
@@ -95,15 +99,27 @@ export class BucketClient {
   }
 
   /**
-   * Stores an object of up to 78 GiB atomically.
+   * Stores an object of up to 78 GiB atomically. The first success starts a probe in the background, which
+   * chooses the checksums of later uploads (checksums.ts).
    *
    * @param content The chunks are not copied, so they MUST NOT change until the call settles. If the iterator
    *   throws, the call rejects with that error.
    * @returns False if `ifAbsent` is set and another object already has the key.
    */
-  put(key: string, content: Uint8Array | Chunks, options: WriteOptions = {}): Promise<boolean> {
+  async put(key: string, content: Uint8Array | Chunks, options: WriteOptions = {}): Promise<boolean> {
     const chunks = content instanceof Uint8Array ? [content] : content;
-    return new Upload(this.#transport, key, options).run(chunks, this.#budget);
+    const upload = new Upload(this.#transport, key, this.#checksums.current, options);
+    const isStored = await upload.run(chunks, this.#budget);
+    this.#checksums.refresh();
+    return isStored;
+  }
+
+  /**
+   * Waits for a running probe of checksums, for at most `limitMs`. A process that exits during the probe may
+   * leave an incomplete multipart upload.
+   */
+  async waitForProbe(limitMs: number): Promise<void> {
+    await Promise.race([this.#checksums.probing, sleep(limitMs, undefined, { ref: false })]);
   }
 
   /**

@@ -3,8 +3,9 @@
  * able to block a call for ever or exhaust the server's memory.
  *
  * An attempt therefore fails if the store makes too little progress, and every buffered reply has a size
- * limit. Network errors and transient statuses are retried with backoff, within `RetryLimits`. Any other
- * error document of the store becomes a BucketError at once, with advice for the operator.
+ * limit. Network errors, transient statuses and bodies that were changed in transit are retried with backoff,
+ * within `RetryLimits`. Any other error document of the store becomes a BucketError at once, with advice for
+ * the operator.
  *
  * A status alone is never believed, because a gateway may have sent it (base/aws/evidence.ts). Each public
  * method checks the evidence for its kind of request, and callers name the errors that they handle by their
@@ -56,11 +57,23 @@ const ACCESS_MS = 10_000;
 /** The Region to try first. Most stores either accept it or report their own Region in the error. */
 const FIRST_REGION = 'us-east-1';
 const MAX_ETAG_LENGTH = 256;
+/** The errors with which stores refuse a body that does not match its checksum. */
+export const MISMATCH_CODES = [
+  'BadDigest',
+  'InvalidDigest',
+  'XAmzContentChecksumMismatch',
+  'XAmzContentSHA256Mismatch',
+] as const;
 const TRANSIENT_CODES = [
   'RequestTimeout',
   'ConditionalRequestConflict',
   'OperationAborted',
   'IncompleteBody',
+  ...MISMATCH_CODES,
+  // A store that ignores the checksums of a completion answers a changed list of parts with one of these.
+  'MalformedXML',
+  'InvalidPart',
+  'InvalidPartOrder',
 ];
 
 /** The errors of a store that a caller can handle itself, with their statuses. */
@@ -69,6 +82,10 @@ const STATUS_OF_CODE = {
   NoSuchUpload: 404,
   PreconditionFailed: 412,
   InvalidRange: 416,
+  BadDigest: 400,
+  InvalidDigest: 400,
+  XAmzContentChecksumMismatch: 400,
+  XAmzContentSHA256Mismatch: 400,
 } as const;
 type StoreCode = keyof typeof STATUS_OF_CODE;
 
@@ -92,13 +109,6 @@ export interface BucketRequest<Code extends StoreCode = StoreCode> {
 
 /** Signs, sends and retries the HTTP requests for one bucket, over a pool of keep-alive connections. */
 export class Transport {
-  /**
-   * Whether each PUT has a Content-MD5 header. A bucket with default retention requires a checksum (S3 API
-   * reference, "PutObject"), and MD5 is the only one that every store accepts, including for parts. MD5 costs
-   * CPU time, so it is sent only after a PUT has failed with status 400. The signed SHA-256 protects the body
-   * in either case.
-   */
-  #sendsMd5 = false;
   /**
    * Whether a response has contained a version id. If so, the bucket keeps deleted objects as old versions.
    */
@@ -255,7 +265,6 @@ export class Transport {
     request: BucketRequest<Code>,
     followsRegion = true,
   ): Promise<Exchange | Code> {
-    const lacksMd5 = request.method === 'PUT' && !this.#sendsMd5;
     const access = await this.#loadAccess();
     const sent = await this.#exchange(request, access);
     const { reply } = sent;
@@ -283,10 +292,6 @@ export class Transport {
         throw error;
       });
     if (code === '') throw unexpected(reply);
-    if (status === 400 && lacksMd5) {
-      this.#sendsMd5 = true;
-      return this.#send(request, followsRegion);
-    }
     throw new BucketError(
       'refused',
       `${this.#endpoint.origin} refused ${request.method} ${this.nameOf(request.key)} (${answer}). ${adviceFor(status, code)}`.trim(),
@@ -379,7 +384,7 @@ export class Transport {
 
   #exchange(request: BucketRequest, { credentials, region, ca }: BucketAccess): Promise<Exchange> {
     this.#closed.signal.throwIfAborted();
-    const { method, key, query, body = new Payload(), signal } = request;
+    const { method, key, query, body = new Payload(['sha256']), signal } = request;
     signal?.throwIfAborted();
     const { path, headers } = aws4.sign(
       {
@@ -389,10 +394,9 @@ export class Transport {
         host: this.#endpoint.host,
         path: s3Path(this.#bucket, key === undefined ? undefined : this.prefix + key, query),
         headers: {
+          ...body.headers,
           ...request.headers,
           ...((method === 'PUT' || method === 'POST') && { 'Content-Length': body.size }),
-          ...(method === 'PUT' && this.#sendsMd5 && { 'Content-MD5': body.md5 }),
-          'X-Amz-Content-Sha256': body.sha256,
         },
       },
       credentials,

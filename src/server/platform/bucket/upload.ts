@@ -8,7 +8,7 @@ import { RoundRobin } from '../../../base/scheduling/fair-queue.ts';
 import { accountOfParty, currentParty } from '../../../base/scheduling/party.ts';
 import { writeXml } from '../api/rest-xml/xml.ts';
 import { BucketError } from './errors.ts';
-import { Payload } from './payload.ts';
+import { type Checksum, Payload } from './payload.ts';
 import type { BucketRequest, Transport } from './transport.ts';
 
 /**
@@ -115,17 +115,38 @@ export class PartBudget {
   }
 }
 
+/** Creates a multipart upload, and returns its id. */
+export function createMultipartUpload(
+  transport: Transport,
+  target: Pick<BucketRequest, 'key' | 'headers' | 'signal'>,
+): Promise<string> {
+  const request = { ...target, method: 'POST', query: { uploads: '' } } as const;
+  const expected = { root: 'InitiateMultipartUploadResult', maxBytes: MAX_REPLY_BYTES };
+  return transport.document(request, expected, (result) => {
+    const id = result.one('UploadId')?.text;
+    if (!id) throw new Error('the reply has no upload id');
+    return id;
+  });
+}
+
 /** Uploads one object, in a single request or in parts, depending on its size. */
 export class Upload {
   readonly #transport: Transport;
   readonly #target: Pick<BucketRequest, 'signal'> & { readonly key: string };
+  readonly #checksums: readonly Checksum[];
   readonly #condition: Readonly<Record<string, string>>;
   readonly #metadata = { 'Content-Type': 'application/octet-stream', [WRITE_ID]: randomUUID() };
   readonly #etags: Promise<string>[] = [];
   readonly #onSent: WriteOptions['onSent'];
   #uploadId: string | undefined;
 
-  constructor(transport: Transport, key: string, { ifAbsent, signal, onSent }: WriteOptions) {
+  constructor(
+    transport: Transport,
+    key: string,
+    checksums: readonly Checksum[],
+    { ifAbsent, signal, onSent }: WriteOptions,
+  ) {
+    this.#checksums = checksums;
     this.#onSent = onSent;
     this.#transport = transport;
     this.#target = { key, signal };
@@ -134,7 +155,7 @@ export class Upload {
 
   /** Uploads the chunks. Resolves with false if `ifAbsent` is set and another object already has the key. */
   async run(chunks: Chunks, budget: PartBudget): Promise<boolean> {
-    let part = new Payload();
+    let part = new Payload(this.#checksums);
     let memory: PartMemory | undefined;
     let isStored = false;
     try {
@@ -142,7 +163,7 @@ export class Upload {
         for (let at = 0; at < chunk.length; ) {
           if (part.size === PART_BYTES) {
             await this.#beginPart(part, memory);
-            [part, memory] = [new Payload(), undefined];
+            [part, memory] = [new Payload(this.#checksums), undefined];
           }
           const piece = chunk.subarray(at, at + PART_BYTES - part.size);
           if (part.size + piece.length > UNBUDGETED_BYTES) memory ??= await budget.acquire();
@@ -181,7 +202,10 @@ export class Upload {
   async #beginPart(body: Payload, memory: PartMemory | undefined): Promise<void> {
     if (this.#etags.length === MAX_PARTS)
       throw new BucketError('refused', `${this.#transport.nameOf(this.#target.key)} is too large.`);
-    this.#uploadId ??= await this.#create();
+    this.#uploadId ??= await createMultipartUpload(this.#transport, {
+      ...this.#target,
+      headers: this.#metadata,
+    });
     await this.#etags.at(-PARTS_IN_FLIGHT);
     const query = { partNumber: String(this.#etags.length + 1), uploadId: this.#uploadId };
     const etag = this.#transport.put({ ...this.#target, query, body }).then((part) => part.etag);
@@ -195,21 +219,6 @@ export class Upload {
     this.#etags.push(etag);
   }
 
-  #create(): Promise<string> {
-    const request = {
-      ...this.#target,
-      method: 'POST',
-      query: { uploads: '' },
-      headers: this.#metadata,
-    } as const;
-    const expected = { root: 'InitiateMultipartUploadResult', maxBytes: MAX_REPLY_BYTES };
-    return this.#transport.document(request, expected, (result) => {
-      const id = result.one('UploadId')?.text;
-      if (!id) throw new Error('the reply has no upload id');
-      return id;
-    });
-  }
-
   async #complete(): Promise<boolean> {
     const Part = (await Promise.all(this.#etags)).map((ETag, i) => ({ PartNumber: String(i + 1), ETag }));
     const request = {
@@ -217,7 +226,8 @@ export class Upload {
       method: 'POST',
       query: { uploadId: this.#uploadId },
       headers: { 'Content-Type': 'application/xml', ...this.#condition },
-      body: new Payload().add(Buffer.from(writeXml('CompleteMultipartUpload', { Part }))),
+      // In this request, a CRC32 would describe the whole object instead of the body.
+      body: new Payload(['md5', 'sha256']).add(Buffer.from(writeXml('CompleteMultipartUpload', { Part }))),
       accept: ['NoSuchUpload', 'NoSuchKey', 'PreconditionFailed'],
     } as const;
     const expected = { root: 'CompleteMultipartUploadResult', maxBytes: MAX_REPLY_BYTES };

@@ -44,6 +44,7 @@ export async function openContent(platform: Platform, folder: string): Promise<O
   const bucketMaintenance = new BucketMaintenance(bucket, ownership, platform);
   platform.whileLeading((term) => bucketMaintenance.lead(term));
   closing.defer(async () => void (await Promise.all([bucketMaintenance.stop(), bucket.close()])));
+  closing.defer(() => bucket.client.waitForProbe(1000));
   await retryConflicts(() => claimBucket(bucket, ownership, rows, live.current.data, clock.now()));
   return { store, bucketMaintenance, startCleanup: () => void bucketMaintenance.start() };
 }

@@ -3,8 +3,14 @@ import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { after, before, describe, test } from 'node:test';
-import { ListMultipartUploadsCommand } from '@aws-sdk/client-s3';
+import {
+  CreateBucketCommand,
+  ListMultipartUploadsCommand,
+  ListObjectVersionsCommand,
+  PutObjectLockConfigurationCommand,
+} from '@aws-sdk/client-s3';
 import { NO_PROXIES } from '../../../../src/base/net/proxy.ts';
+import { probeChecksums } from '../../../../src/server/platform/bucket/checksums.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
 import { PART_BYTES } from '../../../../src/server/platform/bucket/upload.ts';
 import {
@@ -24,11 +30,11 @@ import { skipWithout } from '../../../support/programs.ts';
 import { startServer } from '../../../support/server.ts';
 
 const stores = [
-  { name: 'Lockholm', start: startLockholmStore, skip: false },
-  { name: 'SeaweedFS', start: startSeaweedFs, skip: skipWithout('weed') },
+  { name: 'Lockholm', start: startLockholmStore, checksum: 'crc32', skip: false },
+  { name: 'SeaweedFS', start: startSeaweedFs, checksum: 'md5', skip: skipWithout('weed') },
 ];
 
-for (const { name, start, skip } of stores) {
+for (const { name, start, checksum, skip } of stores) {
   describe(`a bucket of ${name}`, { skip }, () => {
     let store: TestStore;
     let proxy: FaultyProxy;
@@ -108,6 +114,47 @@ for (const { name, start, skip } of stores) {
         assert.deepEqual([await bucket.size('large'), await bucket.size('small')], [bytes.length, 5]);
         assert.ok((await bucket.get('large', bytes.length))?.equals(bytes));
       }
+    });
+
+    test('an object, a part and a completion that are changed in transit are sent again', async () => {
+      const seen = new Set<string>();
+      const bucket = open(({ method, url, headers }) =>
+        Number(headers['content-length']) > 0 && seen.size < seen.add(`${method} ${url}`).size
+          ? 'flip'
+          : undefined,
+      );
+      // The first write precedes the probe, and the others use the checksum that it has found.
+      for (const [i, size] of [1000, 1000, 2 * PART_BYTES + 5].entries()) {
+        const bytes = randomBytes(size);
+        assert.ok(await bucket.put(`${i}`, bytes, { ifAbsent: true }));
+        assert.ok((await bucket.get(`${i}`, size))?.equals(bytes), `object ${i}`);
+        await bucket.waitForProbe(120_000);
+      }
+      assert.equal(seen.size, 6);
+    });
+
+    test('an upload that is changed in every attempt fails, and replaces nothing', async () => {
+      const bucket = new BucketClient({ ...store.newPrefix(), endpoint: proxy.endpoint }, { attempts: 2 });
+      proxy.choose = () => undefined;
+      await bucket.put('a', Buffer.from('first'));
+      proxy.choose = () => 'flip';
+      await assert.rejects(bucket.put('a', Buffer.from('second')), { code: 'unavailable' });
+      assert.equal(String(await bucket.get('a', 10)), 'first');
+    });
+
+    test(`the probe finds ${checksum}, and leaves nothing in a bucket with Object Lock`, async () => {
+      const Bucket = 'locked';
+      await store.s3.send(new CreateBucketCommand({ Bucket, ObjectLockEnabledForBucket: true }));
+      const Rule = { DefaultRetention: { Mode: 'COMPLIANCE', Days: 30 } } as const;
+      const ObjectLockConfiguration = { ObjectLockEnabled: 'Enabled', Rule } as const;
+      await store.s3.send(new PutObjectLockConfigurationCommand({ Bucket, ObjectLockConfiguration }));
+      const { verified } = await probeChecksums({ ...store.newPrefix(), url: `s3://${Bucket}/p` });
+      assert.equal(verified, checksum);
+      const { Versions = [], DeleteMarkers = [] } = await store.s3.send(
+        new ListObjectVersionsCommand({ Bucket }),
+      );
+      const { Uploads = [] } = await store.s3.send(new ListMultipartUploadsCommand({ Bucket }));
+      assert.deepEqual([...Versions, ...DeleteMarkers, ...Uploads], []);
     });
 
     test('a store without request IDs confirms absence with a GET', async () => {

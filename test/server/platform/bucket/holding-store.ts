@@ -5,6 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { NO_PROXIES } from '../../../../src/base/net/proxy.ts';
 import type { BucketSettings } from '../../../../src/server/platform/bucket/settings.ts';
+import { isChecksumProbe } from '../../../support/faulty-proxy.ts';
 
 Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' });
 
@@ -73,6 +74,7 @@ export class HoldingStore {
   }
 
   async #receive(request: IncomingMessage, reply: ServerResponse): Promise<void> {
+    if (isChecksumProbe(request)) return void reply.writeHead(403).end(errorDocument('AccessDenied'));
     const { method, url = '', headers } = request;
     this.#open.add(reply);
     reply.on('close', () => {

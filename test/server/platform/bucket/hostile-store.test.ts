@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -12,8 +11,6 @@ import { parseBucketUrl, parseEndpoint } from '../../../../src/server/platform/b
 // Own process: it changes the environment.
 
 Object.assign(process.env, { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'secret' });
-
-const INVALID_REQUEST = '<Error><Code>InvalidRequest</Code></Error>';
 
 async function open(
   t: TestContext,
@@ -117,32 +114,6 @@ test('a page that a gateway serves from a bucket is not the object', async (t) =
 
 test('a store that ignores conditional writes is refused', async (t) => {
   await assert.rejects((await open(t, (_, reply) => reply.end())).checkAccess(), /ignores If-None-Match/);
-});
-
-test('a store that demands Content-MD5 gets it within one attempt, and from then on', async (t) => {
-  const body = Buffer.from('content');
-  const md5 = hash('md5', body, 'base64');
-  const received: unknown[] = [];
-  const demandMd5: RequestListener = async (request, reply) => {
-    const header = request.headers['content-md5'];
-    received.push(header);
-    const isValid = header === hash('md5', await buffer(request), 'base64');
-    reply.writeHead(isValid ? 200 : 400).end(isValid ? '' : INVALID_REQUEST);
-  };
-  const bucket = await open(t, demandMd5, 10_000, { attempts: 1 });
-  await bucket.put('a', body);
-  await bucket.put('b', body);
-  assert.deepEqual(received, [undefined, md5, md5]);
-});
-
-test('an upload that is also rejected with Content-MD5 is not repeated again', async (t) => {
-  let requests = 0;
-  const bucket = await open(t, (_, reply) => {
-    requests++;
-    reply.writeHead(400).end(INVALID_REQUEST);
-  });
-  await assert.rejects(bucket.put('a', Buffer.from('content')), { code: 'refused' });
-  assert.equal(requests, 2);
 });
 
 test('URLs and endpoints are checked', () => {

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { NO_PROXIES } from '../../../../src/base/net/proxy.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
+import { isChecksumProbe } from '../../../support/faulty-proxy.ts';
 import { temporaryFolder } from '../audit/sample.ts';
 
 type Refusal = (reply: ServerResponse) => void;
@@ -26,6 +27,8 @@ const inDocument =
 async function open(t: TestContext, refuse: Refusal, { line = '' } = {}) {
   const signed: (string | undefined)[] = [];
   const server = createServer((request, reply) => {
+    if (isChecksumProbe(request))
+      return void reply.writeHead(403).end('<Error><Code>AccessDenied</Code></Error>');
     signed.push(request.headers.authorization?.split('/')[2]);
     request.resume();
     const body = request.method === 'PUT' ? '' : 'x';

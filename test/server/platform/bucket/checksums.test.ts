@@ -1,0 +1,99 @@
+/** The probe and the choice of checksums. client.system.test.ts changes uploads to real stores. */
+import assert from 'node:assert/strict';
+import type { IncomingMessage } from 'node:http';
+import { test } from 'node:test';
+import { probeChecksums } from '../../../../src/server/platform/bucket/checksums.ts';
+import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
+import type { Checksum } from '../../../../src/server/platform/bucket/payload.ts';
+import { isChecksumProbe } from '../../../support/faulty-proxy.ts';
+import {
+  type Behaviour,
+  both,
+  errorDocument,
+  forbidProbe,
+  type Reply,
+  startChecksumStore,
+} from './checksum-store.ts';
+
+const answerCrc32 =
+  (...reply: Reply) =>
+  ({ headers }: IncomingMessage) =>
+    headers['x-amz-checksum-crc32'] !== undefined && reply;
+
+type Case = readonly [Behaviour, verified: Checksum | undefined | 'unknown', sent: string];
+
+const stores: Record<string, Case> = {
+  'verifies every checksum': [both('crc32', 'md5', 'sha256'), 'crc32', 'crc32 sha256'],
+  'verifies only MD5': [both('md5'), 'md5', 'md5 sha256'],
+  'has TLS and verifies every checksum': [
+    { ...both('crc32', 'md5', 'sha256'), hasTls: true },
+    'crc32',
+    'crc32',
+  ],
+  'has TLS and verifies only MD5': [{ ...both('md5'), hasTls: true }, 'md5', 'md5'],
+  'has TLS and verifies only SHA-256': [{ ...both('sha256'), hasTls: true }, 'sha256', 'md5 sha256'],
+  'verifies only SHA-256': [both('sha256'), 'sha256', 'md5 sha256'],
+  'verifies no checksum': [both(), undefined, 'crc32 md5 sha256'],
+  'verifies CRC32 only for objects': [{ objects: ['crc32', 'md5'], parts: ['md5'] }, 'md5', 'md5 sha256'],
+  'verifies CRC32 only for parts': [{ objects: ['md5'], parts: ['crc32', 'md5'] }, 'md5', 'md5 sha256'],
+  'verifies nothing for parts': [{ objects: ['crc32'], parts: [] }, undefined, 'crc32 md5 sha256'],
+  'does not implement CRC32': [
+    { ...both(), intercept: answerCrc32(501, errorDocument('NotImplemented')) },
+    undefined,
+    'md5 sha256',
+  ],
+  'refuses even a right CRC32': [
+    { ...both('md5'), intercept: answerCrc32(400, errorDocument('BadDigest')) },
+    'md5',
+    'md5 sha256',
+  ],
+  'forbids the probe': [{ ...both('crc32'), intercept: forbidProbe }, 'unknown', 'md5 sha256'],
+  'answers a mismatch with a plain 400': [{ ...both('crc32'), mismatch: [400, ''] }, 'unknown', 'md5 sha256'],
+  'answers a mismatch with another error': [
+    { ...both('crc32'), mismatch: [400, errorDocument('InvalidRequest')] },
+    'unknown',
+    'md5 sha256',
+  ],
+  'answers a mismatch with a 503': [
+    { ...both('crc32'), mismatch: [503, errorDocument('BadDigest')] },
+    'unknown',
+    'md5 sha256',
+  ],
+};
+
+for (const [name, [behaviour, verified, checksums]] of Object.entries(stores))
+  test(`a store that ${name} gets ${checksums}, and keeps nothing of the probe`, async (t) => {
+    const { settings, kept, sent } = await startChecksumStore(t, behaviour);
+    const bucket = new BucketClient(settings);
+    await bucket.put('a', Buffer.from('first'));
+    await bucket.waitForProbe(120_000);
+    await bucket.put('a', Buffer.from('second'));
+    assert.deepEqual(sent, ['md5 sha256', checksums]);
+    const result = await probeChecksums(settings).catch(() => ({ verified: 'unknown' }));
+    assert.equal(result.verified, verified);
+    assert.deepEqual([...kept], ['/bucket/p/a']);
+  });
+
+test('uploads do not wait for a probe that stalls, and start no second one', async (t) => {
+  const probes = new Set<string | undefined>();
+  const { promise: stalled, resolve } = Promise.withResolvers<void>();
+  function intercept(request: IncomingMessage) {
+    if (!isChecksumProbe(request)) return false;
+    probes.add(request.url);
+    resolve();
+    return 'stall';
+  }
+  const { settings, sent } = await startChecksumStore(t, { ...both('crc32'), intercept });
+  const bucket = new BucketClient(settings);
+  for (const key of ['a', 'b', 'c']) await Promise.all([bucket.put(key, Buffer.from(key)), stalled]);
+  assert.deepEqual([sent.length, probes.size], [3, 1]);
+});
+
+test('a client that is closed during the probe still aborts its upload', async (t) => {
+  const { settings, kept } = await startChecksumStore(t, both('crc32'));
+  const bucket = new BucketClient(settings);
+  await bucket.put('a', Buffer.from('first'));
+  bucket.close();
+  await bucket.waitForProbe(120_000);
+  assert.deepEqual([...kept], ['/bucket/p/a']);
+});
