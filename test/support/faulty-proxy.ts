@@ -93,7 +93,7 @@ export const isChecksumProbe = ({ url = '' }: IncomingMessage): boolean => url.i
 
 /**
  * A stalled connection closes after `stallMs`, which spares tests the client's own timeout. The probe of
- * checksums passes unchanged and unrecorded, so that it cannot take a fault that is meant for another request.
+ * checksums passes unchanged and unrecorded, so that it cannot take another request's fault.
  */
 export async function startFaultyProxy(target: string, stallMs = 500): Promise<FaultyProxy> {
   const agent = new Agent({ keepAlive: true });
