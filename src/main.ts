@@ -64,6 +64,7 @@ const backupSettings: BackupSettings = {
       findShares,
     ),
   store: settingsFor,
+  storeHosts: settingsFor,
   bucket: (given, backup) =>
     assertDefined(backupBucket(withCommandProxies(settingsFor({ ...given, backup }))), 'bucket'),
   proxies: (given) => proxiesIn(withCommandProxies(settingsFor(given))),
@@ -117,8 +118,10 @@ const commands = new Map<string, Register>([
         flags,
         async check(given) {
           const settings = serverSettingsFor(given);
-          if (settings.as === 'server') return startProblems(settings);
-          return (await import('./server/processes/supervisor/check.ts')).findHostProblems(settings);
+          const checks = await import('./server/processes/supervisor/check.ts');
+          if (settings.as !== 'server') return { problems: checks.findHostProblems(settings), warnings: [] };
+          const problems = await checks.findStartProblems(settings);
+          return { problems, warnings: problems.length > 0 ? [] : await checks.findStartWarnings(settings) };
         },
         findMachine(given) {
           const settings = serverSettingsFor(given);

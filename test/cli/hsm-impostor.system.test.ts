@@ -62,7 +62,6 @@ async function everywhere(): Promise<readonly ClusterEntry[]> {
           serves: true,
           identity: '',
           isExpired: false,
-          isOnTenantMachine: false,
           created: 0,
         },
       ],

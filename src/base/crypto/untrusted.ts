@@ -29,11 +29,6 @@ const MAX_MODULUS_SIZE = 2049;
 const MAX_EXPONENT_SIZE = 9;
 /** The limit of a key or a certificate in DER, in bytes. */
 const MAX_SIZE = 16 * 1024;
-/** The identifiers of the extensions subjectAltName and nameConstraints. */
-const ALTERNATIVE_NAMES = '551d11';
-const NAME_CONSTRAINTS = '551d1e';
-/** This many comparisons of a name with a constraint take about 15 ms. */
-const MAX_NAME_CHECKS = 50_000;
 
 const BEGIN = '-----BEGIN CERTIFICATE-----';
 const END = '-----END CERTIFICATE-----';
@@ -57,7 +52,7 @@ export function parsePublicKey(spki: Uint8Array): KeyObject | undefined {
  */
 export function parseX509(encoded: Uint8Array | string): X509Certificate | undefined {
   const der = typeof encoded === 'string' ? firstCertificateIn(encoded) : Buffer.from(encoded);
-  if (der === undefined || boundedFields(der) === undefined) return undefined;
+  if (der === undefined || !isBoundedCertificate(der)) return undefined;
   try {
     // Node searches any input for PEM first. Given the DER, it could find another certificate in a field.
     return new X509Certificate(`${BEGIN}\n${der.toString('base64').replace(/.{1,64}/g, '$&\n')}${END}\n`);
@@ -66,46 +61,12 @@ export function parseX509(encoded: Uint8Array | string): X509Certificate | undef
   }
 }
 
-/**
- * Whether OpenSSL may parse and verify this chain of certificates in DER. Each key must be cheap to parse and
- * to use. OpenSSL also compares the names of each certificate with the name constraints of all its issuers
- * (RFC 5280, section 6.1.3), even if the root is not trusted. It limits that work only for each pair of
- * certificates, so a chain of twelve can take many seconds.
- */
-export function isBoundedChain(certificates: readonly Uint8Array[]): boolean {
-  let [names, constraints] = [0, 0];
-  for (const certificate of certificates) {
-    const fields = boundedFields(certificate);
-    if (fields === undefined) return false;
-    names += countElements(fields.subject) + countInExtensions(fields.extensions, ALTERNATIVE_NAMES);
-    constraints += countInExtensions(fields.extensions, NAME_CONSTRAINTS);
-  }
-  return constraints === 0 || names * constraints <= MAX_NAME_CHECKS;
-}
-
-/** Returns fields of a certificate in DER, or undefined unless its key is cheap to parse and to use. */
-function boundedFields(der: Uint8Array) {
-  if (der.length > MAX_SIZE) return undefined;
+/** Whether a certificate in DER has a key that is cheap to parse and to use. */
+function isBoundedCertificate(der: Uint8Array): boolean {
+  if (der.length > MAX_SIZE) return false;
   const fields = membersOf(membersOf(parseDer(der))[0]);
-  // The subject follows the optional version, the serial number, algorithm, issuer and validity.
-  const [subject, key, ...optional] = fields.slice(fields[0]?.tag === tags.explicit0 ? 5 : 4);
-  if (subject === undefined || !isBoundedKey(key)) return undefined;
-  return { subject, extensions: optional.flatMap(({ members }) => members.flatMap(membersOf)) };
-}
-
-/** Counts the primitive elements in a value. That is at least the number of names in it. */
-const countElements = ({ members }: Element): number =>
-  members.length === 0 ? 1 : members.reduce((sum, member) => sum + countElements(member), 0);
-
-/** Counts the elements in the extensions with this identifier. A value that is not DER counts as infinite. */
-function countInExtensions(extensions: readonly Element[], id: string): number {
-  let count = 0;
-  for (const { members } of extensions) {
-    if (hexOf(members[0], tags.oid) !== id) continue;
-    const value = parseDer(members.at(-1)?.content ?? Buffer.of());
-    count += value === undefined ? Number.POSITIVE_INFINITY : countElements(value);
-  }
-  return count;
+  // The key follows the optional version, the serial number, algorithm, issuer, validity and subject.
+  return isBoundedKey(fields[fields[0]?.tag === tags.explicit0 ? 6 : 5]);
 }
 
 function firstCertificateIn(pem: string): Buffer | undefined {

@@ -10,10 +10,11 @@ import { CodedError, messageOf } from '../errors.ts';
  * - `EPROXY`: the proxy's URL is invalid, or the proxy is unreachable or has refused the connection.
  * - `ETIMEDOUT`: the response was not complete in time, or the caller has aborted the request.
  * - `ETOOLARGE`: the response exceeds the caller's limit.
+ * - `EUNLISTED`: the route does not allow the host, so no connection was opened.
  * - `EUNREACHABLE`: any other failure, including a certificate for another host name.
  */
 export type ConnectionErrorCode =
-  'EUNTRUSTED' | 'ECERTIFICATE' | 'EPROXY' | 'ETIMEDOUT' | 'ETOOLARGE' | 'EUNREACHABLE';
+  'EUNTRUSTED' | 'ECERTIFICATE' | 'EPROXY' | 'ETIMEDOUT' | 'ETOOLARGE' | 'EUNLISTED' | 'EUNREACHABLE';
 
 /** A request got no usable response. The message is a clause, and never contains proxy credentials. */
 export class ConnectionError extends CodedError<ConnectionErrorCode> {}

@@ -1,21 +1,31 @@
 /**
  * Creates every outgoing HTTP connection (docs/internals/decisions/outgoing-connections.md).
  *
- * A caller must state a `Route`: which proxies apply, and which CAs it trusts. Neither has a default, because
- * the right answer differs between commands, buckets, token issuers and addresses that tenants choose.
+ * A caller must state a `Route`: which hosts it may reach, which proxies apply, and which CAs it trusts. None
+ * has a default, because the right answer differs between commands, buckets, token issuers and addresses that
+ * tenants choose.
  * test/architecture/connections.test.ts rejects code that connects in another way.
  */
 import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { type AgentOptions, Agent as HttpsAgent, type RequestOptions } from 'node:https';
-import { connect, isIP, type Socket, type TcpNetConnectOpts } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
 import { asConnectionError, ConnectionError } from './connection-error.ts';
-import { connectFiltered } from './filtered-tls.ts';
 import { credentialsOf, environmentProxies, NO_PROXIES, type Proxies } from './proxy.ts';
 import { hostOf, proxyFor } from './proxy-choice.ts';
+import { TLS12_LIMITS } from './tls-options.ts';
 
 export interface Route {
+  /**
+   * The hosts with which a TLS handshake may start. A peer's certificates can stall the process before they
+   * are verified (docs/internals/untrusted-keys.md).
+   *
+   * `configured` allows any host, and is only for a URL that the operator or the user of a command has given.
+   * If a tenant or a remote document names the host, this MUST be a function that consults the operator's
+   * list. It gets a name in lower case, or an IP address without brackets.
+   */
+  readonly hosts: 'configured' | ((host: string) => boolean);
   readonly proxies: Proxies;
   /**
    * The CAs that are trusted unless `ca` is set. `public` means those that Node ships, and those in
@@ -24,17 +34,14 @@ export interface Route {
   readonly trust: 'public' | 'system';
   /** Pinned certificates in PEM. If they are given, no other CA is trusted. */
   readonly ca?: string | undefined;
-  /** Set if a tenant may control the host. Its certificates are then checked before they are parsed. */
-  readonly isUntrusted?: boolean;
 }
 
-/**
- * The route without proxies, for Unix sockets, Lockholm's other machines, and addresses that tenants choose.
- */
-export const DIRECT: Route = { proxies: NO_PROXIES, trust: 'public' };
+/** The route without proxies, for Unix sockets and Lockholm's other machines. */
+export const DIRECT: Route = { hosts: 'configured', proxies: NO_PROXIES, trust: 'public' };
 
 /** Returns the route of a command: the environment's proxies, and `ca` or else the system trust store. */
 export const commandRoute = (ca: string | undefined): Route => ({
+  hosts: 'configured',
   proxies: environmentProxies(),
   trust: 'system',
   ca,
@@ -87,7 +94,7 @@ export async function readBody(response: IncomingMessage, maxBytes: number): Pro
 
 /**
  * Opens TLS connections, directly or through a proxy's tunnel (RFC 9110, section 9.3.6). It is exported only
- * for pools that need another policy for idle connections.
+ * for callers that pool connections in another way. A request's own `secureContext` MUST have `TLS12_LIMITS`.
  *
  * Node's agent can open tunnels too. But it sets no time limit for the handshake inside a tunnel, cannot
  * cancel a tunnel that is being opened, and copies the proxy's text into its errors.
@@ -98,7 +105,7 @@ export class TlsAgent extends HttpsAgent {
   readonly #opening = new Set<ClientRequest>();
 
   constructor(options: AgentOptions, route: Route, proxy: URL | undefined) {
-    super(options);
+    super({ ...options, ...TLS12_LIMITS });
     this.#route = route;
     this.#proxy = proxy;
   }
@@ -107,22 +114,21 @@ export class TlsAgent extends HttpsAgent {
     given: RequestOptions,
     done?: (error: Error | null, socket: Duplex) => void,
   ): Duplex | null | undefined {
-    const usesSystem = this.#route.trust === 'system' && given.ca === undefined;
+    // Node's types demand a socket even beside an error.
+    const finish = done as (error: Error | null, socket?: Duplex | null) => void;
+    const { hosts, trust } = this.#route;
+    const host = given.host ?? '';
+    if (hosts !== 'configured' && !hosts(host)) {
+      finish(new ConnectionError('EUNLISTED', `the operator has not listed the host ${host}`));
+      return undefined;
+    }
+    const usesSystem = trust === 'system' && given.ca === undefined;
     const options: RequestOptions & Pick<ConnectionOptions, 'secureContext' | 'socket'> = usesSystem
       ? { ...given, secureContext: systemContext() }
       : given;
-    const filtered = (socket: Socket) => connectFiltered(socket, options as ConnectionOptions);
-    const { isUntrusted } = this.#route;
-    if (this.#proxy === undefined)
-      return isUntrusted ? filtered(connect(options as TcpNetConnectOpts)) : super.createConnection(options);
-    // Node's types demand a socket even beside an error.
-    const finish = done as (error: Error | null, socket?: Duplex | null) => void;
+    if (this.#proxy === undefined) return super.createConnection(options);
     this.#openTunnel(this.#proxy, options)
-      .then((tunnel) =>
-        isUntrusted
-          ? filtered(tunnel)
-          : super.createConnection(Object.assign({}, options, { socket: connectLater(tunnel) })),
-      )
+      .then((tunnel) => super.createConnection(Object.assign({}, options, { socket: connectLater(tunnel) })))
       .then((socket) => finish(null, socket), finish);
     return undefined;
   }
@@ -143,7 +149,7 @@ export class TlsAgent extends HttpsAgent {
     // Set the server name explicitly. Node would otherwise verify an `https:` proxy against the name in the
     // Host header, which is the target's.
     const servername = isIP(hostOf(proxy)) === 0 ? proxy.hostname : '';
-    const agent = createAgent(origin, { proxies: NO_PROXIES, trust: 'system' }, { servername });
+    const agent = createAgent(origin, { ...DIRECT, trust: 'system' }, { servername });
     const call = startRequest(origin, agent, { method: 'CONNECT', path: target, headers });
     const limit = Math.min(timeout || TUNNEL_MS, TUNNEL_MS);
     const timer = setTimeout(() => call.destroy(new Error('no response in time')), limit);
@@ -194,6 +200,6 @@ function systemContext(): SecureContext {
   return systemContexts.getOrInsertComputed(getCACertificates(), (defaults) => {
     const all = [...defaults, ...getCACertificates('system')];
     const distinct = new Map(all.map((pem) => [pem.replace(/\s/g, ''), pem]));
-    return createSecureContext({ ca: [...distinct.values()] });
+    return createSecureContext({ ca: [...distinct.values()], ...TLS12_LIMITS });
   });
 }

@@ -9,13 +9,14 @@ import { gitCloneShellSetup } from '../../base/processes/clone-exports.ts';
 import { childEnvironment } from '../../base/processes/environment.ts';
 import { hardened } from '../../base/processes/hardening.ts';
 import { programFile } from '../../base/program-file.ts';
+import type { StartWarning } from '../../server/processes/supervisor/check.ts';
 import type { RunningServer, ServerSummary } from '../../server/processes/supervisor/running-server.ts';
 import { OLD_CLIENTS, SINGLE_PROGRAMS_ONLY } from '../client/old-clients.ts';
 import { findSettingsFile } from '../installation/settings-file.ts';
 import { type Flags, givenFlags } from '../program/program.ts';
 import { suggestHiddenOptions } from '../program/suggestions.ts';
-import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
-import { print, quoteForShell } from '../terminal/output.ts';
+import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../terminal/failure.ts';
+import { print, printNotice, quoteForShell } from '../terminal/output.ts';
 
 /** A setting that can be given on the command line. */
 export interface ServeFlag {
@@ -33,8 +34,13 @@ export interface ServeParts {
   start(flags: Flags): Promise<RunningServer>;
   /** Returns a function that runs the configured host service until it stops, or undefined for a server. */
   findMachine(flags: Flags): (() => Promise<void>) | undefined;
-  /** Returns what is wrong with the files that the settings name. */
-  check(flags: Flags): Promise<readonly string[]>;
+  check(flags: Flags): Promise<CheckResult>;
+}
+
+interface CheckResult {
+  /** What is wrong with the files that the settings name. */
+  readonly problems: readonly string[];
+  readonly warnings: readonly StartWarning[];
 }
 
 export function registerServe(program: Command, { flags, start, findMachine, check }: ServeParts): void {
@@ -50,7 +56,7 @@ export function registerServe(program: Command, { flags, start, findMachine, che
     )
     .option(
       '--check',
-      'validate the configuration, the seal, the certificates and the init file, without starting the server',
+      'validate the configuration, the seal, the certificates and the init file, without starting the server; exit code 3 means that the server can start, but that a key store, an issuer or the XKS listener would not work',
     );
   addSettingFlags(command, flags);
   hideRareFlags(command, flags);
@@ -67,8 +73,11 @@ export function registerServe(program: Command, { flags, start, findMachine, che
   });
 }
 
-function showCheck(problems: readonly string[], { config }: Flags): void {
+function showCheck({ problems, warnings }: CheckResult, { config }: Flags): void {
   if (problems.length > 0) throw new Failure(problems.join('\n'), EXIT_USAGE);
+  for (const { advice } of warnings) printNotice(advice);
+  if (warnings.some(({ isInUse }) => isInUse))
+    throw new Failure('The server can start with these settings, but not all of it would work.', EXIT_INCOMPLETE);
   const file = findSettingsFile(config);
   print(`The settings${file === undefined ? '' : ` in ${file}`} and the files that they name are valid.`);
 }

@@ -7,6 +7,7 @@ import { findSettingsFile } from '../installation/settings-file.ts';
 import type { Flags } from '../program/program.ts';
 import { type Check, type Finding, type Findings, fault } from './check.ts';
 import { accessChecks } from './checks/access.ts';
+import { checkAllowLists } from './checks/allow-lists.ts';
 import { connectionChecks } from './checks/connections.ts';
 import { dataChecks, postgresChecks } from './checks/data.ts';
 import { checkListeners } from './checks/listen.ts';
@@ -24,6 +25,7 @@ const serverChecks = {
   ...connectionChecks,
   ...dataChecks,
   ...accessChecks,
+  'allow-lists': checkAllowLists,
   listen: checkListeners,
   swap: checkSwap,
 };

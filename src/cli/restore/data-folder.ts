@@ -11,10 +11,12 @@ import {
   type RepositoryCipher,
 } from '../../server/durability/backup/repositories.ts';
 import type { RestoreOptions, RestoreResult } from '../../server/durability/backup/restore/index.ts';
+import { checkStoreHosts, type StoreHostSettings } from '../../server/operator/unlisted-hosts.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { findKnownTheft } from '../setup/recovery-folder.ts';
+import { printNotice } from '../terminal/output.ts';
 
 /** A backup, with access to the seal that decrypts it. */
 export interface RestoreSource {
@@ -76,6 +78,11 @@ export async function restoreDataFolder(
     chosen: listener.chosen,
   }).finally(listener.readingEnded);
   listener.restored(result, seal);
+}
+
+/** Names the restored external key stores whose hosts the settings do not list. */
+export async function showUnlistedHosts(settings: StoreHostSettings): Promise<void> {
+  for (const { advice } of await checkStoreHosts(settings)) printNotice(advice);
 }
 
 /** Opens the database that a restore fills, and creates its schema. */

@@ -59,7 +59,7 @@ import { EXIT_FAILURE, EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../terminal/
 import { print, printNotice, quoteForShell } from '../terminal/output.ts';
 import { recordChange } from '../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../terminal/progress.ts';
-import { connectToRestore } from './data-folder.ts';
+import { connectToRestore, showUnlistedHosts } from './data-folder.ts';
 import { draftRestore, planRestore, type RestorePlan } from './plan.ts';
 import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from './promotion.ts';
 import { readProgress } from './stolen-progress.ts';
@@ -236,6 +236,7 @@ export async function restoreData(
     print(`${printable(id)} is detached, and has its content of ${isoTime(time)}.`);
   for (const loss of losses) printNotice(`LOST: ${printable(loss)}`);
   if (losses.length > 0) process.exitCode = EXIT_INCOMPLETE;
+  await showUnlistedHosts(readable);
   return losses.length;
 }
 

@@ -18,7 +18,7 @@ const SERVER_CERTIFICATES = [
 ] as const;
 
 /** The settings that name a file of CA certificates. */
-const AUTHORITIES = ['xksClientCa', 'objectsCa', 'backupCa'] as const;
+const AUTHORITIES = ['objectsCa', 'backupCa'] as const;
 
 export interface RenewedCertificate {
   readonly cert: NamedFile;

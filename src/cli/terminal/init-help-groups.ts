@@ -13,6 +13,7 @@ const ORDINARY = {
     'sign-in',
     'sign-in-client',
     'sign-in-ca',
+    'issuer-key-hosts',
     'administrators',
     'groups-claim',
     'replace-trust',

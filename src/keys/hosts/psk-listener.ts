@@ -5,6 +5,7 @@
 import { constants } from 'node:crypto';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { LISTENER_GROUPS } from '../../base/net/tls-options.ts';
 import type { TcpAddress } from '../../base/net/address.ts';
 import { listenOptions, peerAddress } from '../../base/net/dual-stack.ts';
 import type { Log } from '../../base/wire/process-log.ts';
@@ -55,6 +56,7 @@ export class PskListener {
       // Disable session resumption, because a resumed session has no PSK identity.
       {
         ...tlsOptionsFor(options.kind),
+        ecdhCurve: LISTENER_GROUPS,
         secureOptions: constants.SSL_OP_NO_TICKET,
         handshakeTimeout: HANDSHAKE_MS,
         pskCallback,

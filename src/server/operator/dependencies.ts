@@ -20,8 +20,9 @@ import {
   ISSUER_LIMITS,
   isSignInIssuer,
   issuerRoute,
-  keysUrlIn,
-  withoutSlash,
+  configuredKeysUrlIn,
+  describeUnlistedKeyHost,
+  unlistedKeyHost,
 } from '../platform/service/issuer-route.ts';
 import { contentBucketOf, refuseOtherFormat } from '../services/s3/index.ts';
 import { backupBucket } from '../settings/backup.ts';
@@ -131,11 +132,10 @@ async function testIssuer(settings: Settings, issuer: string): Promise<void> {
     return Object(await response.json().catch(() => undefined));
   };
   const document = await read(discoveryUrlOf(issuer));
-  // The setting and the tokens may differ by a final slash.
-  const keys = [withoutSlash(issuer), `${withoutSlash(issuer)}/`]
-    .map((name) => keysUrlIn(document, name))
-    .find((url) => url !== undefined);
+  const keys = configuredKeysUrlIn(document, issuer);
   if (keys === undefined) throw new Error(`${discoveryUrlOf(issuer)} does not describe this issuer`);
+  const host = unlistedKeyHost(settings, issuer, keys);
+  if (host !== undefined) throw new Error(describeUnlistedKeyHost(settings, host));
   if (!Array.isArray((await read(keys.href)).keys)) throw new Error(`${keys.href} has no keys`);
 }
 

@@ -3,6 +3,7 @@
  * machine, database, nodes, listeners, settings and multi-party approval.
  */
 
+import { whyXksIsClosed, XKS_CLOSED_ADVICE } from '../settings/xks.ts';
 import type { DiskSpace } from '../../base/files/disk-gauge.ts';
 import type { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
 import type { JournalBudget } from '../platform/api/journal-budget.ts';
@@ -180,6 +181,13 @@ export const serverProblems = {
         describeEach(trust, ({ use, validity }) =>
           use === 'api' ? undefined : validity?.problem(clock.now()),
         ),
+    },
+    XksListenerClosed: {
+      level: 'critical',
+      minutes: 0,
+      summary: 'The XKS listener is closed because of a removed setting, so AWS KMS cannot use its keys here.',
+      advice: XKS_CLOSED_ADVICE,
+      detect: ({ live }) => whyXksIsClosed(live.current),
     },
     NoLeader: {
       level: 'critical',

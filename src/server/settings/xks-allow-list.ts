@@ -1,6 +1,6 @@
 /**
- * Parses the file of the setting `xks-allow-list`, which lists the private addresses and CAs that external
- * key stores may use: docs/kms/external-key-stores.md.
+ * Parses the file of the setting `xks-allow-list`, which lists the hosts that external key stores may use:
+ * docs/kms/external-key-stores.md.
  */
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -21,7 +21,7 @@ export const xksAllowList: PathParser<readonly AllowedProxy[]> = (raw, folder) =
   try {
     const all = parse(readFileSync(file, 'utf8'), { schema: 'failsafe', prettyErrors: false }) ?? {};
     return Object.entries(requireMap(all, 'the file')).map(([host, entry]) =>
-      parseEntry(host, requireMap(entry, host), dirname(file)),
+      parseEntry(host, requireMap(entry === '' ? {} : entry, host), dirname(file)),
     );
   } catch (error) {
     throw new NotAllowed(messageOf(error));

@@ -4,6 +4,7 @@
  * derived from the server's root key, so decrypting it requires the seal.
  */
 
+import type { StoreHostSettings } from '../../../server/operator/unlisted-hosts.ts';
 import { type Command, type CommandUnknownOpts, Option } from 'commander';
 import type { Proxies } from '../../../base/net/proxy.ts';
 import { type BackupKey, type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
@@ -40,6 +41,8 @@ export interface BackupSettings {
     findShares: FindShares,
   ): Promise<'opens' | 'absent' | 'closed'>;
   readonly store: StoreSettings;
+  /** Returns the settings that decide which external key stores a restored server can use. */
+  storeHosts(flags: Flags): StoreHostSettings;
   bucket(flags: Flags, url: string): BucketSettings;
   /** Returns the configured proxies, or else those of the environment. */
   proxies(flags: Flags): Proxies;

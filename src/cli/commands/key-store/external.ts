@@ -73,7 +73,7 @@ function parseEndpoint(given: string): string {
 function explainUnreachable(error: unknown): never {
   if (!(error instanceof ApiFailure && error.code === 'XksProxyUriUnreachableException')) throw error;
   throw new Failure(
-    `${messageOf(error)}\nA private address, or a port other than 443, needs an entry in the server's xks-allow-list.`,
+    `${messageOf(error)}\nThe host needs an entry in the server's xks-allow-list, which also gives any private address, port or CA.`,
   );
 }
 

@@ -6,8 +6,9 @@ import { X509Certificate } from 'node:crypto';
 import { getCACertificates, TLSSocket } from 'node:tls';
 import { asConnectionError, type ConnectionError } from '../../../base/net/connection-error.ts';
 import { createFetch } from '../../../base/net/fetch.ts';
-import { printable } from '../../../base/text/printable.ts';
-import { discoveryUrlOf, ISSUER_LIMITS, issuerRoute } from '../../../server/platform/service/issuer-route.ts';
+import { joinList } from '../../../base/text/comma-list.ts';
+import { printable, quoteForShell } from '../../../base/text/printable.ts';
+import { discoveryUrlOf, ISSUER_LIMITS, issuerRoute, keysUrlIn, unlistedKeyHost } from '../../../server/platform/service/issuer-route.ts';
 import type { Settings } from '../../../server/settings/settings.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { askYesOrNo, type Terminal } from '../../terminal/prompt.ts';
@@ -33,7 +34,7 @@ export async function checkIssuer(settings: Settings, terminal: Terminal): Promi
   if (issuer === null) return undefined;
   const url = discoveryUrlOf(issuer);
   const response = await createFetch(issuerRoute(settings, issuer), LIMITS)(url).catch(asConnectionError);
-  if (response instanceof Response) return void (await requireIssuer(response, issuer));
+  if (response instanceof Response) return void (await requireIssuer(response, issuer, settings));
   const root = response.code === 'EUNTRUSTED' && signInCa === null && (await findSystemCa(settings, issuer));
   if (!root)
     throw refusal(
@@ -53,8 +54,9 @@ function adviceFor({ code }: ConnectionError): string {
   return 'check --sign-in, and that this machine can reach the provider';
 }
 
-async function requireIssuer(response: Response, issuer: string): Promise<void> {
-  const named: unknown = response.ok && Object(await response.json().catch(() => undefined)).issuer;
+async function requireIssuer(response: Response, issuer: string, settings: Settings): Promise<void> {
+  const document: unknown = response.ok && (await response.json().catch(() => undefined));
+  const named: unknown = Object(document).issuer;
   if (typeof named !== 'string')
     throw refusal(
       `${discoveryUrlOf(issuer)} describes no identity provider: give --sign-in the issuer URL that yours shows.`,
@@ -63,6 +65,12 @@ async function requireIssuer(response: Response, issuer: string): Promise<void> 
   if (named !== issuer)
     throw refusal(
       printable(`The provider at ${issuer} calls itself ${named}: if that is yours, give it to --sign-in.`),
+    );
+  const keys = keysUrlIn(document, issuer);
+  const host = keys && unlistedKeyHost(settings, issuer, keys);
+  if (host !== undefined)
+    throw refusal(
+      `The provider serves its keys from another host. To allow that host, add: --issuer-key-hosts ${quoteForShell(joinList([...settings.issuerKeyHosts, host]))}`,
     );
 }
 

@@ -3,10 +3,8 @@
  * identity before it sends any request.
  */
 import { once } from 'node:events';
-import { createConnection } from 'node:net';
-import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
+import { connect, type TLSSocket } from 'node:tls';
 import type { TcpAddress } from '../../../base/net/address.ts';
-import { connectFiltered } from '../../../base/net/filtered-tls.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { HsmLink } from '../protocol/link.ts';
 import {
@@ -20,10 +18,9 @@ import {
 import { checkPeer, type HsmPeer, type Trust } from './trust.ts';
 
 export interface HsmConnectionOptions {
+  /** A server MUST first check the address of a tenant's machine against the setting `hsm-allow-list`. */
   readonly address: TcpAddress;
   readonly trust: Trust;
-  /** Set if a tenant controls the HSM's machine. Its certificates are then checked before they are parsed. */
-  readonly isOnTenantMachine?: boolean | undefined;
   /** The timeout of the handshake and of each call, in milliseconds. Default 10,000. */
   readonly deadlineMs?: number;
   /** Called once, when the connection has ended. */
@@ -87,10 +84,9 @@ export class HsmConnection {
 
 async function handshake({
   address,
-  isOnTenantMachine,
   deadlineMs = DEADLINE_MS,
 }: HsmConnectionOptions): Promise<TLSSocket> {
-  const options: ConnectionOptions = {
+  const socket = connect({
     host: address.host,
     port: address.port,
     minVersion: 'TLSv1.3',
@@ -98,10 +94,7 @@ async function handshake({
     // The chain is not valid by RFC 5280: `checkPeer` verifies it before anything is sent
     // (protocol/chain.ts).
     rejectUnauthorized: false,
-  };
-  const socket = isOnTenantMachine
-    ? connectFiltered(createConnection({ host: address.host, port: address.port, noDelay: true }), options)
-    : connect(options);
+  });
   const timer = setTimeout(() => socket.destroy(new Error('the handshake timed out')), deadlineMs);
   try {
     socket.setNoDelay(true);

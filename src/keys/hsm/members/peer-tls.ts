@@ -2,6 +2,7 @@
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { connect, TLSSocket } from 'node:tls';
+import { LISTENER_GROUPS } from '../../../base/net/tls-options.ts';
 import { PEER_ALPN } from '../protocol/peer-messages.ts';
 
 const HANDSHAKE_MS = 10_000;
@@ -30,7 +31,7 @@ export async function secure(
     rejectUnauthorized: false,
   } as const;
   const secured = isServer
-    ? new TLSSocket(socket, { ...common, isServer: true, requestCert: true })
+    ? new TLSSocket(socket, { ...common, isServer: true, requestCert: true, ecdhCurve: LISTENER_GROUPS })
     : connect({ ...common, socket });
   await new Promise<void>((resolve, reject) => {
     const timer = setTimeout(() => reject(new Error('the handshake timed out')), HANDSHAKE_MS);

@@ -6,6 +6,7 @@ import { constants } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { createSecureContext, TLSSocket } from 'node:tls';
+import { LISTENER_GROUPS } from '../../../base/net/tls-options.ts';
 import { ConnectionLimit, sourceOf } from '../../../base/net/connection-limit.ts';
 import { listenOptions, peerAddress } from '../../../base/net/dual-stack.ts';
 import { asParty, SERVER_PARTY } from '../../../base/scheduling/party.ts';
@@ -46,6 +47,7 @@ export class NbdServer implements Observer, Disposable {
   readonly #context = createSecureContext({
     minVersion: 'TLSv1.3',
     ciphers: 'TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256',
+    ecdhCurve: LISTENER_GROUPS,
     honorCipherOrder: true,
     secureOptions: constants.SSL_OP_NO_TICKET,
   });

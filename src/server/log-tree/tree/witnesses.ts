@@ -81,7 +81,7 @@ function cosignatureIn(reply: string, note: string, { key }: Witness): Cosignatu
  * key, so any CA in the system's trust store is accepted for the connection.
  */
 export const witnessFetch = (proxies: Proxies): Fetch =>
-  createFetch({ proxies, trust: 'system' }, { maxBytes: REPLY_MAX });
+  createFetch({ hosts: 'configured', proxies, trust: 'system' }, { maxBytes: REPLY_MAX });
 
 export const submissionUrl = (url: string): string => `${url.replace(/\/$/, '')}/add-checkpoint`;
 

@@ -35,7 +35,7 @@ export interface TrustParts {
  * values of a metric.
  */
 async function sourcesOf({ live, database, attestationRoots, extraAuthorities }: TrustParts) {
-  const { tls, data, xksListen, xksTlsCert, xksTlsKey, xksClientCa, objectsCa, backupCa } = live.current;
+  const { tls, data, xksListen, xksTlsCert, xksTlsKey, objectsCa, backupCa } = live.current;
   const file = (setting: string, path: string | null | undefined) =>
     path ? authoritiesFile(setting, path) : undefined;
   const postgres = database && trustSourcesOf(database);
@@ -43,7 +43,6 @@ async function sourcesOf({ live, database, attestationRoots, extraAuthorities }:
     api: await apiCertificate(live.current),
     'local-ca': file('the CA of --tls auto in', tls === 'auto' ? authorityPath(data) : null),
     xks: xksListen && xksTlsCert && xksTlsKey ? serverFiles('--xks-tls', xksTlsCert, xksTlsKey) : undefined,
-    'xks-client-ca': file('--xks-client-ca', xksListen && xksClientCa),
     database: postgres?.client,
     'database-ca': postgres?.ca,
     'objects-ca': file('--objects-ca', objectsCa),
@@ -67,7 +66,6 @@ export interface TrustEntry extends Pick<TrustMaterial<unknown>, 'name' | 'valid
 export interface TrustList {
   readonly api: TrustMaterial<TlsCertificate> | undefined;
   readonly xks: TrustMaterial<TlsCertificate> | undefined;
-  readonly xksClientCa: TrustMaterial<string> | undefined;
   /** Returns the state of all certificates, without any I/O. */
   entries(): readonly TrustEntry[];
   /** Reads all sources now. */
@@ -89,7 +87,6 @@ export async function openTrustList(parts: TrustParts): Promise<TrustList> {
   return {
     api: find('api'),
     xks: find('xks'),
-    xksClientCa: find('xks-client-ca'),
     entries: () => [
       ...[...all].map(([use, { name, validity, rejection }]) => ({ use, name, validity, rejection })),
       ...parts.live.current.xksAllowList.flatMap(proxyEntry),

@@ -134,7 +134,7 @@ export class Transport {
     this.#limits = limits;
     this.#endpoint = new URL(settings.endpoint);
     // The bucket receives only ciphertext, so it is safe to trust all of the system's CAs.
-    const route = { proxies: settings.proxies, trust: 'system' } as const;
+    const route = { hosts: 'configured', proxies: settings.proxies, trust: 'system' } as const;
     this.#agent = createAgent(this.#endpoint, route, { keepAlive: true });
   }
 

@@ -5,6 +5,7 @@
 import { X509Certificate } from 'node:crypto';
 import type { Route } from '../../../base/net/outgoing.ts';
 import { type Proxies, proxiesIn } from '../../../base/net/proxy.ts';
+import { hostOf } from '../../../base/net/proxy-choice.ts';
 import type { SignInSettings } from './platform.ts';
 
 export type IssuerAccess = SignInSettings & Proxies;
@@ -30,22 +31,39 @@ export function keysUrlIn(document: unknown, issuer: string): URL | undefined {
     : undefined;
 }
 
+/** Like `keysUrlIn`, for an issuer from the settings, which may differ from its tokens by a final slash. */
+export const configuredKeysUrlIn = (document: unknown, issuer: string): URL | undefined =>
+  keysUrlIn(document, withoutSlash(issuer)) ?? keysUrlIn(document, `${withoutSlash(issuer)}/`);
+
 /** Returns whether this is the issuer that is configured for SSO. */
 export const isSignInIssuer = ({ signIn }: SignInSettings, issuer: string): boolean =>
   signIn !== null && withoutSlash(signIn) === withoutSlash(issuer);
 
+/** Returns the advice for an issuer whose keys are on `host`, which is not listed. */
+export const describeUnlistedKeyHost = ({ issuerKeyHosts }: SignInSettings, host: string): string =>
+  `its keys are on the host ${host}, which is not listed. To allow it, set issuer-key-hosts: [${[...issuerKeyHosts, host].join(', ')}]`;
+
+const isIssuerHost = ({ issuerKeyHosts }: SignInSettings, issuer: string, host: string): boolean =>
+  host === hostOf(new URL(issuer)) || issuerKeyHosts.includes(host);
+
+/** Returns the host of an issuer's keys if the operator has yet to list it in `issuer-key-hosts`. */
+export const unlistedKeyHost = (settings: SignInSettings, issuer: string, keys: URL): string | undefined =>
+  isIssuerHost(settings, issuer, hostOf(keys)) ? undefined : hostOf(keys);
+
 /**
- * Returns the proxy and the trusted CAs for connections to an issuer. The connection never trusts the system
- * trust store: a CA that can certify the issuer's name can supply its signing keys, and so impersonate every
- * user. That store often has the CA of a TLS-inspecting proxy, and changes without the multi-party approval
- * that the server's own settings may require.
+ * Returns the hosts, the proxy and the trusted CAs for connections to an issuer that the operator has
+ * configured. Its discovery document can name any host for the keys, so only listed hosts are allowed.
+ *
+ * The connection never trusts the system trust store: a CA that can certify the issuer's name can supply its
+ * signing keys, and so impersonate every user. That store often has the CA of a TLS-inspecting proxy, and
+ * changes without the multi-party approval that the server's own settings may require.
  */
 export function issuerRoute(settings: IssuerAccess, issuer: string): Route {
   const pinned = isSignInIssuer(settings, issuer) ? settings.signInCa : null;
   return {
+    hosts: (host) => isIssuerHost(settings, issuer, host),
     proxies: proxiesIn(settings),
     trust: 'public',
-    isUntrusted: !isSignInIssuer(settings, issuer),
     ca: pinned === null ? undefined : new X509Certificate(Buffer.from(pinned, 'base64')).toString(),
   };
 }

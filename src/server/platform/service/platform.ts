@@ -231,6 +231,8 @@ export interface SignInSettings {
   readonly signInAccount: AccountId;
   /** The certificate of the provider's CA, as DER in base64. If it is null, the public CAs are trusted. */
   readonly signInCa: string | null;
+  /** The other hosts from which this provider, or any other OIDC issuer, may serve its keys. */
+  readonly issuerKeyHosts: readonly string[];
 }
 
 /** The settings that services read. server/settings/table.ts defines them. */

@@ -7,11 +7,12 @@ import type { TrustList } from '../../operator/tls/trust-list.ts';
 import { HttpListener, type ListenerOptions } from '../../platform/api/http/listener.ts';
 import { xksProtocol } from '../../services/xks/index.ts';
 import type { Settings } from '../../settings/settings.ts';
+import { whyXksIsClosed, XKS_CLOSED_ADVICE } from '../../settings/xks.ts';
 import { explainListenError, listenOn, localEndpoint } from '../startup/endpoint.ts';
 
 /**
- * Starts the listener, or resolves with undefined if `--xks-listen` is not set. Rejects with ListenError or
- * TlsError.
+ * Starts the listener, or resolves with undefined if `--xks-listen` is not set or a removed setting is.
+ * Rejects with ListenError or TlsError.
  */
 export async function startXksListener(
   settings: Settings,
@@ -19,10 +20,14 @@ export async function startXksListener(
   trust: TrustList,
   xks: Parameters<typeof xksProtocol>[0],
 ): Promise<HttpListener | undefined> {
-  const { xksListen: address, xksUrl, xksClientName: name } = settings;
+  const { xksListen: address, xksUrl } = settings;
   if (address === null) return undefined;
+  const reason = whyXksIsClosed(settings);
+  if (reason !== undefined) {
+    log.error('the XKS listener stays closed', { reason, advice: XKS_CLOSED_ADVICE });
+    return undefined;
+  }
   const tls = trust.xks ?? trust.api;
-  const ca = trust.xksClientCa;
   const listener = new HttpListener({
     pipeline,
     log,
@@ -30,13 +35,10 @@ export async function startXksListener(
     screen,
     protocols: [xksProtocol(xks)],
     tls: tls?.current,
-    client: ca && name !== null ? { ca: ca.current, name } : undefined,
     // Report a fixed text. A load balancer needs the status, but the reason must not be public.
     unready: () => unready() && 'the server is not ready',
   });
-  if (tls !== undefined)
-    for (const each of [tls, ca])
-      each?.follow(() => listener.renewCertificate({ ...tls.current, ...(ca && { ca: ca.current }) }));
+  tls?.follow(() => listener.renewCertificate(tls.current));
   const listening = listenOn(address, (where) => listener.listen({ ...where }));
   const port = await explainListenError(address, listening, '--xks-listen');
   xks.endpoint = xksUrl ?? localEndpoint(address.host, port, tls ? 'https' : 'http');

@@ -10,10 +10,12 @@ import { databasePath } from '../../../base/files/data-files.ts';
 import { hardened } from '../../../base/processes/hardening.ts';
 import { quoteForShell } from '../../../base/text/printable.ts';
 import { checkServerFiles } from '../../operator/tls/tls.ts';
+import { checkKeyHosts, checkStoreHosts } from '../../operator/unlisted-hosts.ts';
 import { requireSpaceForCopy } from '../../platform/database/rebuild-space.ts';
 import { remoteHsmHosts } from '../../settings/hsm-hosts.ts';
 import { withIssuerKeys } from '../../settings/issuer-files.ts';
 import { namedFiles, type Settings } from '../../settings/settings.ts';
+import { whyXksIsClosed, XKS_CLOSED_ADVICE } from '../../settings/xks.ts';
 import { refuseDevelopmentHost } from './development-host.ts';
 import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from './preflight.ts';
 
@@ -37,6 +39,21 @@ export async function findStartProblems(settings: Settings): Promise<readonly st
   ];
   const results = await Promise.allSettled(checks.map(async (check) => check()));
   return results.flatMap((result) => (result.status === 'rejected' ? messageOf(result.reason) : []));
+}
+
+/** Something that does not stop a start, but would not work after it. */
+export interface StartWarning {
+  /** Whether clients would lose something that they use. */
+  readonly isInUse: boolean;
+  readonly advice: string;
+}
+
+/** Returns what the settings would leave unusable. It reads the database, and contacts the OIDC issuers. */
+export async function findStartWarnings(settings: Settings): Promise<readonly StartWarning[]> {
+  const closed = whyXksIsClosed(settings);
+  const unlisted = await Promise.all([checkStoreHosts(settings), checkKeyHosts(settings)]);
+  const advice = `The XKS listener would stay closed, because ${closed}. ${XKS_CLOSED_ADVICE}`;
+  return [...(closed === undefined ? [] : [{ isInUse: true, advice }]), ...unlisted.flat()];
 }
 
 /**

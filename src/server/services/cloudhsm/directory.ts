@@ -27,8 +27,6 @@ export interface HsmEntry {
   readonly address: TcpAddress;
   /** If set, the reason why the server must not connect to that address. */
   readonly refusal?: string;
-  /** Whether it runs on a machine that a tenant has added. */
-  readonly isOnTenantMachine: boolean;
   /** Undefined while the state is not known. */
   readonly state: HsmState | undefined;
   /** Whether the HSM is ACTIVE and can be used now. */
@@ -133,13 +131,11 @@ export class ClusterDirectory {
     const { host } = this.#parts;
     const identity = host.status(hsm.id)?.identity ?? Buffer.alloc(0);
     const address = addressOf(cluster, hsm, this.#parts);
-    const isOnTenantMachine = isTenantMachine(hsm.machine);
-    const isForbidden = isOnTenantMachine && !isAllowedAddress(address.host, this.#parts.allowList());
+    const isForbidden = isTenantMachine(hsm.machine) && !isAllowedAddress(address.host, this.#parts.allowList());
     return {
       id: hsm.id,
       zone: hsm.zone,
       address,
-      isOnTenantMachine,
       ...(isForbidden && { refusal: notAllowed(address.host) }),
       state: host.state(hsm.id),
       serves: isServing(cluster, hsm, host),

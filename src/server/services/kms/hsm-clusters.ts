@@ -12,8 +12,6 @@ export interface HsmMember {
   readonly address: TcpAddress;
   /** If set, the reason why the server must not connect to `address`. */
   readonly refusal?: string;
-  /** Whether it runs on a machine that a tenant has added. */
-  readonly isOnTenantMachine?: boolean;
   /** Whether its CloudHSM state is ACTIVE and it currently responds. */
   readonly serves: boolean;
   /** The state that the HSM reports, or undefined if unknown. */

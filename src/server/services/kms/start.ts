@@ -125,6 +125,7 @@ export async function startKms(platform: Platform) {
   };
   const network = {
     allowList: () => live.current.xksAllowList,
+    isDev: dev,
     resolve: resolveHost,
     isDrill: () => platform.backup.isDrill(),
   };

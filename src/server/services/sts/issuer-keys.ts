@@ -73,7 +73,8 @@ export class IssuerKeys {
    */
   fetch(settings: IssuerAccess, issuer: string): Promise<JWTVerifyGetKey> {
     const route = issuerRoute(settings, issuer);
-    const name = `${issuer} ${route.ca}`;
+    // A cached key set keeps its route, so it is not used after the allowed hosts or the CA have changed.
+    const name = `${issuer} ${settings.issuerKeyHosts} ${route.ca}`;
     const now = this.#clock.now();
     const known = this.#known.get(name);
     if (known !== undefined && known.until > now) return known.keys;
@@ -120,9 +121,14 @@ async function fetchDocument(send: Fetch, url: string, init?: RequestInit): Prom
     if (response.status !== 200) throw new Error(`status ${response.status}`);
     return response;
   } catch (error) {
-    // Any client can read this message, so it does not name the proxy. `lockholm doctor` shows the details.
-    const isOfProxy = error instanceof ConnectionError && error.code === 'EPROXY';
-    const reason = isOfProxy ? 'the server’s proxy did not connect to it' : messageOf(error);
-    throw issuerFailed(`${url} of the identity provider could not be read: ${reason}`);
+    throw issuerFailed(`${url} of the identity provider could not be read: ${reasonOf(error)}`);
   }
+}
+
+/** Describes a failure for any client, so without naming the proxy. `lockholm doctor` shows the details. */
+function reasonOf(error: unknown): string {
+  const code = error instanceof ConnectionError ? error.code : undefined;
+  if (code === 'EPROXY') return 'the server’s proxy did not connect to it';
+  if (code === 'EUNLISTED') return 'ask the server’s operator to add its host to the setting issuer-key-hosts';
+  return messageOf(error);
 }

@@ -1,7 +1,9 @@
 /** Declares the settings for single sign-on (SSO) through the company's OIDC identity provider. */
 import { X509Certificate } from 'node:crypto';
+import { isIPv6 } from 'node:net';
 import { type AccountId, FIRST_ACCOUNT, parseAccountId } from '../../../base/ids.ts';
-import { issuers, optional, type Parser } from '../parsers.ts';
+import { hasMore } from '../outdated.ts';
+import { issuers, list, optional, type Parser } from '../parsers.ts';
 import { NotAllowed } from '../problems.ts';
 import { setting } from '../row.ts';
 
@@ -16,6 +18,13 @@ const certificate: Parser<string> = (raw) => {
   } catch {
     throw new NotAllowed('a certificate on one line: openssl x509 -in FILE -outform DER | base64 -w0');
   }
+};
+
+const hosts: Parser<readonly string[]> = (raw) => {
+  const allowed = 'host names in lower case, such as www.googleapis.com, without scheme and port';
+  const all = list(raw, allowed);
+  if (all.every((host) => /^[a-z0-9._-]+$/.test(host) || isIPv6(host))) return all;
+  throw new NotAllowed(allowed);
 };
 
 const account: Parser<AccountId> = (raw) => {
@@ -80,5 +89,15 @@ export const signInRows = {
     description: 'the certificate of the identity provider’s private CA, as base64-encoded DER',
     defaultText: 'the public CAs',
     parse: optional(certificate),
+  }),
+  issuerKeyHosts: setting({
+    ...none,
+    takes: '<hosts>',
+    description:
+      'the hosts, other than its own, from which the identity provider or an OIDC issuer may serve its signing keys (`jwks_uri`)',
+    parse: hosts,
+    // A listed host gains no access unless an approved issuer names it.
+    needsApproval: false,
+    ifOutdated: { unsafeIf: hasMore },
   }),
 };

@@ -3,26 +3,35 @@
  * this server, and the external key stores that this server may call.
  */
 import { hasMore } from '../outdated.ts';
-import { httpsOrigin, listenAddress, optional, type Parser } from '../parsers.ts';
-import { NotAllowed } from '../problems.ts';
+import { httpsOrigin, listenAddress, optional } from '../parsers.ts';
 import { file, setting, withPaths } from '../row.ts';
 import { xksAllowList } from '../xks-allow-list.ts';
 import { TLS_KEY } from './tls.ts';
 
-const hostName: Parser<string | null> = (raw) => {
-  if (typeof raw === 'string' && /^[\w.-]*$/.test(raw)) return raw || null;
-  throw new NotAllowed('a name such as cks.kms.eu-central-1.amazonaws.com');
-};
-
 const none = { default: '', defaultText: 'none' };
+
+/**
+ * A setting that required client certificates. It is still accepted so that the server starts, but the XKS
+ * listener stays closed, because it would admit more clients than the operator intended.
+ */
+const removed = setting({
+  ...none,
+  takes: '<text>',
+  description: 'removed; while it is set, the XKS listener stays closed',
+  parse: optional(String),
+  isRemoved: true,
+  needsApproval: false,
+  isShared: false,
+  ifOutdated: 'harmless',
+});
 
 export const xksAllowListRows = {
   xksAllowList: withPaths({
     takes: '<file>',
     description:
-      'a file that lists the private addresses, ports and CAs that external key stores may use; see docs/kms/external-key-stores.md',
+      'a file that lists the hosts that external key stores may use, with their private addresses, ports and CAs; see docs/kms/external-key-stores.md',
     default: '',
-    defaultText: 'public addresses only',
+    defaultText: 'none, so that only a --dev server can use external key stores',
     parse: xksAllowList,
     // Only the supervisor reads the file.
     access: 'none',
@@ -77,22 +86,6 @@ export const xksRows = {
     isShared: false,
     ifOutdated: 'unsafe',
   }),
-  xksClientCa: file({
-    description: 'require XKS clients to present a certificate from one of these CAs (PEM)',
-    access: 'read',
-    secret: 'public',
-    isInRecoveryFolder: true,
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'unsafe',
-  }),
-  xksClientName: setting({
-    ...none,
-    takes: '<name>',
-    description: 'the name that the XKS client certificate must contain',
-    parse: hostName,
-    needsApproval: false,
-    isShared: false,
-    ifOutdated: 'unsafe',
-  }),
+  xksClientCa: removed,
+  xksClientName: removed,
 };

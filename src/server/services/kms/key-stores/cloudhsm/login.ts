@@ -35,7 +35,7 @@ const DEADLINE_MS = 4_000;
  * `state` if the HSM is locked or its certificate has expired.
  */
 export async function connectToHsm(
-  { address, clusterKey, certification, refusal, isOnTenantMachine }: HsmMember,
+  { address, clusterKey, certification, refusal }: HsmMember,
   { clusterId, clusterCertificate, trustAnchor }: Trusted,
   closed?: () => void,
 ): Promise<HsmConnection> {
@@ -55,7 +55,6 @@ export async function connectToHsm(
   const connection = await HsmConnection.connect({
     address,
     trust,
-    isOnTenantMachine,
     deadlineMs: DEADLINE_MS,
     ...(closed !== undefined && { closed }),
   });

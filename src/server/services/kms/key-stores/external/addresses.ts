@@ -1,9 +1,9 @@
 /**
- * Decides which IP addresses the server may connect to for an external key store (XKS) proxy. Tenants choose
- * the endpoint, so private addresses are refused unless the operator has allowed them. This prevents
+ * Decides which IP addresses the server may connect to for an external key store (XKS) proxy. A tenant may
+ * control the host's DNS records, so private addresses are refused unless the operator has allowed them. This prevents
  * server-side request forgery.
  */
-import { lookup, Resolver } from 'node:dns/promises';
+import { lookup } from 'node:dns/promises';
 import { BlockList, isIP } from 'node:net';
 import type { AllowedProxy } from '../../../../platform/service/platform.ts';
 import { ProxyFailure } from './failures.ts';
@@ -48,9 +48,9 @@ export function isPublicAddress(address: string): boolean {
  */
 export function allowedAddresses(
   addresses: readonly string[],
-  entry: AllowedProxy | undefined,
+  entry: AllowedProxy,
 ): readonly string[] {
-  const listed = listOf(entry?.networks ?? []);
+  const listed = listOf(entry.networks);
   const allowed = addresses.filter((each) => isPublicAddress(each) || listed.check(each, familyOf(each)));
   if (allowed.length > 0) return allowed;
   const [first] = addresses;
@@ -60,18 +60,6 @@ export function allowedAddresses(
   );
 }
 
-const direct = new Resolver({ timeout: 1000, tries: 1 });
-
-/**
- * Resolves a host name. The system resolver blocks one of a few shared threads, so it is used only for names
- * in the operator's allow list. Other names are sent directly to the name servers.
- */
-export async function resolveHost(
-  host: string,
-  isListed: boolean,
-  resolver = direct,
-): Promise<readonly string[]> {
-  if (isListed) return (await lookup(host, { all: true, order: 'ipv4first' })).map(({ address }) => address);
-  const answers = await Promise.allSettled([resolver.resolve4(host), resolver.resolve6(host)]);
-  return answers.flatMap((answer) => (answer.status === 'fulfilled' ? answer.value : []));
-}
+/** Resolves a host name with the system's resolver. */
+export const resolveHost = async (host: string): Promise<readonly string[]> =>
+  (await lookup(host, { all: true, order: 'ipv4first' })).map(({ address }) => address);

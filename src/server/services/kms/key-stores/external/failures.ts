@@ -26,6 +26,11 @@ const INVALID_KEY = 'XksKeyInvalidConfigurationException';
 const PROXY = 'The external key store proxy';
 
 const rows = {
+  unlisted: {
+    message:
+      "The server may not connect to the host of the external key store proxy. Ask the server's operator to add the host of the XksProxyUriEndpoint to the setting xks-allow-list.",
+    store: UNREACHABLE,
+  },
   // A forbidden address gets this message too, so that tenants cannot probe the names of the operator's
   // network.
   unreachable: {

@@ -11,7 +11,7 @@ import type {
 } from '../../../../../base/aws/shapes/kms.ts';
 import { ServiceError } from '../../../../../base/errors.ts';
 import { joinChanges } from '../../../../platform/database/table.ts';
-import { storeHasKeys, validationError } from '../../errors.ts';
+import { storeHasKeys, storeInvalidState, validationError } from '../../errors.ts';
 import {
   type ExternalStoreRecord,
   externalKeyRowId,
@@ -112,7 +112,8 @@ export async function updateExternalStore(
 
 /**
  * Connects a store after a health check of its proxy. As on AWS, the call succeeds even if the check fails:
- * the store's state and error code show the outcome.
+ * the store's state and error code show the outcome. If the host is not in the allow list, the call fails and
+ * changes nothing, because no error code could tell the tenant what to ask the operator for.
  */
 export async function connectExternalStore(call: KmsCall, stored: StoredExternalStore, kms: Kms) {
   const store = stored.value;
@@ -123,6 +124,7 @@ export async function connectExternalStore(call: KmsCall, stored: StoredExternal
     await kms.proxies.checkHealth(store, call);
   } catch (error) {
     if (!(error instanceof ProxyFailure)) throw error;
+    if (error.kind === 'unlisted') throw storeInvalidState(error.publicMessage);
     outcome = { state: 'FAILED', error: error.connectionErrorCode };
   }
   call.record.additionalEventData = {

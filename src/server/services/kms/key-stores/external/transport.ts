@@ -2,8 +2,9 @@
  * Sends HTTPS requests to external key store (XKS) proxies, which are not trusted. Each request has one
  * deadline and a size limit on its reply, and follows no redirects.
  *
- * Tenants choose these hosts, so the connections are always direct. A forward proxy would resolve the name
- * itself, and could reach the private addresses that `allowedAddresses` refuses.
+ * Tenants choose these hosts, so each must be in the operator's allow list. The connections are always direct:
+ * a forward proxy would resolve the name itself, and could reach the private addresses that
+ * `allowedAddresses` refuses.
  */
 import { hash } from 'node:crypto';
 import type { ClientRequest, OutgoingHttpHeaders } from 'node:http';
@@ -11,8 +12,8 @@ import type { RequestOptions } from 'node:https';
 import { isIP, type LookupFunction } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
-import { FILTERED_CONTEXT } from '../../../../../base/net/filtered-tls.ts';
-import { createAgent, DIRECT, type Route, startRequest, TlsAgent } from '../../../../../base/net/outgoing.ts';
+import { DIRECT, type Route, startRequest, TlsAgent } from '../../../../../base/net/outgoing.ts';
+import { TLS12_LIMITS } from '../../../../../base/net/tls-options.ts';
 import type { AllowedProxy } from '../../../../platform/service/platform.ts';
 import { allowedAddresses } from './addresses.ts';
 import { ProxyFailure } from './failures.ts';
@@ -23,12 +24,15 @@ const DEADLINE_MS = 250;
 const MAX_REPLY_BYTES = 16 * 1024;
 const IDLE_MS = 30_000;
 const MAX_IDLE_CONNECTIONS = 1024;
-const ROUTE: Route = { ...DIRECT, isUntrusted: true };
+/** The entry that a `--dev` server assumes for an unlisted host: port 443 of its public addresses. */
+const DEV_ENTRY: AllowedProxy = { host: '', networks: [], port: undefined, ca: undefined, timeoutMs: undefined };
 
 export interface Network {
   /** Returns the current value of the setting `xks-allow-list`. */
   allowList(): readonly AllowedProxy[];
-  resolve(host: string, isListed: boolean): Promise<readonly string[]>;
+  /** Whether the server runs with `--dev`, and so needs no allow list. */
+  readonly isDev?: boolean;
+  resolve(host: string): Promise<readonly string[]>;
   /** Returns whether the server is a restored copy in a restore drill. Such a server calls no proxy. */
   isDrill(): boolean;
 }
@@ -64,9 +68,9 @@ type Options = Omit<RequestOptions, 'agent'> & {
 class Pools extends TlsAgent {
   readonly #maxIdle: number;
 
-  constructor(maxIdle: number) {
+  constructor(route: Route, maxIdle: number) {
     // Cache no TLS sessions, because a resumed session would skip the check of the certificate.
-    super({ keepAlive: true, timeout: IDLE_MS, maxCachedSessions: 0 }, ROUTE, undefined);
+    super({ keepAlive: true, timeout: IDLE_MS, maxCachedSessions: 0 }, route, undefined);
     this.#maxIdle = maxIdle;
   }
 
@@ -93,9 +97,6 @@ class Pools extends TlsAgent {
 /** The proxy closed an idle connection just as it was reused. */
 class StaleConnection extends Error {}
 
-/** The cache key for hosts that are not in the allow list. */
-const UNLISTED = {};
-
 interface Trust {
   /**
    * The CAs of the host's entry in the allow list, or else the default ones, which follow
@@ -106,26 +107,31 @@ interface Trust {
   readonly secureContext: SecureContext;
 }
 
-/** Posts requests to proxies, applying the operator's allow list for addresses, ports, CAs and timeouts. */
+/** Posts requests to proxies, applying the operator's allow list for hosts, addresses, ports and CAs. */
 export class ProxyTransport {
   readonly #network: Network;
+  readonly #route: Route = { ...DIRECT, hosts: (host) => this.#entryOf(host) !== undefined };
   readonly #pools: Pools;
-  readonly #trust = new WeakMap<object, Trust>();
+  readonly #trust = new WeakMap<AllowedProxy, Trust>();
 
   constructor(network: Network, maxIdle = MAX_IDLE_CONNECTIONS) {
     this.#network = network;
-    this.#pools = new Pools(maxIdle);
+    this.#pools = new Pools(this.#route, maxIdle);
   }
 
   /** Returns the reply, whatever its status. Rejects with ProxyFailure, at the latest at the deadline. */
   async post(asked: ProxyRequest): Promise<ProxyReply> {
     if (this.#network.isDrill()) throw new ProxyFailure('unreachable', 'the server is not promoted');
-    const entry = this.#network.allowList().find(({ host }) => host === asked.host);
+    // Look the host up for every request, so that its removal from the list also ends the use of open
+    // connections.
+    const entry = this.#entryOf(asked.host);
+    if (entry === undefined)
+      throw new ProxyFailure('unlisted', `add this line to the file of xks-allow-list: ${asked.host}: {}`);
     const options = this.#options(asked, entry);
-    const deadline = performance.now() + (entry?.timeoutMs ?? DEADLINE_MS);
+    const deadline = performance.now() + (entry.timeoutMs ?? DEADLINE_MS);
     const url = URL.parse(`https://${isIP(asked.host) === 6 ? `[${asked.host}]` : asked.host}`);
     if (url === null) throw new ProxyFailure('unreachable', 'its name has no address');
-    const attempt = (agent = createAgent(url, ROUTE)) =>
+    const attempt = (agent = new TlsAgent({}, this.#route, undefined)) =>
       exchange(startRequest(url, agent, options), asked.body, deadline);
     try {
       return await attempt(asked.pool === undefined ? undefined : this.#pools);
@@ -140,10 +146,15 @@ export class ProxyTransport {
     this.#pools.destroy();
   }
 
-  #options({ host, path, pool, sign }: ProxyRequest, entry: AllowedProxy | undefined): Options {
+  #entryOf(host: string): AllowedProxy | undefined {
+    const entry = this.#network.allowList().find((each) => each.host === host);
+    return entry ?? (this.#network.isDev ? DEV_ENTRY : undefined);
+  }
+
+  #options({ host, path, pool, sign }: ProxyRequest, entry: AllowedProxy): Options {
     // Check a literal IP address here, because Node does not call `lookup` for it.
     if (isIP(host) !== 0) allowedAddresses([host], entry);
-    const port = entry?.port ?? 443;
+    const port = entry.port ?? 443;
     const { id, secureContext } = this.#trustOf(entry);
     return {
       method: 'POST',
@@ -165,10 +176,10 @@ export class ProxyTransport {
    * Returns a DNS lookup that yields only allowed addresses. The socket connects to exactly those addresses,
    * which defeats DNS rebinding.
    */
-  #checkedLookup(entry: AllowedProxy | undefined): LookupFunction {
+  #checkedLookup(entry: AllowedProxy): LookupFunction {
     return (host, { all }, done) =>
       void this.#network
-        .resolve(host, entry !== undefined)
+        .resolve(host)
         .then((found) =>
           allowedAddresses(found, entry).map((address) => ({ address, family: isIP(address) })),
         )
@@ -178,20 +189,19 @@ export class ProxyTransport {
         );
   }
 
-  #trustOf(entry: AllowedProxy | undefined): Trust {
-    const authorities = entry?.ca ?? getCACertificates();
-    const known = this.#trust.get(entry ?? UNLISTED);
+  #trustOf(entry: AllowedProxy): Trust {
+    const authorities = entry.ca ?? getCACertificates();
+    const known = this.#trust.get(entry);
     if (known?.authorities === authorities) return known;
     const trust = {
       authorities,
       id: hash('sha256', JSON.stringify([entry, authorities])),
-      secureContext: createSecureContext({
-        minVersion: 'TLSv1.2',
-        ca: entry?.ca,
-        ...FILTERED_CONTEXT,
+      secureContext: createSecureContext({        minVersion: 'TLSv1.2',
+        ca: entry.ca,
+        ...TLS12_LIMITS,
       }),
     };
-    this.#trust.set(entry ?? UNLISTED, trust);
+    this.#trust.set(entry, trust);
     return trust;
   }
 }

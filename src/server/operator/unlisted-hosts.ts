@@ -1,0 +1,97 @@
+/**
+ * Finds the external key stores and the OIDC issuers that need a host which the settings do not list, for
+ * `serve --check`, `doctor` and restores. It needs neither the seal nor a server, and can run beside a server
+ * of the previous release. The rows are not authenticated, so the results are only advice.
+ */
+import { existsSync } from 'node:fs';
+import { messageOf } from '../../base/errors.ts';
+import { databasePath } from '../../base/files/data-files.ts';
+import { createFetch } from '../../base/net/fetch.ts';
+import { printable } from '../../base/text/printable.ts';
+import type { Row, TableName } from '../platform/database/contract.ts';
+import { connectToStore } from '../platform/database/postgres/connect.ts';
+import { decodeRow } from '../platform/database/row-content.ts';
+import { readUnverifiedTable } from '../platform/database/sqlite/inspect.ts';
+import {
+  configuredKeysUrlIn,
+  describeUnlistedKeyHost,
+  discoveryUrlOf,
+  ISSUER_LIMITS,
+  issuerRoute,
+  unlistedKeyHost,
+} from '../platform/service/issuer-route.ts';
+import type { AllowedProxy } from '../platform/service/platform.ts';
+import type { ExternalStoreRecord } from '../services/kms/index.ts';
+import type { Settings } from '../settings/settings.ts';
+import { sharedSettingsTable } from '../settings/shared-row.ts';
+
+/** The name of `externalStoreTable`. Importing that would load all of KMS. */
+const STORES = 'external-key-store';
+
+export type StoreHostSettings = Pick<Settings, 'data' | 'store' | 'storePasswordFile' | 'dev' | 'xksAllowList'>;
+
+export interface UnlistedHost {
+  readonly host: string;
+  /** Whether anything that works with the host listed stops working without it. */
+  readonly isInUse: boolean;
+  /** What needs the host, and the line to add. */
+  readonly advice: string;
+}
+
+/** Returns the hosts of external key stores that `xks-allow-list` lacks. Rejects if the database is unreadable. */
+export async function findUnlistedStoreHosts(settings: StoreHostSettings): Promise<readonly UnlistedHost[]> {
+  if (settings.dev) return [];
+  const stores = await readValues<ExternalStoreRecord>(settings, STORES);
+  // The nodes of a cluster use the list that was last reloaded, even after a restart with another file.
+  const [shared] = await readValues<{ 'xks-allow-list'?: AllowedProxy[] }>(settings, sharedSettingsTable.name);
+  const sharedList = (settings.store !== null && shared?.['xks-allow-list']) || settings.xksAllowList;
+  const byHost = Map.groupBy(stores, ({ endpoint }) => endpoint.slice('https://'.length).toLowerCase());
+  return [...byHost].flatMap(([host, users]) => {
+    const isIn = (list: readonly AllowedProxy[]) => list.some((entry) => entry.host === host);
+    if (isIn(settings.xksAllowList) && isIn(sharedList)) return [];
+    const names = users.map(
+      ({ id, name, account, region, state }) => `${id} (${name}, account ${account}, ${region}, ${state})`,
+    );
+    const remedy = isIn(settings.xksAllowList)
+      ? 'The file lists the host, but the nodes use an older list. Run lockholm admin reload.'
+      : `If you trust the host, add this line to the file that xks-allow-list names, and run lockholm admin reload: ${host}: {}`;
+    const advice = `xks-allow-list lacks ${host}, so these external key stores cannot be used: ${names.join(', ')}. ${remedy}`;
+    return { host, isInUse: users.some(({ state }) => state === 'CONNECTED'), advice: printable(advice) };
+  });
+}
+
+/** Like `findUnlistedStoreHosts`, but reports an unreadable database as a result. */
+export const checkStoreHosts = (settings: StoreHostSettings) =>
+  findUnlistedStoreHosts(settings).catch((error: unknown) => [notChecked('external key stores', error)]);
+
+/** Reads the discovery document of each issuer, and returns the key hosts that `issuer-key-hosts` lacks. */
+export async function checkKeyHosts(settings: Settings) {
+  const issuers = new Set([...(settings.signIn === null ? [] : [settings.signIn]), ...settings.webIdentityIssuers]);
+  const check = async (issuer: string) => {
+    const response = await createFetch(issuerRoute(settings, issuer), ISSUER_LIMITS)(discoveryUrlOf(issuer));
+    const keys = configuredKeysUrlIn(await response.json().catch(() => undefined), issuer);
+    if (keys === undefined) throw new Error('its discovery document does not describe it');
+    const host = unlistedKeyHost(settings, issuer, keys);
+    if (host === undefined) return [];
+    const advice = `The tokens of ${issuer} cannot be verified: ${describeUnlistedKeyHost(settings, host)}`;
+    return [{ isInUse: true, advice: printable(advice) }];
+  };
+  const checks = [...issuers].map((issuer) => check(issuer).catch((error) => [notChecked(issuer, error)]));
+  return (await Promise.all(checks)).flat();
+}
+
+const notChecked = (what: string, error: unknown) => ({
+  isInUse: false,
+  advice: printable(`The hosts of ${what} were not checked: ${messageOf(error)}`),
+});
+
+/** Returns the values of a table's rows. A database that has not been created yet has none. */
+async function readValues<T>({ data, store, storePasswordFile }: StoreHostSettings, table: TableName) {
+  let rows: readonly Row[] = [];
+  if (store !== null)
+    rows = await connectToStore(store, storePasswordFile, async (address) =>
+      (await import('../platform/database/postgres/index.ts')).readUnverifiedPostgresTable(address, table),
+    );
+  else if (existsSync(databasePath(data))) rows = readUnverifiedTable(databasePath(data), table);
+  return rows.map((row) => decodeRow<T>(row).value);
+}
