@@ -318,6 +318,7 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
     return found.map(({ Check }) => Check).join(' ');
   }
 
+  writeFileSync(at('wide.yaml'), 'a.test: {networks: [0.0.0.0/0]}');
   const ownCertificate = { tls: 'off', tlsCert: 'tls.pem', tlsKey: 'tls.pem' };
   for (const [flags, expected] of [
     [{}, ''],
@@ -338,6 +339,9 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
     [{ trustedProxies: '10.0.0.7,10.0.0.0/8' }, 'proxies'],
     [{ devOpen: 'true' }, 'dev'],
     [{ facts: '[]' }, 'facts'],
+    [{ hsmAllowList: '10.0.0.0/8,fc00::/7' }, ''],
+    [{ hsmAllowList: '10.0.0.0/8,::/0' }, 'allow-lists'],
+    [{ xksAllowList: 'wide.yaml' }, 'allow-lists'],
   ] as const)
     assert.equal(await problems(flags), expected, JSON.stringify(flags));
   assert.equal(

@@ -38,7 +38,6 @@ const kinds: Record<TrustUse, Kind> = {
   api: { flags: (file) => ({ tlsCert: file, tlsKey: file }) },
   'local-ca': { flags: () => ({ tls: 'auto' }), needs: 'reload' },
   xks: { flags: (file) => ({ ...xks, xksTlsCert: file, xksTlsKey: file }) },
-  'xks-client-ca': { flags: (file) => ({ ...xks, xksClientCa: file, xksClientName: 'kms' }) },
   database: { query: (file) => `sslcert=${file}&sslkey=${file}` },
   'database-ca': { query: (file) => `sslrootcert=${file}` },
   'objects-ca': { flags: (file) => bucket('objects', file) },

@@ -53,7 +53,7 @@ export const slowCurve = sequence(
 export const slowPublicKey = sequence(sequence(EC, slowCurve), bitString(POINT));
 
 /** Returns a certificate in DER for this key, with an invalid signature. */
-export function certificateOf(spki: Buffer, commonName = 'hostile', extensions?: Buffer): Buffer {
+export function certificateOf(spki: Buffer, commonName = 'hostile'): Buffer {
   const name = sequence(der(0x31, sequence(oid('550403'), der(0x0c, Buffer.from(commonName)))));
   const algorithm = sequence(oid('2a8648ce3d040303'));
   const validity = sequence(...['200101000000Z', '400101000000Z'].map((at) => der(0x17, Buffer.from(at))));
@@ -65,19 +65,8 @@ export function certificateOf(spki: Buffer, commonName = 'hostile', extensions?:
     validity,
     name,
     spki,
-    ...(extensions ? [der(0xa3, extensions)] : []),
   );
   return sequence(signed, algorithm, bitString(sequence(integer(1n), integer(1n))));
-}
-
-/** Returns the extensions of a certificate with this many alternative names and excluded subtrees. */
-export function namesAndConstraints(names: number, subtrees: number): Buffer {
-  const uri = der(0x86, Buffer.from('a://b'));
-  const extension = (id: string, value: Buffer) => sequence(oid(id), der(0x04, value));
-  return sequence(
-    extension('551d11', sequence(...Array(names).fill(uri))),
-    extension('551d1e', sequence(der(0xa1, ...Array(subtrees).fill(sequence(uri))))),
-  );
 }
 
 export const pemOfCertificate = (certificate: Buffer): string =>

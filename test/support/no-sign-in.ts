@@ -9,4 +9,5 @@ export const NO_SIGN_IN: SignInSettings = {
   signInClaim: 'email',
   signInAccount: FIRST_ACCOUNT,
   signInCa: null,
+  issuerKeyHosts: [],
 };

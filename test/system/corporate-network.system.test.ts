@@ -91,7 +91,7 @@ async function doctor(folder: string) {
 /** Submits the provider's forms, as a browser does, until a page has none. */
 async function approveDevice(page: string, code: string): Promise<void> {
   const proxies = { ...NO_PROXIES, httpsProxy: network.proxyUrl };
-  const send = createFetch({ proxies, trust: 'public', ca: network.ca });
+  const send = createFetch({ hosts: 'configured', proxies, trust: 'public', ca: network.ca });
   const cookies = new Map<string, string>();
   let next: { address: string; body?: URLSearchParams } = { address: page };
   for (let step = 0; step < 20; step++) {

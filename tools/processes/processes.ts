@@ -65,7 +65,7 @@ export const processes: readonly Process[] = [
     name: '`lockholm serve --check`',
     entries: ['main.ts', 'cli/commands/serve.ts', 'server/processes/supervisor/check.ts'],
     secrets:
-      "The settings, and the files that they name: the seal's file, TLS keys and the pre-shared keys of hosts. It starts no server.",
+      "The settings, and the files that they name: the seal's file, TLS keys and the pre-shared keys of hosts. It reads the database, and starts no server.",
     opens: ['the seal'],
   },
   {

@@ -77,7 +77,10 @@ function showCheck({ problems, warnings }: CheckResult, { config }: Flags): void
   if (problems.length > 0) throw new Failure(problems.join('\n'), EXIT_USAGE);
   for (const { advice } of warnings) printNotice(advice);
   if (warnings.some(({ isInUse }) => isInUse))
-    throw new Failure('The server can start with these settings, but not all of it would work.', EXIT_INCOMPLETE);
+    throw new Failure(
+      'The server can start with these settings, but not all of it would work.',
+      EXIT_INCOMPLETE,
+    );
   const file = findSettingsFile(config);
   print(`The settings${file === undefined ? '' : ` in ${file}`} and the files that they name are valid.`);
 }

@@ -6,7 +6,7 @@ import { type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { hardened } from '../../base/processes/hardening.ts';
 import { programFile } from '../../base/program-file.ts';
-import { Failure } from '../terminal/failure.ts';
+import { EXIT_INCOMPLETE, Failure } from '../terminal/failure.ts';
 import type { Site } from './plan.ts';
 import { findServiceUser } from './service.ts';
 
@@ -38,6 +38,16 @@ function launch(words: readonly string[], user: ReturnType<typeof findServiceUse
 /** Runs a `lockholm` command as the service's user. Rejects with the end of its error output. */
 export const runAsService = (site: Site, ...words: readonly string[]): Promise<void> =>
   runCommand(site, words, findServiceUser(site));
+
+/**
+ * Runs `serve --check` as the service's user, and rejects if the server could not start. A tenant's key store
+ * on an unlisted host does not stop a setup.
+ */
+export async function checkAsService(site: Site): Promise<void> {
+  const words = ['serve', '--check', '--config', site.layout.settings];
+  const { child, failure, succeeded } = launch(words, findServiceUser(site));
+  if (!(await succeeded) && child.exitCode !== EXIT_INCOMPLETE) throw failure();
+}
 
 /**
  * Like `runAsService`, but runs as the current user, who can read the recovery folder with the copy of the

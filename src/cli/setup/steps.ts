@@ -31,7 +31,7 @@ import { isSameFile, userSettingsLink } from '../installation/settings-file.ts';
 import { EXIT_FAILURE, Failure } from '../terminal/failure.ts';
 import { print } from '../terminal/output.ts';
 import { recordChange } from '../terminal/partial-changes.ts';
-import { runAsService, whileServing } from './child-commands.ts';
+import { checkAsService, runAsService, whileServing } from './child-commands.ts';
 import { createCompany, openAsRoot } from './company.ts';
 import type { MachinePlan, Plan, Site } from './plan.ts';
 import { recoveryFiles, SEAL_COPY, SETTINGS_COPY } from './recovery-folder.ts';
@@ -110,7 +110,7 @@ export function nodeSteps(site: Site, keySteps: readonly Step[]): readonly Step[
   const adopt = async () => {
     await prepareFolders(site);
     await adoptSealFiles(site);
-    await runAsService(site, 'serve', '--check');
+    await checkAsService(site);
   };
   return [...userSteps(site), ...keySteps, ['data', site.settings.data, adopt], ...serviceSteps(site, true)];
 }

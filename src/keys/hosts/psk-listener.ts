@@ -5,9 +5,9 @@
 import { constants } from 'node:crypto';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import { LISTENER_GROUPS } from '../../base/net/tls-options.ts';
 import type { TcpAddress } from '../../base/net/address.ts';
 import { listenOptions, peerAddress } from '../../base/net/dual-stack.ts';
+import { LISTENER_GROUPS } from '../../base/net/tls-options.ts';
 import type { Log } from '../../base/wire/process-log.ts';
 import { type Enrollments, isEnrollmentIdentity } from './enrollment.ts';
 import type { HostKind } from './preshared-key.ts';

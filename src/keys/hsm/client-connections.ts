@@ -10,8 +10,8 @@
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
-import { LISTENER_GROUPS } from '../../base/net/tls-options.ts';
 import { ConnectionLimit, sourceOf } from '../../base/net/connection-limit.ts';
+import { LISTENER_GROUPS } from '../../base/net/tls-options.ts';
 import { MAX_FRAME } from '../../base/wire/frames.ts';
 import { type Handlers, routesOf } from '../../base/wire/link.ts';
 import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
@@ -167,7 +167,12 @@ export class ClientConnections {
     if (this.#tls !== undefined) return this.#tls;
     const { key, chain, use } = this.#machine.tlsIdentity();
     const pem = key.export({ type: 'pkcs8', format: 'pem' });
-    const context = createSecureContext({ key: pem, cert: chain, minVersion: 'TLSv1.3', ecdhCurve: LISTENER_GROUPS });
+    const context = createSecureContext({
+      key: pem,
+      cert: chain,
+      minVersion: 'TLSv1.3',
+      ecdhCurve: LISTENER_GROUPS,
+    });
     this.#tls = { use, context };
     return this.#tls;
   }

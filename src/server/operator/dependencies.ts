@@ -16,12 +16,12 @@ import { probeChecksums } from '../platform/bucket/checksums.ts';
 import { BucketClient } from '../platform/bucket/client.ts';
 import type { BucketSettings } from '../platform/bucket/settings.ts';
 import {
+  configuredKeysUrlIn,
+  describeUnlistedKeyHost,
   discoveryUrlOf,
   ISSUER_LIMITS,
   isSignInIssuer,
   issuerRoute,
-  configuredKeysUrlIn,
-  describeUnlistedKeyHost,
   unlistedKeyHost,
 } from '../platform/service/issuer-route.ts';
 import { contentBucketOf, refuseOtherFormat } from '../services/s3/index.ts';

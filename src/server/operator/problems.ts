@@ -3,7 +3,6 @@
  * machine, database, nodes, listeners, settings and multi-party approval.
  */
 
-import { whyXksIsClosed, XKS_CLOSED_ADVICE } from '../settings/xks.ts';
 import type { DiskSpace } from '../../base/files/disk-gauge.ts';
 import type { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
 import type { JournalBudget } from '../platform/api/journal-budget.ts';
@@ -15,6 +14,7 @@ import type { Problems } from '../platform/service/problems.ts';
 import { listed } from '../platform/service/problems.ts';
 import type { SharedSettings } from '../settings/shared.ts';
 import type { StartContext } from '../settings/start-context.ts';
+import { whyXksIsClosed, XKS_CLOSED_ADVICE } from '../settings/xks.ts';
 import type { EngineWatch } from './engine-watch.ts';
 import { describeLowDisks } from './monitoring/disks.ts';
 import type { FailedAuthentication } from './monitoring/failed-authentication.ts';
@@ -185,7 +185,8 @@ export const serverProblems = {
     XksListenerClosed: {
       level: 'critical',
       minutes: 0,
-      summary: 'The XKS listener is closed because of a removed setting, so AWS KMS cannot use its keys here.',
+      summary:
+        'The XKS listener is closed because of a removed setting, so AWS KMS cannot use its keys here.',
       advice: XKS_CLOSED_ADVICE,
       detect: ({ live }) => whyXksIsClosed(live.current),
     },

@@ -28,7 +28,10 @@ import { sharedSettingsTable } from '../settings/shared-row.ts';
 /** The name of `externalStoreTable`. Importing that would load all of KMS. */
 const STORES = 'external-key-store';
 
-export type StoreHostSettings = Pick<Settings, 'data' | 'store' | 'storePasswordFile' | 'dev' | 'xksAllowList'>;
+export type StoreHostSettings = Pick<
+  Settings,
+  'data' | 'store' | 'storePasswordFile' | 'dev' | 'xksAllowList'
+>;
 
 export interface UnlistedHost {
   readonly host: string;
@@ -43,7 +46,10 @@ export async function findUnlistedStoreHosts(settings: StoreHostSettings): Promi
   if (settings.dev) return [];
   const stores = await readValues<ExternalStoreRecord>(settings, STORES);
   // The nodes of a cluster use the list that was last reloaded, even after a restart with another file.
-  const [shared] = await readValues<{ 'xks-allow-list'?: AllowedProxy[] }>(settings, sharedSettingsTable.name);
+  const [shared] = await readValues<{ 'xks-allow-list'?: AllowedProxy[] }>(
+    settings,
+    sharedSettingsTable.name,
+  );
   const sharedList = (settings.store !== null && shared?.['xks-allow-list']) || settings.xksAllowList;
   const byHost = Map.groupBy(stores, ({ endpoint }) => endpoint.slice('https://'.length).toLowerCase());
   return [...byHost].flatMap(([host, users]) => {
@@ -66,7 +72,10 @@ export const checkStoreHosts = (settings: StoreHostSettings) =>
 
 /** Reads the discovery document of each issuer, and returns the key hosts that `issuer-key-hosts` lacks. */
 export async function checkKeyHosts(settings: Settings) {
-  const issuers = new Set([...(settings.signIn === null ? [] : [settings.signIn]), ...settings.webIdentityIssuers]);
+  const issuers = new Set([
+    ...(settings.signIn === null ? [] : [settings.signIn]),
+    ...settings.webIdentityIssuers,
+  ]);
   const check = async (issuer: string) => {
     const response = await createFetch(issuerRoute(settings, issuer), ISSUER_LIMITS)(discoveryUrlOf(issuer));
     const keys = configuredKeysUrlIn(await response.json().catch(() => undefined), issuer);

@@ -9,9 +9,7 @@ export function xksProblems(settings: Settings): readonly string[] {
   const needsTls = xksListen !== null && !isLoopback(xksListen.host);
   return [
     (xksTlsCert === null) !== (xksTlsKey === null) && 'xks-tls-cert and xks-tls-key must be set together',
-    needsTls &&
-      !hasTls &&
-      'xks-listen: beyond loopback, it needs TLS: set xks-tls-cert and xks-tls-key',
+    needsTls && !hasTls && 'xks-listen: beyond loopback, it needs TLS: set xks-tls-cert and xks-tls-key',
   ].filter((problem) => problem !== false);
 }
 

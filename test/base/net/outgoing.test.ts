@@ -95,7 +95,7 @@ const proxyPort = await listen(proxy.on('connect', tunnel));
 
 function routeWith(password = 'secret%40%2F', pinned = ca): Route {
   const url = `http://ana:${password}@127.0.0.1:${proxyPort}`;
-  return { proxies: environmentProxies({ HTTPS_PROXY: url, HTTP_PROXY: url }), trust: 'system', ca: pinned };
+  return { hosts: 'configured', proxies: environmentProxies({ HTTPS_PROXY: url, HTTP_PROXY: url }), trust: 'system', ca: pinned };
 }
 
 test('the proxy gets its credentials, and the server behind it does not', async () => {
@@ -141,7 +141,7 @@ test('an https:// proxy is verified against its own name, and not that of the ta
   const fetchThrough = async (host: string, certified: string) => {
     const port = await listen(createTlsServer(authority.issue([certified])).on('connect', tunnel), host);
     const proxies = environmentProxies({ HTTPS_PROXY: `https://ana:secret%40%2F@${host}:${port}` });
-    return createFetch({ proxies, trust: 'system', ca })('https://origin.test/');
+    return createFetch({ hosts: 'configured', proxies, trust: 'system', ca })('https://origin.test/');
   };
   for (const host of ['localhost', '127.0.0.2']) assert.equal((await fetchThrough(host, host)).status, 200);
   // Every certificate of this CA also covers localhost and 127.0.0.1.

@@ -20,6 +20,8 @@ test('the allow-list of XKS proxies is read strictly', () => {
   assert.deepEqual(read('a.test: {networks: [10.0.0.0/8], port: 8443}'), [
     { host: 'a.test', networks: ['10.0.0.0/8'], port: 8443, ca: undefined, timeoutMs: undefined },
   ]);
+  assert.deepEqual(read('a.test:'), read('a.test: {}'));
+  assert.throws(() => read('"*": {}'), /must be a host/);
   assert.throws(() => read('a.test: {network: [10.0.0.1]}'), /has no setting "network"/);
   assert.throws(() => read('a.test: {networks: [everywhere]}'), /networks of a.test/);
   assert.throws(() => read('"a.test:8443": {}'), /without scheme and port/);

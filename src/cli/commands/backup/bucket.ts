@@ -4,7 +4,6 @@
  * derived from the server's root key, so decrypting it requires the seal.
  */
 
-import type { StoreHostSettings } from '../../../server/operator/unlisted-hosts.ts';
 import { type Command, type CommandUnknownOpts, Option } from 'commander';
 import type { Proxies } from '../../../base/net/proxy.ts';
 import { type BackupKey, type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
@@ -15,6 +14,7 @@ import {
   RepositoryCipher,
   refuseDevelopmentBackup,
 } from '../../../server/durability/backup/repositories.ts';
+import type { StoreHostSettings } from '../../../server/operator/unlisted-hosts.ts';
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { type BucketSettings, isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { readText } from '../../client/approval-files.ts';

@@ -14,7 +14,12 @@ import { addStoreOptions } from '../../client/database.ts';
 import { filesBeside, findInstalledFile } from '../../installation/layout.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import { findSettingsFile, SYSTEM_FILE } from '../../installation/settings-file.ts';
-import { type RestoreListener, type RestoreSource, restoreDataFolder, showUnlistedHosts } from '../../restore/data-folder.ts';
+import {
+  type RestoreListener,
+  type RestoreSource,
+  restoreDataFolder,
+  showUnlistedHosts,
+} from '../../restore/data-folder.ts';
 import { PREDATES_THEFT, promotionCommands, UP_TO_DATE_ADVICE } from '../../restore/promotion.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';

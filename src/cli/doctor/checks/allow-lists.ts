@@ -10,7 +10,9 @@ export const checkAllowLists: Check = async ({ settings, command, set }) => {
   const forHsms = settings.hsmAllowList.find(admitsEveryone);
   const unlisted = await findUnlistedStoreHosts(settings).then(
     (hosts) =>
-      hosts.map(({ host, isInUse, advice }) => (isInUse ? problem(advice, reload, host) : note(advice, reload))),
+      hosts.map(({ host, isInUse, advice }) =>
+        isInUse ? problem(advice, reload, host) : note(advice, reload),
+      ),
     // The checks of the database report the cause.
     () => [skipped('The external key stores were not checked, because the database cannot be read.')],
   );

@@ -8,7 +8,13 @@ import { asConnectionError, type ConnectionError } from '../../../base/net/conne
 import { createFetch } from '../../../base/net/fetch.ts';
 import { joinList } from '../../../base/text/comma-list.ts';
 import { printable, quoteForShell } from '../../../base/text/printable.ts';
-import { discoveryUrlOf, ISSUER_LIMITS, issuerRoute, keysUrlIn, unlistedKeyHost } from '../../../server/platform/service/issuer-route.ts';
+import {
+  discoveryUrlOf,
+  ISSUER_LIMITS,
+  issuerRoute,
+  keysUrlIn,
+  unlistedKeyHost,
+} from '../../../server/platform/service/issuer-route.ts';
 import type { Settings } from '../../../server/settings/settings.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { askYesOrNo, type Terminal } from '../../terminal/prompt.ts';

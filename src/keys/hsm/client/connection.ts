@@ -82,10 +82,7 @@ export class HsmConnection {
   }
 }
 
-async function handshake({
-  address,
-  deadlineMs = DEADLINE_MS,
-}: HsmConnectionOptions): Promise<TLSSocket> {
+async function handshake({ address, deadlineMs = DEADLINE_MS }: HsmConnectionOptions): Promise<TLSSocket> {
   const socket = connect({
     host: address.host,
     port: address.port,

@@ -131,7 +131,8 @@ export class ClusterDirectory {
     const { host } = this.#parts;
     const identity = host.status(hsm.id)?.identity ?? Buffer.alloc(0);
     const address = addressOf(cluster, hsm, this.#parts);
-    const isForbidden = isTenantMachine(hsm.machine) && !isAllowedAddress(address.host, this.#parts.allowList());
+    const isForbidden =
+      isTenantMachine(hsm.machine) && !isAllowedAddress(address.host, this.#parts.allowList());
     return {
       id: hsm.id,
       zone: hsm.zone,

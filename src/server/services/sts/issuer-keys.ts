@@ -129,6 +129,7 @@ async function fetchDocument(send: Fetch, url: string, init?: RequestInit): Prom
 function reasonOf(error: unknown): string {
   const code = error instanceof ConnectionError ? error.code : undefined;
   if (code === 'EPROXY') return 'the server’s proxy did not connect to it';
-  if (code === 'EUNLISTED') return 'ask the server’s operator to add its host to the setting issuer-key-hosts';
+  if (code === 'EUNLISTED')
+    return 'ask the server’s operator to add its host to the setting issuer-key-hosts';
   return messageOf(error);
 }

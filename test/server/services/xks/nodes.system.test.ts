@@ -28,7 +28,8 @@ test('what one node changes holds at once for the proxy and the key store on ano
     `localhost: {networks: [127.0.0.1], port: ${address.split(':')[1]}, ca: cert.pem, timeout-ms: 60000}`,
   );
   const args = [`--xks-allow-list=${path('allow.yaml')}`];
-  const cluster = closing.adopt(await startNodes(await postgres.createDatabase(), 1, { args }), ({ stop }) =>
+  const url = await postgres.createDatabase();
+  const cluster = closing.adopt(await startNodes(url, 1, { args }), ({ stop }) =>
     stop(),
   );
   await cluster.add({
@@ -77,6 +78,19 @@ test('what one node changes holds at once for the proxy and the key store on ano
     await first.connectCustomKeyStore({ CustomKeyStoreId });
     await decrypt();
   }
+  // A reload on one node removes the host for all, and `serve --check` reads the list that the nodes share.
+  const data = nodes[0]?.data ?? '';
+  const check = () => lockholm(['serve', '--check', '--data', data, '--store', url, '--seal', cluster.seal, ...args]);
+  const list = await readFile(path('allow.yaml'));
+  await writeFile(path('allow.yaml'), '');
+  assert.match((await check()).stderr, /\(own, .*reload: localhost: \{\}/);
+  await lockholm(['admin', 'reload', '--data', data]);
+  await assert.rejects(decrypt(), /xks-allow-list/);
+  await writeFile(path('allow.yaml'), list);
+  assert.match((await check()).stderr, /the nodes use an older list/);
+  await lockholm(['admin', 'reload', '--data', data]);
+  assert.equal((await check()).code, 0);
+  await decrypt();
   // No proxy exposes a key that needs a proxy, so calls cannot form a cycle.
   assert.match(
     (await xks('add-key', 'own', 'cycle', '--key', KeyId)).stderr,

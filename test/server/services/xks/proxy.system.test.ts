@@ -1,7 +1,7 @@
-/** The proxy as AWS KMS calls it, with client certificates. The tests share one server, and run in order. */
+/** The proxy as AWS KMS calls it. The tests share one server, and run in order. */
 
 import assert from 'node:assert/strict';
-import { createHash, randomBytes, X509Certificate } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,6 +20,7 @@ import {
   type XksAnswer,
   xksCaller,
 } from '../../../support/xks.ts';
+import { freeAddress } from '../../../support/free-address.ts';
 import { readCredentials } from '../../../system/clients/environment.ts';
 import { certificateMaker } from './certificates.ts';
 
@@ -27,14 +28,13 @@ await requirePrograms('openssl');
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-xks-'));
 const read = (name: string) => readFileSync(join(folder, name), 'utf8');
-const CLIENT = 'cks.kms.eu-central-1.amazonaws.com';
 const ACCOUNT = '000000000000';
 
 const certificate = certificateMaker(folder);
 const BY_CA = ['-CA', 'ca.pem', '-CAkey', 'ca.key'];
 certificate('ca', 'authority');
 certificate('server', 'proxy', ...BY_CA, '-addext', 'subjectAltName=IP:127.0.0.1');
-const tls = certificate('client', CLIENT, ...BY_CA);
+const tls = { ca: read('ca.pem') };
 
 let server: TestServer;
 let api: AnyCall;
@@ -68,9 +68,9 @@ async function level(Who: string, Subject = KeyId): Promise<string> {
 }
 
 before(async () => {
-  const files = { 'tls-cert': 'server.pem', 'tls-key': 'server.key', 'client-ca': 'ca.pem' };
+  const files = { 'tls-cert': 'server.pem', 'tls-key': 'server.key' };
   const flags = Object.entries(files).map(([flag, name]) => `--xks-${flag}=${join(folder, name)}`);
-  server = await startServer({ args: ['--xks-listen=127.0.0.1:0', `--xks-client-name=${CLIENT}`, ...flags] });
+  server = await startServer({ args: ['--xks-listen=127.0.0.1:0', ...flags] });
   api = anyCaller(server);
 });
 after(async () => {
@@ -315,15 +315,6 @@ test('the listener serves nothing else, and the main port serves no proxy', asyn
   assert.match((await api('xks:Encrypt', {})).text, /UnknownOperationException/);
 });
 
-test('a client needs a certificate with the right issuer and name', async () => {
-  for (const wrong of [
-    { ca: tls.ca },
-    certificate('self', CLIENT),
-    certificate('named', 'example.com', ...BY_CA),
-  ])
-    await assert.rejects(call('/health', {}, { tls: wrong }), { code: /^(?:ECONNRESET|EPIPE|ERR_SSL)/ });
-});
-
 test('exposing a key, or creating a credential for it, needs the right to change its policy', async () => {
   succeeded(await api('iam:CreateUser', { UserName: 'eve' }));
   const eve = {
@@ -383,16 +374,16 @@ test('each use is in the log with the request id of AWS, and without its plainte
   assert.ok(!CloudTrailEvent.includes(plaintext));
 });
 
-test('a replaced CA of clients takes effect without a restart, and status shows its expiry', async () => {
-  certificate('ca', 'next authority', '-days', '3000');
-  const next = { ...certificate('next', CLIENT, ...BY_CA), ca: tls.ca };
-  const statusWith = (client: typeof tls) =>
-    call('/health', {}, { tls: { ...client, agent: false } }).then(
-      ({ status }) => status,
-      () => undefined,
-    );
-  assert.equal(await waitFor('the new CA', () => statusWith(next)), 200);
-  assert.equal(await statusWith(tls), undefined);
-  const expires = new X509Certificate(read('ca.pem')).validToDate.toISOString().slice(0, 10);
-  assert.match(await command('status'), new RegExp(`xks-client-ca until ${expires}`));
+test('a removed setting keeps only the XKS listener closed, and status and serve --check say why', async (t) => {
+  const address = await freeAddress();
+  const args = [`--xks-listen=${address}`, '--xks-client-ca=/missing.pem'];
+  const closed = await startServer({ args });
+  t.after(() => closed.stop());
+  await assert.rejects(fetch(`http://${address}`), (error) => Object(error).cause.code === 'ECONNREFUSED');
+  succeeded(await anyCaller(closed)('kms:ListKeys', {}));
+  const { stdout } = await lockholm(['status', '--data', closed.data]);
+  assert.match(stdout.replace(/\s+/g, ' '), /still has xks-client-ca.*Remove .?xks-client-ca/);
+  const { code, stderr } = await lockholm(['serve', '--check', '--data', join(folder, 'new'), ...args]);
+  assert.equal(code, 3, stderr);
+  assert.match(stderr, /listener would stay closed/);
 });

@@ -4,23 +4,13 @@ import { createServer as createTlsServer } from 'node:https';
 import type { ListenOptions, Socket, Server as SocketServer } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { TLSSocket } from 'node:tls';
-import { FILTERED_CONTEXT, filterClients } from '../../../../base/net/filtered-tls.ts';
+import { LISTENER_GROUPS, TLS12_LIMITS } from '../../../../base/net/tls-options.ts';
 import type { ListenerLimits } from './listener-limits.ts';
 
 /** A TLS certificate and its private key, in PEM. */
 export interface ListenerCertificate {
   readonly cert: string;
   readonly key: string;
-  /** When the certificate is renewed, these CAs replace `ClientCertificate.ca`. */
-  readonly ca?: string;
-}
-
-/** The certificate that every client must present. */
-export interface ClientCertificate {
-  /** The authorities that may issue it, in PEM. */
-  readonly ca: string;
-  /** Its common name, or one of its DNS names. */
-  readonly name: string;
 }
 
 export interface HttpServer {
@@ -35,11 +25,7 @@ export interface HttpServer {
 const CHECKS_PER_TIMEOUT = 3;
 
 /** Returns a server that is not listening yet. With a certificate, it requires TLS 1.2 or later. */
-export function createHttpServer(
-  limits: ListenerLimits,
-  certificate?: ListenerCertificate,
-  client?: ClientCertificate,
-): HttpServer {
+export function createHttpServer(limits: ListenerLimits, certificate?: ListenerCertificate): HttpServer {
   const { headerBytes, headersMs, keepAliveMs } = limits;
   const options = {
     maxHeaderSize: headerBytes,
@@ -59,25 +45,16 @@ export function createHttpServer(
     minVersion: 'TLSv1.2',
     ALPNProtocols: ['http/1.1'],
     allowHalfOpen: true,
-    ...(client && { ca: client.ca, requestCert: true, rejectUnauthorized: true, ...FILTERED_CONTEXT }),
+    ecdhCurve: LISTENER_GROUPS,
+    ...TLS12_LIMITS,
   } as const;
   const server = createTlsServer({ ...options, ...tls, ...certificate, handshakeTimeout: headersMs });
   // Close the socket after a failed handshake. An error response could never be sent and would keep the
   // connection open.
   server.on('tlsClientError', (_error, socket) => socket.destroy());
-  if (client !== undefined) {
-    const begin = detachConnectionHandler(server, 'connection');
-    const filter = filterClients(server);
-    server.on('connection', (socket: Socket) => begin(filter(socket)));
-  }
   const renew = (next: ListenerCertificate) => server.setSecureContext({ ...tls, ...next });
   return { server, opened: 'secureConnection', renew };
 }
-
-/** Returns whether the handshake has proven that the client has this name. */
-export const isClient = (socket: TLSSocket, { name }: ClientCertificate): boolean =>
-  socket.authorized &&
-  socket.getPeerX509Certificate()?.checkHost(name, { subject: 'always', wildcards: false }) !== undefined;
 
 /** Returns the negotiated TLS version, such as `TLSv1.3`, or undefined without TLS. */
 export const tlsVersionOf = (socket: Socket): string | undefined =>

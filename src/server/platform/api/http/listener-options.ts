@@ -3,7 +3,7 @@ import type { Log } from '../../../../base/log.ts';
 import type { HttpHead } from '../../../../base/net/http-head.ts';
 import type { Pipeline } from '../pipeline.ts';
 import type { Protocol, Reply } from '../protocol.ts';
-import type { ClientCertificate, ListenerCertificate } from './http-server.ts';
+import type { ListenerCertificate } from './http-server.ts';
 import type { ListenerLimits } from './listener-limits.ts';
 
 /** The configuration of an HTTP listener (listener.ts). */
@@ -28,11 +28,6 @@ export interface ListenerOptions {
   readonly limits?: Partial<ListenerLimits>;
   /** If absent, the listener serves plain HTTP. */
   readonly tls?: ListenerCertificate | undefined;
-  /**
-   * The certificate that clients must present with TLS. Clients without it are disconnected before a request
-   * is read.
-   */
-  readonly client?: ClientCertificate | undefined;
   /**
    * Handles a GET or HEAD without an Authorization header, before any protocol. Returns undefined to leave
    * the request to the protocols.

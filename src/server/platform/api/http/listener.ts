@@ -50,7 +50,6 @@ import {
   createHttpServer,
   detachConnectionHandler,
   type HttpServer,
-  isClient,
   type ListenerCertificate,
   listening,
   tlsVersionOf,
@@ -98,7 +97,7 @@ export class HttpListener {
     this.#limits = limits;
     this.#memory = new BodyMemory(limits.bodyMemory);
     this.#admission = new Admission(limits);
-    this.#http = createHttpServer(limits, options.tls, options.client);
+    this.#http = createHttpServer(limits, options.tls);
     this.#server = this.#http.server;
     // A client that half-closes the connection after its request still gets a response.
     Object.assign(this.#server, { httpAllowHalfOpen: true });
@@ -134,12 +133,9 @@ export class HttpListener {
       if (this.#admission.admit(socket)) begin(socket);
     });
     if (opened === 'secureConnection') {
-      const { client, pipeline } = this.#options;
       server.on(opened, (socket: TLSSocket) => {
         this.#admission.secure(socket);
-        if (client === undefined || isClient(socket, client)) return open(socket);
-        pipeline.refused.add('WrongClientCertificate');
-        socket.destroy();
+        open(socket);
       });
     }
   }

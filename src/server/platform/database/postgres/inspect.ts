@@ -4,7 +4,8 @@ import type { PostgresAddress } from './address.ts';
 import { Database } from './database.ts';
 import { MissingTableError } from './failures.ts';
 
-const ROWS = 'SELECT tbl AS "table", id, version::float8, content, mac FROM lockholm.stored_row WHERE tbl = $1';
+const ROWS =
+  'SELECT tbl AS "table", id, version::float8, content, mac FROM lockholm.stored_row WHERE tbl = $1';
 
 /** Returns a table's rows without checking their MACs. A database without a schema has none. */
 export async function readUnverifiedPostgresTable(

@@ -1,7 +1,5 @@
 /** What a tenant's name server or proxy can do to the server's connections. */
 import assert from 'node:assert/strict';
-import { createSocket } from 'node:dgram';
-import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -82,31 +80,14 @@ test('the idle connections of one store do not keep another from reusing its own
   assert.equal(sockets.length, 5);
 });
 
-test('no answer of a name server, and no notation of an address, leads to a private address', async (t) => {
-  const v6 = ['00000000000000000000ffff7f000001', '0064ff9b00000000000000007f000001'];
-  const names = createSocket('udp4').on('message', (query, from) => {
-    // RFC 1035, section 4.1.
-    const end = query.indexOf(0, 12) + 5;
-    const type = query.readUInt16BE(end - 4);
-    const records = (type === 1 ? ['7f000001', 'a9fea9fe'] : v6).map((hex) =>
-      Buffer.concat([
-        Buffer.of(0xc0, 12, 0, type, 0, 1, 0, 0, 0, 0, 0, hex.length / 2),
-        Buffer.from(hex, 'hex'),
-      ]),
-    );
-    const counts = Buffer.of(0x81, 0x80, 0, 1, 0, records.length, 0, 0, 0, 0);
-    names.send([query.subarray(0, 2), counts, query.subarray(12, end), ...records], from.port, from.address);
-  });
-  await once(names.bind(0, '127.0.0.1'), 'listening');
-  t.after(() => void names.close());
-  const resolver = new Resolver();
-  resolver.setServers([`127.0.0.1:${names.address().port}`]);
-  const hosts = [HOST, 'localhost', '127.0.0.1', '127.0.0.1.', '127.1', '2130706433', '0x7f.1', '0177.0.0.1'];
-  const found = new Map<string, readonly string[]>();
-  for (const host of hosts) found.set(host, await resolveHost(host, false, resolver));
-  assert.deepEqual(found.get(HOST), ['127.0.0.1', '169.254.169.254', '::ffff:127.0.0.1', '64:ff9b::7f00:1']);
-  const resolve = async (host: string) => found.get(host) ?? assert.fail(host);
-  const transport = new ProxyTransport({ allowList: () => [], resolve, isDrill: () => false });
-  for (const host of hosts)
-    await assert.rejects(transport.post(request(undefined, host)), /does not allow|has no address/, host);
+test('without a list, only a --dev server resolves a host, and it connects to no private address', async () => {
+  const answers = ['127.0.0.1', '169.254.169.254', '::ffff:127.0.0.1', '64:ff9b::7f00:1'];
+  const resolve = async (host: string) => (host === HOST ? answers : resolveHost(host));
+  const network = { allowList: () => [], isDrill: () => false };
+  const dev = new ProxyTransport({ ...network, resolve, isDev: true });
+  const production = new ProxyTransport({ ...network, resolve: () => assert.fail('a lookup') });
+  for (const host of [HOST, 'localhost', '127.0.0.1', '127.1', '2130706433', '0x7f.1', '0177.0.0.1']) {
+    await assert.rejects(dev.post(request(undefined, host)), /does not allow its address/, host);
+    await assert.rejects(production.post(request(undefined, host)), { kind: 'unlisted' }, host);
+  }
 });

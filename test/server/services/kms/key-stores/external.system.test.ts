@@ -61,7 +61,7 @@ before(async () => {
     XksProxyAuthenticationCredential: proxy.credentials[0],
   };
   await writeFile(path('proxy.json'), JSON.stringify(file));
-  await allow('');
+  await writeFile(path('allow.yaml'), '');
   server = await startRunning(commandOnly, () => [allowList, `--admin-listen=${admin}`]);
 });
 after(async () => {
@@ -70,10 +70,13 @@ after(async () => {
   await folder.remove();
 });
 
-test('the commands of the page work once the operator has allowed the address', async () => {
+test('the commands of the page work once the operator has listed the host', async () => {
   const script = shellBlocks('docs/kms/external-key-stores.md')
     .join('\n')
     .replace('xks.example.com', 'localhost');
+  assert.match((await shell(script)).stderr, /Ask the server's operator to add the host/);
+  await allow('');
+  await succeeds(server.command('admin', 'reload'));
   assert.match((await shell(script)).stderr, /needs an entry in the server's xks-allow-list/);
   assert.equal(proxy.connections, 0);
   await allow('127.0.0.1');
@@ -181,8 +184,13 @@ test(
     await succeeds(server.command('backup', 'create', path('backup')));
     const data = path('restored');
     const seal = `--seal=${join(server.data, 'seal')}`;
-    await succeeds(lockholm(['backup', 'restore', path('backup'), '--data', data, seal]));
+    const restore = await lockholm(['backup', 'restore', path('backup'), '--data', data, seal]);
+    assert.equal(restore.code, 0, restore.stderr);
+    const named = /cks-\w+ \(home, account \d+, us-east-1, CONNECTED\).*reload: (localhost: \{\})/;
+    const line = named.exec(restore.stderr)?.[1] ?? assert.fail(restore.stderr);
+    await writeFile(path('allow.yaml'), '');
     const restored = await startServer({ data, args: [allowList, seal] });
+    const check = () => lockholm(['serve', '--check', '--data', data, allowList, seal]);
     const account = arn.split(':')[4] ?? '';
     const created = await succeeds(
       lockholm(['account', 'create-access-key', account, '--json', '--data', data]),
@@ -198,6 +206,15 @@ test(
     try {
       await assert.rejects(decrypt(kms), { name: 'KMSInvalidStateException' });
       await succeeds(lockholm(['backup', 'promote', '--data', data]));
+      await assert.rejects(decrypt(kms), /Ask the server's operator to add the host/);
+      const { code, stderr } = await check();
+      assert.equal(code, 3);
+      assert.match(stderr, named);
+      assert.match((await lockholm(['doctor', '--json', '--data', data])).stdout, named);
+      await writeFile(path('allow.yaml'), line);
+      await succeeds(check());
+      await allow('127.0.0.1');
+      await succeeds(lockholm(['admin', 'reload', '--data', data]));
       assert.equal(await decrypt(kms), 'text');
     } finally {
       kms.destroy();

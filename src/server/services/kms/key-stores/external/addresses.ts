@@ -46,10 +46,7 @@ export function isPublicAddress(address: string): boolean {
  * Returns the addresses that are public or in the networks of `entry`, the host's entry in the operator's
  * allow list. Throws ProxyFailure if no address remains.
  */
-export function allowedAddresses(
-  addresses: readonly string[],
-  entry: AllowedProxy,
-): readonly string[] {
+export function allowedAddresses(addresses: readonly string[], entry: AllowedProxy): readonly string[] {
   const listed = listOf(entry.networks);
   const allowed = addresses.filter((each) => isPublicAddress(each) || listed.check(each, familyOf(each)));
   if (allowed.length > 0) return allowed;

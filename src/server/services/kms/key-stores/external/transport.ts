@@ -25,7 +25,13 @@ const MAX_REPLY_BYTES = 16 * 1024;
 const IDLE_MS = 30_000;
 const MAX_IDLE_CONNECTIONS = 1024;
 /** The entry that a `--dev` server assumes for an unlisted host: port 443 of its public addresses. */
-const DEV_ENTRY: AllowedProxy = { host: '', networks: [], port: undefined, ca: undefined, timeoutMs: undefined };
+const DEV_ENTRY: AllowedProxy = {
+  host: '',
+  networks: [],
+  port: undefined,
+  ca: undefined,
+  timeoutMs: undefined,
+};
 
 export interface Network {
   /** Returns the current value of the setting `xks-allow-list`. */
@@ -196,10 +202,7 @@ export class ProxyTransport {
     const trust = {
       authorities,
       id: hash('sha256', JSON.stringify([entry, authorities])),
-      secureContext: createSecureContext({        minVersion: 'TLSv1.2',
-        ca: entry.ca,
-        ...TLS12_LIMITS,
-      }),
+      secureContext: createSecureContext({ minVersion: 'TLSv1.2', ca: entry.ca, ...TLS12_LIMITS }),
     };
     this.#trust.set(entry, trust);
     return trust;
