@@ -73,7 +73,9 @@ test('the server takes no proxy from the environment, except in the drill, which
 
 test('only the known modules use TLS directly, and each listener restricts its key exchange groups', () => {
   const matching = (pattern: RegExp) =>
-    sourceFiles().filter((path) => /^src\/(?:base|server|keys)\//.test(path) && pattern.test(read(path))).toSorted();
+    sourceFiles()
+      .filter((path) => /^src\/(?:base|server|keys)\//.test(path) && pattern.test(read(path)))
+      .toSorted();
   // docs/internals/untrusted-keys.md says who chooses the peer of each.
   assert.deepEqual(matching(/^import \{[^}]*\bconnect\b[^}]*\} from 'node:tls'/m), [
     'src/keys/hosts/tls.ts',
@@ -82,7 +84,9 @@ test('only the known modules use TLS directly, and each listener restricts its k
     'src/keys/volume-host/nbd/dial.ts',
   ]);
   assert.deepEqual(matching(/\brequestCert\b/), ['src/keys/hsm/members/peer-tls.ts']);
-  const listeners = matching(/new TLSSocket\(|^import \{[^}]*\bcreateServer\b[^}]*\} from 'node:(?:tls|https)'/m);
+  const listeners = matching(
+    /new TLSSocket\(|^import \{[^}]*\bcreateServer\b[^}]*\} from 'node:(?:tls|https)'/m,
+  );
   assert.equal(listeners.length, 5);
   assert.deepEqual(matching(/ecdhCurve: LISTENER_GROUPS/), listeners);
 });

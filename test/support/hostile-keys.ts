@@ -57,15 +57,7 @@ export function certificateOf(spki: Buffer, commonName = 'hostile'): Buffer {
   const name = sequence(der(0x31, sequence(oid('550403'), der(0x0c, Buffer.from(commonName)))));
   const algorithm = sequence(oid('2a8648ce3d040303'));
   const validity = sequence(...['200101000000Z', '400101000000Z'].map((at) => der(0x17, Buffer.from(at))));
-  const signed = sequence(
-    der(0xa0, integer(2n)),
-    integer(1n),
-    algorithm,
-    name,
-    validity,
-    name,
-    spki,
-  );
+  const signed = sequence(der(0xa0, integer(2n)), integer(1n), algorithm, name, validity, name, spki);
   return sequence(signed, algorithm, bitString(sequence(integer(1n), integer(1n))));
 }
 

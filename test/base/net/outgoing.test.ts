@@ -95,7 +95,12 @@ const proxyPort = await listen(proxy.on('connect', tunnel));
 
 function routeWith(password = 'secret%40%2F', pinned = ca): Route {
   const url = `http://ana:${password}@127.0.0.1:${proxyPort}`;
-  return { hosts: 'configured', proxies: environmentProxies({ HTTPS_PROXY: url, HTTP_PROXY: url }), trust: 'system', ca: pinned };
+  return {
+    hosts: 'configured',
+    proxies: environmentProxies({ HTTPS_PROXY: url, HTTP_PROXY: url }),
+    trust: 'system',
+    ca: pinned,
+  };
 }
 
 test('the proxy gets its credentials, and the server behind it does not', async () => {

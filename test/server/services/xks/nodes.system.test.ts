@@ -29,9 +29,7 @@ test('what one node changes holds at once for the proxy and the key store on ano
   );
   const args = [`--xks-allow-list=${path('allow.yaml')}`];
   const url = await postgres.createDatabase();
-  const cluster = closing.adopt(await startNodes(url, 1, { args }), ({ stop }) =>
-    stop(),
-  );
+  const cluster = closing.adopt(await startNodes(url, 1, { args }), ({ stop }) => stop());
   await cluster.add({
     args: [
       `--xks-listen=${address}`,
@@ -80,7 +78,8 @@ test('what one node changes holds at once for the proxy and the key store on ano
   }
   // A reload on one node removes the host for all, and `serve --check` reads the list that the nodes share.
   const data = nodes[0]?.data ?? '';
-  const check = () => lockholm(['serve', '--check', '--data', data, '--store', url, '--seal', cluster.seal, ...args]);
+  const check = () =>
+    lockholm(['serve', '--check', '--data', data, '--store', url, '--seal', cluster.seal, ...args]);
   const list = await readFile(path('allow.yaml'));
   await writeFile(path('allow.yaml'), '');
   assert.match((await check()).stderr, /\(own, .*reload: localhost: \{\}/);

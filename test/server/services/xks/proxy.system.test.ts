@@ -11,6 +11,7 @@ import { encodeName, SCHEME_ENGINE } from '../../../../src/keys/engine/protocol/
 import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../../../support/any-service.ts';
 import { waitFor } from '../../../support/cloudhsm.ts';
 import { lockholm } from '../../../support/command-line.ts';
+import { freeAddress } from '../../../support/free-address.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
 import {
@@ -20,7 +21,6 @@ import {
   type XksAnswer,
   xksCaller,
 } from '../../../support/xks.ts';
-import { freeAddress } from '../../../support/free-address.ts';
 import { readCredentials } from '../../../system/clients/environment.ts';
 import { certificateMaker } from './certificates.ts';
 

@@ -365,7 +365,9 @@ test('a certificate that has expired, names another host or has an unknown issue
 
 test('no call connects to an unlisted host, and a store recovers when its host is listed again', async () => {
   const CiphertextBlob = (await encrypt()).toString('base64');
-  const idle = { CustomKeyStoreId: (await kms.call('CreateCustomKeyStore', storeRequest())).CustomKeyStoreId };
+  const idle = {
+    CustomKeyStoreId: (await kms.call('CreateCustomKeyStore', storeRequest())).CustomKeyStoreId,
+  };
   const before = [proxy.connections, proxy.requests.length];
   const advice = /Ask the server's operator to add the host .* xks-allow-list/;
   const refuses = (action: string, input: object) => assert.rejects(kms.call(action, input), advice, action);
