@@ -64,7 +64,6 @@ const backupSettings: BackupSettings = {
       findShares,
     ),
   store: settingsFor,
-  storeHosts: settingsFor,
   bucket: (given, backup) =>
     assertDefined(backupBucket(withCommandProxies(settingsFor({ ...given, backup }))), 'bucket'),
   proxies: (given) => proxiesIn(withCommandProxies(settingsFor(given))),

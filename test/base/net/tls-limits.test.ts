@@ -1,6 +1,6 @@
 /** What a TLS peer can and cannot make the server do: docs/internals/untrusted-keys.md. */
 import assert from 'node:assert/strict';
-import { generateKeyPairSync, type KeyPairKeyObjectResult } from 'node:crypto';
+import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer as createHttpsServer } from 'node:https';
 import { createServer as createTcpServer, type Server } from 'node:net';
@@ -30,7 +30,7 @@ async function dial(port: number, options: ConnectionOptions): Promise<TLSSocket
 }
 
 /** Returns the key and a certificate for it, with an invalid signature. */
-const identityOf = ({ privateKey, publicKey }: KeyPairKeyObjectResult) => ({
+const identityOf = ({ privateKey, publicKey }: Record<'privateKey' | 'publicKey', KeyObject>) => ({
   key: privateKey.export({ format: 'pem', type: 'pkcs8' }).toString(),
   cert: pemOfCertificate(certificateOf(publicKey.export({ format: 'der', type: 'spki' }))),
 });

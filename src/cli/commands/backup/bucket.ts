@@ -18,7 +18,6 @@ import type { StoreHostSettings } from '../../../server/operator/unlisted-hosts.
 import { BucketClient } from '../../../server/platform/bucket/client.ts';
 import { type BucketSettings, isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { readText } from '../../client/approval-files.ts';
-import type { StoreSettings } from '../../client/database.ts';
 import { decryptShares, type FindShares } from '../../client/seal-shares.ts';
 import { type Flags, givenFlags } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
@@ -40,9 +39,8 @@ export interface BackupSettings {
     point: SealedRecoveryPoint,
     findShares: FindShares,
   ): Promise<'opens' | 'absent' | 'closed'>;
-  readonly store: StoreSettings;
-  /** Returns the settings that decide which external key stores a restored server can use. */
-  storeHosts(flags: Flags): StoreHostSettings;
+  /** Returns the database's settings, and those that decide which external key stores a server can use. */
+  readonly store: (flags: Flags) => StoreHostSettings;
   bucket(flags: Flags, url: string): BucketSettings;
   /** Returns the configured proxies, or else those of the environment. */
   proxies(flags: Flags): Proxies;

@@ -77,7 +77,8 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
   defineCommand(backup, settings).action(async (folder, options, self) => {
     const { data, at, volumeData } = options;
     const objectBucket = objectBucketOf(options, settings.proxies(settingFlags(self)));
-    const { store, storePasswordFile } = settings.store(settingFlags(self));
+    const configured = settings.store(settingFlags(self));
+    const { store, storePasswordFile } = configured;
     if (volumeData !== undefined && store === null)
       throw new Failure('Give --volume-data only with --store.', EXIT_USAGE);
     const source: RestoreSource = {
@@ -90,7 +91,7 @@ export function registerRestore(backup: Command, settings: BackupSettings): void
     };
     const target = { at, data, store, storePasswordFile, objectBucket, volumeData };
     await restoreDataFolder(source, target, printingListener(options, repeatedFlags(self)));
-    await showUnlistedHosts({ ...settings.storeHosts(settingFlags(self)), data });
+    await showUnlistedHosts({ ...configured, data });
   });
 }
 

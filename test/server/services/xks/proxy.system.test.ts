@@ -9,7 +9,6 @@ import { after, before, test } from 'node:test';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { encodeName, SCHEME_ENGINE } from '../../../../src/keys/engine/protocol/ciphertext.ts';
 import { type AnyCall, anyCaller, credentialsIn, policyOf, succeeded } from '../../../support/any-service.ts';
-import { waitFor } from '../../../support/cloudhsm.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { freeAddress } from '../../../support/free-address.ts';
 import { requirePrograms } from '../../../support/programs.ts';

@@ -364,7 +364,7 @@ test('a certificate that has expired, names another host or has an unknown issue
 });
 
 test('no call connects to an unlisted host, and a store recovers when its host is listed again', async () => {
-  const CiphertextBlob = (await encrypt()).toString('base64');
+  const CiphertextBlob = await encrypt();
   const idle = {
     CustomKeyStoreId: (await kms.call('CreateCustomKeyStore', storeRequest())).CustomKeyStoreId,
   };
