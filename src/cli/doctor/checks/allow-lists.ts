@@ -1,23 +1,30 @@
 /** Checks the lists of hosts to which tenants can make the server connect (docs/internals/untrusted-keys.md). */
 import { findUnlistedStoreHosts } from '../../../server/operator/unlisted-hosts.ts';
-import { type Check, note, passUnless, problem, skipped } from '../check.ts';
+import { type Check, type Finding, note, passUnless, problem, skipped } from '../check.ts';
+import type { DoctorContext } from '../examine.ts';
 
 /** Whether a network is larger than any that an organization has. The largest private one is fc00::/7. */
 const admitsEveryone = (network: string): boolean => /\/0*[0-6]$/.test(network);
 
-export const checkAllowLists: Check = async ({ settings, command, set }) => {
+/** The checks of the database report the cause. */
+const UNREADABLE = skipped('The external key stores were not checked, because the database cannot be read.');
+
+async function checkStores({ settings, dependencies, command }: DoctorContext): Promise<readonly Finding[]> {
+  if (dependencies?.some(({ Setting, Problem }) => Setting === 'store' && Problem !== undefined))
+    return [UNREADABLE];
   const reload = command('admin', 'reload');
-  const forHsms = settings.hsmAllowList.find(admitsEveryone);
-  const unlisted = await findUnlistedStoreHosts(settings).then(
-    (hosts) =>
-      hosts.map(({ host, isInUse, advice }) =>
-        isInUse ? problem(advice, reload, host) : note(advice, reload),
-      ),
-    // The checks of the database report the cause.
-    () => [skipped('The external key stores were not checked, because the database cannot be read.')],
+  const hosts = await findUnlistedStoreHosts(settings).catch(() => undefined);
+  if (hosts === undefined) return [UNREADABLE];
+  return hosts.map(({ host, isInUse, advice }) =>
+    isInUse ? problem(advice, reload, host) : note(advice, reload),
   );
+}
+
+export const checkAllowLists: Check = async (doctorContext) => {
+  const { settings, command, set } = doctorContext;
+  const forHsms = settings.hsmAllowList.find(admitsEveryone);
   return passUnless(
-    ...unlisted,
+    ...(await checkStores(doctorContext)),
     forHsms !== undefined &&
       problem(
         `With ${forHsms} in hsm-allow-list, any tenant can add a host that stalls the server for all accounts. List only the networks of tenants whom you trust:`,
@@ -29,7 +36,7 @@ export const checkAllowLists: Check = async ({ settings, command, set }) => {
       .map(({ host }) =>
         problem(
           `The networks of ${host} in xks-allow-list admit almost any address, so the owner of that name can direct the server to your private machines. List only the proxy's network, and run:`,
-          reload,
+          command('admin', 'reload'),
           `networks-of-${host}`,
         ),
       ),
