@@ -258,6 +258,16 @@ groups:
             fail.
           description: Check the clock. `lockholm status` names the setting. Replace its files, and run `lockholm admin reload`.
             Only `attestation-roots` needs a restart.
+      - alert: LockholmXksListenerClosed
+        expr: lockholm_problem{kind="XksListenerClosed"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: The XKS listener is closed because of a removed setting, so AWS KMS cannot use its keys here.
+          description: Client certificates are no longer supported, and SigV4 authenticates every call of AWS KMS. Remove
+            `xks-client-ca` and `xks-client-name` from the configuration file, the flags and the environment, and
+            restart the server.
       - alert: LockholmNoLeader
         expr: lockholm_problem{kind="NoLeader"} == 1
         for: 1m

@@ -115,6 +115,7 @@ settings:
   - sign-in-claim
   - sign-in-account
   - sign-in-ca
+  - issuer-key-hosts
   - https-proxy
   - http-proxy
   - proxy-bypass
