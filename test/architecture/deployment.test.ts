@@ -26,6 +26,8 @@ const MAY_ASK = [
   // These list the nodes, and the certificates of the database.
   'operator/operations/get-status.ts',
   'operator/tls/trust-list.ts',
+  // Commands run it without a server.
+  'operator/unlisted-hosts.ts',
   // Services cannot import the API process. They see `Peers`, which a single server lacks.
   'services/ebs/operations/complete-snapshot.ts',
   'services/ebs/operations/put-snapshot-block.ts',

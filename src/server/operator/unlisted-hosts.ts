@@ -41,7 +41,10 @@ export interface UnlistedHost {
   readonly advice: string;
 }
 
-/** Returns the hosts of external key stores that `xks-allow-list` lacks. Rejects if the database is unreadable. */
+/**
+ * Returns the hosts of external key stores that `xks-allow-list` lacks. Rejects if the database cannot be
+ * read.
+ */
 export async function findUnlistedStoreHosts(settings: StoreHostSettings): Promise<readonly UnlistedHost[]> {
   if (settings.dev) return [];
   const stores = await readValues<ExternalStoreRecord>(settings, STORES);

@@ -1,4 +1,4 @@
-/** Checks the lists of hosts to which tenants can make the server connect (docs/internals/untrusted-keys.md). */
+/** Checks the lists of hosts that tenants can make the server call (docs/internals/untrusted-keys.md). */
 import { findUnlistedStoreHosts } from '../../../server/operator/unlisted-hosts.ts';
 import { type Check, type Finding, note, passUnless, problem, skipped } from '../check.ts';
 import type { DoctorContext } from '../examine.ts';

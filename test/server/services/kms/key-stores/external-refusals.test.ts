@@ -13,11 +13,13 @@ const entry = {
   ca: proxy.certificate.cert,
   timeoutMs: 60_000,
 };
+let allowList = [entry];
 const kms = await startKms({
-  network: { allowList: () => [entry], resolve: async () => entry.networks, isDrill: () => false },
+  network: { allowList: () => allowList, resolve: async () => entry.networks, isDrill: () => false },
 });
 afterEach(() => {
   proxy.fault = undefined;
+  allowList = [entry];
 });
 after(async () => {
   await kms.stop();
@@ -41,6 +43,29 @@ function changeReplies(change: object): void {
 const store = await kms.call('CreateCustomKeyStore', storeNamed('first'));
 const other = await kms.call('CreateCustomKeyStore', storeNamed('other'));
 await kms.call('ConnectCustomKeyStore', store);
+
+test('no call connects to an unlisted host, and a store recovers when its host is listed again', async () => {
+  const key = { ...store, Origin: 'EXTERNAL_KEY_STORE', XksKeyId: 'listed' };
+  const KeyId = (await kms.call('CreateKey', key)).KeyMetadata.Arn;
+  const { CiphertextBlob } = await kms.call('Encrypt', { KeyId, Plaintext: Buffer.from('text') });
+  const before = [proxy.connections, proxy.requests.length];
+  const advice = /Ask the server's operator to add the host .* xks-allow-list/;
+  const UNREACHABLE = 'XksProxyUriUnreachable';
+  for (const unlisted of ['unlisted.test', '127.0.0.1', '192.0.2.1', `${host}.`, `a.${host}`]) {
+    const endpoint = { XksProxyUriEndpoint: `https://${unlisted}` };
+    await refuses(UNREACHABLE, 'CreateCustomKeyStore', { ...storeNamed('new'), ...endpoint }, advice);
+    await refuses(UNREACHABLE, 'UpdateCustomKeyStore', { ...other, ...endpoint }, advice);
+  }
+  allowList = [];
+  await refuses(UNREACHABLE, 'UpdateCustomKeyStore', { ...store, XksProxyUriPath: '/a/kms/xks/v1' }, advice);
+  await refuses('CustomKeyStoreInvalidState', 'ConnectCustomKeyStore', other, advice);
+  await refuses('CustomKeyStoreInvalidState', 'CreateKey', { ...key, XksKeyId: 'unlisted' }, advice);
+  // This call would reuse the open connection of Encrypt.
+  await refuses('KMSInvalidState', 'Decrypt', { CiphertextBlob }, advice);
+  assert.deepEqual([proxy.connections, proxy.requests.length], before);
+  allowList = [entry];
+  await kms.call('Decrypt', { CiphertextBlob });
+});
 
 test('creating and updating a store have the same rules', async () => {
   for (const [code, change] of [

@@ -363,30 +363,6 @@ test('a certificate that has expired, names another host or has an unknown issue
   }
 });
 
-test('no call connects to an unlisted host, and a store recovers when its host is listed again', async () => {
-  const CiphertextBlob = await encrypt();
-  const idle = {
-    CustomKeyStoreId: (await kms.call('CreateCustomKeyStore', storeRequest())).CustomKeyStoreId,
-  };
-  const before = [proxy.connections, proxy.requests.length];
-  const advice = /Ask the server's operator to add the host .* xks-allow-list/;
-  const refuses = (action: string, input: object) => assert.rejects(kms.call(action, input), advice, action);
-  for (const host of ['unlisted.test', '127.0.0.1', '8.8.8.8', `${HOST}.`, `a.${HOST}`]) {
-    const endpoint = { XksProxyUriEndpoint: `https://${host}` };
-    await refuses('CreateCustomKeyStore', storeRequest(endpoint));
-    await refuses('UpdateCustomKeyStore', { ...idle, ...endpoint });
-  }
-  entry = { ...entry, host: 'other.test' };
-  await refuses('ConnectCustomKeyStore', idle);
-  await refuses('UpdateCustomKeyStore', { CustomKeyStoreId, XksProxyUriPath: '/new/kms/xks/v1' });
-  await refuses('CreateKey', keyRequest('unlisted'));
-  assert.match(await loggedFor(() => refuses('Decrypt', { CiphertextBlob })), new RegExp(`${HOST}: {}`));
-  assert.deepEqual([proxy.connections, proxy.requests.length], before);
-  reset();
-  await kms.call('Decrypt', { CiphertextBlob });
-  await kms.call('DeleteCustomKeyStore', idle);
-});
-
 test('a private address is never dialled unless the allow-list has it for that host', async () => {
   await encrypt();
   const allowed = entry;

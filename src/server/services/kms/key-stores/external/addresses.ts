@@ -1,7 +1,7 @@
 /**
  * Decides which IP addresses the server may connect to for an external key store (XKS) proxy. A tenant may
- * control the host's DNS records, so private addresses are refused unless the operator has allowed them. This prevents
- * server-side request forgery.
+ * control the host's DNS records, so private addresses are refused unless the operator has allowed them.
+ * This prevents server-side request forgery.
  */
 import { lookup } from 'node:dns/promises';
 import { BlockList, isIP } from 'node:net';

@@ -2,8 +2,8 @@
  * Sends HTTPS requests to external key store (XKS) proxies, which are not trusted. Each request has one
  * deadline and a size limit on its reply, and follows no redirects.
  *
- * Tenants choose these hosts, so each must be in the operator's allow list. The connections are always direct:
- * a forward proxy would resolve the name itself, and could reach the private addresses that
+ * Tenants choose these hosts, so each must be in the operator's allow list. The connections are always
+ * direct: a forward proxy would resolve the name itself, and could reach the private addresses that
  * `allowedAddresses` refuses.
  */
 import { hash } from 'node:crypto';
