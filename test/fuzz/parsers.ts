@@ -27,6 +27,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'cli/commands/audit/trust.ts',
     'cli/commands/backup/restore.ts#parseInstant',
     'cli/commands/hsm/',
+    'cli/commands/migrate/objects/selection.ts',
     'cli/client/id-arguments.ts',
     'cli/client/key-alias.ts',
     'cli/hsm-client/',

@@ -1,6 +1,6 @@
 /**
- * Decides which versions of an object `lockholm backup retrieve` restores. `sourceVersions` lists the versions in the
- * backup, and `destinationVersions` those on the live server, both newest first.
+ * Decides which versions of an object `lockholm backup retrieve` restores. The source is the backup, and the
+ * destination is the live server.
  *
  * The plan needs only those two listings. Unlike a migration, a retrieval keeps no record of what it has
  * copied, because it is meant to bring back deleted versions. Each copy carries the name of its original

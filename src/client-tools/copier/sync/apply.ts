@@ -1,6 +1,6 @@
 /**
- * Carries out a survey in two passes over the buckets. The first copies and deletes versions. The second lists
- * both sides again, compares every version, and updates tags and locks.
+ * Carries out a survey in two passes over the buckets. The first copies and deletes versions. The second
+ * lists both sides again, compares every version, and updates tags and locks.
  */
 import { hash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -29,8 +29,8 @@ import { addToTotals, requireSameLock, type Survey, type Totals } from './survey
  * Copies the missing versions of each key, oldest first, and then deletes its obsolete copies if the job asks
  * for that. If a version fails, it is reported, and the rest of its key waits for another run.
  *
- * The source may have changed since the user saw the survey. So a version is copied only if the survey has its
- * encryption, and no more copies are deleted than the survey has counted.
+ * The source may have changed since the user saw the survey. So a version is copied only if the survey has
+ * its encryption, and no more copies are deleted than the survey has counted.
  */
 export async function transfer(job: OpenSyncJob, survey: Survey, sizes?: UploadSizes) {
   const copier = new VersionCopier(job, sizes);

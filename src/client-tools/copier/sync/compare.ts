@@ -135,7 +135,7 @@ function tagUpdates(original: readonly string[], copy: readonly string[]): reado
   return [{ subresource: 'tagging', root: 'Tagging', content: { TagSet: { Tag } } }];
 }
 
-/** Returns the updates that strengthen a copy's lock. A lock is never weakened: a user may have set it here. */
+/** Returns the updates that strengthen a copy's lock. None weakens it: a user may have set it here. */
 function lockUpdates(original: VersionLock, copy: VersionLock): readonly Update[] {
   const updates: Update[] = [];
   if (original.isHeld && !copy.isHeld)

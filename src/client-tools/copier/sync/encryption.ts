@@ -32,7 +32,7 @@ interface MappedKey {
   readonly keyArn: string;
 }
 
-/** Whether a mapping names a source key. MinIO reports a key as `arn:aws:kms:NAME`, and some stores by its ID. */
+/** Whether a mapping names a source key. MinIO reports `arn:aws:kms:NAME`, and some stores an ID. */
 export const isMappingOf = ({ sourceNames }: MappedKey, key: string): boolean =>
   isKmsKey(key) &&
   sourceNames.some(

@@ -1,4 +1,4 @@
-/** The job of `lockholm migrate objects`, which brings a destination bucket up to date with a source bucket. */
+/** The job of `lockholm migrate objects`, which brings a bucket up to date with a source bucket. */
 import { sourceHeaders } from '../../../base/aws/migration.ts';
 import type { CallLockholm, CopyJob } from '../contract.ts';
 import type { Headers, OpenJob } from '../objects/connection.ts';

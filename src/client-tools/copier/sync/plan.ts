@@ -3,7 +3,7 @@
  * source.
  *
  * The destination lists each copy with the name of its original, so the two listings show the difference. The
- * server also keeps a *copy mark* for each key, which records the source bucket and the newest copied version.
+ * server also keeps a *copy mark* for each key, which records the source bucket and the newest copy.
  * The mark is read only if the listings differ. Each write names the copy that it follows, and the server
  * rejects the write unless that copy is still the newest version. A stale plan therefore causes a rejected
  * request, never a duplicate.
@@ -35,11 +35,11 @@ export interface KeyPlan extends KeyPair {
   readonly needsRewind: boolean;
   /** Whether the destination has a version that is not among `copies`. Such a key is left as it is. */
   readonly hasConflict: boolean;
-  /** Whether the destination lacks a version that is older than a copied one, or has them in another order. */
+  /** Whether the destination lacks a version older than a copied one, or has them in another order. */
   readonly isOutOfOrder: boolean;
 }
 
-type Mark = Pick<CopyMark, 'Source' | 'SourceBucket' | 'IsIntact'>;
+type MarkState = Pick<CopyMark, 'Source' | 'SourceBucket' | 'IsIntact'>;
 
 /** Yields a plan for each selected key that the source has, or that has copies from the source. */
 export async function* planKeys(job: OpenSyncJob): AsyncGenerator<KeyPlan> {
@@ -78,13 +78,16 @@ async function planBatch(job: OpenSyncJob, batch: readonly KeyPair[]): Promise<r
 }
 
 /** Returns the copy marks of up to 100 keys, by key. */
-async function readMarks(job: OpenSyncJob, batch: readonly KeyPair[]): Promise<ReadonlyMap<string, Mark>> {
+async function readMarks(
+  job: OpenSyncJob,
+  batch: readonly KeyPair[],
+): Promise<ReadonlyMap<string, MarkState>> {
   const Keys = batch.map(({ key }) => key);
   const { Marks } = await job.lockholm('ListCopyMarks', { Bucket: job.destinationBucket, Keys });
   return new Map(Marks.map((mark) => [mark.Key, mark]));
 }
 
-function planKey(job: OpenSyncJob, pair: KeyPair, mark: Mark | undefined): KeyPlan {
+function planKey(job: OpenSyncJob, pair: KeyPair, mark: MarkState | undefined): KeyPlan {
   const { sourceVersions, destinationVersions } = pair;
   const isOurs = mark?.Source === job.sourceName && mark.SourceBucket === job.sourceBucket;
   const copies = isOurs ? destinationVersions.filter(({ position }) => position !== undefined) : [];

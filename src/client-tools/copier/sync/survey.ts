@@ -108,7 +108,7 @@ async function inspectPending(job: OpenSyncJob, plan: KeyPlan, version: ListedVe
   return encryptionOf(headers);
 }
 
-/** Throws Obstacle if a new copy would not get exactly this lock. A wrong lock may be impossible to remove. */
+/** Throws Obstacle if a new copy would not get exactly this lock. A wrong lock may be permanent. */
 export function requireSameLock(job: OpenSyncJob, lock: VersionLock): void {
   requireLockable(job, lock);
   if (lock.retention === undefined && job.destinationDetails.hasDefaultRetention)

@@ -13,25 +13,54 @@ export function parseLocation(text: string): Location {
   return { bucket, prefix: path === '' || path.endsWith('/') ? path : `${path}/` };
 }
 
+/** Each part is `*`, or a test of one character. */
+type Pattern = readonly ('*' | ((character: string) => boolean))[];
+
 export interface Filter {
-  readonly pattern: RegExp;
+  readonly pattern: Pattern;
   readonly includes: boolean;
 }
 
 /** Parses a pattern with the wildcards `*`, `?`, `[set]` and `[!set]`. A wildcard matches a slash too. */
-export function parsePattern(text: string): RegExp {
-  const parts = text.matchAll(/\[(!?)([^\]]+)\]|./gsu).map(([part, negation, set]) => {
-    if (set !== undefined) return `[${negation ? '^' : ''}${set.split('-').map(RegExp.escape).join('-')}]`;
-    if (part === '*') return '.*';
-    return part === '?' ? '.' : RegExp.escape(part);
-  });
-  try {
-    return new RegExp(`^${[...parts].join('')}$`, 'su');
-  } catch {
-    throw new InvalidArgumentError('A range in its brackets is not valid.');
+export function parsePattern(text: string): Pattern {
+  const rest = [...text];
+  const parts: Pattern[number][] = [];
+  for (let part = rest.shift(); part !== undefined; part = rest.shift()) {
+    const end = part === '[' ? rest.indexOf(']', 1) : -1;
+    if (end > 0) parts.push(matcherOfSet(rest.splice(0, end + 1).slice(0, -1)));
+    else parts.push(part === '*' ? part : (character) => part === '?' || character === part);
   }
+  return parts;
 }
 
-/** Whether the filters select a path. The last one that matches decides, and without a match it is selected. */
+function matcherOfSet(written: readonly string[]): (character: string) => boolean {
+  const isNegated = written[0] === '!';
+  const ranges = [
+    ...written
+      .slice(isNegated ? 1 : 0)
+      .join('')
+      .matchAll(/(.)(?:-(.))?/gsu),
+  ];
+  return (character) =>
+    isNegated !== ranges.some(([, first = '', last = first]) => first <= character && character <= last);
+}
+
+/** Matches a path in time proportional to its length times that of the pattern. */
+function matches(pattern: Pattern, path: string): boolean {
+  const characters = [...path];
+  let [at, next] = [0, 0];
+  // After a mismatch, let the latest `*` take one more character.
+  let star: { readonly next: number; at: number } | undefined;
+  for (let character = characters[at]; character !== undefined; character = characters[at]) {
+    const part = pattern[next];
+    if (part === '*') star = { next: ++next, at };
+    else if (part?.(character)) [at, next] = [at + 1, next + 1];
+    else if (star === undefined) return false;
+    else [at, next] = [++star.at, star.next];
+  }
+  return pattern.slice(next).every((part) => part === '*');
+}
+
+/** Whether the filters select a path. The last match decides, and a path without a match is selected. */
 export const isIncluded = (filters: readonly Filter[], path: string): boolean =>
-  filters.findLast(({ pattern }) => pattern.test(path))?.includes ?? true;
+  filters.findLast(({ pattern }) => matches(pattern, path))?.includes ?? true;
