@@ -10,7 +10,6 @@ import { type KeySpecProperties, keySpecs } from '../../src/base/aws/key-specs.t
 import * as cloudHsm from '../../src/base/aws/shapes/cloudhsmv2.ts';
 import { metadata } from '../../src/base/aws/shapes/kms.ts';
 import { metadata as tagging } from '../../src/base/aws/shapes/resourcegroupstaggingapi.ts';
-import { conditionKeyGaps } from '../../src/policy/condition-key-gaps.ts';
 import { awsPolicies } from '../../src/server/platform/auth/directory/managed-policies.ts';
 import type { ServiceDefinition } from '../../src/server/platform/service/definition.ts';
 import { cloudHsmService } from '../../src/server/services/cloudhsm/index.ts';
@@ -22,6 +21,7 @@ import type { S3Operation } from '../../src/server/services/s3/operation.ts';
 import { operationTable as s3Operations } from '../../src/server/services/s3/operation-table.ts';
 import { refusedSettings } from '../../src/server/services/s3/operations/refused-settings.ts';
 import botocore from '../release/botocore-gaps.json' with { type: 'json' };
+import { conditionKeyGaps } from './condition-key-gaps.ts';
 import { type TestedTool, testedTools } from './parts/tested-tools.ts';
 
 const FILE = join(import.meta.dirname, '../../docs/reference/compatibility.md');
