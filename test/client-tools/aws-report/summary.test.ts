@@ -38,7 +38,7 @@ test('the summary fits 80 columns and cuts off no sentence, with every finding, 
 
 test('a migration is offered before any move, and only if there is a bucket or a key to migrate', async () => {
   const demo = await reportWith({});
-  const command = /lockholm migrate --from/;
+  const command = /lockholm\s+migrate/;
   const summary = awsSummary(demo, 80).join('\n');
   assert.ok(summary.search(command) > 0 && summary.search(command) < summary.indexOf('moving'), summary);
   assert.match(awsPage(demo).split(MOVES_TITLE)[0] ?? '', command);

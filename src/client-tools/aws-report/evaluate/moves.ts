@@ -94,7 +94,7 @@ export interface MovePlan {
   readonly monthlyUsd: number;
 }
 
-const TO_OWN_SERVER = `Copy the bucket to a Lockholm server outside AWS with ${MIGRATE_COMMAND}, then delete all object versions on AWS. Only new objects can get the answer "No", because AWS may have kept the existing ones.`;
+const TO_OWN_SERVER = `Copy the bucket to a Lockholm server outside AWS with ${MIGRATE_COMMAND} objects, verify the copy, then delete all object versions on AWS. Only new objects can get the answer "No", because AWS may have kept the existing ones.`;
 
 function planMove(resource: EvaluatedResource): Move | Unmoved {
   const { kind, name, arn, account, region, protection: from, dataKey, obstacle } = resource;

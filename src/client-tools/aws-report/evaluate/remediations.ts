@@ -53,16 +53,16 @@ export const priceNote = `Prices are AWS's list prices for us-east-1 of ${prices
 export const remedies = (partitions: readonly string[]): readonly AwsRemediation[] =>
   allRemediations().filter(({ store }) => !store || partitions.some((each) => offersKeyStore(each, store)));
 
-export const MIGRATE_COMMAND = 'lockholm migrate --from PROFILE';
+export const MIGRATE_COMMAND = 'lockholm migrate';
 
 const allRemediations = (): readonly AwsRemediation[] => [
   {
     title: 'Migrate buckets and application keys to Lockholm',
-    what: `${MIGRATE_COMMAND} copies buckets, keys and permissions to your own server, which can still decrypt the ciphertexts that your applications have stored. AWS cannot read data that is written there afterwards.`,
+    what: `Create the identities, keys and buckets on your own server. ${MIGRATE_COMMAND} objects then copies the data, and ${MIGRATE_COMMAND} ciphertexts lets that server decrypt the ciphertexts that your applications have stored. Neither command copies permissions. AWS cannot read data that is written there afterwards.`,
     price: 'Data transfer, plus your own server, on which all that data depends',
     doesNotStop:
       'AWS has already had access to the copied data and its data keys, so the answer for that data never becomes "No". The applications must leave AWS too, and AWS\'s services cannot process the data.',
-    page: 'docs/deployment/migrating-an-account.md',
+    page: 'docs/deployment/migrating-from-aws.md',
   },
   {
     title: 'Prevent the import of key material',
