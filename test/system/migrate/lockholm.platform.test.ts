@@ -1,14 +1,15 @@
-/** The story of a migration, from a second Lockholm. */
+/** The migration guide, from a second Lockholm. Unlike moto, it enforces the guide's policy for the source. */
 import { test } from 'node:test';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
-import { createAccount } from './sides.ts';
-import { ACCOUNT, runStory } from './story.ts';
+import { ACCOUNT, createAccount } from './sides.ts';
+import { runStory } from './story.ts';
 
 await requirePrograms('python-clients', 'sops');
 
-test('unchanged clients read an account that came from another Lockholm, after that is gone', async (t) => {
+test('unchanged clients read all their data after the other Lockholm is gone', async (t) => {
   const source = await startServer();
-  t.after(() => source.stop());
-  await runStory(await createAccount(source, ACCOUNT), () => source.stop());
+  const stop = () => source.stop();
+  t.after(stop);
+  await runStory({ ...(await createAccount(source, ACCOUNT)), name: new URL(source.endpoint).host, stop });
 });

@@ -1,4 +1,4 @@
-/** The story of a migration, with moto in the place of AWS. moto checks no policies. */
+/** The migration guide, with moto in the place of AWS. moto checks no policies. */
 import assert from 'node:assert/strict';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,8 +8,17 @@ import { describeBucket } from '../../support/migration.ts';
 import { startMoto } from '../../support/moto.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
-import { createAccount, createHome, createLiveBuckets, LIVE_BUCKETS, MIGRATE, s3Of } from './sides.ts';
-import { ACCOUNT, runStory } from './story.ts';
+import {
+  ACCOUNT,
+  copyArguments,
+  createAccount,
+  createEmptyBuckets,
+  createHome,
+  createLiveBuckets,
+  LIVE_BUCKETS,
+  s3Of,
+} from './sides.ts';
+import { runStory } from './story.ts';
 
 // Subjects: src/cli/commands/migrate src/server/services/kms/migration/
 // Subjects: src/server/services/s3/model/migration/
@@ -17,36 +26,29 @@ await requirePrograms('moto', 'python-clients', 'sops');
 
 const credentials = { accessKeyId: 'testing', secretAccessKey: 'testing' };
 
-test('unchanged clients read an account that came from moto, after moto is gone', async (t) => {
+test('the guide prints its samples, and unchanged clients read all their data after moto is gone', async (t) => {
   const moto = await startMoto();
   t.after(() => moto.stop());
-  await runStory({ endpoint: moto.endpoint, credentials }, () => moto.stop());
+  await runStory({ ...moto, credentials, name: 'aws' }, { comparesOutput: true });
 });
 
-test('random changes and deletions are mirrored, and the exports that init and serve print do not hide the source', async (t) => {
+test('random changes and deletions are copied, and the exports that init and serve print do not hide the source', async (t) => {
   const [moto, server] = await Promise.all([startMoto(), startServer()]);
   t.after(() => Promise.all([moto.stop(), server.stop()]));
   const source = { endpoint: moto.endpoint, credentials };
   const administrator = await createAccount(server, ACCOUNT);
   using home = createHome(source, administrator);
   const [old, here] = [s3Of(source), s3Of(administrator)];
-  const object = { Bucket: 'papers', Key: 'my draft' };
-  await old.createBucket({ Bucket: 'papers' });
-  await old.putBucketVersioning({ Bucket: 'papers', VersioningConfiguration: { Status: 'Enabled' } });
+  const change = await createLiveBuckets(old);
+  await createEmptyBuckets(here);
+  const object = { Bucket: 'live-versioned', Key: 'my draft' };
   await old.putObject({ ...object, Body: 'x' });
   await old.deleteObject(object);
   const undeleted = { ...object, Key: 'undeleted' };
   await old.putObject({ ...undeleted, Body: 'x' });
   const { VersionId } = await old.deleteObject(undeleted);
-  // The cutover compares the encryption of these objects too.
-  for (const ServerSideEncryption of ['AES256', 'aws:kms'] as const)
-    await old.putObject({ ...object, Key: ServerSideEncryption, Body: 'x', ServerSideEncryption });
-  const change = await createLiveBuckets(old);
-  const migrate = async (expected: number, env = {}, flags: readonly string[] = []) => {
-    const { code, stdout, stderr } = await lockholm(
-      [...MIGRATE.filter((word) => word !== '--json'), ...flags],
-      { env: { ...home.env, ...env } },
-    );
+  const migrate = async (expected: number, env = {}, bucket = object.Bucket) => {
+    const { code, stdout, stderr } = await lockholm(copyArguments(bucket), { env: { ...home.env, ...env } });
     assert.equal(code, expected, stdout + stderr);
     return stdout + stderr;
   };
@@ -54,7 +56,7 @@ test('random changes and deletions are mirrored, and the exports that init and s
   // moto lists the delete marker after the version that it hides.
   await migrate(0);
   await assert.rejects(here.headObject(object), { name: 'NotFound' });
-  const { DeleteMarkers = [] } = await here.listObjectVersions({ Bucket: 'papers' });
+  const { DeleteMarkers = [] } = await here.listObjectVersions({ Bucket: object.Bucket, Prefix: object.Key });
   await here.deleteObject({ ...object, VersionId: DeleteMarkers[0]?.VersionId });
   await old.deleteObject({ ...undeleted, VersionId });
   await change();
@@ -76,13 +78,14 @@ test('random changes and deletions are mirrored, and the exports that init and s
   mkdirSync(join(home.folder, '.aws'));
   writeFileSync(join(home.folder, '.aws', 'credentials'), section('old'));
   await change();
-  await migrate(0, env);
+  await migrate(0, env, 'live-plain');
 
   // The exports of a trial server hide the source's endpoint too, without which its calls would go to AWS.
   writeFileSync(home.env.AWS_CONFIG_FILE, profile('new', server.endpoint));
   writeFileSync(join(home.folder, '.aws', 'config'), profile('old', moto.endpoint));
   await change();
-  await migrate(0, { ...env, HTTPS_PROXY: 'http://127.0.0.1:1' }, ['--cutover', '--compare-details']);
-  for (const bucket of LIVE_BUCKETS)
+  for (const bucket of LIVE_BUCKETS) {
+    await migrate(0, { ...env, HTTPS_PROXY: 'http://127.0.0.1:1' }, bucket);
     assert.deepEqual(await describeBucket(here, bucket), await describeBucket(old, bucket));
+  }
 });
