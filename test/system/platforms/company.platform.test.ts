@@ -19,6 +19,7 @@ const company = await import('./company/company.ts');
 const { ana, application, aws, ben, findWorking, office, provider, safe, secretsOf, SERVER, vault } = company;
 
 const PROFILE = '--profile keys-administrators';
+const MIGRATION = 'deployment/migrating-from-aws';
 /** moto has some 35 Regions, and would take minutes to answer in all. */
 const ONE_REGION = '--region us-east-1';
 const puller = new Shell(vault);
@@ -89,18 +90,25 @@ part('two colleagues sign in', async () => {
 part(
   'it migrates, the old account is switched off, and the unchanged application keeps working',
   async () => {
+    const arn = (await ana.type(block(MIGRATION, 'describe-key'))).trim();
     const own = (commands: string) =>
-      commands.replaceAll('--profile new', PROFILE).replaceAll('--from old', `$& ${ONE_REGION}`);
+      commands.replaceAll('--profile new', PROFILE).replaceAll(/arn:aws:kms:[^"]*/g, arn);
+    const step = (words: string) => own(block(MIGRATION, words));
+    const forRecords = (commands: string) => commands.replaceAll('invoices', 'records');
     await application.assertReadsAll();
-    await ana.confirm(own(block('deployment/migrating-an-account', '--plan')));
-    const key = keyIn(
-      await ana.type(
-        own(inText('deployment/migrating-an-account', 'aws iam create-access-key')).replace(
-          'NAME',
-          'billing',
-        ),
-      ),
+    await ana.type(step('create-key').replaceAll(/1234abcd[\w-]+/g, arn.split('/')[1] ?? ''));
+    await ana.type(step('create-bucket') + forRecords(step('create-bucket')));
+    // The company has reviewed its policies, and reuses them.
+    await ana.type(
+      own(`aws iam create-user --profile new --user-name billing
+      aws iam get-user-policy --profile old --user-name billing --policy-name billing --query PolicyDocument > user.json
+      aws iam put-user-policy --profile new --user-name billing --policy-name billing --policy-document file://user.json
+      aws s3api get-bucket-policy --profile old --bucket invoices --output text > bucket.json
+      aws s3api put-bucket-policy --profile new --bucket invoices --policy file://bucket.json`),
     );
+    const copy = step('--dryrun').replace(' --dryrun', '');
+    await ana.type(copy + forRecords(copy));
+    const key = keyIn(await ana.type(step('create-access-key')));
 
     await application.write('last-on-aws');
     await office.run('cat > blobs.jsonl', { user: 'ana', input: application.file('database') });
@@ -108,17 +116,12 @@ part(
       user: 'ana',
       input: application.file('settings'),
     });
-    const cutover = own(block('deployment/migrating-an-account', '--stdin')).replace(
-      '--stdin',
-      '--cutover $&',
-    );
-    assert.match(await ana.type(cutover), /Adopted ciphertexts: 3\..*The selection is cut over/s);
+    await ana.type(step('--delete'));
+    await ana.type(step('s3 sync').replace('invoices/messages/', 'invoices/') + step('--stdin'));
     await aws.switchOff();
     await assert.rejects(application.assertReadsAll(), /Could not connect/);
 
-    const caFile = await ana.type(
-      own(inText('deployment/migrating-an-account', 'aws configure get ca_bundle')),
-    );
+    const caFile = await ana.type(own(inText(MIGRATION, 'aws configure get ca_bundle')));
     application.configure(SERVER, key, await ana.check(`cat ${caFile}`));
     await application.assertReadsAll();
   },

@@ -60,7 +60,6 @@ const keyStates = async () =>
 test('the run only reads settings, and its report names nothing of the account', async () => {
   const { code, stdout, stderr } = await tryAws(['--region', 'us-east-1']);
   assert.equal(code, 0, stdout + stderr);
-  assert.ok(recorder.calls.includes('GetAccountAuthorizationDetails'));
   assert.ok(recorder.calls.includes('DescribeDBInstances'));
   assert.deepEqual(writes(), []);
   assert.ok(!recorder.calls.some((call) => call.includes('planted-name')));

@@ -27,19 +27,6 @@ export interface Verdict {
 /** A prefix would not do: GetSecretValue returns content, and GetSessionToken a credential. */
 const READS = new Set([
   ...Object.keys(calls).map((call) => call.replace(/^tag:/, 'tagging:')),
-  'iam:GetAccountAuthorizationDetails',
-  'iam:GetOpenIDConnectProvider',
-  'iam:GetPolicy',
-  'iam:GetPolicyVersion',
-  'iam:GetRole',
-  'iam:ListOpenIDConnectProviders',
-  'iam:ListPolicyTags',
-  'kms:GetKeyRotationStatus',
-  'kms:ListResourceTags',
-  'organizations:DescribeOrganization',
-  'organizations:DescribePolicy',
-  'organizations:ListParents',
-  'organizations:ListPoliciesForTarget',
   'sts:GetCallerIdentity',
 ]);
 

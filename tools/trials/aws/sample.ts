@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { KMS, type KMSClientConfig } from '@aws-sdk/client-kms';
 import { type BucketLocationConstraint, S3, type S3ClientConfig } from '@aws-sdk/client-s3';
-import type { Outcome } from '../../../src/client-tools/migration/contract.ts';
+import { AWS_SOURCE, KEY_ID_TAG, KEY_SOURCE_TAG } from '../../../src/base/aws/migration.ts';
 import type { Commands } from './commands.ts';
 import type { Gate } from './gate.ts';
 
@@ -33,9 +33,17 @@ async function readBucket(s3: S3, Bucket: string) {
   return { versions, deleted: DeleteMarkers.map(({ Key }) => Key) };
 }
 
+function createBucket(s3: S3, Bucket: string, region: string) {
+  const location = { LocationConstraint: region as BucketLocationConstraint };
+  return s3.createBucket({ Bucket, ...(region !== 'us-east-1' && { CreateBucketConfiguration: location }) });
+}
+
+const enableVersioning = (s3: S3, Bucket: string) =>
+  s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
+
 /** Uploads the sample, and returns what `readBucket` must find in a copy of the bucket. */
 async function fillBucket(s3: S3, Bucket: string, SSEKMSKeyId: string): ReturnType<typeof readBucket> {
-  await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
+  await enableVersioning(s3, Bucket);
   for (const Body of ['first', 'second'])
     await s3.putObject({ Bucket, Key: ODD_NAME, Body, ServerSideEncryption: 'aws:kms', SSEKMSKeyId });
   await s3.putObject({ Bucket, Key: 'deleted', Body: 'third' });
@@ -57,19 +65,40 @@ async function removeBucket(s3: S3, Bucket: string): Promise<void> {
   await s3.deleteBucket({ Bucket });
 }
 
-/** Returns the causes of what is missing. The server is temporary, so every decision is accepted. */
-async function migrate({ run, here }: Commands, bucket: string, blob: object): Promise<string> {
-  const args = ['migrate', '--from', 'aws', '--profile', 'here', '--region', here.region];
-  args.push('--only', `arn:*:::${bucket}`, '--except', 'kind:iam-*');
-  const plan = await run<Outcome>('sample-plan', [...args, '--plan']);
-  for (const { id } of plan.json?.decisions ?? []) args.push('--accept', id);
-  const { code, json } = await run<Outcome>(
-    'sample',
-    [...args, '--yes', '--stdin'],
-    `${JSON.stringify(blob)}\n`,
-  );
-  if (json === undefined) throw new Error(`migrate ended with ${code}`);
-  return json.problems.flatMap(({ cause, isIncomplete }) => (isIncomplete ? cause : [])).join(', ');
+/** The part of the JSON output that both commands of a migration have. */
+interface Outcome {
+  readonly problems: readonly { readonly cause: string; readonly isIncomplete: boolean }[];
+}
+
+/**
+ * Creates the key and the bucket on the temporary server, and runs both commands. Returns the causes of what
+ * is missing.
+ */
+async function migrate(
+  { run, here }: Commands,
+  bucket: string,
+  keyArn: string,
+  blob: object,
+): Promise<string> {
+  const Tags = [
+    { TagKey: KEY_ID_TAG, TagValue: keyArn.slice(keyArn.indexOf('/') + 1) },
+    { TagKey: KEY_SOURCE_TAG, TagValue: AWS_SOURCE },
+  ];
+  await new KMS(here).createKey({ Tags });
+  const s3 = new S3({ ...here, forcePathStyle: true });
+  await createBucket(s3, bucket, here.region);
+  await enableVersioning(s3, bucket);
+
+  const sides = ['--source-profile', 'aws', '--profile', 'here', '--map-key', `${keyArn}=${keyArn}`];
+  const runJob = async (job: string, args: readonly string[], input?: string) => {
+    const { code, json } = await run<Outcome>(job, ['migrate', job, ...args, ...sides], input);
+    if (json === undefined) throw new Error(`migrate ${job} ended with ${code}`);
+    return json.problems.flatMap(({ cause, isIncomplete }) => (isIncomplete ? cause : []));
+  };
+  return [
+    ...(await runJob('objects', [`s3://${bucket}`, `s3://${bucket}`])),
+    ...(await runJob('ciphertexts', ['--stdin'], `${JSON.stringify(blob)}\n`)),
+  ].join(', ');
 }
 
 /**
@@ -97,15 +126,14 @@ export async function trySample(
     () => kms.scheduleKeyDeletion({ KeyId, PendingWindowInDays: 7 }),
     `aws kms schedule-key-deletion --key-id ${KeyId} --region ${region} --pending-window-in-days 7`,
   );
-  const location = { LocationConstraint: region as BucketLocationConstraint };
-  await s3.createBucket({ Bucket, ...(region !== 'us-east-1' && { CreateBucketConfiguration: location }) });
+  await createBucket(s3, Bucket, region);
   removeLater(() => removeBucket(s3, Bucket), `empty and delete the bucket ${Bucket} in AWS's console`);
   const uploaded = await fillBucket(s3, Bucket, KeyId);
   const { CiphertextBlob = Buffer.of() } = await kms.encrypt({ KeyId, Plaintext, EncryptionContext });
 
   gate.admit({ bucket: Bucket, ciphertext: CiphertextBlob });
   const blob = { CiphertextBlob: Buffer.from(CiphertextBlob).toBase64(), EncryptionContext };
-  const missing = await migrate(commands, Bucket, blob);
+  const missing = await migrate(commands, Bucket, KeyId, blob);
   const copied = await readBucket(new S3({ ...commands.here, forcePathStyle: true }), Bucket).catch(() => {});
   const opened = await new KMS(commands.here).decrypt({ CiphertextBlob, EncryptionContext }).catch(() => {});
   const isEqual = isDeepStrictEqual(copied, uploaded);
