@@ -80,8 +80,7 @@ export async function startReader(source: Store, { comparesOutput = false } = {}
     /** Like `run`, for a block of the guide. In a sample, a line `...` stands for any text. */
     async follow({ script, sample }: Block, more: Readonly<Record<string, string>> = {}, code = 0) {
       const output = await run(fillIn(script), more, code);
-      if (process.env.SHOW) console.log(`$ ${script}\n${output}`);
-      else if (comparesOutput)
+      if (comparesOutput)
         for (const part of fillIn(sample).split(/^\.\.\.$/m))
           assert.ok(comparable(output).includes(comparable(part)), `${part}\nis not in\n${output}`);
       return output;
