@@ -37,11 +37,7 @@ const production: readonly Subsystem[] = [
 ];
 
 const clientTools: readonly Subsystem[] = [
-  [
-    'Migration',
-    'client-tools/migration/',
-    'Copies objects from another provider, and adopts its ciphertexts',
-  ],
+  ['Migration', 'client-tools/migration/', 'Moves data from another provider'],
   ['AWS report', 'client-tools/aws-report/', 'The custody report for AWS accounts'],
   ['Copier', 'client-tools/copier/', 'Copies objects between S3 endpoints'],
   ['SDK clients', 'client-tools/', 'Creates and configures the clients of the AWS SDK'],
