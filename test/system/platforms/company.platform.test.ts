@@ -97,7 +97,11 @@ part(
     const forRecords = (commands: string) => commands.replaceAll('invoices', 'records');
     await application.assertReadsAll();
     await ana.type(step('create-key').replaceAll(/1234abcd[\w-]+/g, arn.split('/')[1] ?? ''));
-    await ana.type(step('create-bucket') + forRecords(step('create-bucket')));
+    await ana.type(forRecords(step('create-bucket')));
+    await ana.type(
+      `${step('create-bucket').replace(' --object-lock-enabled-for-bucket', '')}
+      aws s3api put-bucket-versioning ${PROFILE} --bucket invoices --versioning-configuration Status=Enabled`,
+    );
     // The company has reviewed its policies, and reuses them.
     await ana.type(
       own(`aws iam create-user --profile new --user-name billing
