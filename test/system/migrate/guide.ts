@@ -46,8 +46,6 @@ const comparable = (text: string): string =>
     .replace(/\s+/g, ' ')
     .trim();
 
-export type Reader = Awaited<ReturnType<typeof startReader>>;
-
 /** Starts a server with the source's account ID, and returns a reader of the guide who has both profiles. */
 export async function startReader(source: Store, { comparesOutput = false } = {}) {
   const server = await startServer();
