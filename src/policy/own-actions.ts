@@ -40,11 +40,8 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   // Migration. A write decides what an old ciphertext, key id or object version refers to.
   AdoptCiphertext: 'administrative',
   ChooseKeyId: 'administrative',
-  PutMigrationRecord: 'administrative',
   StateObjectDate: 'administrative',
-  ListAdoptedCiphertexts: 'ordinary',
   ListCopyMarks: 'ordinary',
-  ListMigrationRecords: 'ordinary',
 
   // HSM machines and their recovery. An HSM image is a backup with the keys of a CloudHSM cluster.
   AddHsmMachine: 'administrative',

@@ -87,7 +87,6 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   ],
   'test/client-tools/aws-report/': clientTools(),
   'test/client-tools/copier/': [...clientTools(), service('lockholm'), service('s3/model/migration')],
-  'test/client-tools/migration/': [...clientTools('copier/'), service('lockholm'), service('kms/migration')],
   'test/console/': ['console/', 'src/server/processes/api-process/console/'],
   'test/console/activity': [service('cloudtrail')],
   'test/console/custody': ['src/server/custody/'],

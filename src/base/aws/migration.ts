@@ -9,7 +9,7 @@ export const AWS_SOURCE = 'aws';
 /** Returns whether the text can name a source. */
 export const isSourceName = (text: string): boolean => /^[a-z0-9.:_[\]-]{1,128}$/.test(text);
 
-/** The tags of CreateKey that choose the id of a key, and name its source. They are not stored. */
+/** The tags of CreateKey that choose the id of a key, and name its source. */
 export const KEY_ID_TAG = 'lockholm:key-id';
 export const KEY_SOURCE_TAG = 'lockholm:source';
 
@@ -59,17 +59,3 @@ export interface Exposure {
   /** When the data was copied from there, in milliseconds since the epoch. */
   readonly time: number;
 }
-
-/**
- * The state of a resource's cutover, the switch from mirroring the source to serving clients. `opening` is
- * recorded before the resource is opened to clients, and reverts to `mirror` if the resource stays closed.
- * `open` is final. The server accepts mirror writes only in the state `mirror`, or if there is no cutover
- * record.
- */
-export type CutoverState = 'mirror' | 'opening' | 'open';
-
-/**
- * The prefix of the name under which the server stores a resource's `CutoverState`. The ARN of the resource
- * follows it.
- */
-export const CUTOVER_PREFIX = 'cutover ';

@@ -9,8 +9,11 @@ import { loadProfile, type Profile, type ProfileOptions } from './api-profile.ts
 
 /** Returns a client of Lockholm's own API that does not retry. */
 export function connectToLockholm(profile: Profile): CallLockholm {
-  const api = new ApiClient(profile);
-  return (operation, input) => api.call(model, operation, input);
+  const clients = new Map<string, ApiClient>();
+  return (operation, input, region = profile.region) =>
+    clients
+      .getOrInsertComputed(region, () => new ApiClient({ ...profile, region }))
+      .call(model, operation, input);
 }
 
 /** Signs in to the server that the options select. Rejects with a Failure if the profile is unusable. */

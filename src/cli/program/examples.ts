@@ -34,6 +34,7 @@ console --open
 # See what would be copied, and then copy it.
 migrate objects s3://invoices s3://invoices --source-profile old --profile new --dryrun
 migrate objects s3://invoices s3://invoices --source-profile old --profile new
+migrate ciphertexts secrets/ --source-profile old --profile new --map-key alias/app=alias/app
 
 key create invoices --user billing --rotate-days 365
 key import invoices my-key.bin

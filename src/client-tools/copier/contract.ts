@@ -17,10 +17,11 @@ export interface Problem {
 
 export type Report = (problem: Problem) => void;
 
-/** Calls Lockholm's own API. Rejects with ApiFailure after a refusal. */
+/** Calls Lockholm's own API, by default in the profile's Region. Rejects with ApiFailure after a refusal. */
 export type CallLockholm = <N extends NameIn<typeof model>>(
   name: N,
   input: InputOf<typeof model, N>,
+  region?: string,
 ) => Promise<OutputOf<typeof model, N>>;
 
 /** The parameters and callbacks for copying from one bucket to another. */

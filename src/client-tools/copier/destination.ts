@@ -75,5 +75,5 @@ const isTransientCall = (error: unknown): boolean =>
  */
 const withRetries =
   (call: CallLockholm, onOutage: OnOutage): CallLockholm =>
-  (name, input) =>
-    retry(() => call(name, input), retryPolicy(isTransientCall, { onOutage }));
+  (name, input, region) =>
+    retry(() => call(name, input, region), retryPolicy(isTransientCall, { onOutage }));

@@ -4,10 +4,7 @@ import { parseVersionPage } from '../../../src/client-tools/copier/objects/page.
 import type { FoundBlob } from '../../../src/client-tools/migration/ciphertexts/blob.ts';
 import { parseSdkMessage } from '../../../src/client-tools/migration/ciphertexts/encryption-sdk.ts';
 import { parseExampleFile } from '../../../src/client-tools/migration/ciphertexts/example-files.ts';
-import {
-  parseClientMetadata,
-  parseInstructionFile,
-} from '../../../src/client-tools/migration/ciphertexts/s3-client.ts';
+import { parseInstructionFile } from '../../../src/client-tools/migration/ciphertexts/s3-client.ts';
 import { parseSopsFile } from '../../../src/client-tools/migration/ciphertexts/sops.ts';
 import { errorNamed, neverThrows, ofBytes, type Targets } from '../target.ts';
 
@@ -49,11 +46,6 @@ export const migrationTargets: Targets = {
       'x-amz-key-v2': 'YmxvYg==',
       'x-amz-matdesc': '{"a":"b"}',
     }),
-  ),
-  'metadata of the S3 Encryption Client': finder(
-    (input) =>
-      parseClientMetadata({ 'x-amz-w': '12', 'x-amz-3': 'YmxvYg==', 'x-amz-t': input.toString('latin1') }),
-    '=?UTF-8?Q?{"a":"=C3=BC"}?=',
   ),
   'SOPS file': finder(
     parseSopsFile,

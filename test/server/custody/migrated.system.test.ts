@@ -1,6 +1,6 @@
 /** The source of a migration has had what was copied from it, whatever protects that data now. */
 import assert from 'node:assert/strict';
-import { randomUUID } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KEY_ID_TAG, KEY_SOURCE_TAG, sourceHeaders } from '../../../src/base/aws/migration.ts';
@@ -23,12 +23,8 @@ const declareSetUp = (options: Partial<Parameters<typeof declare>[0]>) =>
   );
 
 await declareSetUp({ selfHosted: 'yes', provider: 'nobody', jurisdiction: ['DE'] });
-await call('lockholm:PutMigrationRecord', { Source: 'aws', Name: 'bucket', Value: 'done' });
-const Tags = [
-  { TagKey: KEY_ID_TAG, TagValue: randomUUID() },
-  { TagKey: KEY_SOURCE_TAG, TagValue: 'aws' },
-];
-const key: string = (await call('kms:CreateKey', { Tags })).KeyMetadata.Arn;
+const newKey = async (input = {}): Promise<string> => (await call('kms:CreateKey', input)).KeyMetadata.Arn;
+const key = await newKey();
 const underKey = {
   'x-amz-server-side-encryption': 'aws:kms',
   'x-amz-server-side-encryption-aws-kms-key-id': key,
@@ -42,7 +38,6 @@ const migrate = async (path: string, source: string) => {
   succeeded(await s3('PUT', path, { body: 'x', headers: { ...underKey, ...stating } }));
 };
 for (const bucket of ['moved', 'copies']) succeeded(await s3('PUT', `/${bucket}`));
-await migrate('/moved/old', 'aws');
 succeeded(await s3('PUT', '/moved/new', { body: 'x', headers: underKey }));
 
 const ask = (Subject: string, Who = 'US government', more = {}) =>
@@ -53,6 +48,23 @@ async function assertExposed(...question: Parameters<typeof ask>): Promise<void>
   assert.equal(Level, 'not-known', question.join());
   assert.match(Because, /AWS.* \d{4}-\d\d-\d\d/);
 }
+
+async function adopt(KeyId: string, Source: string): Promise<string> {
+  const { CiphertextBlob } = await call('kms:Encrypt', { KeyId, Plaintext: 'eA==' });
+  const SourceCiphertextBlob = randomBytes(184).toString('base64');
+  await call('lockholm:AdoptCiphertext', { Source, SourceCiphertextBlob, CiphertextBlob });
+  return SourceCiphertextBlob;
+}
+
+test('a copied object shows that the account comes from AWS, and an adoption exposes its key', async () => {
+  const caveats = async () => (await ask('s3://moved/new')).Caveats.join();
+  assert.doesNotMatch(await caveats(), /AWS/);
+  await migrate('/moved/old', 'aws');
+  assert.match(await caveats(), /applications no longer run on AWS/);
+  assert.equal((await ask(key)).Level, 'no');
+  await adopt(key, 'aws');
+  await assertExposed(key);
+});
 
 test('what was copied from AWS is never "No" for AWS or the US, and the answer has the date', async () => {
   for (const subject of ['s3://moved/old', 's3://moved', key]) await assertExposed(subject);
@@ -112,7 +124,6 @@ test('copies, copied parts and rekeys keep the exposure, and pass it to no other
 });
 
 test('ReEncrypt passes the exposure of a key on, through any number of keys', async () => {
-  const newKey = async (): Promise<string> => (await call('kms:CreateKey')).KeyMetadata.Arn;
   const [second, third, other] = [await newKey(), await newKey(), await newKey()];
   const reEncrypt = async (KeyId: string, DestinationKeyId: string) => {
     const { CiphertextBlob } = await call('kms:Encrypt', { KeyId, Plaintext: 'eA==' });
@@ -125,6 +136,21 @@ test('ReEncrypt passes the exposure of a key on, through any number of keys', as
   await assertExposed(third);
   assert.equal((await call('lockholm:AskCustody', { Who: 'AWS', Subject: second })).Level, 'not-known');
   assert.equal((await ask(other)).Level, 'no');
+});
+
+test('concurrent adoptions record all their sources, for replicas and through ReEncrypt too', async () => {
+  const [primary, heir] = [await newKey({ MultiRegion: true }), await newKey()];
+  const replica = await call('kms:ReplicateKey', { KeyId: primary, ReplicaRegion: 'eu-west-1' });
+  // All of these sort before `aws`, and are more than a key can inherit by name.
+  const others = ['a1', 'a2', 'a3', 'a4', 'a5'].map((name) => `${name}.example`);
+  const [CiphertextBlob] = await Promise.all(['aws', ...others].map((source) => adopt(primary, source)));
+  await call('kms:ReEncrypt', { CiphertextBlob, DestinationKeyId: heir });
+  const notesOf = async (arn: string) => (await server.report(arn)).subjects[0]?.notes.join() ?? '';
+  const notes = await notesOf(replica.ReplicaKeyMetadata.Arn);
+  for (const source of [...others, 'AWS']) assert.ok(notes.includes(`${source} issued the data keys`), notes);
+  assert.equal((await ask(heir, 'AWS')).Level, 'not-known');
+  assert.equal((await ask(heir, 'Swiss government')).Level, 'not-known');
+  assert.match(await notesOf(heir), /AWS issued data keys/);
 });
 
 test('another source is under every jurisdiction, until its own is declared', async () => {

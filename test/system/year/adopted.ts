@@ -1,6 +1,6 @@
 /**
- * The ciphertexts that a tenant has brought from AWS. They are adopted with the calls of `lockholm migrate`,
- * by a key that has kept its id and that rotates.
+ * The ciphertexts that a tenant has brought from AWS. They are adopted with the calls of `lockholm migrate
+ * ciphertexts`, by a key that has kept its id and that rotates.
  */
 import assert from 'node:assert/strict';
 import { randomBytes, randomUUID } from 'node:crypto';
@@ -37,7 +37,11 @@ export class Adopted implements Holdings {
     const input = { KeyId: this.#KeyId, Plaintext, EncryptionContext };
     const { CiphertextBlob } = await this.#tenant.json('kms:Encrypt', input);
     const SourceCiphertextBlob = randomBytes(SOURCE_BYTES).toString('base64');
-    await this.#tenant.call('lockholm:AdoptCiphertext', { SourceCiphertextBlob, CiphertextBlob });
+    await this.#tenant.call('lockholm:AdoptCiphertext', {
+      Source: 'aws',
+      SourceCiphertextBlob,
+      CiphertextBlob,
+    });
     this.#ciphertexts.push({ CiphertextBlob: SourceCiphertextBlob, Plaintext });
   }
 

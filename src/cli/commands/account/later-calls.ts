@@ -14,7 +14,6 @@ const CONTENT_CALLS: ReadonlySet<string> = new Set([
   'DeleteObjects',
   'ExpireObjects',
   'PostObject',
-  'PutMigrationRecord',
   'PutObject',
   'RekeyObjects',
   'UploadPart',

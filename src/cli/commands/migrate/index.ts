@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { registerCiphertexts } from './ciphertexts/index.ts';
 import { registerObjects } from './objects/index.ts';
 import { explainRemovedOptions } from './removed.ts';
 
@@ -11,5 +12,6 @@ export function registerMigrate(program: Command): void {
       'Move data from AWS, another Lockholm server or any S3 store. These commands only read the source. They copy no users, policies or keys: create those first, as docs/deployment/migrating-from-aws.md describes.',
     );
   registerObjects(migrate);
+  registerCiphertexts(migrate);
   explainRemovedOptions(migrate);
 }

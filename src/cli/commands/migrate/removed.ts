@@ -18,7 +18,7 @@ const REPLACEMENTS = new Map([
   ['--policies', NO_POLICIES],
   ['--keep-account', `${NO_POLICIES} For the keys of another account, use --map-key.`],
   ['--key-store', 'Create the keys in the key store yourself, and name them with --map-key.'],
-  ['--scan', CIPHERTEXTS],
+  ['--scan', 'Pass the files and folders to lockholm migrate ciphertexts.'],
   ['--context', CIPHERTEXTS],
   ['--stdin', CIPHERTEXTS],
   ['--version-ids', 'It is an option of lockholm migrate objects.'],

@@ -1,102 +1,80 @@
 /**
- * Finds KMS ciphertext blobs in objects, files and lines of JSON, and adopts them. An adopted blob, which the
+ * Finds KMS ciphertext blobs in files and in lines of JSON, and adopts them. An adopted blob, which the
  * source's KMS produced, also decrypts at the destination (see adopt.ts).
  */
-import { hash } from 'node:crypto';
 import { constants, type Dirent } from 'node:fs';
 import { open, readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
 import { isObject } from '../../../base/text/json.ts';
-import type { Scanner } from '../../copier/contract.ts';
-import type { AdoptJob } from './adopt.ts';
-import { adoptBlob } from './adopt.ts';
+import { Problems } from '../../copier/problems.ts';
+import { type AdoptJob, adoptBlob } from './adopt.ts';
 import { asContext, type FoundBlob, readJson } from './blob.ts';
 import { parseSdkMessage } from './encryption-sdk.ts';
 import { parseExampleFile } from './example-files.ts';
 import * as problems from './problems.ts';
-import { parseClientMetadata, parseInstructionFile } from './s3-client.ts';
+import { parseInstructionFile } from './s3-client.ts';
 import { hasSopsValue, parseSopsFile } from './sops.ts';
 
+/** How much of a file is read. The limit is high because SOPS writes its keys at the end of a file. */
+const MAX_READ_BYTES = 8 * 1024 ** 2;
 /** The maximum number of blobs that are adopted from one file. Each costs a call to the source. */
 const MAX_BLOBS = 100;
-/** KMS's size limit for a ciphertext. */
+/** KMS's size limits for a ciphertext and for a key's name. */
 const MAX_BLOB_BYTES = 6144;
+const MAX_KEY_NAME_LENGTH = 2048;
 const PARALLEL = 16;
 
+/** The numbers of ciphertexts that decrypt at the destination. One that occurs twice is counted twice. */
+export type Counts = Record<'adopted' | 'alreadyOpen', number>;
+
 /**
- * Scans content for blobs and adopts them. Blobs that cannot be adopted are reported as problems. Methods
- * reject, with Failure, only if the source or the destination cannot be used at all.
+ * Adopts the blobs in files and lines. Blobs that cannot be adopted are reported as problems. Methods reject,
+ * with Failure, only if the source or the destination cannot be used at all.
  */
-export class Adopter implements Scanner {
-  /**
-   * How many bytes of a file are read. The limit is high because SOPS writes its keys at the end of a file.
-   */
-  readonly limit = 8 * 1024 ** 2;
+export class Adopter {
+  readonly counts: Counts = { adopted: 0, alreadyOpen: 0 };
+  readonly problems = new Problems();
   readonly #job: AdoptJob;
-  readonly #counts = new Map<string, number>();
-  /**
-   * Serializes the work on equal blobs, so that a blob is adopted once. Equal blobs occur when an application
-   * reuses a cached data key.
-   */
-  readonly #turns = new TaskQueue();
+  readonly #onProgress: (counts: Counts) => void;
 
-  constructor(job: AdoptJob) {
+  constructor(job: AdoptJob, onProgress: (counts: Counts) => void) {
     this.#job = job;
-  }
-
-  /** The number of blobs that this run has adopted, by the ARN of the destination key. */
-  get counts(): ReadonlyMap<string, number> {
-    return this.#counts;
-  }
-
-  async scan(
-    subject: string,
-    head: Uint8Array,
-    metadata: Readonly<Record<string, string>>,
-  ): Promise<boolean> {
-    return (await this.#scan(subject, head, metadata)).isAdopted;
+    this.#onProgress = onProgress;
   }
 
   /**
-   * Adopts the blobs of all known formats in `head`, the first bytes of the file or object `subject`.
-   * `isRecognized` is false if there was no blob and no problem.
+   * Reads files, and the regular files in and below folders. A path without any ciphertext is a problem. A
+   * file without one inside a folder is only listed.
    */
-  async #scan(subject: string, head: Uint8Array, metadata: Readonly<Record<string, string>>) {
-    const content = Buffer.from(head.buffer, head.byteOffset, head.byteLength);
-    const sops = hasSopsValue(content) ? parseSopsFile(content) : [];
-    if (sops === undefined) this.#report(subject, problems.sopsWithoutKeys);
-    const blobs = [
-      ...parseSdkMessage(content),
-      ...parseExampleFile(content),
-      ...parseInstructionFile(content),
-      ...parseClientMetadata(metadata),
-      ...(sops ?? []),
-    ].filter(hasValidSize);
-    const isAdopted = (await this.#adoptAll(subject, blobs)) && sops !== undefined;
-    return { isAdopted, isRecognized: blobs.length > 0 || sops === undefined };
-  }
-
-  /** Scans the regular files in and below a folder. `path` may also name one file. */
-  async scanFolder(path: string): Promise<void> {
-    const isFile = await stat(path).then(
-      (found) => found.isFile(),
-      () => false,
-    );
-    if (isFile) return this.#scanFile(path, 0);
-    await inBatches(this.#filesIn(path), (file) => this.#scanFile(file, constants.O_NOFOLLOW));
+  async readPaths(paths: readonly string[]): Promise<void> {
+    const empty = new Set(paths);
+    await inBatches(this.#filesOf(paths), async ({ path, file }) => {
+      if (await this.#readFile(file, file === path ? 0 : constants.O_NOFOLLOW)) empty.delete(path);
+      else if (file !== path) this.#report(file, problems.skipped);
+    });
+    for (const path of empty) this.#report(path, problems.nothingFound);
   }
 
   /** Adopts the blob of each line: `{"CiphertextBlob": base64, "EncryptionContext"?: {}, "KeyId"?: ""}`. */
   async readLines(input: NodeJS.ReadableStream): Promise<void> {
+    let isEmpty = true;
     await inBatches(createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY }), async (line, index) => {
       if (line.trim() === '') return;
+      isEmpty = false;
       const subject = `line ${index + 1} of the standard input`;
       const blob = blobOfLine(line);
       if (blob === undefined) this.#report(subject, problems.badLine);
       else await this.#adoptAll(subject, [blob]);
     });
+    if (isEmpty) this.#report('the standard input', problems.nothingFound);
+  }
+
+  async *#filesOf(paths: readonly string[]): AsyncGenerator<Record<'path' | 'file', string>> {
+    for (const path of paths) {
+      const files = (await stat(path)).isDirectory() ? this.#filesIn(path) : [path];
+      for await (const file of files) yield { path, file };
+    }
   }
 
   async *#filesIn(folder: string): AsyncGenerator<string> {
@@ -112,56 +90,51 @@ export class Adopter implements Scanner {
     }
   }
 
-  async #scanFile(path: string, flags: number): Promise<void> {
-    const head = await readStart(path, flags, this.limit).catch(() => undefined);
-    if (head === undefined) this.#report(path, problems.unreadable);
-    else if (!(await this.#scan(path, head, {})).isRecognized) this.#report(path, problems.noBlob);
+  /** Adopts the blobs of all known formats in a file. Resolves to false if it has no blob and no problem. */
+  async #readFile(path: string, flags: number): Promise<boolean> {
+    const content = await readStart(path, flags, MAX_READ_BYTES).catch(() => undefined);
+    if (content === undefined) {
+      this.#report(path, problems.unreadable);
+      return true;
+    }
+    const sops = hasSopsValue(content) ? parseSopsFile(content) : [];
+    if (sops === undefined) this.#report(path, problems.sopsWithoutKeys);
+    const blobs = [
+      ...parseSdkMessage(content),
+      ...parseExampleFile(content),
+      ...parseInstructionFile(content),
+      ...(sops ?? []),
+    ];
+    if (blobs.length > MAX_BLOBS) this.#report(path, problems.tooMany);
+    else await this.#adoptAll(path, blobs);
+    return blobs.length > 0 || sops === undefined;
   }
 
-  /**
-   * Adopts the blobs of one file or object. Resolves to false if it reported a problem, so that later runs
-   * retry.
-   */
-  async #adoptAll(subject: string, found: readonly FoundBlob[]): Promise<boolean> {
-    const blobs = new Map(found.map((blob) => [hash('sha256', blob.ciphertext), blob]));
-    if (blobs.size > MAX_BLOBS) {
-      this.#report(subject, problems.tooMany);
-      return false;
+  async #adoptAll(subject: string, blobs: readonly FoundBlob[]): Promise<void> {
+    for (const blob of blobs) {
+      const result = hasValidSize(blob) ? await adoptBlob(this.#job, blob) : problems.malformed;
+      if (typeof result === 'string') this.counts[result]++;
+      else this.#report(subject, result);
+      this.#onProgress(this.counts);
     }
-    const outcomes = new Map<string, problems.Outcome>();
-    for (const [digest, blob] of blobs) {
-      const outcome = await this.#turns.run(() => this.#adopt(blob), digest);
-      if (outcome !== undefined) outcomes.set(outcome.cause, outcome);
-    }
-    for (const outcome of outcomes.values()) this.#report(subject, outcome);
-    return outcomes.size === 0;
-  }
-
-  async #adopt(blob: FoundBlob): Promise<problems.Outcome | undefined> {
-    const result = await adoptBlob(this.#job, blob);
-    if (typeof result !== 'string') return result;
-    this.#counts.set(result, (this.#counts.get(result) ?? 0) + 1);
-    return undefined;
   }
 
   #report(subject: string, outcome: problems.Outcome): void {
-    this.#job.report({ ...outcome, subject });
+    this.problems.report({ ...outcome, subject });
   }
 }
 
-const hasValidSize = ({ ciphertext: { length } }: FoundBlob): boolean =>
-  length > 0 && length <= MAX_BLOB_BYTES;
+const hasValidSize = ({ ciphertext: { length }, keyName = '' }: FoundBlob): boolean =>
+  length > 0 && length <= MAX_BLOB_BYTES && keyName.length <= MAX_KEY_NAME_LENGTH;
 
 function blobOfLine(line: string): FoundBlob | undefined {
   const value = readJson(line);
   if (!isObject(value)) return undefined;
   const { CiphertextBlob, EncryptionContext, KeyId } = value;
-  const context = asContext(EncryptionContext);
-  if (typeof CiphertextBlob !== 'string' || (EncryptionContext != null && context === undefined))
-    return undefined;
+  const context = asContext(EncryptionContext ?? {});
+  if (typeof CiphertextBlob !== 'string' || context === undefined) return undefined;
   const keyName = typeof KeyId === 'string' ? KeyId : undefined;
-  const blob = { ciphertext: Buffer.from(CiphertextBlob, 'base64'), context, keyName };
-  return hasValidSize(blob) ? blob : undefined;
+  return { ciphertext: Buffer.from(CiphertextBlob, 'base64'), context, keyName };
 }
 
 /**

@@ -9,9 +9,9 @@ import { isObject } from '../../../base/text/json.ts';
 /** A KMS ciphertext that was found in a file. Nothing in it can be trusted before KMS has decrypted it. */
 export interface FoundBlob {
   readonly ciphertext: Buffer;
-  /** The encryption context. It is undefined if the format does not store one. */
-  readonly context: EncryptionContext | undefined;
-  /** The key that the file names, if any. */
+  /** The encryption context. It is empty if the format does not store one. */
+  readonly context: EncryptionContext;
+  /** The key that the file names, if any. The file's client passes it to Decrypt as `KeyId`. */
   readonly keyName: string | undefined;
 }
 

@@ -9,7 +9,7 @@ const SHELL = 'LKSHELL1\n';
  */
 export function parseExampleFile(content: Buffer): readonly FoundBlob[] {
   const ciphertext = wrappedKeyOf(content);
-  return ciphertext === undefined ? [] : [{ ciphertext, context: undefined, keyName: undefined }];
+  return ciphertext === undefined ? [] : [{ ciphertext, context: {}, keyName: undefined }];
 }
 
 function wrappedKeyOf(content: Buffer): Buffer | undefined {

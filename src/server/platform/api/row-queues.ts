@@ -77,16 +77,10 @@ const isQueued = ({ table }: RowRef): boolean => table !== 'object-version';
 
 /**
  * The tables whose rows stay unlocked if a change only requires them to be unchanged. Many concurrent writes
- * depend on one such row: objects on their bucket, parts on their multipart upload, blocks on their EBS
- * snapshot, and the copies of a migration on their cutover record. A lock would serialise these writes, with
- * one disk sync for each.
+ * depend on one such row: objects on their bucket, parts on their multipart upload, and blocks on their EBS
+ * snapshot. A lock would serialise these writes, with one disk sync for each.
  */
-const SHARED_CONDITIONS: ReadonlySet<TableName> = new Set([
-  'bucket',
-  'upload',
-  'snapshot',
-  'migration-record',
-]);
+const SHARED_CONDITIONS: ReadonlySet<TableName> = new Set(['bucket', 'upload', 'snapshot']);
 
 function rowsOf({ put = [], delete: gone = [], expect = [] }: RowsChange): readonly string[] {
   const expected = expect.filter(({ table }) => !SHARED_CONDITIONS.has(table));

@@ -20,6 +20,7 @@ import { lineageTable } from './lineage.ts';
 import { materialTable } from './materials.ts';
 import { adoptedTable } from './migration/adopted.ts';
 import { keyIdTable } from './migration/key-ids.ts';
+import { migrationRecordTable } from './migration/sources.ts';
 import * as operations from './operations/index.ts';
 import { findAliases } from './operator/find-aliases.ts';
 import { resetKeyPolicy } from './operator/reset-key-policy.ts';
@@ -70,6 +71,7 @@ export const kmsService = defineService({
     externalKeyTable,
     keyIdTable,
     adoptedTable,
+    migrationRecordTable,
   ],
   resources: [keyResource],
   operations: Object.values(operations),
@@ -173,8 +175,9 @@ export {
   sameMaterial,
 } from './lineage.ts';
 export { materialTable, usableMaterialId } from './materials.ts';
-export { adopt, findAdopted, findOwnKey, hashCiphertext } from './migration/adopted.ts';
+export { adopt, findOwnKey, hashCiphertext } from './migration/adopted.ts';
 export { readKeyExposures } from './migration/key-ids.ts';
+export { hasMigratedFrom, recordSource } from './migration/sources.ts';
 export type { KmsDeclaration } from './operation-declaration.ts';
 export { findNamedKey } from './operator/find-key.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';

@@ -28,16 +28,14 @@ import {
 import { cloudTrailService } from '../cloudtrail/index.ts';
 import { ec2Service, getVolumeConnection, revokeVolumeConnection } from '../ec2/index.ts';
 import { kmsService } from '../kms/index.ts';
-import { migrationRecordTable } from '../s3/index.ts';
 import { getAccountJurisdiction, putAccountJurisdiction } from './account-jurisdiction.ts';
 import { getAccountUsage } from './account-usage.ts';
 import { countEvents, listEvents } from './events.ts';
 import { findKeyWarnings, type RiskParts } from './keys/at-risk.ts';
 import { acknowledgeKeyLoss, listKeyInventory, listKeysAtRisk } from './keys/operations.ts';
 import { pacedCheck } from './keys/paced-check.ts';
-import { adoptCiphertext, listAdoptedCiphertexts } from './migration/ciphertexts.ts';
+import { adoptCiphertext } from './migration/ciphertexts.ts';
 import { listCopyMarks } from './migration/copy-marks.ts';
-import { listMigrationRecords, putMigrationRecord } from './migration/records.ts';
 import { operation, type Parts } from './operation.ts';
 import { getCustodianRules, listOperatorActions, listOrders } from './oversight.ts';
 import { listPeople } from './people/list-people.ts';
@@ -139,7 +137,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     ...commonFaults,
     unsupported: (what) => new ServiceError('UnsupportedOperationException', `${what} is not supported.`),
   },
-  tables: [migrationRecordTable],
+  tables: [],
   resources: [],
   operations: [
     countEvents,
@@ -174,10 +172,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     describeKeyBackup,
     getHsmImage,
     adoptCiphertext,
-    listAdoptedCiphertexts,
     listCopyMarks,
-    putMigrationRecord,
-    listMigrationRecords,
     question('AskCustody', ['Who', 'Subject', 'Stopped', 'WhatIf', 'SetUp']),
     question('CompareEncryption', ['SetUp']),
     question('DescribeCustody', ['Subject', 'Stopped', 'WhatIf']),
@@ -238,10 +233,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     ChooseKeyId: 'none',
     StateObjectDate: 'none',
     AdoptCiphertext: 'none',
-    ListAdoptedCiphertexts: 'none',
     ListCopyMarks: 'none',
-    PutMigrationRecord: 'none',
-    ListMigrationRecords: 'none',
     // The link's session is the caller's own credential in another form: it has the same permissions, and
     // ends with it.
     CreateSignInLink: 'none',

@@ -112,7 +112,6 @@ export { materialOf, UNKNOWN_MATERIAL, worstOf } from './model/earlier-keys.ts';
 export { applies, type Expirable, type Expiry, expiryOf, midnightAfter } from './model/lifecycle/expiry.ts';
 export { type LifecycleRule, parseLifecycle } from './model/lifecycle/lifecycle.ts';
 export { describeCopy } from './model/migration/copy-marks.ts';
-export { migrationRecordId, migrationRecordTable, readCutover } from './model/migration/records.ts';
 export { isSelected, retrievalRowId, retrievalTable } from './model/migration/retrieval.ts';
 export { partTable, uploadKeyExposure, uploadTable } from './model/multipart/upload-rows.ts';
 export { bucketArn, isBucketName, isKey, objectArn } from './model/names.ts';

@@ -63,7 +63,7 @@ describe('rows are held by one call at a time', () => {
     assert.equal(await queues.take(held, change('a')), false);
   });
 
-  for (const table of ['bucket', 'upload', 'snapshot', 'migration-record'] as const)
+  for (const table of ['bucket', 'upload', 'snapshot'] as const)
     test(`changes do not wait for each other if they only depend on the same row of ${table}`, async () => {
       const queues = new RowQueues(0);
       const condition = { expect: [{ table, id: 'a', read: undefined }] };

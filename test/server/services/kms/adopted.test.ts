@@ -1,11 +1,18 @@
-/** Keys that keep their id in a migration, and the ciphertexts that they adopt. */
+/** Keys that keep their id in a migration, and keys that adopt the ciphertexts of another KMS. */
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { KEY_ID_TAG, KEY_SOURCE_TAG } from '../../../../src/base/aws/migration.ts';
-import { newKeyId } from '../../../../src/base/ids.ts';
-import { adopt, findAdopted, findOwnKey, hashCiphertext } from '../../../../src/server/services/kms/index.ts';
+import { DAY_MS } from '../../../../src/base/clock.ts';
+import { assertDefined, newKeyId, parseKeyId } from '../../../../src/base/ids.ts';
+import { readKeyExposures } from '../../../../src/server/services/kms/index.ts';
+import {
+  adopt,
+  findAdopted,
+  findOwnKey,
+  hashCiphertext,
+} from '../../../../src/server/services/kms/migration/adopted.ts';
 import { policyOf } from '../../../support/any-service.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION, startKms, type TestKms } from '../../../support/kms.ts';
 
@@ -27,17 +34,30 @@ const keeping = (id: string, more: object = {}) => ({
   ],
   ...more,
 });
-const create = async (input: object = keeping(newKeyId())): Promise<string> =>
+const create = async (input: object = {}): Promise<string> =>
   (await kms.call('CreateKey', input)).KeyMetadata.KeyId;
 const encrypt = async (KeyId: string): Promise<Buffer> =>
   Buffer.from((await kms.call('Encrypt', { KeyId, Plaintext, EncryptionContext })).CiphertextBlob);
 
-async function adoptUnder(KeyId: string, old: Buffer = randomBytes(184), account = ACCOUNT) {
-  const ciphertext = await encrypt(KeyId);
+interface Adoption {
+  readonly old?: Buffer;
+  readonly account?: typeof ACCOUNT;
+  readonly source?: string;
+  readonly time?: number;
+  /** The replacement. By default, it is encrypted now. */
+  readonly ciphertext?: Buffer;
+}
+
+async function adoptUnder(KeyId: string, given: Adoption = {}) {
+  const { old = randomBytes(184), account = ACCOUNT, source = 'aws', time = 0 } = given;
+  const ciphertext = given.ciphertext ?? (await encrypt(KeyId));
   const key = await findOwnKey(kms.rows, { account, region: REGION }, ciphertext);
-  await kms.rows.commit(await adopt(kms.rows, key, { old, ciphertext }));
+  await kms.rows.commit(await adopt(kms.rows, key, { old, ciphertext }, { source, time }));
   return { CiphertextBlob: old, EncryptionContext };
 }
+
+const exposuresOf = async (KeyId: string) =>
+  (await readKeyExposures(kms.rows, { account: ACCOUNT, id: assertDefined(parseKeyId(KeyId), 'id') })).own;
 
 const opens = async (...request: [input: object, options?: object]) =>
   assert.deepEqual(Buffer.from((await kms.call('Decrypt', ...request)).Plaintext), Plaintext);
@@ -58,7 +78,7 @@ test('context, state and policy apply to an adopted ciphertext as to any other',
   const { CiphertextBlob } = await kms.call('ReEncrypt', {
     CiphertextBlob: old.CiphertextBlob,
     SourceEncryptionContext: EncryptionContext,
-    DestinationKeyId: await create({}),
+    DestinationKeyId: await create(),
   });
   await opens({ CiphertextBlob });
 
@@ -85,32 +105,59 @@ test('context, state and policy apply to an adopted ciphertext as to any other',
   await opens({ ...old, KeyId: `arn:aws:kms:${REGION}:${ACCOUNT}:key/${KeyId}` }, { account: OTHER_ACCOUNT });
 });
 
-test('the ciphertext of another Lockholm is adopted, although its header names the migrated key', async () => {
+test('the ciphertext of another Lockholm is adopted, although its header names a key here', async () => {
   const KeyId = await create();
   const foreign = await encrypt(KeyId);
   // These bytes are the id of the material.
   foreign.fill(7, 24, 56);
   assert.equal(await refusal({ CiphertextBlob: foreign, EncryptionContext }), 'InvalidCiphertextException');
-  await opens(await adoptUnder(KeyId, foreign));
+  await opens(await adoptUnder(KeyId, { old: foreign }));
 });
 
 test('no ciphertext gets another meaning, even after its key was destroyed', async () => {
-  const [KeyId, ordinary] = [await create(), await create({})];
+  const [KeyId, ordinary] = [await create(), await create()];
   const { CiphertextBlob } = await adoptUnder(KeyId);
-  await assert.rejects(adoptUnder(await create(), CiphertextBlob), { code: 'AlreadyExistsException' });
+  await assert.rejects(adoptUnder(await create(), { old: CiphertextBlob }), {
+    code: 'AlreadyExistsException',
+  });
   const own = await encrypt(ordinary);
-  await assert.rejects(adoptUnder(KeyId, own), { code: 'AlreadyExistsException' });
+  await assert.rejects(adoptUnder(KeyId, { old: own }), { code: 'AlreadyExistsException' });
   await destroy(ordinary);
-  await assert.rejects(adoptUnder(KeyId, own), { code: 'AlreadyExistsException' });
+  await assert.rejects(adoptUnder(KeyId, { old: own }), { code: 'AlreadyExistsException' });
 });
 
-test("only a migrated key of the caller's account adopts", async () => {
-  await assert.rejects(adoptUnder(await create({})), { code: 'ValidationException' });
-  await assert.rejects(adoptUnder(await create(), undefined, OTHER_ACCOUNT), { code: 'ValidationException' });
+test('another account’s key, an AWS managed key and a key that is pending deletion adopt nothing', async () => {
+  const KeyId = await create();
+  await assert.rejects(adoptUnder(KeyId, { account: OTHER_ACCOUNT }), { code: 'ValidationException' });
+  const ciphertext = await encrypt(KeyId);
+  const key = assertDefined(
+    await findOwnKey(kms.rows, { account: ACCOUNT, region: REGION }, ciphertext),
+    'key',
+  );
+  const managed = { ...key, value: { ...key.value, manager: 'AWS' } } as const;
+  await assert.rejects(
+    adopt(kms.rows, managed, { old: randomBytes(184), ciphertext }, { source: 'aws', time: 0 }),
+    { code: 'ValidationException' },
+  );
+  await kms.call('ScheduleKeyDeletion', { KeyId });
+  await assert.rejects(adoptUnder(KeyId, { ciphertext }), { code: 'ValidationException' });
+  assert.deepEqual(await exposuresOf(KeyId), []);
+});
+
+test('a key records the last day of each source, and refuses a source that it could not record', async () => {
+  const KeyId = await create(keeping(newKeyId()));
+  const created = await exposuresOf(KeyId);
+  const others = Array.from({ length: 15 }, (_, i) => `a${i + 10}.example`);
+  for (const source of others)
+    for (const time of [DAY_MS, 2 * DAY_MS, 0]) await adoptUnder(KeyId, { source, time });
+  await assert.rejects(adoptUnder(KeyId, { source: 'one-more' }), { code: 'LimitExceededException' });
+  await opens(await adoptUnder(KeyId));
+  const expected = [...others.map((source) => ({ source, time: 2 * DAY_MS })), ...created];
+  assert.deepEqual(await exposuresOf(KeyId), expected);
 });
 
 test('replicas open an adopted ciphertext, and its row is deleted with the last of the keys', async () => {
-  const KeyId = await create(keeping(newKeyId(true)));
+  const KeyId = await create({ MultiRegion: true });
   const [old, kept] = [await adoptUnder(KeyId), await adoptUnder(await create())];
   await kms.call('ReplicateKey', { KeyId, ReplicaRegion: ELSEWHERE.region });
   await opens(old, ELSEWHERE);
@@ -119,10 +166,19 @@ test('replicas open an adopted ciphertext, and its row is deleted with the last 
   await destroy(KeyId);
   assert.equal(await findAdopted(kms.rows, ACCOUNT, hashCiphertext(old.CiphertextBlob)), undefined);
   await opens(kept);
+  assert.deepEqual(await exposuresOf(KeyId), [{ source: 'aws', time: 0 }]);
+});
+
+test('the tags that choose an id are stored, as Terraform expects, and cannot change the id', async () => {
+  const { Tags } = keeping(newKeyId());
+  const KeyId = await create({ Tags });
+  assert.deepEqual((await kms.call('ListResourceTags', { KeyId })).Tags, Tags);
+  await kms.call('TagResource', { KeyId, Tags });
+  assert.equal((await kms.error('TagResource', { KeyId: await create(), Tags })).code, 'ValidationException');
 });
 
 test('an id is never used twice, in any Region', async () => {
-  const ids = [await create(), await create({}), await create({ Origin: 'EXTERNAL' })];
+  const ids = [await create(keeping(newKeyId())), await create(), await create({ Origin: 'EXTERNAL' })];
   const areTaken = async () => {
     for (const id of ids)
       for (const options of [{}, ELSEWHERE])

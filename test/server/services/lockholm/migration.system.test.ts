@@ -13,7 +13,6 @@ import {
   succeeded,
 } from '../../../support/any-service.ts';
 import { startServer, type TestServer } from '../../../support/server.ts';
-import { eventsOf } from '../../operator/custodians/tenant.ts';
 import { type S3Call, type S3Options, type S3Reply, s3Caller } from '../s3/s3-raw.ts';
 
 let server: TestServer;
@@ -59,19 +58,15 @@ test('a key keeps its id, and the ciphertext of the source decrypts under it', a
   const KeyId = randomUUID();
   const { Arn } = (await json('kms:CreateKey', keeping(KeyId))).KeyMetadata;
   assert.ok(Arn.endsWith(`:key/${KeyId}`));
-  assert.deepEqual((await json('kms:ListResourceTags', { KeyId })).Tags, []);
   const EncryptionContext = { app: 'a' };
   const { CiphertextBlob } = await json('kms:Encrypt', { KeyId, Plaintext: base64('x'), EncryptionContext });
   const old = randomBytes(184);
-  const adoption = { SourceCiphertextBlob: old.toString('base64'), CiphertextBlob };
+  const adoption = { Source: 'aws', SourceCiphertextBlob: old.toString('base64'), CiphertextBlob };
   assert.equal((await json('lockholm:AdoptCiphertext', adoption)).KeyId, Arn);
 
   const opened = await json('kms:Decrypt', { CiphertextBlob: old.toString('base64'), EncryptionContext });
   assert.partialDeepStrictEqual(opened, { KeyId: Arn, Plaintext: base64('x') });
   assert.equal(errorOf(await call('lockholm:AdoptCiphertext', adoption)), 'AlreadyExistsException');
-  const Hash = createHash('sha256').update(old).digest('hex');
-  const listed = await json('lockholm:ListAdoptedCiphertexts', { Hashes: ['0'.repeat(64), Hash] });
-  assert.deepEqual(listed.Adopted, [{ Hash, KeyId }]);
 });
 
 test('versions, delete markers and multipart objects show the date that was stated', async () => {
@@ -250,7 +245,11 @@ test('kms:*, s3:* and resource policies grant none of the three actions', async 
   const { CiphertextBlob } = await json('kms:Encrypt', { KeyId, Plaintext: base64('x') }, as);
   const attempt = async () => [
     await call('kms:CreateKey', keeping(randomUUID()), as),
-    await call('lockholm:AdoptCiphertext', { SourceCiphertextBlob: base64('old'), CiphertextBlob }, as),
+    await call(
+      'lockholm:AdoptCiphertext',
+      { Source: 'aws', SourceCiphertextBlob: base64('old'), CiphertextBlob },
+      as,
+    ),
     await s3('PUT', '/permissions/a', { ...as, headers: stating('v1') }),
     await s3('DELETE', '/permissions/a?versionId=null', { ...as, headers: stating('v1') }),
   ];
@@ -259,28 +258,12 @@ test('kms:*, s3:* and resource policies grant none of the three actions', async 
   for (const { text } of await attempt()) assert.match(text, /AccessDenied/);
   await allow(
     'kms:CreateKey',
+    'kms:TagResource',
+    // Policies that name a removed action stay valid.
+    'lockholm:PutMigrationRecord',
     'lockholm:ChooseKeyId',
     'lockholm:AdoptCiphertext',
     'lockholm:StateObjectDate',
   );
   for (const reply of await attempt()) succeeded(reply);
-});
-
-test('the audit log shows the state to which a cutover record was set', async () => {
-  const record = { Source: 'logged', Name: 'cutover arn:aws:s3:::logged', Value: 'opening' };
-  succeeded(await call('lockholm:PutMigrationRecord', record));
-  const event = (await eventsOf(server.data)).find((each) => JSON.stringify(each).includes(record.Name));
-  assert.match(JSON.stringify(event), /"value":"opening"/);
-});
-
-test('a migration record changes only from the value that its writer has read', async () => {
-  const put = (Value: string, Expected?: string) =>
-    call('lockholm:PutMigrationRecord', { Source: 'aws', Name: 'arn:a/b#policy', Value, Expected });
-  succeeded(await put('begun'));
-  assert.equal(errorOf(await put('again')), 'ConflictException');
-  assert.equal(errorOf(await put('done', 'other')), 'ConflictException');
-  succeeded(await put('done', 'begun'));
-  const list = (Source: string) => json('lockholm:ListMigrationRecords', { Source });
-  assert.deepEqual(await list('aws'), { Records: [{ Name: 'arn:a/b#policy', Value: 'done' }] });
-  assert.deepEqual(await list('aw'), { Records: [] });
 });

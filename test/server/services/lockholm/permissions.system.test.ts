@@ -78,7 +78,6 @@ const ADMINISTRATIVE = [
   'lockholm:MarkHsmLost',
   'lockholm:MarkHsmMachineLost',
   'lockholm:PutAccountJurisdiction',
-  'lockholm:PutMigrationRecord',
   'lockholm:PutRootRecipient',
   'lockholm:RemoveHsmMachine',
   'lockholm:RemovePerson',

@@ -259,11 +259,6 @@ function others({ KeyId, VolumeId, SnapshotId, ClusterId, BackupId }: Resources)
       { renamed: { KeyId: 'KeyArn' } },
     ),
     'lockholm:PutAccountJurisdiction': setting('GetAccountJurisdiction', { Jurisdictions: ['DE'] }),
-    'lockholm:PutMigrationRecord': setting(
-      'ListMigrationRecords',
-      { Source: 'aws', Name: 'n#', Value: 'v#' },
-      { unread: { Expected: 'it is a condition' } },
-    ),
     'lockholm:PutRootRecipient': setting('GetRootRecipient', { Recipient: '@' }),
   };
 }

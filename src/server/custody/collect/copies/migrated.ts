@@ -12,8 +12,7 @@ import { recorded, toIsoTime, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, type FactWithoutBasis, withNewParties } from '../../../../custody/facts.ts';
 import { FORMER_AWS, FORMER_PROVIDER, MIGRATION_CAUSE } from '../../../../custody/names.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
-import { hasRows } from '../../../platform/database/scan-all.ts';
-import { migrationRecordTable } from '../../../services/s3/index.ts';
+import { hasMigratedFrom } from '../../../services/kms/index.ts';
 import type { Note } from '../shared/notes.ts';
 import type { Question, SubjectExposure } from '../shared/question.ts';
 
@@ -89,7 +88,6 @@ export const migrationNotes = (question: Question): readonly Note[] =>
 
 /** Whether any of the accounts has migrated from AWS, where its applications may still be running. */
 export async function hasMigratedFromAws(rows: Rows, accounts: readonly string[]): Promise<boolean> {
-  for (const account of accounts)
-    if (await hasRows(rows, migrationRecordTable, `${account}/${AWS_SOURCE}/`)) return true;
+  for (const account of accounts) if (await hasMigratedFrom(rows, account, AWS_SOURCE)) return true;
   return false;
 }

@@ -170,10 +170,11 @@ async function findKey(rows: Rows, name: KeyName): Promise<FoundSubject> {
     id.slice(prefix.length),
   );
   const subject = { key: key.nameInFacts };
-  const { exposure, inherited = [] } = await readKeyExposures(rows, name);
+  const { own, inherited } = await readKeyExposures(rows, name);
+  const isOwn = (source: string) => own.some((each) => each.source === source);
   const exposures = [
-    ...(exposure ? [exposure] : []),
-    ...inherited.flatMap((each) => (each.source === exposure?.source ? [] : { ...each, isInherited: true })),
+    ...own,
+    ...inherited.flatMap((each) => (isOwn(each.source) ? [] : { ...each, isInherited: true })),
   ];
   return {
     kind: 'key',

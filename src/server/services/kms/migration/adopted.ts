@@ -9,6 +9,7 @@
  */
 
 import { hash } from 'node:crypto';
+import type { Exposure } from '../../../../base/aws/migration.ts';
 import { type AccountId, type AccountRegion, assertDefined, parseKeyId } from '../../../../base/ids.ts';
 import { type ParsedHeader, parseHeader } from '../../../../keys/engine/protocol/ciphertext.ts';
 import { toAccountOfId } from '../../../platform/database/charges.ts';
@@ -19,7 +20,7 @@ import { alreadyExists, validationError } from '../errors.ts';
 import { type KeyRecord, keyRowId, keyTable } from '../key.ts';
 import { lineageIds } from '../lineage.ts';
 import { type AdoptedTimer, timers } from '../timers.ts';
-import { findKeyExposure, hasRowsInAnyRegion } from './key-ids.ts';
+import { exposeKey, hasRowsInAnyRegion, readKeyExposures } from './key-ids.ts';
 
 interface AdoptedRow {
   readonly keyId: string;
@@ -76,28 +77,35 @@ export async function findOwnKey(
 }
 
 /**
- * Returns the change that makes the ciphertext `old` decrypt like `ciphertext`. `key` is the result of
- * `findOwnKey` for `ciphertext`. Rejects with ValidationException unless `key` is a migrated key, and with
- * AlreadyExistsException if `old` was already adopted or was produced by this server.
+ * Returns the change that makes the ciphertext `old` decrypt like `ciphertext`, and that records for the
+ * custody report which source has seen the plaintext. `key` is the result of `findOwnKey` for `ciphertext`.
+ * Rejects with ValidationException if `key` cannot adopt, with AlreadyExistsException if `old` was already
+ * adopted or was produced by this server, and with LimitExceededException if the key has too many sources.
  */
 export async function adopt(
   rows: Rows,
   key: Stored<KeyRecord> | undefined,
   { old, ciphertext }: Readonly<Record<'old' | 'ciphertext', Uint8Array>>,
+  exposure: Exposure,
 ): Promise<RowsChange> {
-  // Require a migrated key. Only such a key has a record of its source, which the custody report needs in
-  // order to show that the source has seen the plaintext.
-  if (key === undefined || (await findKeyExposure(rows, key.value)) === undefined)
+  if (key?.value.manager !== 'CUSTOMER')
     throw validationError(
-      'CiphertextBlob must be a ciphertext of a migrated key of this account and Region.',
+      'CiphertextBlob must be a ciphertext of a customer managed key of this account and Region.',
     );
+  // The commit requires that the key is unchanged. So no adoption can commit while the key is being
+  // destroyed, where `scheduleDropAdopted` could miss it.
+  if (key.value.state === 'PendingDeletion') throw validationError('The key is pending deletion.');
   const { account, id: keyId } = key.value;
   const oldHash = hashCiphertext(old);
   if ((await findAdopted(rows, account, oldHash)) !== undefined)
     throw alreadyExists('The ciphertext has been adopted already.');
   if (await wasMadeHere(rows, old)) throw alreadyExists('The ciphertext was made on this server.');
   const value = { keyId, ciphertext: Buffer.from(ciphertext).toString('base64') };
-  return joinChanges(adoptedTable.insert(`${account}/${oldHash}`, value), keyTable.expect(key));
+  return joinChanges(
+    adoptedTable.insert(`${account}/${oldHash}`, value),
+    keyTable.expect(key),
+    await exposeKey(rows, key.value, exposure),
+  );
 }
 
 /**
@@ -112,10 +120,10 @@ async function wasMadeHere(rows: Rows, ciphertext: Uint8Array): Promise<boolean>
 
 /**
  * Schedules the deletion of a key's adopted ciphertexts. If it is a multi-Region key, it MUST be the last of
- * its related keys.
+ * its related keys. A key without an exposure of its own has adopted nothing.
  */
 export const scheduleDropAdopted = async (rows: Rows, key: KeyRecord, now: number): Promise<RowsChange> =>
-  (await findKeyExposure(rows, key))
+  (await readKeyExposures(rows, key)).own.length > 0
     ? timers.dropAdoptedAt({ account: key.account, keyId: key.id }, now)
     : {};
 

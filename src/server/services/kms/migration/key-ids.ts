@@ -6,34 +6,41 @@
  * that refer to the old one. The history records of key material (lineage) outlive their key, and so prove
  * that its id was used. The database table `key-id` covers destroyed keys that never had material.
  *
- * The same table records the "exposure" of each migrated key: its source and the time of migration. The
- * custody report needs this, because the source has seen the data keys from before that time.
+ * The same table records the "exposures" of a key: the sources whose id or ciphertexts it has taken over, and
+ * when. The custody report needs them, because a source has seen the data keys from before that time.
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { mergeExposures } from '../../../../base/aws/exposures.ts';
+import { latestExposures, mergeExposures } from '../../../../base/aws/exposures.ts';
 import { type Exposure, isSourceName, KEY_ID_TAG, KEY_SOURCE_TAG } from '../../../../base/aws/migration.ts';
 import type { CreateKeyRequest, Tag } from '../../../../base/aws/shapes/kms.ts';
+import { DAY_MS } from '../../../../base/clock.ts';
 import { type AccountId, type KeyId, parseKeyId } from '../../../../base/ids.ts';
 import { toAccountOfId } from '../../../platform/database/charges.ts';
 import type { Rows, RowsChange } from '../../../platform/database/rows-contract.ts';
 import { hasRows } from '../../../platform/database/scan-all.ts';
-import { defineTable, type Table } from '../../../platform/database/table.ts';
-import { alreadyExists, unsupported, validationError } from '../errors.ts';
+import { defineTable, joinChanges, type Table } from '../../../platform/database/table.ts';
+import { alreadyExists, limitExceeded, unsupported, validationError } from '../errors.ts';
 import { type KeyRecord, keyTable } from '../key.ts';
 import { lineageIds } from '../lineage.ts';
+import { recordSource } from './sources.ts';
+
+/** The maximum number of sources of one key, without inherited ones. */
+const MAX_SOURCES = 16;
 
 interface KeyIdRow {
-  /**
-   * Present for a migrated key. Its source has seen the data keys that applications obtained before the
-   * migration.
-   */
+  /** A source that has seen the data keys which applications obtained before the migration. */
   readonly exposure?: Exposure;
+  /** The other sources, if the key has several. */
+  readonly further?: readonly Exposure[];
   /** The exposures of the keys from which ReEncrypt has moved a plaintext to this key. */
   readonly inherited?: readonly Exposure[];
 }
 
-/** Ids that were used: `<account>/<key id>`. A row is never deleted, and only `inherited` changes. */
+/**
+ * Ids that were used: `<account>/<key id>`. A row is never deleted, and never loses an exposure. The id has
+ * no Region, so that the replicas of a key share the row.
+ */
 export const keyIdTable = defineTable<KeyIdRow>({
   name: 'key-id',
   sinceSchema: 16,
@@ -50,13 +57,41 @@ type KeyName = Pick<KeyRecord, 'account' | 'id'>;
 
 const rowIdOf = ({ account, id }: KeyName): string => `${account}/${id}`;
 
-/** Returns the source of a migrated key, which may have been destroyed, or undefined for any other key. */
-export const findKeyExposure = async (rows: Rows, key: KeyName): Promise<Exposure | undefined> =>
-  (await rows.get(keyIdTable, rowIdOf(key)))?.value.exposure;
+const ownExposures = ({ exposure, further = [] }: KeyIdRow = {}): readonly Exposure[] =>
+  exposure ? [exposure, ...further] : [];
 
-/** Returns the exposures that a key has from its own migration, and those that ReEncrypt has given it. */
-export const readKeyExposures = async (rows: Rows, key: KeyName): Promise<KeyIdRow> =>
-  (await rows.get(keyIdTable, rowIdOf(key)))?.value ?? {};
+/**
+ * Returns the exposures of a key, which may have been destroyed: those from its `own` migrations, and those
+ * that it has `inherited` through ReEncrypt.
+ */
+export async function readKeyExposures(
+  rows: Rows,
+  key: KeyName,
+): Promise<Readonly<Record<'own' | 'inherited', readonly Exposure[]>>> {
+  const row = (await rows.get(keyIdTable, rowIdOf(key)))?.value;
+  return { own: ownExposures(row), inherited: row?.inherited ?? [] };
+}
+
+const dayOf = ({ time }: Exposure): number => Math.floor(time / DAY_MS);
+
+/**
+ * Returns the change that adds an exposure to a key. The custody report shows only the day, so the change is
+ * empty if the source is recorded for that day already. Concurrent adoptions then do not conflict. Rejects
+ * with LimitExceededException if the key has too many sources.
+ */
+export async function exposeKey(rows: Rows, key: KeyName, added: Exposure): Promise<RowsChange> {
+  const stored = await rows.get(keyIdTable, rowIdOf(key));
+  const own = ownExposures(stored?.value);
+  if (own.some((each) => each.source === added.source && dayOf(each) >= dayOf(added))) return {};
+  const [exposure = added, ...further] = latestExposures([...own, added]);
+  if (further.length >= MAX_SOURCES)
+    throw limitExceeded(`A key can have at most ${MAX_SOURCES} sources. Use another key for this source.`);
+  const value = { ...stored?.value, exposure, ...(further.length > 0 && { further }) };
+  return joinChanges(
+    keyIdTable.upsert(rowIdOf(key), stored, value),
+    await recordSource(rows, key.account, added.source),
+  );
+}
 
 /**
  * Returns the change that gives the destination key of a ReEncrypt the exposures of the source key, or
@@ -70,8 +105,8 @@ export async function inheritExposures(
   to: KeyName,
 ): Promise<RowsChange | undefined> {
   if (rowIdOf(from) === rowIdOf(to)) return undefined;
-  const { exposure, inherited: earlier = [] } = await readKeyExposures(rows, from);
-  const passed = exposure ? [exposure, ...earlier] : earlier;
+  const source = await readKeyExposures(rows, from);
+  const passed = [...source.own, ...source.inherited];
   if (passed.length === 0) return undefined;
   const stored = await rows.get(keyIdTable, rowIdOf(to));
   const inherited = mergeExposures([...(stored?.value.inherited ?? []), ...passed]);
@@ -85,10 +120,6 @@ export interface MigratedKey {
 }
 
 const isMigrationTag = ({ TagKey }: Tag): boolean => TagKey === KEY_ID_TAG || TagKey === KEY_SOURCE_TAG;
-
-/** Returns the tags without the two that request a migration. The new key gets only the rest. */
-export const withoutMigrationTags = (tags: readonly Tag[] = []): readonly Tag[] =>
-  tags.filter((tag) => !isMigrationTag(tag));
 
 /** Returns the id and source that the tags of a request name, if any. Throws if they are malformed. */
 export function requestedMigration({
@@ -105,6 +136,15 @@ export function requestedMigration({
   if (id.startsWith('mrk-') !== MultiRegion)
     throw validationError('The id of a key begins with mrk- if and only if it is a multi-Region key.');
   return { id, source };
+}
+
+/**
+ * Throws ValidationException if new tags ask an existing key for another id. Terraform would otherwise report
+ * success after that tag was added or changed, although the key keeps its id.
+ */
+export function requireSameKeyId({ id }: KeyName, tags: readonly Tag[]): void {
+  if (tags.some(({ TagKey, TagValue }) => TagKey === KEY_ID_TAG && TagValue !== id))
+    throw validationError(`The id of a key cannot change. Create a new key with the tag ${KEY_ID_TAG}.`);
 }
 
 /**
@@ -135,7 +175,10 @@ export async function claimKeyId(
     (await hasRowsInAnyRegion(rows, lineageIds, account, `${id}/`)) ||
     (await rows.get(keyIdTable, rowId)) !== undefined;
   if (isUsed) throw alreadyExists(`The account has or had a key ${id}. An id is never used twice.`);
-  return keyIdTable.insert(rowId, { exposure: { source, time } });
+  return joinChanges(
+    keyIdTable.insert(rowId, { exposure: { source, time } }),
+    await recordSource(rows, account, source),
+  );
 }
 
 /**

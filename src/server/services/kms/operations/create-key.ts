@@ -8,12 +8,7 @@ import { onAccount } from '../handler.ts';
 import { arnOf } from '../key.ts';
 import type { AnyKeyStore } from '../key-store.ts';
 import type { Kms, KmsCall } from '../kms.ts';
-import {
-  claimKeyId,
-  requestedMigration,
-  requireMigratable,
-  withoutMigrationTags,
-} from '../migration/key-ids.ts';
+import { claimKeyId, requestedMigration, requireMigratable } from '../migration/key-ids.ts';
 import {
   type NewKey,
   type NewKeyTraits,
@@ -60,11 +55,7 @@ export const createKey = onAccount('CreateKey', {
   alsoNeeds(input, call) {
     // A migration can keep a key's id from another KMS, which needs a permission of its own.
     const chosen = requestedMigration(input)?.id;
-    const tagging = newKeyTagTarget(
-      withoutMigrationTags(input.Tags),
-      call,
-      chosen ?? newKeyId(input.MultiRegion),
-    );
+    const tagging = newKeyTagTarget(input.Tags ?? [], call, chosen ?? newKeyId(input.MultiRegion));
     if (chosen === undefined) return tagging;
     return [
       ...tagging,
@@ -83,7 +74,7 @@ export const createKey = onAccount('CreateKey', {
     // can match.
     const arn = keyArn(call, migrated?.id ?? newKeyId(input.MultiRegion));
     const policy = await newKeyPolicy(input, { arn, newKey: requestedKey(input, call) }, call, kms);
-    const tags = withoutMigrationTags(withoutChosenMaterial(input, kms).Tags);
+    const tags = withoutChosenMaterial(input, kms).Tags ?? [];
     requireValidTags(tags);
     const id = migrated?.id ?? (await chosenKeyId(call, input, kms));
     const idClaim = migrated ? await claimKeyId(kms.rows, call.account, migrated, call.time) : {};
@@ -120,7 +111,7 @@ function requestedKey(input: CreateKeyRequest, { region }: KmsCall) {
     usage: input.KeyUsage ?? 'ENCRYPT_DECRYPT',
     origin: input.Origin ?? 'AWS_KMS',
     multiRegion: input.MultiRegion ?? false,
-    tags: withoutMigrationTags(input.Tags),
+    tags: input.Tags ?? [],
   };
 }
 

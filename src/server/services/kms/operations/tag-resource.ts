@@ -1,5 +1,6 @@
 import { putKey } from '../change.ts';
 import { onKey } from '../handler.ts';
+import { requireSameKeyId } from '../migration/key-ids.ts';
 import { mergeTags, requireValidTags } from '../rules/tags.ts';
 
 /** Adds tags to a key, or overwrites their values. Source: KMS API reference, "TagResource". */
@@ -11,6 +12,7 @@ export const tagResource = onKey('TagResource', {
   audit: ['KeyId', 'Tags'],
   async run(input, call, key) {
     requireValidTags(input.Tags);
+    requireSameKeyId(key.value, input.Tags);
     await call.commit(putKey(key, { tags: mergeTags(key.value.tags, input.Tags) }));
   },
 });

@@ -80,7 +80,7 @@ export async function findCiphertextSource(
   const own = await readHeader(ciphertext, call, kms);
   if (own?.key !== undefined && hasMaterialOf(own.key.value, own.header)) return { request, named, ...own };
   // Look for an adopted ciphertext even if the header is valid: a ciphertext from another Lockholm server has
-  // a valid header, which even names the migrated key.
+  // a valid header, which can even name a key here.
   const adopted = await findAdopted(kms.rows, named?.account ?? call.account, hashCiphertext(ciphertext));
   const found = adopted ? await readHeader(Buffer.from(adopted.ciphertext, 'base64'), call, kms) : own;
   if (found === undefined) throw invalidCiphertext();

@@ -1,15 +1,12 @@
-/**
- * AdoptCiphertext and ListAdoptedCiphertexts, which `lockholm migrate` uses. Adopting records a local
- * replacement for a ciphertext from the KMS that is being migrated from, so that applications can still
- * decrypt the old one. See docs/internals/decisions/migration.md.
- */
-
 import { assertDefined } from '../../../../base/ids.ts';
 import { tagCondition } from '../../../platform/auth/tag-conditions.ts';
-import { noResource } from '../../../platform/service/resolvers.ts';
-import { adopt, arnOf, findAdopted, findOwnKey, hashCiphertext } from '../../kms/index.ts';
+import { adopt, arnOf, findOwnKey, hashCiphertext } from '../../kms/index.ts';
 import { operation } from '../operation.ts';
 
+/**
+ * Stores a replacement for a ciphertext of another KMS, so that applications can decrypt the original here.
+ * `lockholm migrate ciphertexts` calls it. See docs/internals/decisions/migration.md.
+ */
 export const adoptCiphertext = operation('AdoptCiphertext', {
   // The call is authorized without the key policy, so that only the account's administrators can grant the
   // action.
@@ -22,26 +19,10 @@ export const adoptCiphertext = operation('AdoptCiphertext', {
   },
   accepts: 'all',
   readOnly: false,
-  audit: [],
-  async run({ SourceCiphertextBlob: old, CiphertextBlob: ciphertext }, call, key, { rows }) {
+  audit: ['Source'],
+  async run({ Source: source, SourceCiphertextBlob: old, CiphertextBlob: ciphertext }, call, key, { rows }) {
     call.record.additionalEventData = { sourceCiphertextHash: hashCiphertext(old) };
-    await call.commit(await adopt(rows, key, { old, ciphertext }));
+    await call.commit(await adopt(rows, key, { old, ciphertext }, { source, time: call.time }));
     return { KeyId: arnOf(assertDefined(key, 'key').value) };
-  },
-});
-
-export const listAdoptedCiphertexts = operation('ListAdoptedCiphertexts', {
-  on: noResource,
-  accepts: 'all',
-  readOnly: true,
-  audit: [],
-  async run({ Hashes }, { account, budget }, _, { rows }) {
-    const Adopted = [];
-    for (const Hash of Hashes) {
-      await budget.nextItem();
-      const found = await findAdopted(rows, account, Hash);
-      if (found !== undefined) Adopted.push({ Hash, KeyId: found.keyId });
-    }
-    return { Adopted };
   },
 });

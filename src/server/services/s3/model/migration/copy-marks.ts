@@ -22,6 +22,7 @@ import type { Rows, RowsChange } from '../../../../platform/database/rows-contra
 import { hasRows } from '../../../../platform/database/scan-all.ts';
 import { defineTable, joinChanges } from '../../../../platform/database/table.ts';
 import { handlersOf, schedulerOf } from '../../../../platform/service/jobs.ts';
+import { recordSource } from '../../../kms/index.ts';
 import { changedSinceCopy, sourceVersionExists } from '../../errors.ts';
 import { lastModifiedOf, type StatedVersion, type StoredBucket } from '../rows.ts';
 import { VersionChange } from '../versions/version-change.ts';
@@ -152,7 +153,10 @@ export async function prepareCopy(
   };
   return {
     stated: { date, position, ...(since !== undefined && { since }), version },
-    change: copyMarkTable.upsert(id, stored, value),
+    change: joinChanges(
+      copyMarkTable.upsert(id, stored, value),
+      await recordSource(rows, bucket.value.account, source),
+    ),
   };
 }
 
