@@ -26,7 +26,7 @@ export const endpointOf = ({ endpoint, credentials }: Store): Endpoint => ({
   credentials: async () => credentials,
 });
 
-export function lockholmOf({ endpoint, credentials }: Store): CallLockholm {
+function lockholmOf({ endpoint, credentials }: Store): CallLockholm {
   const client = new ApiClient({
     endpoint: new URL(endpoint),
     region,

@@ -1,4 +1,6 @@
-/** The migration guide, from a second Lockholm. Unlike moto, it enforces the guide's policy for the source. */
+/**
+ * The migration guide, from a second Lockholm. Unlike moto, it enforces the guide's policy for the source.
+ */
 import { test } from 'node:test';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
