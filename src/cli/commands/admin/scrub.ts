@@ -166,6 +166,11 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
       ? ['Without a backup repository, nothing is repaired.']
       : []),
     ...new Set(found.Damage.map(stepFor)),
+    ...(found.NotBackedUp
+      ? [
+          `The backup lacks ${found.NotBackedUp}. The server retries automatically. For the next steps: ${commandLine({ data }, 'status')}`,
+        ]
+      : []),
     ...(found.Inconsistency ? [`Garbage collection has stopped, because ${found.Inconsistency}`] : []),
     ...(isRefused
       ? [`Rows of the database contradict the audit log, or may do so. To list them: ${recover}`]

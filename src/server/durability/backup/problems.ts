@@ -119,6 +119,15 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       detect: ({ continuous }) =>
         continuous?.state.shortfall && skippedContentText(continuous.state.shortfall),
     },
+    BackupLacksContent: {
+      level: 'critical',
+      minutes: 5,
+      summary: 'The newest recovery point lacks data that the server could not read, so a restore would too.',
+      advice:
+        'Check that the disk or bucket of the objects, and the volume host, are available. The server copies the data as soon as it can read it. ' +
+        '`lockholm backup verify` names the items. If one is permanently lost, have its owner delete or replace it.',
+      detect: ({ continuous }) => continuous?.state.lacking,
+    },
     BackupStale: {
       level: 'warning',
       minutes: 30,

@@ -66,7 +66,15 @@ export async function backupStatus({
 }: BackupParts): Promise<BackupStatus> {
   // The status must also be available while rows cannot be read.
   const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
-  const { newest: point, problem, incomplete = 0, shortfall, volumes, space } = continuous?.state ?? {};
+  const {
+    newest: point,
+    problem,
+    incomplete = 0,
+    shortfall,
+    lacking,
+    volumes,
+    space,
+  } = continuous?.state ?? {};
   const ids = new Set(disks.map(({ id }) => id));
   // Prefer the writer's times. The database rows cannot show that a volume is unchanged since it was last
   // backed up.
@@ -85,6 +93,7 @@ export async function backupStatus({
     NotBackedUp: [
       ...(problem === undefined ? [] : [since]),
       ...(shortfall ? [skippedContentText(shortfall)] : []),
+      ...(lacking === undefined ? [] : [lacking]),
       ...(point?.staleClusters ?? []).map(staleClusterText),
       ...disks.flatMap(({ id, captured }) => (captured === undefined ? `the content of ${id}` : [])),
       'the seal, the credentials file, settings, unlock codes, and HSMs on other machines',

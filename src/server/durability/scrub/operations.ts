@@ -75,11 +75,13 @@ const description = structure(
     Repairs: listOf(structure(item)),
     /** Why garbage collection has stopped on this node, with the next step. */
     Inconsistency: text,
+    /** What the newest recovery point lacks, because the server could not read it. */
+    NotBackedUp: text,
     HasBackup: flag,
     /** Whether the server has a repository that it does not use, and so does not check. */
     SkipsBackup: flag,
   },
-  ['Inconsistency', 'Requested'],
+  ['Inconsistency', 'NotBackedUp', 'Requested'],
 );
 
 export type ScrubDescription = ValueOf<typeof description>;
@@ -89,6 +91,8 @@ export interface ScrubApiParts extends CorruptionParts {
   readonly deletionGuard: Pick<DeletionGuard, 'findInconsistency'>;
   readonly repairer: Pick<Repairer, 'waiting'>;
   readonly hasBackup: boolean;
+  /** Returns what the newest recovery point lacks, if anything. */
+  readonly notBackedUp: () => string | undefined;
   readonly isBackupActive: () => boolean;
   /** Notifies the scrub job of a new request, if the job runs in this process. */
   readonly wake: () => void;
@@ -147,6 +151,7 @@ export const describeScrub = ({ records, deletionGuard, repairer, hasBackup, ...
       const [request, progress] = [await records.request(), await records.progress()];
       const { listed, unlisted } = await records.firstFindings(MAX_LISTED);
       const inconsistency = await deletionGuard.findInconsistency();
+      const notBackedUp = parts.notBackedUp();
       return {
         IsRunning: request !== undefined && isRunning(request, progress),
         ...(request && { Requested: isoTime(request.time) }),
@@ -156,6 +161,7 @@ export const describeScrub = ({ records, deletionGuard, repairer, hasBackup, ...
         ...(inconsistency !== undefined && { Inconsistency: inconsistency }),
         Waiting: waiting,
         Repairs: (await records.repairs()).map(describeItem),
+        ...(notBackedUp !== undefined && { NotBackedUp: notBackedUp }),
         HasBackup: hasBackup,
         SkipsBackup: hasBackup && !parts.isBackupActive(),
       };

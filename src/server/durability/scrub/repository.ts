@@ -4,6 +4,7 @@
  * file that appears damaged.
  */
 
+import { setTimeout as delay } from 'node:timers/promises';
 import type { BackupCopies, RepairedFile } from '../backup/readers.ts';
 import { type Check, type Damage, inBatches, type Step, type Suspect } from './contract.ts';
 import type { ScrubRecords } from './records.ts';
@@ -14,6 +15,8 @@ export interface RepositoryParts {
   readonly isBucket: boolean;
   readonly everyMs: () => number;
 }
+
+const POLL_MS = 100;
 
 const suspectOf = (file: string): Suspect => ({ kind: 'backup', file });
 
@@ -83,20 +86,39 @@ async function* stepsOf(
   }
 }
 
+/** Returns the check that has the backup copy what its newest recovery point lacks. */
+export const lossesCheck = (
+  copies: IncompleteBackup,
+  records: Pick<ScrubRecords, 'firstFindings'>,
+  everyMs: () => number,
+): Check => ({
+  name: 'content that the backup lacks',
+  everyMs,
+  isMinor: true,
+  async *walk() {
+    if (copies.lacking === undefined) return;
+    // A snapshot can take hours, which must delay neither the other checks nor a shutdown.
+    const ended = replaceIncompleteSnapshot(copies, records).then(() => true);
+    while (!(await Promise.race([ended, delay(POLL_MS, false)]))) yield {};
+  },
+});
+
+type IncompleteBackup = Pick<BackupCopies, 'repair' | 'pruningStopped' | 'lacking'>;
+
 /**
- * Has the backup replace an incomplete snapshot, once all damage on the server is repaired. A snapshot that
- * lacks a row or an object stops pruning, and only a complete snapshot lets pruning resume.
+ * Has the backup copy what it lacks, once all damage on the server is repaired. A snapshot that lacks a row
+ * or an object stops pruning, and only a complete snapshot lets pruning resume.
  *
  * The snapshot that found the damage may still be running, and so may not have stopped pruning yet. The
  * request then waits in the background, so that it does not delay other repairs.
  */
 export async function replaceIncompleteSnapshot(
-  copies: Pick<BackupCopies, 'repair' | 'pruningStopped'>,
+  copies: IncompleteBackup,
   records: Pick<ScrubRecords, 'firstFindings'>,
 ): Promise<void> {
   const { listed } = await records.firstFindings(100);
   if (listed.some(({ suspect }) => sideOf(suspect) === 'server')) return;
-  if (copies.pruningStopped !== undefined) await copies.repair([]);
+  if ((copies.pruningStopped ?? copies.lacking) !== undefined) await copies.repair([]);
   // The backup reports its own failures.
   else copies.repair([]).catch(() => undefined);
 }

@@ -36,7 +36,7 @@ import { examineSegment, logCheck, segmentOf } from './log.ts';
 import { failingChecks, readScrubState } from './problems.ts';
 import { REQUEST_ROW, type Finding as Recorded, ScrubRecords, scrubTable } from './records.ts';
 import { RETRY_LOST_MS, Repairer, type RepairerParts, sideOf } from './repairer.ts';
-import { RepositoryRepairs, replaceIncompleteSnapshot, repositoryChecks } from './repository.ts';
+import { lossesCheck, RepositoryRepairs, replaceIncompleteSnapshot, repositoryChecks } from './repository.ts';
 import { RowRepairs, rowsCheck } from './rows.ts';
 import { examineTiles, nameOfBundle, tilesCheck } from './tiles.ts';
 
@@ -102,7 +102,7 @@ export async function openScrub(apiProcess: ScrubStart): Promise<Scrub> {
     clock,
     log,
   });
-  await reportFailedReads(apiProcess, parts, repairer);
+  await reportFailedReads(apiProcess, parts, repairer, records);
   const leading: Leading = { job: undefined };
   return {
     store: apiProcess.store,
@@ -117,6 +117,7 @@ export async function openScrub(apiProcess: ScrubStart): Promise<Scrub> {
     repairer,
     wake: () => leading.job?.wake(),
     hasBackup: copies !== undefined,
+    notBackedUp: () => copies?.lacking,
     isBackupActive: apiProcess.isBackupActive,
     // Report nothing while the backup is about to retry an incomplete snapshot. A row or an object that stays
     // damaged has a finding (a record of unrepaired damage), which raises the alert anyway.
@@ -242,6 +243,7 @@ function checksOf(apiProcess: ScrubStart, parts: Parts, records: ScrubRecords): 
       ({ suspect }) => sideOf(suspect) === 'backup',
     ),
     ...(copies ? repositoryChecks({ copies, isBucket, everyMs: parts.everyMs }) : []),
+    ...(copies ? [lossesCheck(copies, records, parts.everyMs)] : []),
   ];
   // A repair of the backup needs a new snapshot, and none is taken from a corrupt database.
   const canRepairBackup = () => apiProcess.isBackupActive() && apiProcess.store.damage() === undefined;
@@ -271,14 +273,29 @@ async function* stepsOfFindings(records: ScrubRecords, isWanted: IsWanted): Asyn
     yield (await isWanted(finding)) ? { items: 1, suspects: [finding.suspect] } : {};
 }
 
+/** Returns the suspects of the earlier findings about the content of these rows, each a table and an id. */
+async function findSuspectsOf(records: ScrubRecords, rows: readonly string[]): Promise<readonly Suspect[]> {
+  const wanted = new Set(rows);
+  const suspects: Suspect[] = [];
+  for await (const { suspect } of records.findings())
+    if (suspect.kind === 'content' && wanted.has(`${suspect.table} ${suspect.id}`)) suspects.push(suspect);
+  return suspects;
+}
+
 /** Subscribes to the damage that other components detect, and queues it for repair. */
-async function reportFailedReads(apiProcess: ScrubStart, parts: Parts, repairer: Repairer): Promise<void> {
+async function reportFailedReads(
+  apiProcess: ScrubStart,
+  parts: Parts,
+  repairer: Repairer,
+  records: ScrubRecords,
+): Promise<void> {
   const { rows, events, tiles, copies, log, closing } = apiProcess;
   const failed = (error: unknown) => log.warn('damage that a read has met was not recorded', { error });
   const reportEntry = async (index: number) =>
     repairer.report({ kind: 'log', segment: await segmentOf(parts.log, index) });
   const reportFinding = async (finding: Finding): Promise<void> => {
     if (finding.kind === 'content') (await suspectsOfCopy(parts.content, finding)).forEach(repairer.report);
+    if (finding.kind === 'loss-ended') await repairer.repair(await findSuspectsOf(records, finding.rows));
     if (finding.kind !== 'file') return;
     const damage = await parts.files.reportedBy(finding);
     if (damage !== undefined) await repairer.note({ kind: 'backup', file: finding.name }, damage);

@@ -38,7 +38,8 @@ function setUp(read: () => Promise<Buffer> = async () => BYTES) {
     locate: () => ({ readSmall: read, readInto: read, open: async () => ({ fill: read, close: ignore }) }),
   };
   async function write(rows: Iterable<Row>) {
-    const { lost, lostRows } = await new ContentWriter(repository, source, 'content/1', true).write(rows);
+    const index = await new ContentWriter(repository, source, 'content/1', true).write(rows);
+    const { lost, lostRows } = index.summary;
     return lost === 0 ? 'complete' : { lost, lostRows };
   }
   return { ...server, write };

@@ -126,6 +126,7 @@ test('a row that is repaired before its snapshot has ended gets another snapshot
   const row = rowOf('key', {});
   const copies = {
     repair: (names: readonly string[]) => backup.repair(names),
+    lacking: undefined,
     get pruningStopped() {
       return backup.state.pruningStopped;
     },

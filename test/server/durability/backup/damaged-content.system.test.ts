@@ -1,8 +1,8 @@
-/** A disk or a bucket returns other bytes of the right size. They must not reach the backup. */
+/** A disk or a bucket returns other bytes of the right size, or none, when the backup wants an object. */
 
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile, rename, writeFile } from 'node:fs/promises';
 import { after, test } from 'node:test';
 import { databasePath } from '../../../../src/base/files/data-files.ts';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
@@ -13,6 +13,7 @@ import {
   readCopy,
   writeCopy,
 } from '../../../../src/server/durability/backup/repository/copies.ts';
+import { folderRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
 import { guardRemovals } from '../../../../src/server/durability/backup/repository/removals.ts';
 import {
   copyName,
@@ -21,17 +22,18 @@ import {
 } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { restoreBackup } from '../../../../src/server/durability/backup/restore/restore.ts';
 import { verifyBucket } from '../../../../src/server/durability/backup/verify/bucket.ts';
+import { verifyRepository } from '../../../../src/server/durability/backup/verify/repository.ts';
 import { blockPath } from '../../../../src/server/durability/backup/volumes/capture.ts';
 import { allTables } from '../../../../src/server/operator/subsystems.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
 import { openUnverifiedRows } from '../../../../src/server/platform/database/sqlite/inspect.ts';
 import { objectTable } from '../../../../src/server/services/s3/model/rows.ts';
-import { succeeded } from '../../../support/any-service.ts';
+import { element, succeeded } from '../../../support/any-service.ts';
 import { bucketFlags, startSeaweedFs } from '../../../support/buckets.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { awaitRotation } from '../../rotation/commands.ts';
 import { scrub } from '../scrub/estate.ts';
-import { cipherOf, filesIn, startSite } from './site.ts';
+import { cipherOf, filesIn, startSite, until } from './site.ts';
 
 await requirePrograms('weed');
 const store = await startSeaweedFs();
@@ -102,6 +104,72 @@ for (const place of ['folder', 'bucket'])
 
     for (const key of ['large', 'parts', 'small']) succeeded(await s3('DELETE', `/files/${key}`));
     await site.operator('PruneBackup');
+  });
+
+for (const place of ['folder', 'bucket'])
+  test(`objects that were briefly missing from a ${place} are reported across restarts, and then copied`, async () => {
+    const objects = store.newPrefix();
+    const content = new BucketClient(objects);
+    const inBucket = ['--objects', objects.url, ...bucketFlags('objects', objects)];
+    await using site = await startSite(place === 'bucket' ? inBucket : []);
+    const { path, s3 } = site;
+    const problems = async () =>
+      (await callOperator(site.server().data, 'GetStatus', {})).Problems.flatMap(({ Kind, Detail }) =>
+        Kind === 'BackupLacksContent' || Kind === 'DataDamaged' ? `${Kind}: ${Detail}` : [],
+      );
+    const losses = async () => (await verifyRepository(folderRepository(path('repo')))).losses;
+
+    /** Takes the content of all objects away, and returns a function that brings it back. */
+    async function hideContent(): Promise<() => Promise<unknown>> {
+      if (place === 'folder') {
+        const names = [...(await filesIn(path('data/objects'))).keys()].filter((name) => name.includes('/'));
+        const moves = names.map((name, i) => [path(`data/objects/${name}`), path(`away-${i}`)] as const);
+        for (const [from, to] of moves) await rename(from, to);
+        return () => Promise.all(moves.map(([to, from]) => rename(from, to)));
+      }
+      const hidden = new Map<string, Buffer>();
+      for await (const { key } of content.list('content/'))
+        hidden.set(key, (await content.get(key, Infinity)) ?? assert.fail());
+      for (const key of hidden.keys()) await content.remove(key);
+      return () => Promise.all([...hidden].map(([key, bytes]) => content.put(key, bytes)));
+    }
+
+    // The repository is away during the uploads, so that the backup wants them only when they are missing.
+    succeeded(await s3('PUT', '/files/deleted', { body: 'creates the key for S3' }));
+    await site.saved();
+    await rename(path('repo'), path('repo-away'));
+    for (const [key, body] of Object.entries({ ...BODIES, deleted: BODIES.large }))
+      succeeded(await s3('PUT', `/files/${key}`, { body }));
+    await site.putMultipart('/files/parts');
+    const upload = element(succeeded(await s3('POST', '/files/unfinished?uploads')), 'UploadId');
+    succeeded(await s3('PUT', `/files/unfinished?partNumber=1&uploadId=${upload}`, { body: BODIES.large }));
+    const bringBack = await hideContent();
+    await rename(path('repo-away'), path('repo'));
+    await until(async () => new Set((await losses()).map((loss) => loss.split(' of ')[1])).size === 5);
+    await site.saved();
+
+    await site.server().kill();
+    await site.use('data');
+    const lacking = (count: number) => `BackupLacksContent: ${count} items that the server could not read`;
+    assert.equal((await problems())[0], lacking(5));
+    const scrubbed = await scrub(path('data'));
+    assert.deepEqual([scrubbed.code, /The backup lacks 5 items/.test(scrubbed.stderr)], [1, true]);
+    succeeded(await s3('DELETE', '/files/deleted'));
+    await until(async () => (await problems())[0] === lacking(4));
+    assert.equal(await site.server().stop(), 1);
+
+    await site.use('data');
+    await bringBack();
+    await until(async () => (await problems()).length === 0);
+    assert.deepEqual(await losses(), []);
+    assert.equal((await scrub(path('data'))).code, 0);
+    assert.equal(await site.server().stop(), 0);
+    assert.deepEqual((await site.restore('restored')).losses, []);
+    if (place === 'bucket') return;
+    await site.use('restored');
+    await site.operator('PromoteServer', { UpToDate: true });
+    for (const [key, body] of Object.entries({ ...BODIES, parts: 'part' }))
+      assert.ok(succeeded(await s3('GET', `/files/${key}`)) === body, key);
   });
 
 test('in a bucket too, a copy that a former leader removes late has an alias', async () => {

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { copyFileSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { after, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
@@ -182,6 +182,32 @@ test('a node that does not lead prunes, and writes an on-demand backup', async (
   const created = await lockholm(['backup', 'create', path('on-demand'), '--data', other.data]);
   assert.equal(created.code, 0, created.stderr);
   assert.deepEqual((await verifyRepository(folderRepository(path('on-demand')))).damage, []);
+});
+
+test('content that the backup lacks is reported and copied after a change of leader', async () => {
+  const [leader, other] = byRole();
+  const content = new BucketClient(bucket);
+  const keys = () => Array.fromAsync(content.list('content/'), ({ key }) => key);
+  const before = new Set(await keys());
+  renameSync(path('repo'), path('away'));
+  await addObjects(other, 'briefly-missing');
+  const hidden = new Map<string, Buffer>();
+  for (const key of new Set(await keys()).difference(before)) {
+    hidden.set(key, (await content.get(key, Infinity)) ?? assert.fail());
+    await content.remove(key);
+  }
+  renameSync(path('away'), path('repo'));
+  const isLacking = async (node: TestServer) => /\b2 items/.test((await statusOf(node)).NotBackedUp.join());
+  await until(() => isLacking(other));
+  await addKeys(other);
+
+  assert.equal(await leader.stop(), 1);
+  await addKeys(other);
+  assert.ok(await isLacking(other));
+  for (const [key, bytes] of hidden) await content.put(key, bytes);
+  nodes = [other, await start(basename(leader.data), '--store', url, ...objects)];
+  await until(async () => (await verifyRepository(folderRepository(path('repo')))).losses.length === 0);
+  await until(async () => !(await statusOf(other)).NotBackedUp.join().includes('could not read'));
 });
 
 test('nothing is lost if the leader freezes or is killed, and the backup can be restored into SQLite', async (t) => {

@@ -31,7 +31,6 @@ import {
   startName,
 } from '../../../../src/server/durability/backup/repository/repository.ts';
 import { writeUnnumbered } from '../../../../src/server/durability/backup/repository/unnumbered.ts';
-import { KnownDamage } from '../../../../src/server/durability/backup/write/damage.ts';
 import { listSnapshots, Pruner } from '../../../../src/server/durability/backup/write/prune.ts';
 import {
   hasPoint,
@@ -315,20 +314,6 @@ test('content that a recovery point lacks counts as lost until a later snapshot 
     await writer.write(withSnapshot);
   }, true);
   assert.deepEqual([duringSnapshot, lacksContent()], [[true], false]);
-});
-
-test('content still counts as lost after the repository is reopened', async () => {
-  const { parts, repository, commits } = await setUp();
-  const damage = new KnownDamage(parts.source);
-  const open = () => openSession(parts, repository, ignore, damage);
-  const { writer } = await open();
-  commits.push(rowOf('note', { path: 'lost' }));
-  await writer.write(false);
-  await writer.copied();
-  await writer.write(false);
-  const reopened = await open();
-  await reopened.writer.copied();
-  assert.ok(reopened.lacksContent());
 });
 
 test('a server that is replaced after its snapshot does not prune', async () => {

@@ -72,12 +72,14 @@ export interface RepairedFile {
 
 /**
  * Damage that the backup writer has found. The kinds `row` and `content` are damage on the server, and the
- * kind `file` is damage in the repository.
+ * kind `file` is damage in the repository. `loss-ended` names the owners whose content has since been copied
+ * or deleted.
  */
 export type Finding =
   | ({ readonly kind: 'row' } & RowRef)
   /** `row` identifies the content's owner: the table and id of a database row, or the id of a volume. */
   | { readonly kind: 'content'; readonly path: string; readonly row: string }
+  | { readonly kind: 'loss-ended'; readonly rows: readonly string[] }
   | ({ readonly kind: 'file' } & RepairedFile);
 
 export interface BackupCopies extends GoodCopies {
@@ -90,14 +92,16 @@ export interface BackupCopies extends GoodCopies {
   checkFiles(cursor: string, pace: ReadThrottle): AsyncGenerator<CheckedFile>;
   /**
    * Repairs the named files from the server's data. This takes one snapshot, unless only earlier recovery
-   * points need the files. It also takes a snapshot if the last one is incomplete, so call it without names
-   * after the server's own data was repaired.
+   * points need the files. It also copies what the newest recovery point lacks, with a snapshot if necessary,
+   * so call it without names after the server's own data was repaired.
    *
    * @throws BackupError `unavailable` unless this process writes the repository.
    */
   repair(names: readonly string[]): Promise<readonly RepairedFile[]>;
   /** Calls `listener` for what the writer in this process finds, and for each file that `repair` handles. */
   onFinding(listener: (finding: Finding) => void): void;
+  /** Describes what the newest recovery point lacks, because the server could not read it. */
+  readonly lacking: string | undefined;
   /**
    * The reason why damage prevents the pruning of old recovery points, if it does. Deleted keys stay in the
    * backup meanwhile.

@@ -72,7 +72,7 @@ export const openGoodCopies = (open: OpenRepository, authenticator: RowAuthentic
 
 /** The part of the backup's writer that repairs files, and reports the effects of damage. */
 interface RepairingWriter extends Pick<BackupCopies, 'repair'> {
-  readonly state: Partial<Pick<BackupCopies, 'pruningStopped' | 'lastGoodTime' | 'awaitsRetry'>>;
+  readonly state: Partial<Pick<BackupCopies, 'lacking' | 'pruningStopped' | 'lastGoodTime' | 'awaitsRetry'>>;
 }
 
 export interface CopiesParts extends Pick<BackupCopies, 'onFinding'> {
@@ -106,6 +106,9 @@ export function openBackupCopies({
     checkFiles: (cursor, pace) => walk((repository) => checkFiles(paced(repository, pace), cursor)),
     repair: (names) => backup.repair(names),
     onFinding,
+    get lacking() {
+      return backup.state.lacking;
+    },
     get pruningStopped() {
       return backup.state.pruningStopped;
     },

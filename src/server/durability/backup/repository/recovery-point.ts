@@ -102,6 +102,11 @@ export interface RecoveryPoint {
   /** Set if content was skipped for lack of space since the last complete snapshot. */
   readonly shortfall?: SkippedContent;
   /**
+   * The number of rows whose content is missing, according to the indexes that were finished by then
+   * (../write/losses.ts). It is absent if the writer did not know.
+   */
+  readonly lacking?: number;
+  /**
    * Set on the last recovery point of a hand-over to a successor, if it lacks nothing. The server must write
    * another point before it serves again.
    */
@@ -126,18 +131,20 @@ export const snapshotWarnings = ({ isVerified, time }: RecoveryPoint): readonly 
 export const ABANDONED_MS = 120_000;
 
 /**
- * Adds the pending and the skipped content to a summary. A recovery point that lacks anything is not final.
+ * Adds the pending, skipped and lost content to a summary. A recovery point that lacks anything is not final.
  */
 export function withPending(
   { isFinal, ...point }: RecoveryPoint,
   pending: ReadonlySet<string>,
   shortfall?: SkippedContent,
+  lacking?: number,
 ): RecoveryPoint {
-  const lacksNothing = pending.size === 0 && !shortfall && point.staleClusters.length === 0;
+  const lacksNothing = pending.size === 0 && !shortfall && !lacking && point.staleClusters.length === 0;
   return {
     ...point,
     pending: [...pending],
     ...(shortfall && { shortfall }),
+    ...(lacking !== undefined && { lacking }),
     ...(isFinal && lacksNothing && { isFinal }),
   };
 }
@@ -206,6 +213,8 @@ export interface ContentSummary {
   readonly lost: number;
   /** The rows that name the first few of them. */
   readonly lostRows?: readonly string[];
+  /** The rows whose losses in earlier indexes have ended: this index has their content, or they are gone. */
+  readonly retried?: readonly string[];
   /**
    * Set if content was skipped, because it did not fit outside the space that is reserved for keys and
    * permissions.

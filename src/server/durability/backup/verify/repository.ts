@@ -75,8 +75,10 @@ class Verification implements AsyncDisposable {
   readonly #collect = collectDamage(this.#damage);
   readonly #checked = new Set<string>();
   #unchecked: SpillFile | undefined;
-  /** The content that the last snapshot and the recovery points after it report as lost. */
+  /** What the last finished snapshot and the recovery points after it lack, apart from `#lostRows`. */
   #lost: string[] = [];
+  /** The messages for the `lost` records in their indexes, by row, unless a later index has retried it. */
+  readonly #lostRows = new Map<string, string>();
   /** Whether the repository has backups of volumes. */
   #hasCaptures = false;
   /**
@@ -162,7 +164,11 @@ class Verification implements AsyncDisposable {
     head: RecoveryPoint | undefined,
     first: number,
   ): Pick<VerifyResult, 'losses' | 'notices'> {
-    const losses = [...this.#lost, ...(head?.staleClusters ?? []).map(staleClusterText)];
+    const losses = [
+      ...this.#lost,
+      ...this.#lostRows.values(),
+      ...(head?.staleClusters ?? []).map(staleClusterText),
+    ];
     if (this.#thinned > first)
       losses.push(
         `the recovery points before ${pointName(this.#thinned)} are incomplete, because pruning has removed content: finish it with lockholm backup prune --now`,
@@ -190,7 +196,12 @@ class Verification implements AsyncDisposable {
     const snapshot = await checkArchive<RecoveryPoint>(this.#repository, name).catch(this.#collect);
     if (snapshot === undefined) return;
     for (const path of snapshot.summary.segments) await this.#checkCopy(copyName(path));
-    this.#lost = [...snapshotWarnings(snapshot.summary)];
+    // A snapshot ends the earlier losses only once its own content has been copied.
+    if (sizes[1] !== undefined) {
+      this.#lost = [];
+      this.#lostRows.clear();
+    }
+    this.#lost.push(...snapshotWarnings(snapshot.summary));
     await this.#checkContent(snapshot, pending);
   }
 
@@ -211,7 +222,8 @@ class Verification implements AsyncDisposable {
       await checkArchive(this.#repository, rangesName(content)).catch(this.#collect);
     const index = await checkArchive<ContentSummary>(this.#repository, content).catch(this.#collect);
     if (index === undefined) return;
-    const { skipped: bytes } = index.summary;
+    const { skipped: bytes, retried = [] } = index.summary;
+    for (const row of retried) this.#lostRows.delete(row);
     if (bytes)
       this.#lost.push(`${name} is incomplete: it lacks ${skippedContentText({ since: time, bytes })}`);
     for await (const [head] of readRecords(this.#repository, index)) {
@@ -219,7 +231,8 @@ class Verification implements AsyncDisposable {
         await this.#checkCopy(copyName(head[1]));
       this.#hasCaptures ||= head[0] === 'file' && head[1].startsWith(CAPTURES_FOLDER);
       if (head[0] === 'lost')
-        this.#lost.push(
+        this.#lostRows.set(
+          head[2],
           head[1] === ''
             ? `${name} has the row ${head[2]}, which was damaged on the server`
             : `${name} lacks the content of ${head[2]}, which the server had lost or found damaged`,

@@ -36,6 +36,8 @@ export interface BackupState {
   };
   /** The content that was skipped because the repository was full. */
   readonly shortfall?: SkippedContent;
+  /** Describes what the newest recovery point lacks, because the server could not read it. */
+  readonly lacking?: string;
   readonly space?: MeasuredSpace;
   /** The number of recovery points and snapshots whose content is still being copied. */
   readonly incomplete: number;
@@ -119,8 +121,8 @@ export interface Backup {
    */
   prune(allowsIncomplete?: boolean): Promise<number>;
   /**
-   * Repairs the named files of the repository from the server's data. Rejects unless this process writes the
-   * repository.
+   * Repairs the named files of the repository from the server's data, and copies what the newest recovery
+   * point lacks. Rejects unless this process writes the repository.
    */
   repair(names: readonly string[]): Promise<readonly RepairedFile[]>;
 }

@@ -15,12 +15,12 @@ import { type Bundle, bundleTable } from '../../../platform/audit/tree-rows.ts';
 import { BucketError } from '../../../platform/bucket/errors.ts';
 import { isCorruption, StoreError } from '../../../platform/database/contract.ts';
 import { decodeRow } from '../../../platform/database/row-content.ts';
-import { RowError } from '../../../platform/database/rows-contract.ts';
-import type { FileRef } from '../../../platform/database/table.ts';
+import { RowError, type Stored } from '../../../platform/database/rows-contract.ts';
+import type { FileRef, Table } from '../../../platform/database/table.ts';
 import { listDisks } from '../../../services/ec2/index.ts';
 import { bucketTable, generationOf } from '../../../services/s3/index.ts';
 import { FileDamage, ignoreDamage } from '../errors.ts';
-import { ArchiveWriter, openArchive } from '../repository/archive.ts';
+import { type Archive, ArchiveWriter, openArchive } from '../repository/archive.ts';
 import { COPY_CHUNK, ignoreLost } from '../repository/copies.ts';
 import { pathWithin, readUpTo } from '../repository/folder-reader.ts';
 import type { ContentSummary, CopiedRow } from '../repository/recovery-point.ts';
@@ -62,14 +62,24 @@ interface RangeRef extends ContentRef {
   readonly size: number;
 }
 
+/** A row whose content an earlier index lacks. */
+export interface RetriedRow {
+  /** The row's name in the `lost` records of that index. */
+  readonly name: string;
+  readonly table: Table<object>;
+  /** The row's current state, or all captures of a disk. It is empty after a deletion. */
+  readonly stored: readonly Stored<object>[];
+}
+
 /** Like `ContentWriter.write`. If the repository refuses a write, it writes an index that skips content. */
 export async function writeContent(
   create: () => ContentWriter,
   rows: () => Iterable<CopiedRow> | AsyncIterable<CopiedRow>,
   reserve: Reserve | undefined,
-): Promise<ContentSummary> {
+  retried: readonly RetriedRow[] = [],
+): Promise<Archive<ContentSummary>> {
   const writer = create();
-  return writer.write(rows()).catch(async (error: unknown) => {
+  return writer.write(rows(), retried).catch(async (error: unknown) => {
     // Remove the unfinished uploads now. A damaged archive does not reopen the repository, which would remove
     // them.
     if (error instanceof FileDamage) await writer.discard();
@@ -126,10 +136,30 @@ export class ContentWriter {
   }
 
   /**
+   * Returns whether all content of a row can be read, and fits into the repository. It keeps the copies of
+   * whole files, but writes no archive, and does not wait for a bucket or a host that is down.
+   */
+  static async canCopy(
+    parts: { repository: RepositoryAccess; source: BackupSource; reserve?: Reserve },
+    { table, stored }: RetriedRow,
+  ): Promise<boolean> {
+    const repository = { ...parts.repository, append: async () => undefined };
+    const trial = new ContentWriter(repository, { ...parts.source, report() {} }, '', true, parts.reserve);
+    for (const each of stored) await trial.#addStored(table, each);
+    await trial.#flushRanges();
+    await trial.#flushLarge();
+    return trial.#lost === 0 && trial.#skipped === undefined;
+  }
+
+  /**
    * Copies the content of the rows. The index is published last, so its existence proves that the rest is
    * durable.
    */
-  async write(rows: Iterable<CopiedRow> | AsyncIterable<CopiedRow>): Promise<ContentSummary> {
+  async write(
+    rows: Iterable<CopiedRow> | AsyncIterable<CopiedRow>,
+    retried: readonly RetriedRow[] = [],
+  ): Promise<Archive<ContentSummary>> {
+    for (const { table, stored } of retried) for (const each of stored) await this.#addStored(table, each);
     for await (const row of rows) {
       await this.#addRow(row);
       if (this.#ranges.length >= BATCH) await this.#flushRanges();
@@ -147,11 +177,14 @@ export class ContentWriter {
       if (this.#skipped === undefined) await this.#addLost(name, 'some small objects');
     }
     // Small objects can be restored from here on, however long the large ones take.
-    await this.#flushFiles();
-    for (const capture of this.#captures) await this.#copyCapture(capture);
-    const lost = this.#lost;
-    const summary = { lost, ...(lost > 0 && { lostRows: [...this.#lostRows] }), ...this.#skippedFacts() };
-    return (await this.#index.publish(summary, authenticator)).summary;
+    await this.#flushLarge();
+    const summary = {
+      lost: this.#lost,
+      ...(this.#lost > 0 && { lostRows: [...this.#lostRows] }),
+      ...(retried.length > 0 && { retried: retried.map(({ name }) => name) }),
+      ...this.#skippedFacts(),
+    };
+    return this.#index.publish(summary, authenticator);
   }
 
   /** Removes the uploads of a `write` that has failed. */
@@ -179,13 +212,16 @@ export class ContentWriter {
   }
 
   async #addRow(raw: CopiedRow): Promise<void> {
-    const row = `${raw.table} ${raw.id}`;
     // Record a damaged row as lost. That makes the recovery point incomplete, so pruning keeps the last good
     // copy of the row and of its content.
-    if (raw.isDamaged) return this.#addLost('', row);
+    if (raw.isDamaged) return this.#addLost('', `${raw.table} ${raw.id}`);
     const table = this.#source.tableNamed(raw.table);
+    if (table.files !== 'none') await this.#addStored(table, decodeRow<object>(raw));
+  }
+
+  async #addStored(table: Table<object>, stored: Stored<object>): Promise<void> {
     if (table.files === 'none') return;
-    const stored = decodeRow<object>(raw);
+    const row = `${table.name} ${stored.id}`;
     const bucket = table.charges === 'none' ? undefined : table.charges.of(stored)?.bucket;
     const account = bucket && (await this.#ownerOf(bucket));
     for (const ref of table.files.of(stored.value)) {
@@ -272,6 +308,11 @@ export class ContentWriter {
       if (await this.#ifSpace(ranges[0]?.account, bytes, () => this.#copyRanges(path, ranges))) continue;
       for (const { account = '', size } of ranges) this.#skip(account, size);
     }
+  }
+
+  async #flushLarge(): Promise<void> {
+    await this.#flushFiles();
+    for (const capture of this.#captures) await this.#copyCapture(capture);
   }
 
   async #flushFiles(): Promise<void> {

@@ -61,7 +61,9 @@ export class ContinuousBackup implements Backup {
   readonly #damage: KnownDamage;
   readonly #maintenance = new TaskQueue();
   readonly #writePoint = coalesceRuns(() => this.#write());
-  readonly #maintainForRepair = coalesceRuns(() => this.#inTerm(() => this.maintain(false)));
+  readonly #maintainForRepair = coalesceRuns(() =>
+    this.#inTerm(() => this.#retryAllLosses().then(() => this.maintain(false))),
+  );
   /** The changes whose callers stopped waiting before they were backed up. */
   readonly #late = new LateChanges();
   #pointsBegun = 0n;
@@ -77,10 +79,13 @@ export class ContinuousBackup implements Backup {
   #isFull = false;
   #isStopped = false;
   #wantsSnapshot = false;
+  /** Whether the last `#retryLosses` found a snapshot due, and so has started the maintenance. */
+  #isSnapshotDue = false;
   /** Set if the next recovery point is written for `writeLastPoint`. */
   #wantsLast: { readonly isFinal: boolean } | undefined;
   #lastCapture = Number.NEGATIVE_INFINITY;
   #nextPoint = 0;
+  #nextRetry = 0;
   #nextMaintenance = 0;
   #maintenanceRetryMs = RETRY_MS;
   /** The last failure. It is cleared only when both the recovery points and their content have caught up. */
@@ -305,6 +310,10 @@ export class ContinuousBackup implements Backup {
         if (isDue) this.#nextMaintenance = 0;
       });
     }
+    if (now >= this.#nextRetry && this.#session !== undefined && !this.#isDown) {
+      this.#nextRetry = now + POINT_EVERY_MS;
+      void this.#retryLosses(this.#session);
+    }
     if (now >= this.#nextMaintenance && (this.#failure === undefined || this.#isFull)) {
       this.#nextMaintenance = now + MAINTAIN_EVERY_MS;
       this.maintain(false).catch(() => undefined);
@@ -313,6 +322,20 @@ export class ContinuousBackup implements Backup {
       this.#lastCapture = now;
       void this.#captureVolumes();
     }
+  }
+
+  /** Starts a recovery point or a snapshot if that would end a loss. */
+  async #retryLosses(session: BackupSession): Promise<void> {
+    const isDue = session.needsSnapshot();
+    if (isDue && !this.#isSnapshotDue) this.#nextMaintenance = 0;
+    this.#isSnapshotDue = isDue;
+    if (await session.writer.retries.findReady(false)) this.wake();
+  }
+
+  /** Ends the losses that need no snapshot. The maintenance that follows reports any failure. */
+  async #retryAllLosses(): Promise<void> {
+    const writer = this.#session?.writer;
+    if (await writer?.retries.findReady(true)) await this.#writePoint().catch(() => undefined);
   }
 
   async #captureVolumes(): Promise<void> {

@@ -38,8 +38,6 @@ export class KnownDamage {
   checked: CheckedChain | undefined;
   /** Whether the server may now have what the last snapshot lacks. */
   mayBeRepaired = false;
-  /** How often content could not be copied, counted from the start of the last finished snapshot. */
-  lossCount = 0;
   readonly #source: Pick<BackupSource, 'report'>;
   /** The files that wait for a snapshot. */
   readonly #due = new Set<string>();
@@ -68,6 +66,11 @@ export class KnownDamage {
     if (name === IDENTITY_FILE || this.#damaged.get(name) === 'superseded') return;
     this.#damaged.set(name, 'superseded');
     this.#due.add(name);
+  }
+
+  /** Records a damaged copy that an earlier snapshot could not replace. */
+  addLost(name: string): void {
+    if (!this.#damaged.has(name)) this.#damaged.set(name, 'lost');
   }
 
   outcomeOf(name: string): RepairedFile {

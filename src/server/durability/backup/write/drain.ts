@@ -99,7 +99,11 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
           writeWithContent(session).then(() => Promise.reject(error)),
         );
         let point = await writeWithContent(session);
-        if (session.lacksContent()) point = await parts.repaired().then(() => writeWithContent(session));
+        if (session.lacksContent()) {
+          await Promise.all([parts.repaired(), session.writer.copied()]);
+          await session.writer.retries.findReady(true);
+          point = await writeWithContent(session);
+        }
         if (point.shortfall)
           return { point, lost: `the repository lacks ${skippedContentText(point.shortfall)}` };
         return { point, lost: session.lacksContent() ? LOST : undefined };

@@ -69,6 +69,9 @@ export type WritePoint = (withSnapshot: boolean) => Promise<void>;
 /** A snapshot that lacks content is first repeated after this time. */
 const RETRY_SNAPSHOT_MS = 3_600_000;
 
+/** After this many incomplete snapshots within a day, the end of a loss starts no further snapshot. */
+const MAX_INCOMPLETE = 4;
+
 const RETRY_CATCH_UP_MS = 30_000;
 const MAX_ATTEMPTS = 3;
 /** A file of 64 KiB or more is rounded up to blocks of 4 KiB, which takes at most this factor. */
@@ -125,11 +128,23 @@ async function repairChain(parts: MaintenanceParts, writePoint: WritePoint): Pro
  * Returns the time after which the next snapshot is due. A snapshot that lacks something is repeated early,
  * but only once: nothing is pruned meanwhile, so more snapshots would fill the repository.
  */
-function snapshotInterval({ state, damage }: MaintenanceParts): number {
+function snapshotInterval(parts: MaintenanceParts): number {
+  const { state, damage, writer } = parts;
   const [last, before] = state.snapshots.toReversed();
-  if (last?.lost === 0 && damage.lossCount === 0) return DAY_MS;
-  if (damage.mayBeRepaired) return 0;
+  if (last?.lost === 0 && writer.losses.count === 0) return DAY_MS;
+  if (damage.mayBeRepaired || needsSnapshotForLosses(parts)) return 0;
   return last?.lost && before?.lost ? DAY_MS : RETRY_SNAPSHOT_MS;
+}
+
+/**
+ * Whether a snapshot is due at once: to copy losses that cannot be retried one by one, or because the losses
+ * of the last snapshot have ended, and only a complete snapshot lets pruning resume.
+ */
+export function needsSnapshotForLosses({ state, writer, source }: MaintenanceParts): boolean {
+  const last = state.snapshots.at(-1);
+  const hasRecovered = Boolean(last?.lost) && last?.isVerified !== false && writer.losses.count === 0;
+  const incomplete = state.snapshots.filter(({ lost, time }) => lost && source.clock.now() - time < DAY_MS);
+  return (hasRecovered || writer.losses.needsSnapshot) && incomplete.length < MAX_INCOMPLETE;
 }
 
 async function takeSnapshotIfDue(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
@@ -378,7 +393,6 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
   const { source, pruner, writer, state, damage } = parts;
   // The snapshot may end the shortfall, but the recovery points before it stay incomplete.
   if (writer.shortfall.current) await recordIncomplete(parts, writer.shortfall.current.since);
-  const earlierLosses = damage.lossCount;
   const { due } = damage;
   await writePoint(true);
   await writer.copied();
@@ -387,7 +401,6 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
   const isDiscarded = source.store.damage() !== undefined && state.snapshots.at(-1)?.id === last?.id;
   if (isDiscarded) return;
   damage.settle(due);
-  damage.lossCount -= earlierLosses;
   state.isSuccessor = false;
 }
 

@@ -176,7 +176,7 @@ export class OnDemandBackups {
     const losses = failed.map(
       (disk) => `the content of ${disk} could not be read: the server log has the reason`,
     );
-    const point = await new RecoveryPointWriter({
+    const writer = new RecoveryPointWriter({
       source,
       id,
       head: undefined,
@@ -185,9 +185,10 @@ export class OnDemandBackups {
       announce: (described) => updateBackup(source.rows, id, () => withPoint(record, described)),
       // Nothing is left in the background, so `write` itself rejects.
       failed: () => undefined,
-      lost: () =>
-        losses.push('the server has lost some content, or found it damaged: lockholm backup verify names it'),
-    }).write(true);
+    });
+    const point = await writer.write(true);
+    if (writer.lacksContent)
+      losses.push('the server has lost some content, or found it damaged: lockholm backup verify names it');
     for (const disk of await this.#findDroppedCaptures(new Set(captured)))
       losses.push(
         `the content of ${disk} may be missing, because another node dropped its capture: try again`,

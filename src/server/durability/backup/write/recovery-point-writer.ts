@@ -31,11 +31,13 @@ import {
 } from '../repository/repository.ts';
 import type { Reserve } from '../repository/reserve.ts';
 import { SkippedContentCounter } from '../repository/skipped-content.ts';
-import { ContentWriter, writeContent } from './content.ts';
+import { ContentWriter, type RetriedRow, writeContent } from './content.ts';
 import type { KnownDamage } from './damage.ts';
 import { addsNothing, describeInstant } from './describe-point.ts';
 import { writeBlocks, writeLogFiles } from './log-copy.ts';
+import { Losses } from './losses.ts';
 import { takeRemoteImages } from './remote-images.ts';
+import { LossRetries } from './retry-losses.ts';
 import { writeSnapshotRows } from './snapshot-rows.ts';
 import type { BackupSource, Instant } from './source.ts';
 import { writeRows } from './source.ts';
@@ -64,8 +66,6 @@ export interface RecoveryPointWriterParts {
   readonly announce: (point: RecoveryPoint) => Promise<void>;
   /** Called when work in the background fails. */
   readonly failed: (error: unknown) => void;
-  /** Called when the server no longer had some rows or content of a recovery point, or found them damaged. */
-  readonly lost?: () => void;
 }
 
 /**
@@ -75,6 +75,9 @@ export class RecoveryPointWriter {
   head: Archive<RecoveryPoint> | undefined;
   /** Counts the content that was skipped because the repository was full. */
   readonly shortfall: SkippedContentCounter;
+  /** What the server could not read. It is complete once `copied` has resolved. */
+  readonly losses: Losses;
+  readonly retries: LossRetries;
   readonly #parts: RecoveryPointWriterParts;
   /** The names of the recovery points and snapshots whose content is still being copied. */
   readonly #pending: Set<string>;
@@ -83,6 +86,8 @@ export class RecoveryPointWriter {
   /** The open read snapshots (consistent views) of the database. */
   readonly #cuts = new Set<ReadSnapshot>();
   #isChainBroken: boolean;
+  /** Whether the last snapshot of this writer may lack rows. */
+  #isUnverified = false;
 
   constructor(parts: RecoveryPointWriterParts) {
     this.#parts = parts;
@@ -90,6 +95,8 @@ export class RecoveryPointWriter {
     this.#isChainBroken = this.head !== undefined && this.head.name !== pointName(this.lastNumber);
     this.#pending = new Set(this.#headOfThisSeal()?.pending);
     this.shortfall = new SkippedContentCounter(this.#headOfThisSeal());
+    this.losses = new Losses(parts, this.#headOfThisSeal());
+    this.retries = new LossRetries(parts, this.losses);
   }
 
   /**
@@ -114,13 +121,19 @@ export class RecoveryPointWriter {
     this.#isChainBroken = true;
   }
 
+  /** Whether there are losses, or may be. Await `copied` first. */
+  get lacksContent(): boolean {
+    return this.losses.count !== 0 || this.#isUnverified;
+  }
+
   /** The number of recovery points and snapshots whose content is still being copied. */
   get incomplete(): number {
     return this.#pending.size;
   }
 
-  /** Copies the content that an earlier writer left unfinished. */
+  /** Reads the losses that earlier writers have recorded, and copies the content that they left unfinished. */
   resume(): void {
+    void this.#track(this.losses.load());
     this.#finish([...this.#pending]);
   }
 
@@ -191,12 +204,14 @@ export class RecoveryPointWriter {
   async #write(withSnapshot: boolean, isFinal: boolean, inBackground: <T>(work: Promise<T>) => Promise<T>) {
     const { source, repository, isOnDemand } = this.#parts;
     const before = this.#headOfThisSeal();
+    const retried = await this.retries.takeReady();
     const { point: described, ...instant } = await this.#readSnapshot(withSnapshot);
     const point: RecoveryPoint = isFinal ? { ...described, isFinal } : described;
     if (
       before &&
       !withSnapshot &&
       instant.unnumbered.length === 0 &&
+      retried.length === 0 &&
       (await this.#isRedundant(point, before))
     ) {
       await this.#release(instant.readSnapshot);
@@ -221,10 +236,11 @@ export class RecoveryPointWriter {
     else await this.#release(instant.readSnapshot);
     await writeBlocks(archive, instant, before.journal.size);
     const name = pointName(point.number);
-    const content = rows.length === 0 ? null : numberedName('content', point.number, point.id);
+    const content =
+      rows.length + retried.length === 0 ? null : numberedName('content', point.number, point.id);
     if (content !== null) this.#pending.add(name);
     if (content !== null && rows.length < MAX_KEPT_ROWS)
-      await waitBriefly(inBackground(this.#copyContent(name, { ...point, content }, () => rows)));
+      await waitBriefly(inBackground(this.#copyContent(name, { ...point, content }, () => rows, retried)));
     const published = await this.#publish(archive, { ...point, content });
     if (rows.length === MAX_KEPT_ROWS) void inBackground(this.#copyContentOf(published));
     if (withSnapshot)
@@ -297,6 +313,7 @@ export class RecoveryPointWriter {
       !this.#isChainBroken &&
       before.pending.length === this.#pending.size &&
       before.shortfall?.since === this.shortfall.current?.since &&
+      before.lacking === this.losses.count &&
       addsNothing(point, before, this.#parts.source)
     );
   }
@@ -329,7 +346,7 @@ export class RecoveryPointWriter {
     )
       throw new FileDamage(head.name);
     await this.#checkNotReplaced(point);
-    const summary = withPending(point, this.#pending, this.shortfall.current);
+    const summary = withPending(point, this.#pending, this.shortfall.current, this.losses.count);
     this.head = await archive.publish(summary, source.authenticator, outlineOf(point));
     if (!point.hasChanges) this.#isChainBroken = false;
     // A missing recovery point is normally detected through its successor. The newest has none, so record its
@@ -357,7 +374,7 @@ export class RecoveryPointWriter {
       this.#pending.delete(snapshotName(point));
       throw new StoreError('corrupt', corruption ?? 'the database is corrupt');
     }
-    if (!isVerified) this.#parts.lost?.();
+    this.#isUnverified = !isVerified;
     const segments = await writeLogFiles(repository, source, instant);
     const content = numberedName('content', point.number, `${point.id}-all`);
     return archive.publish({ ...point, segments, content, isVerified }, source.authenticator);
@@ -386,6 +403,7 @@ export class RecoveryPointWriter {
     of: string,
     point: RecoveryPoint,
     rows: () => Iterable<CopiedRow> | AsyncIterable<CopiedRow>,
+    retried: readonly RetriedRow[] = [],
   ): Promise<void> {
     const { repository, source, isOnDemand, reserve } = this.#parts;
     const { content } = point;
@@ -393,11 +411,13 @@ export class RecoveryPointWriter {
     const create = () => new ContentWriter(repository, source, content, isOnDemand, reserve);
     const index =
       (await repository.size(content)) === undefined
-        ? await writeContent(create, rows, reserve)
-        : (await openArchive<ContentSummary>(repository, content).catch(ignoreDamage))?.summary;
-    this.shortfall.count(point, of === snapshotName(point), index?.skipped);
+        ? await writeContent(create, rows, reserve, retried)
+        : await openArchive<ContentSummary>(repository, content).catch(ignoreDamage);
+    const isSnapshot = of === snapshotName(point);
+    // Count first. Each recovery point must either list this archive as pending, or include its losses.
+    await this.losses.add({ number: point.number, isSnapshot, index });
+    this.shortfall.count(point, isSnapshot, index?.summary.skipped);
     this.#pending.delete(of);
-    if (index?.lost) this.#parts.lost?.();
   }
 
   async #release(readSnapshot: ReadSnapshot): Promise<void> {

@@ -15,11 +15,13 @@ import { VolumeChanges } from '../volumes/changes.ts';
 import type { BackupState } from './backup.ts';
 import { SpaceGauge } from './bulk-space.ts';
 import { KnownDamage } from './damage.ts';
+import { lossesText } from './losses.ts';
 import {
   canCatchUp,
   freeSpace,
   type MaintenanceParts,
   maintain,
+  needsSnapshotForLosses,
   type SessionState,
   type WritePoint,
 } from './maintenance.ts';
@@ -36,8 +38,13 @@ export interface BackupSession {
   readonly volumes: VolumeChanges;
   readonly gauge: Pick<SpaceGauge, 'update'>;
   snapshots(): readonly KnownSnapshot[];
-  /** Whether content could not be copied for the last snapshot, or since. */
+  /**
+   * Whether the newest recovery point lacks content or rows that the server could not read. Await
+   * `writer.copied` first.
+   */
   lacksContent(): boolean;
+  /** Whether a snapshot is due at once, because losses have ended. */
+  needsSnapshot(): boolean;
   describe(): BackupState;
   /** Rejects if the repository cannot be written. */
   probe(): Promise<void>;
@@ -85,9 +92,6 @@ export async function openSession(
     reserve,
     announce: pointRecorder(parts, repository, id, state, () => writer.head?.summary.seal ?? 1),
     failed,
-    lost() {
-      damage.lossCount += 1;
-    },
   });
   if (damage.breaksChain(state.snapshots.at(-1))) writer.breakChain();
   writer.resume();
@@ -112,7 +116,8 @@ export async function openSession(
     volumes,
     gauge,
     snapshots: () => state.snapshots,
-    lacksContent: () => damage.lossCount > 0 || (state.snapshots.at(-1)?.lost ?? 0) > 0,
+    lacksContent: () => writer.lacksContent || state.snapshots.at(-1)?.isVerified === false,
+    needsSnapshot: () => needsSnapshotForLosses(maintenance),
     describe: () => ({ ...describeSession(maintenance), ...(gauge.current && { space: gauge.current }) }),
     probe: () => repository.probe(),
     maintain: (writePoint, now, allowsIncomplete = false) =>
@@ -135,6 +140,7 @@ function describeSession(parts: MaintenanceParts): BackupState {
   const { id, writer, volumes } = parts;
   const point = writer.head?.summary;
   const shortfall = volumes.addSkippedTo(writer.shortfall.current);
+  const { count = 0 } = writer.losses;
   const pruningStopped = whyPruningStopped(parts);
   const lastGoodTime = findLastGoodTime(parts.state.snapshots);
   return {
@@ -148,6 +154,7 @@ function describeSession(parts: MaintenanceParts): BackupState {
       },
     }),
     ...(shortfall && { shortfall }),
+    ...(count > 0 && { lacking: lossesText(count) }),
     incomplete: writer.incomplete,
     volumes: volumes.oldest,
     ...(pruningStopped !== undefined && { pruningStopped, awaitsRetry: awaitsRetry(parts) }),

@@ -1,0 +1,172 @@
+/**
+ * Tracks the losses of the newest recovery point: the rows whose content the server could not read when the
+ * backup wanted it, and the rows that were damaged.
+ *
+ * The repository is the only record of them. A content index lists what it lacks in `lost` records. A loss
+ * ends when a later index names its row as `retried`, or when a later snapshot has finished. Each recovery
+ * point has the number of losses in `lacking`, so a new writer reads earlier indexes only if there are some,
+ * or if the point does not say. retry-losses.ts copies the content that has become readable.
+ */
+
+import { ignoreDamage } from '../errors.ts';
+import { type Archive, readRecords } from '../repository/archive.ts';
+import { readCopy } from '../repository/copies.ts';
+import type { ContentSummary, RecoveryPoint } from '../repository/recovery-point.ts';
+import type { RepositoryAccess } from '../repository/removals.ts';
+import { copyName, listNumbered, numberedName, pointName, rangesName } from '../repository/repository.ts';
+import type { KnownDamage } from './damage.ts';
+import type { BackupSource } from './source.ts';
+import { openAuthentic } from './verify-macs.ts';
+
+/** The number of rows that are kept in memory. It takes a snapshot to copy the content of further rows. */
+export const MAX_LISTED = 1000;
+
+export interface Loss {
+  /** The number of the last recovery point whose index lacks the content. */
+  readonly number: number;
+  /** Whether the row itself was damaged. Only a snapshot stores it again. */
+  readonly isRowDamaged: boolean;
+}
+
+export interface LossesParts {
+  readonly repository: RepositoryAccess;
+  readonly source: BackupSource;
+  readonly damage?: KnownDamage;
+}
+
+/** The content index of a recovery point or snapshot. `index` is undefined if it cannot be read. */
+export interface FinishedIndex {
+  readonly number: number;
+  readonly isSnapshot: boolean;
+  readonly index: Archive<ContentSummary> | undefined;
+}
+
+/** The losses that the content indexes have recorded. Indexes may be added in any order. */
+export class Losses {
+  readonly #parts: LossesParts;
+  readonly #rows = new Map<string, Loss>();
+  /** The number of the last finished snapshot. */
+  #snapshot = 0;
+  /** The number of the last recovery point with losses that `#rows` does not list. */
+  #unlisted: number | undefined;
+  /** The newest recovery point, until the indexes that lead to it have been read. */
+  #unread: RecoveryPoint | undefined;
+
+  constructor(parts: LossesParts, head: RecoveryPoint | undefined) {
+    this.#parts = parts;
+    this.#unread = head?.lacking === 0 ? undefined : head;
+  }
+
+  /** The losses by row: a table and an id, or the id of a volume or EBS snapshot. */
+  get rows(): ReadonlyMap<string, Loss> {
+    return this.#rows;
+  }
+
+  /** The number of rows with losses, where all unlisted ones count as one. Undefined until it is known. */
+  get count(): number | undefined {
+    const known = this.#rows.size + (this.#unlisted === undefined ? 0 : 1);
+    if (this.#unread === undefined) return known;
+    return Math.max(known, this.#unread.lacking ?? 0) || undefined;
+  }
+
+  /** Whether there are unlisted losses, and so many listed ones have ended that a snapshot is worthwhile. */
+  get needsSnapshot(): boolean {
+    return this.#unlisted !== undefined && this.#rows.size <= MAX_LISTED / 2;
+  }
+
+  /** Reads the indexes from the last finished snapshot up to the recovery point that the constructor got. */
+  async load(): Promise<void> {
+    if (this.#unread === undefined) return;
+    const indexes = await Array.fromAsync(findIndexesWithLosses(this.#parts, this.#unread));
+    for (const each of indexes.reverse()) await this.add(each);
+    this.#unread = undefined;
+  }
+
+  /** Applies an index. Its records are read only if it has losses. */
+  async add({ number, isSnapshot, index }: FinishedIndex): Promise<void> {
+    const lost = await this.#readLost(index);
+    if (number < this.#snapshot || (number === this.#snapshot && !isSnapshot)) return;
+    const ended = (isSnapshot ? [...this.#rows.keys()] : (index?.summary.retried ?? [])).filter(
+      (row) => (this.#rows.get(row)?.number ?? Infinity) <= number,
+    );
+    for (const row of ended) this.#rows.delete(row);
+    if (isSnapshot) this.#snapshot = number;
+    if (isSnapshot && (this.#unlisted ?? 0) <= number) this.#unlisted = undefined;
+    for (const [row, isRowDamaged] of lost.rows) this.#addRow(row, { number, isRowDamaged });
+    if (lost.hasMore) this.#addUnlisted(number);
+    const rows = ended.filter((row) => !this.#rows.has(row));
+    if (rows.length > 0) this.#parts.source.report({ kind: 'loss-ended', rows });
+  }
+
+  #addRow(row: string, loss: Loss): void {
+    const known = this.#rows.get(row);
+    if (known === undefined && this.#rows.size >= MAX_LISTED) this.#addUnlisted(loss.number);
+    else if (known === undefined || known.number <= loss.number) this.#rows.set(row, loss);
+  }
+
+  #addUnlisted(number: number): void {
+    this.#unlisted = Math.max(this.#unlisted ?? 0, number);
+  }
+
+  /** Returns the first rows that an index lacks, each with whether the row itself was damaged. */
+  async #readLost(index: Archive<ContentSummary> | undefined) {
+    const rows = new Map<string, boolean>();
+    let hasMore = index === undefined;
+    if (!index?.summary.lost) return { rows, hasMore };
+    try {
+      for await (const [head] of readRecords(this.#parts.repository, index)) {
+        if (head[0] !== 'lost') continue;
+        const [, path, row] = head;
+        // A loss in the archive of ranges does not name its rows.
+        if (path === rangesName(index.name) || (rows.size >= MAX_LISTED && !rows.has(row))) hasMore = true;
+        else {
+          rows.set(row, path === '');
+          if (path !== '') await this.#checkCopy(copyName(path));
+        }
+      }
+    } catch (error) {
+      ignoreDamage(error);
+      hasMore = true;
+    }
+    return { rows, hasMore };
+  }
+
+  /**
+   * Content also counts as lost if its copy is damaged, and the server could not replace it. An earlier
+   * process may have found that, so this one must not take the copy's existence as a success.
+   */
+  async #checkCopy(name: string): Promise<void> {
+    const { repository, damage } = this.#parts;
+    if (!(await repository.copy(name, null))) return;
+    await readCopy(repository, name).catch((error: unknown) => ignoreDamage(error) ?? damage?.addLost(name));
+  }
+}
+
+/**
+ * Yields the indexes that begin or end a loss, newest first, back to the last finished snapshot. It also ends
+ * at a damaged recovery point, because the writer then begins a new chain (chain.ts).
+ */
+async function* findIndexesWithLosses(
+  { repository, source }: LossesParts,
+  head: RecoveryPoint,
+): AsyncGenerator<FinishedIndex> {
+  const open = <Summary>(name: string) =>
+    openAuthentic<Summary>(repository, name, source).catch(ignoreDamage);
+  const written = new Set(await listNumbered(repository, 'content'));
+  for (let number = head.number; number > 0; number--) {
+    const point = await open<RecoveryPoint>(pointName(number));
+    if (point === undefined) return;
+    const { id, content } = point.summary;
+    const ofSnapshot = numberedName('content', number, `${id}-all`);
+    if (written.has(ofSnapshot)) return yield { number, isSnapshot: true, index: await open(ofSnapshot) };
+    if (content === null || (head.pending.includes(point.name) && !written.has(content))) continue;
+    const index = await open<ContentSummary>(content);
+    if (index?.summary.lost !== 0 || index.summary.retried) yield { number, isSnapshot: false, index };
+  }
+}
+
+/** Describes `Losses.count`. It names no object, because the text goes into alerts. */
+export function lossesText(count: number): string {
+  const amount = count > MAX_LISTED ? `more than ${MAX_LISTED}` : count;
+  return `${amount} ${count === 1 ? 'item' : 'items'} that the server could not read`;
+}
