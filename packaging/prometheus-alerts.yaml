@@ -379,6 +379,16 @@ groups:
             earlier recovery points of all accounts. That frees enough space unless the current content alone does not
             fit. The repository keeps overwritten and deleted content for `backup-days`. That content does not count
             towards any account’s limit.
+      - alert: LockholmBackupLacksContent
+        expr: lockholm_problem{kind="BackupLacksContent"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The newest recovery point lacks data that the server could not read, so a restore would too.
+          description: Check that the disk or bucket of the objects, and the volume host, are available. The server copies the
+            data as soon as it can read it. `lockholm backup verify` names the items. If one is permanently lost, have
+            its owner delete or replace it.
       - alert: LockholmDatabaseCorrupt
         expr: lockholm_problem{kind="DatabaseCorrupt"} == 1
         for: 0m

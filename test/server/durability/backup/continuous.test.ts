@@ -134,14 +134,15 @@ test('a row that is repaired before its snapshot has ended gets another snapshot
   commits.push(row);
   await backup.save();
   commits[0] = { ...row, mac: Buffer.alloc(33) };
-  const report = t.mock.method(source, 'report', () => {
+  const repairRow = t.mock.fn(() => {
     commits[0] = row;
     void replaceIncompleteSnapshot(copies, { firstFindings: async () => ({ listed: [], unlisted: 0 }) });
   });
+  source.report = ({ kind }) => kind === 'row' && repairRow();
   state.time += DAY_MS;
   await backup.maintain(false);
   await setImmediate();
-  assert.deepEqual([report.mock.callCount(), copies.pruningStopped], [1, undefined]);
+  assert.deepEqual([repairRow.mock.callCount(), copies.pruningStopped], [1, undefined]);
 });
 
 test('a drain waits for the snapshot that follows a repair, instead of reporting a loss', async (t) => {
