@@ -88,7 +88,7 @@ test('the earlier capture of a volume stays if the repository fills up during th
     {
       ...parts,
       damage: new KnownDamage(parts.source),
-      writer: { shortfall, copied: ignore, lastNumber: 0 },
+      writer: { shortfall, losses: { count: 0 }, copied: ignore, lastNumber: 0 },
       volumes: { replace },
     } as never,
     async () => {

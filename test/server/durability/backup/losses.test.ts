@@ -123,7 +123,9 @@ test('content that is gone causes few snapshots, and pruning resumes as soon as 
   await server.put('note', 'a').then(() => server.save());
   for (let hour = 0; hour < 12; hour++) {
     state.time += DAY_MS / 24;
-    await restart().then(retry).then(maintain);
+    await restart().then(retry);
+    server.damage().mayBeRepaired = true;
+    await maintain();
   }
   assert.deepEqual([server.lacking(), await snapshots()], [ONE, 3]);
   await server.bringBack('a');

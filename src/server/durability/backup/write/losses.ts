@@ -69,6 +69,11 @@ export class Losses {
     return Math.max(known, this.#unread.lacking ?? 0) || undefined;
   }
 
+  /** Whether losses are listed, and none is a damaged row. A snapshot cannot do more than a retry then. */
+  get areOnlyContent(): boolean {
+    return this.#rows.size > 0 && this.#rows.values().every(({ isRowDamaged }) => !isRowDamaged);
+  }
+
   /** Whether there are unlisted losses, and so many listed ones have ended that a snapshot is worthwhile. */
   get needsSnapshot(): boolean {
     return this.#unlisted !== undefined && this.#rows.size <= MAX_LISTED / 2;

@@ -132,7 +132,7 @@ function snapshotInterval(parts: MaintenanceParts): number {
   const { state, damage, writer } = parts;
   const [last, before] = state.snapshots.toReversed();
   if (last?.lost === 0 && writer.losses.count === 0) return DAY_MS;
-  if (damage.mayBeRepaired || needsSnapshotForLosses(parts)) return 0;
+  if ((damage.mayBeRepaired && !writer.losses.areOnlyContent) || needsSnapshotForLosses(parts)) return 0;
   return last?.lost && before?.lost ? DAY_MS : RETRY_SNAPSHOT_MS;
 }
 

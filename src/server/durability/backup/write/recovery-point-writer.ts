@@ -131,7 +131,7 @@ export class RecoveryPointWriter {
     return this.#pending.size;
   }
 
-  /** Reads the losses that earlier writers have recorded, and copies the content that they left unfinished. */
+  /** Reads the losses of earlier writers, and copies the content that they left unfinished. */
   resume(): void {
     void this.#track(this.losses.load());
     this.#finish([...this.#pending]);
