@@ -341,6 +341,9 @@ test('doctor reports each defect of a stopped server, with a command', async (t)
     [{ facts: '[]' }, 'facts'],
     [{ hsmAllowList: '10.0.0.0/8,fc00::/7' }, ''],
     [{ hsmAllowList: '10.0.0.0/8,::/0' }, 'allow-lists'],
+    // These IPv6 networks contain the mapped form of every IPv4 address.
+    [{ hsmAllowList: '::ffff:0:0/96' }, 'allow-lists'],
+    [{ hsmAllowList: '::/64' }, 'allow-lists'],
     [{ xksAllowList: 'wide.yaml' }, 'allow-lists'],
   ] as const)
     assert.equal(await problems(flags), expected, JSON.stringify(flags));

@@ -1,10 +1,18 @@
 /** Checks the lists of hosts that tenants can make the server call (docs/internals/untrusted-keys.md). */
+import { addressMatcher } from '../../../base/net/trusted-proxies.ts';
 import { findUnlistedStoreHosts } from '../../../server/operator/unlisted-hosts.ts';
 import { type Check, type Finding, note, passUnless, problem, skipped } from '../check.ts';
 import type { DoctorContext } from '../examine.ts';
 
-/** Whether a network is larger than any that an organization has. The largest private one is fc00::/7. */
-const admitsEveryone = (network: string): boolean => /\/0*[0-6]$/.test(network);
+/** One address of each IPv4 network with an 8-bit prefix. */
+const IPV4_SAMPLES = Array.from({ length: 256 }, (_, first) => `${first}.0.0.1`);
+
+/**
+ * Whether a network is larger than any that an organization has. The largest private one is fc00::/7. An IPv6
+ * network such as ::ffff:0:0/96 also admits the IPv4 addresses whose mapped form it contains.
+ */
+const admitsEveryone = (network: string): boolean =>
+  /\/0*[0-6]$/.test(network) || IPV4_SAMPLES.filter(addressMatcher([network])).length > 2;
 
 /** The checks of the database report the cause. */
 const UNREADABLE = skipped('The external key stores were not checked, because the database cannot be read.');
