@@ -56,7 +56,7 @@ export function registerServe(program: Command, { flags, start, findMachine, che
     )
     .option(
       '--check',
-      'validate the configuration, the seal, the certificates and the init file, without starting the server; exit code 3 means that the server can start, but that a key store, an issuer or the XKS listener would not work',
+      'validate the configuration, the seal, the certificates and the init file, without starting the server; exit code 3 means that the server can start, but that a key store, an issuer or the XKS listener would not work, or could not be checked',
     );
   addSettingFlags(command, flags);
   hideRareFlags(command, flags);
@@ -78,7 +78,7 @@ function showCheck({ problems, warnings }: CheckResult, { config }: Flags): void
   for (const { advice } of warnings) printNotice(advice);
   if (warnings.some(({ isInUse }) => isInUse))
     throw new Failure(
-      'The server can start with these settings, but not all of it would work.',
+      'The server can start with these settings, but some of it may not work.',
       EXIT_INCOMPLETE,
     );
   const file = findSettingsFile(config);

@@ -28,6 +28,9 @@ import { sharedSettingsTable } from '../settings/shared-row.ts';
 /** The name of `externalStoreTable`. Importing that would load all of KMS. */
 const STORES = 'external-key-store';
 
+const RELOAD_ADVICE =
+  'The configuration lists the host, but the nodes use an older list. Run lockholm admin reload.';
+
 export type StoreHostSettings = Pick<
   Settings,
   'data' | 'store' | 'storePasswordFile' | 'dev' | 'xksAllowList'
@@ -48,12 +51,7 @@ export interface UnlistedHost {
 export async function findUnlistedStoreHosts(settings: StoreHostSettings): Promise<readonly UnlistedHost[]> {
   if (settings.dev) return [];
   const stores = await readValues<ExternalStoreRecord>(settings, STORES);
-  // The nodes of a cluster use the list that was last reloaded, even after a restart with another file.
-  const [shared] = await readValues<{ 'xks-allow-list'?: AllowedProxy[] }>(
-    settings,
-    sharedSettingsTable.name,
-  );
-  const sharedList = (settings.store !== null && shared?.['xks-allow-list']) || settings.xksAllowList;
+  const sharedList = (await readSharedLists(settings))['xks-allow-list'] ?? settings.xksAllowList;
   const byHost = Map.groupBy(stores, ({ endpoint }) => endpoint.slice('https://'.length).toLowerCase());
   return [...byHost].flatMap(([host, users]) => {
     const isIn = (list: readonly AllowedProxy[]) => list.some((entry) => entry.host === host);
@@ -62,8 +60,8 @@ export async function findUnlistedStoreHosts(settings: StoreHostSettings): Promi
       ({ id, name, account, region, state }) => `${id} (${name}, account ${account}, ${region}, ${state})`,
     );
     const remedy = isIn(settings.xksAllowList)
-      ? 'The file lists the host, but the nodes use an older list. Run lockholm admin reload.'
-      : `If you trust the host, add this line to the file that xks-allow-list names, and run lockholm admin reload: ${host}: {}`;
+      ? RELOAD_ADVICE
+      : `If you trust the host, add this line to a file, name that file in xks-allow-list, and run lockholm admin reload: ${host}: {}`;
     const advice = `xks-allow-list lacks ${host}, so these external key stores cannot be used: ${names.join(', ')}. ${remedy}`;
     return { host, isInUse: users.some(({ state }) => state === 'CONNECTED'), advice: printable(advice) };
   });
@@ -79,23 +77,43 @@ export async function checkKeyHosts(settings: Settings) {
     ...(settings.signIn === null ? [] : [settings.signIn]),
     ...settings.webIdentityIssuers,
   ]);
+  // `checkStoreHosts` reports an unreadable database.
+  const shared = await readSharedLists(settings).catch(() => undefined);
+  const onNodes = { ...settings, issuerKeyHosts: shared?.['issuer-key-hosts'] ?? settings.issuerKeyHosts };
   const check = async (issuer: string) => {
     const response = await createFetch(issuerRoute(settings, issuer), ISSUER_LIMITS)(discoveryUrlOf(issuer));
     const keys = configuredKeysUrlIn(await response.json().catch(() => undefined), issuer);
     if (keys === undefined) throw new Error('its discovery document does not describe it');
     const host = unlistedKeyHost(settings, issuer, keys);
-    if (host === undefined) return [];
-    const advice = `The tokens of ${issuer} cannot be verified: ${describeUnlistedKeyHost(settings, host)}`;
+    if (host === undefined && unlistedKeyHost(onNodes, issuer, keys) === undefined) return [];
+    const reason =
+      host === undefined
+        ? `its keys are on the host ${keys.hostname}. ${RELOAD_ADVICE}`
+        : describeUnlistedKeyHost(settings, host);
+    const advice = `The tokens of ${issuer} cannot be verified: ${reason}`;
     return [{ isInUse: true, advice: printable(advice) }];
   };
   const checks = [...issuers].map((issuer) => check(issuer).catch((error) => [notChecked(issuer, error)]));
   return (await Promise.all(checks)).flat();
 }
 
+/** A host that could not be checked counts as unlisted and in use, so that the check does not pass. */
 const notChecked = (what: string, error: unknown) => ({
-  isInUse: false,
+  isInUse: true,
   advice: printable(`The hosts of ${what} were not checked: ${messageOf(error)}`),
 });
+
+interface SharedLists {
+  readonly 'xks-allow-list'?: readonly AllowedProxy[];
+  readonly 'issuer-key-hosts'?: readonly string[];
+}
+
+/** Returns the lists that the nodes of a cluster use until the next reload, even after a restart. */
+async function readSharedLists(settings: StoreHostSettings): Promise<SharedLists> {
+  if (settings.store === null) return {};
+  const [shared = {}] = await readValues<SharedLists>(settings, sharedSettingsTable.name);
+  return shared;
+}
 
 /** Returns the values of a table's rows. A database that has not been created yet has none. */
 async function readValues<T>({ data, store, storePasswordFile }: StoreHostSettings, table: TableName) {

@@ -43,7 +43,7 @@ export async function findStartProblems(settings: Settings): Promise<readonly st
 
 /** Something that does not stop a start, but would not work after it. */
 export interface StartWarning {
-  /** Whether clients would lose something that they use. */
+  /** Whether clients would lose something that they use, or the check could not rule that out. */
   readonly isInUse: boolean;
   readonly advice: string;
 }

@@ -67,3 +67,13 @@ for (const [setting, flags] of [
     assert.deepEqual(await findStartWarnings(listed), []);
     await assert.rejects(load(unlisted), /issuer-key-hosts/);
   });
+
+test('serve --check does not pass if it cannot read an issuer or the database', async () => {
+  const moved = { webIdentityIssuers: `${issuer}/moved` };
+  const stopped = { store: 'postgres://a@127.0.0.1:1/a' };
+  for (const flags of [moved, stopped]) {
+    const [warning, ...others] = await findStartWarnings(settingsWith(flags));
+    assert.match(warning?.advice ?? '', /were not checked/);
+    assert.deepEqual([warning?.isInUse, others], [true, []]);
+  }
+});

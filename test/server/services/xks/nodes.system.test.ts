@@ -1,6 +1,8 @@
 /** Both sides of an external key store on two nodes: the server calls the proxy of its own second node. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
@@ -78,8 +80,8 @@ test('what one node changes holds at once for the proxy and the key store on ano
   }
   // A reload on one node removes the host for all, and `serve --check` reads the list that the nodes share.
   const data = nodes[0]?.data ?? '';
-  const check = () =>
-    lockholm(['serve', '--check', '--data', data, '--store', url, '--seal', cluster.seal, ...args]);
+  const check = (...more: readonly string[]) =>
+    lockholm(['serve', '--check', '--data', data, '--store', url, '--seal', cluster.seal, ...args, ...more]);
   const list = await readFile(path('allow.yaml'));
   await writeFile(path('allow.yaml'), '');
   assert.match((await check()).stderr, /\(own, .*reload: localhost: \{\}/);
@@ -89,6 +91,13 @@ test('what one node changes holds at once for the proxy and the key store on ano
   assert.match((await check()).stderr, /the nodes use an older list/);
   await lockholm(['admin', 'reload', '--data', data]);
   assert.equal((await check()).code, 0);
+  // The nodes share the hosts of issuers' keys too, so a restart with another list would not apply it.
+  const issuer = `http://${await freeAddress()}`;
+  const document = JSON.stringify({ issuer, jwks_uri: 'https://keys.test' });
+  const provider = closing.use(createServer((_, reply) => reply.end(document)));
+  await once(provider.listen(Number(new URL(issuer).port), '127.0.0.1'), 'listening');
+  const { stderr } = await check(`--web-identity-issuers=${issuer}`, '--issuer-key-hosts=keys.test');
+  assert.match(stderr, /keys\.test.*the nodes use an older list/);
   await decrypt();
   // No proxy exposes a key that needs a proxy, so calls cannot form a cycle.
   assert.match(
