@@ -3,10 +3,11 @@
  *
  * A store may silently ignore a checksum. SeaweedFS 4.18, for example, verifies only Content-MD5. A checksum
  * counts as verified if the store accepts a part with the right value, and answers a wrong value with the
- * error code for a mismatch, both for a part and for a whole object.
+ * error code for a mismatch, both for a part and for a whole object. CRC32 must also be repeated in the
+ * reply, so that later uploads can tell when the store no longer verifies it.
  *
- * The probe avoids storing an object, because Object Lock could forbid its removal. It sends its parts to a
- * multipart upload that it then aborts. It sends an object only with a wrong checksum, and only after the
+ * The probe avoids storing an object, because Object Lock could forbid its removal. It sends its parts to
+ * multipart uploads that it then aborts. It sends an object only with a wrong checksum, and only after the
  * store has refused a part for that same fault. See docs/internals/decisions/store-evidence.md.
  */
 import { randomUUID } from '../../../base/crypto/random.ts';
@@ -27,7 +28,7 @@ const DEFAULT_CHECKSUMS: readonly Checksum[] = ['md5', 'sha256'];
 const PROBE_LIMITS: RetryLimits = { stallMs: 4000, attempts: 3, giveUpMs: 4000 };
 /** The probe is repeated after this time, because the store may be upgraded or replaced. */
 const REPEAT_MS = 24 * 3600_000;
-/** The probe is repeated after this time if the store was unavailable. */
+/** The probe is repeated after this time if the store was unavailable, or if its result is in doubt. */
 const RETRY_MS = 5 * 60_000;
 
 export interface ProbeResult {
@@ -47,6 +48,16 @@ export class ChecksumChoice {
 
   constructor(settings: BucketSettings) {
     this.#settings = settings;
+  }
+
+  /**
+   * Returns to the default checksums until the next probe. Call it if the store may have changed: after an
+   * upload has failed, or its CRC32 was ignored.
+   */
+  reset(): void {
+    if (this.current === DEFAULT_CHECKSUMS) return;
+    this.current = DEFAULT_CHECKSUMS;
+    this.#nextProbeAt = Math.min(this.#nextProbeAt, performance.now() + RETRY_MS);
   }
 
   /** Starts a probe in the background, if one is due. */
@@ -75,23 +86,18 @@ export async function probeChecksums(settings: BucketSettings): Promise<ProbeRes
   await using closing = new AsyncDisposableStack();
   const transport = closing.adopt(new Transport(settings, PROBE_LIMITS), (open) => open.close());
   const key = `probe/checksums-${randomUUID()}`;
-  const uploadId = await createMultipartUpload(transport, { key });
-  // If this fails, the upload remains until a lifecycle rule in the store removes it.
-  closing.defer(() => transport.delete({ key, query: { uploadId } }).catch(() => undefined));
   const hasTls = new URL(settings.endpoint).protocol === 'https:';
-  return await tryCandidates({ transport, key, part: { partNumber: '1', uploadId }, hasTls });
+  return await tryCandidates({ transport, key, hasTls });
 }
 
 interface Probe {
   readonly transport: Transport;
   readonly key: string;
-  /** The query that makes a PUT the upload of a part. */
-  readonly part: S3Query;
   readonly hasTls: boolean;
 }
 
 async function tryCandidates(probe: Probe): Promise<ProbeResult> {
-  const { transport, key, part, hasTls } = probe;
+  const { transport, key, hasTls } = probe;
   const accepted: Checksum[] = [];
   const failures: unknown[] = [];
   for (const candidate of CANDIDATES) {
@@ -101,9 +107,16 @@ async function tryCandidates(probe: Probe): Promise<ProbeResult> {
     const name = CHECKSUM_HEADERS[candidate];
     const wrong = { [name]: String(new Payload([candidate]).add(Buffer.from('other bytes')).headers[name]) };
     try {
-      await transport.put({ key, query: part, body });
+      // Each candidate needs its own upload, because an upload declares whether its parts have a CRC32.
+      const uploadId = await createMultipartUpload(transport, { key }, checksums);
+      await using aborting = new AsyncDisposableStack();
+      // If this fails, the upload remains until a lifecycle rule in the store removes it.
+      aborting.defer(() => transport.delete({ key, query: { uploadId } }).catch(() => undefined));
+      const part = { partNumber: '1', uploadId };
+      const receipt = await transport.put({ key, query: part, body });
+      if (candidate === 'crc32' && receipt.crc32 !== body.crc32) continue;
       accepted.push(candidate);
-      if ((await refusesPart(probe, body, wrong)) && (await refusesObject(probe, body, wrong)))
+      if ((await refusesPart(probe, part, body, wrong)) && (await refusesObject(probe, body, wrong)))
         return { verified: candidate, checksums: candidate === 'sha256' ? DEFAULT_CHECKSUMS : checksums };
     } catch (error) {
       const isRefused = error instanceof BucketError && error.code === 'refused';
@@ -118,7 +131,7 @@ async function tryCandidates(probe: Probe): Promise<ProbeResult> {
 
 type Headers = Readonly<Record<string, string>>;
 
-async function refusesPart({ transport, key, part }: Probe, body: Payload, headers: Headers) {
+async function refusesPart({ transport, key }: Probe, part: S3Query, body: Payload, headers: Headers) {
   return (
     typeof (await transport.put({ key, query: part, body, headers, accept: MISMATCH_CODES })) === 'string'
   );

@@ -109,7 +109,11 @@ export class BucketClient {
   async put(key: string, content: Uint8Array | Chunks, options: WriteOptions = {}): Promise<boolean> {
     const chunks = content instanceof Uint8Array ? [content] : content;
     const upload = new Upload(this.#transport, key, this.#checksums.current, options);
-    const isStored = await upload.run(chunks, this.#budget);
+    const isStored = await upload.run(chunks, this.#budget).catch((error: unknown) => {
+      if (error instanceof BucketError) this.#checksums.reset();
+      throw error;
+    });
+    if (upload.isCrc32Ignored) this.#checksums.reset();
     this.#checksums.refresh();
     return isStored;
   }

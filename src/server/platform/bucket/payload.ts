@@ -36,10 +36,15 @@ export class Payload {
     return this;
   }
 
+  /** The CRC32 in base64, if it is computed. */
+  get crc32(): string | undefined {
+    return this.#crc32 === undefined ? undefined : encodeCrc32(this.#crc32);
+  }
+
   /** The headers that carry the checksums. The request's signature covers them. */
   get headers(): Readonly<Record<string, string>> {
     return {
-      ...(this.#crc32 !== undefined && { [CHECKSUM_HEADERS.crc32]: encodeCrc32(this.#crc32) }),
+      ...(this.crc32 && { [CHECKSUM_HEADERS.crc32]: this.crc32 }),
       ...(this.#md5 && { [CHECKSUM_HEADERS.md5]: this.#md5.copy().digest('base64') }),
       [CHECKSUM_HEADERS.sha256]: this.#sha256?.copy().digest('hex') ?? 'UNSIGNED-PAYLOAD',
     };

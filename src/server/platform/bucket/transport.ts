@@ -95,6 +95,12 @@ interface Exchange {
   readonly call: ClientRequest;
 }
 
+/** A store's confirmation of an object or a part. A store that verifies a CRC32 repeats it. */
+export interface Receipt {
+  readonly etag: string;
+  readonly crc32: string | undefined;
+}
+
 export interface BucketRequest<Code extends StoreCode = StoreCode> {
   readonly method: 'GET' | 'HEAD' | 'PUT' | 'POST' | 'DELETE';
   /** The object key, relative to the prefix. It is absent for a request to the bucket itself. */
@@ -170,9 +176,7 @@ export class Transport {
   }
 
   /** Stores an object or a part. The evidence is an ETag without a body, after all content was sent. */
-  put<Code extends StoreCode = never>(
-    target: Omit<BucketRequest<Code>, 'method'>,
-  ): Promise<{ readonly etag: string } | Code> {
+  put<Code extends StoreCode = never>(target: Omit<BucketRequest<Code>, 'method'>): Promise<Receipt | Code> {
     const request = { ...target, method: 'PUT' } as const;
     return this.#withRetries(request, async () => {
       const sent = await this.#send(request);
@@ -182,7 +186,7 @@ export class Transport {
       const body = await this.#buffer(reply, MAX_ERROR_BYTES);
       const etag = etagOf(reply);
       if (etag === undefined || body.length > 0 || isEarly) throw unexpected(reply);
-      return { etag };
+      return { etag, crc32: reply.headers['x-amz-checksum-crc32']?.toString() };
     });
   }
 

@@ -9,7 +9,7 @@ import { accountOfParty, currentParty } from '../../../base/scheduling/party.ts'
 import { writeXml } from '../api/rest-xml/xml.ts';
 import { BucketError } from './errors.ts';
 import { type Checksum, Payload } from './payload.ts';
-import type { BucketRequest, Transport } from './transport.ts';
+import type { BucketRequest, Receipt, Transport } from './transport.ts';
 
 /**
  * The part size. S3 clients send parts of 8 MiB, and each such part should still fit one request after
@@ -115,12 +115,20 @@ export class PartBudget {
   }
 }
 
-/** Creates a multipart upload, and returns its id. */
+/**
+ * Creates a multipart upload for parts with these checksums, and returns its id. S3 requires a CRC32 to be
+ * declared here, and to be listed for each part in the completion (S3 API reference, "UploadPart").
+ */
 export function createMultipartUpload(
   transport: Transport,
   target: Pick<BucketRequest, 'key' | 'headers' | 'signal'>,
+  checksums: readonly Checksum[],
 ): Promise<string> {
-  const request = { ...target, method: 'POST', query: { uploads: '' } } as const;
+  const headers = {
+    ...target.headers,
+    ...(checksums.includes('crc32') && { 'X-Amz-Checksum-Algorithm': 'CRC32' }),
+  };
+  const request = { ...target, headers, method: 'POST', query: { uploads: '' } } as const;
   const expected = { root: 'InitiateMultipartUploadResult', maxBytes: MAX_REPLY_BYTES };
   return transport.document(request, expected, (result) => {
     const id = result.one('UploadId')?.text;
@@ -131,12 +139,15 @@ export function createMultipartUpload(
 
 /** Uploads one object, in a single request or in parts, depending on its size. */
 export class Upload {
+  /** Whether the store has accepted a CRC32 without repeating it. */
+  isCrc32Ignored = false;
   readonly #transport: Transport;
   readonly #target: Pick<BucketRequest, 'signal'> & { readonly key: string };
   readonly #checksums: readonly Checksum[];
   readonly #condition: Readonly<Record<string, string>>;
   readonly #metadata = { 'Content-Type': 'application/octet-stream', [WRITE_ID]: randomUUID() };
-  readonly #etags: Promise<string>[] = [];
+  /** The entries of the completion, in the order of the parts. */
+  readonly #parts: Promise<Readonly<Record<string, string>>>[] = [];
   readonly #onSent: WriteOptions['onSent'];
   #uploadId: string | undefined;
 
@@ -177,7 +188,7 @@ export class Upload {
       isStored = await this.#complete();
       return isStored;
     } finally {
-      await Promise.allSettled(this.#etags);
+      await Promise.allSettled(this.#parts);
       memory?.shrinkTo(0);
       if (!isStored) await this.#abort();
     }
@@ -192,7 +203,13 @@ export class Upload {
       accept: ['PreconditionFailed'],
     });
     this.#onSent?.(body.chunks);
-    return result !== 'PreconditionFailed' || this.#isOwn();
+    if (result === 'PreconditionFailed') return this.#isOwn();
+    this.#checkReceipt(body, result);
+    return true;
+  }
+
+  #checkReceipt({ crc32 }: Payload, receipt: Receipt): void {
+    this.isCrc32Ignored ||= crc32 !== undefined && crc32 !== receipt.crc32;
   }
 
   /**
@@ -200,27 +217,35 @@ export class Upload {
    * release `memory`.
    */
   async #beginPart(body: Payload, memory: PartMemory | undefined): Promise<void> {
-    if (this.#etags.length === MAX_PARTS)
+    if (this.#parts.length === MAX_PARTS)
       throw new BucketError('refused', `${this.#transport.nameOf(this.#target.key)} is too large.`);
-    this.#uploadId ??= await createMultipartUpload(this.#transport, {
-      ...this.#target,
-      headers: this.#metadata,
+    this.#uploadId ??= await createMultipartUpload(
+      this.#transport,
+      { ...this.#target, headers: this.#metadata },
+      this.#checksums,
+    );
+    await this.#parts.at(-PARTS_IN_FLIGHT);
+    const query = { partNumber: String(this.#parts.length + 1), uploadId: this.#uploadId };
+    const part = this.#transport.put({ ...this.#target, query, body }).then((receipt) => {
+      this.#checkReceipt(body, receipt);
+      return {
+        PartNumber: query.partNumber,
+        ETag: receipt.etag,
+        ...(body.crc32 && { ChecksumCRC32: body.crc32 }),
+      };
     });
-    await this.#etags.at(-PARTS_IN_FLIGHT);
-    const query = { partNumber: String(this.#etags.length + 1), uploadId: this.#uploadId };
-    const etag = this.#transport.put({ ...this.#target, query, body }).then((part) => part.etag);
-    // Ignore a rejection here. It is reported when the ETag is awaited.
-    etag
+    // Ignore a rejection here. It is reported when the part is awaited.
+    part
       .then(
         () => this.#onSent?.(body.chunks),
         () => {},
       )
       .then(() => memory?.shrinkTo(0));
-    this.#etags.push(etag);
+    this.#parts.push(part);
   }
 
   async #complete(): Promise<boolean> {
-    const Part = (await Promise.all(this.#etags)).map((ETag, i) => ({ PartNumber: String(i + 1), ETag }));
+    const Part = await Promise.all(this.#parts);
     const request = {
       ...this.#target,
       method: 'POST',

@@ -1,10 +1,11 @@
 /** The probe and the choice of checksums. client.system.test.ts changes uploads to real stores. */
 import assert from 'node:assert/strict';
 import type { IncomingMessage } from 'node:http';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { probeChecksums } from '../../../../src/server/platform/bucket/checksums.ts';
 import { BucketClient } from '../../../../src/server/platform/bucket/client.ts';
 import type { Checksum } from '../../../../src/server/platform/bucket/payload.ts';
+import { PART_BYTES } from '../../../../src/server/platform/bucket/upload.ts';
 import { isChecksumProbe } from '../../../support/faulty-proxy.ts';
 import {
   type Behaviour,
@@ -33,7 +34,7 @@ const stores: Record<string, Case> = {
   'has TLS and verifies only MD5': [{ ...both('md5'), hasTls: true }, 'md5', 'md5'],
   'has TLS and verifies only SHA-256': [{ ...both('sha256'), hasTls: true }, 'sha256', 'md5 sha256'],
   'verifies only SHA-256': [both('sha256'), 'sha256', 'md5 sha256'],
-  'verifies no checksum': [both(), undefined, 'crc32 md5 sha256'],
+  'verifies no checksum': [both(), undefined, 'md5 sha256'],
   'verifies CRC32 only for objects': [{ objects: ['crc32', 'md5'], parts: ['md5'] }, 'md5', 'md5 sha256'],
   'verifies CRC32 only for parts': [{ objects: ['md5'], parts: ['crc32', 'md5'] }, 'md5', 'md5 sha256'],
   'verifies nothing for parts': [{ objects: ['crc32'], parts: [] }, undefined, 'crc32 md5 sha256'],
@@ -73,6 +74,41 @@ for (const [name, [behaviour, verified, checksums]] of Object.entries(stores))
     assert.equal(result.verified, verified);
     assert.deepEqual([...kept], ['/bucket/p/a']);
   });
+
+/** Returns a client whose probe has chosen CRC32. */
+async function startWithCrc32(t: TestContext, behaviour: Behaviour) {
+  const { settings, sent } = await startChecksumStore(t, behaviour);
+  const bucket = new BucketClient(settings, { attempts: 2 });
+  await bucket.put('a', Buffer.from('first'));
+  await bucket.waitForProbe(120_000);
+  sent.length = 0;
+  return { bucket, sent };
+}
+
+test('a multipart upload declares CRC32, and lists it for each part', async (t) => {
+  const { bucket, sent } = await startWithCrc32(t, both('crc32'));
+  assert.ok(await bucket.put('large', Buffer.alloc(PART_BYTES + 1)));
+  assert.deepEqual(sent, ['crc32 sha256', 'crc32 sha256']);
+});
+
+test('a store that begins to refuse CRC32 gets MD5 again', async (t) => {
+  let isReplaced = false;
+  const refuse = answerCrc32(501, errorDocument('NotImplemented'));
+  const intercept = (request: IncomingMessage) => isReplaced && refuse(request);
+  const { bucket, sent } = await startWithCrc32(t, { ...both('crc32'), intercept });
+  isReplaced = true;
+  await assert.rejects(bucket.put('a', Buffer.from('second')), /NotImplemented/);
+  await bucket.put('a', Buffer.from('third'));
+  assert.deepEqual(sent, ['md5 sha256']);
+});
+
+test('a store that begins to ignore CRC32 gets MD5 again', async (t) => {
+  const behaviour = both('crc32');
+  const { bucket, sent } = await startWithCrc32(t, behaviour);
+  Object.assign(behaviour, both('md5'));
+  for (const key of ['b', 'c']) await bucket.put(key, Buffer.from(key));
+  assert.deepEqual(sent, ['crc32 sha256', 'md5 sha256']);
+});
 
 test('uploads do not wait for a probe that stalls, and start no second one', async (t) => {
   const probes = new Set<string | undefined>();
