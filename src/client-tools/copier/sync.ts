@@ -14,6 +14,7 @@ import { VersionDetails } from './objects/details.ts';
 import { explainBucketError } from './objects/errors.ts';
 import { type OnPair, transfer, verify } from './sync/apply.ts';
 import { findRegion, readKeyMap } from './sync/buckets.ts';
+import { readExpiryRules } from './sync/expiry.ts';
 import type { OpenSyncJob, SyncJob } from './sync/job.ts';
 import { type Survey, survey, type Totals } from './sync/survey.ts';
 
@@ -78,7 +79,9 @@ export const syncBucket = (
 function withOpenJob<T>(job: SyncJob, work: (job: OpenSyncJob) => Promise<T>): Promise<T> {
   return withConnections(job, async (open) => {
     const settings = await readBucketSettings(open);
-    return work({ ...open, ...settings, destinationDetails: await VersionDetails.open(open.destination) });
+    const destinationDetails = await VersionDetails.open(open.destination);
+    const expiryRules = await readExpiryRules(open.destination);
+    return work({ ...open, ...settings, destinationDetails, expiryRules });
   }).catch((error: unknown) => {
     throw explainBucketError(job, error);
   });

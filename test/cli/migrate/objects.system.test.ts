@@ -51,7 +51,7 @@ test('a bucket that cannot hold versions or locks is refused, and the printed co
   await createUser(to, 1, 'writer', [
     ...reads,
     ...['s3:GetBucketVersioning', 's3:GetEncryptionConfiguration', 's3:PutObject*', 's3:DeleteObject'],
-    ...['lockholm:StateObjectDate', 'lockholm:ListCopyMarks'],
+    ...['s3:GetLifecycleConfiguration', 'lockholm:StateObjectDate', 'lockholm:ListCopyMarks'],
   ]);
   const line = 's3://records s3://records --source-profile reader --profile writer';
 

@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
-import { type PutObjectCommandInput, S3 } from '@aws-sdk/client-s3';
+import { type LifecycleRule, type PutObjectCommandInput, S3 } from '@aws-sdk/client-s3';
 import { STS } from '@aws-sdk/client-sts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { Failure } from '../../../src/cli/terminal/failure.ts';
@@ -249,6 +249,42 @@ test('a version that the default retention would lock stops its key, and no othe
   await setRule();
   assert.equal(await copy(), 2);
   await assertSame();
+});
+
+test('an object that a lifecycle rule here would soon expire is reported, and not copied', async () => {
+  const { toBucket, put, copy, run } = await newPair('versioned');
+  const rules = {
+    date: { Expiration: { Date: new Date('2020-01-01') } },
+    days: { Expiration: { Days: 1 } },
+    disabled: { Expiration: { Days: 1 }, Status: 'Disabled' },
+    later: { Expiration: { Days: 30 }, NoncurrentVersionExpiration: { NoncurrentDays: 30 } },
+    noncurrent: { NoncurrentVersionExpiration: { NoncurrentDays: 1 } },
+  } as const;
+  const Rules = Object.entries(rules).map(
+    ([Prefix, rule]): LifecycleRule => ({ Status: 'Enabled', Filter: { Prefix }, ...rule }),
+  );
+  await s3.putBucketLifecycleConfiguration({ Bucket: toBucket, LifecycleConfiguration: { Rules } });
+  for (const key of [...Object.keys(rules), 'noncurrent']) await put(key, 'x');
+  const expected = ['expires date', 'expires days', 'expires noncurrent'];
+  assert.deepEqual((await run(surveyBucket)).problems, expected);
+  assert.deepEqual((await run(runSync)).problems, expected);
+  assert.deepEqual(await contentsOf(toBucket), ['disabled: x', 'later: x']);
+  await s3.deleteBucketLifecycle({ Bucket: toBucket });
+  assert.equal(await copy(), 4);
+});
+
+test('a rewritten version null is copied again, and a copy that was overwritten here is a conflict', async () => {
+  const { bucket, toBucket, put, copy, run, assertSame } = await newPair('versioned');
+  await put('a', 'one');
+  await s3.putBucketVersioning({ Bucket: bucket, VersioningConfiguration: { Status: 'Suspended' } });
+  const remove = () => s3.deleteObject({ Bucket: bucket, Key: 'a' });
+  for (const change of [() => put('a', 'two'), () => put('a', 'six'), remove, () => put('a', 'two')]) {
+    await change();
+    await copy({ deletes: true });
+    await assertSame();
+  }
+  await s3.putObject({ Bucket: toBucket, Key: 'a', Body: 'ten' });
+  assert.deepEqual((await run(surveyBucket)).problems, ['conflict a']);
 });
 
 test("nothing is written to a bucket that is missing, or is another account's", async () => {

@@ -49,6 +49,9 @@ const incomplete = {
   'not-versioned': `These objects have versions, but the bucket here would keep only one. Enable its versioning. ${AGAIN}`,
   'not-lockable': `These objects have a retention period or a legal hold, but the bucket here has no Object Lock. Enable it. ${AGAIN}`,
   'default-retention': `These objects have versions without a retention period, and the bucket here would lock their copies. Remove its default retention until they are copied. ${AGAIN}`,
+  expires:
+    'A lifecycle rule here may delete the copies of these objects within 7 days, because copies keep the dates of their originals. ' +
+    `Change or disable the rule. ${AGAIN} ${EXCLUDE}`,
   'not-planned':
     'These objects have versions with an encryption that the plan did not show. Run the command again to see it.',
   conflict:

@@ -15,7 +15,7 @@ import {
   compareListings,
   compareVersion,
   pairsOf,
-  reportConflict,
+  reportIfBlocked,
   type Update,
   type VersionPair,
 } from './compare.ts';
@@ -47,7 +47,7 @@ export async function transfer(job: OpenSyncJob, survey: Survey, sizes?: UploadS
 
   async function transferKey(plan: KeyPlan): Promise<void> {
     const { key, sourceVersions, pending } = plan;
-    if (reportConflict(job, plan)) return;
+    if (reportIfBlocked(job, plan)) return;
     if (plan.needsRewind && pending.length > 0) await rewindMark(job, key);
     let after = plan.copies[0]?.sourceName;
     for (const version of pending) {
@@ -96,7 +96,7 @@ export async function verify(job: OpenSyncJob, onPair?: OnPair): Promise<number>
     job.onExamined();
     const pairs = pairsOf(plan);
     for (const { original, copy } of pairs) onPair?.(key, original.id, copy.id);
-    if (reportConflict(job, plan)) return;
+    if (reportIfBlocked(job, plan)) return;
     if (plan.pending.length > 0) reportCause(job, 'not-copied', key);
     if (job.deletes && plan.obsolete.length > 0) reportCause(job, 'not-deleted', key);
     await compareListings(job, plan);

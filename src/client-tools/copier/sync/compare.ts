@@ -12,6 +12,7 @@ import { hasSameMetadata, lossesOf } from '../objects/headers.ts';
 import { mayMisorder } from '../objects/listing.ts';
 import { isMarker, type ListedVersion, nameOf } from '../objects/page.ts';
 import { encryptionOf, mapEncryption } from './encryption.ts';
+import { expiresSoon } from './expiry.ts';
 import type { OpenSyncJob } from './job.ts';
 import type { KeyPlan } from './plan.ts';
 
@@ -37,10 +38,16 @@ export function pairsOf({ sourceVersions, copies }: KeyPlan): readonly VersionPa
   });
 }
 
-/** Reports a conflict, unless the run has nothing to do with the key. Returns whether there is one. */
-export function reportConflict(job: OpenSyncJob, { key, sourceVersions, hasConflict }: KeyPlan): boolean {
+/**
+ * Returns whether a key must be left as it is, because of a conflict or a lifecycle rule. Reports the cause,
+ * unless the run has nothing to do with the key.
+ */
+export function reportIfBlocked(job: OpenSyncJob, plan: KeyPlan): boolean {
+  const { key, sourceVersions, hasConflict } = plan;
+  const expires = expiresSoon(job.expiryRules, plan);
+  if (expires) reportCause(job, 'expires', key);
   if (hasConflict && (sourceVersions.length > 0 || job.deletes)) reportCause(job, 'conflict', key);
-  return hasConflict;
+  return hasConflict || expires;
 }
 
 /** Reports the differences between a key's listings that will remain after its plan is carried out. */

@@ -5,6 +5,7 @@ import type { Headers, OpenJob } from '../objects/connection.ts';
 import type { BucketSettings } from '../objects/copy.ts';
 import type { VersionDetails } from '../objects/details.ts';
 import type { KeyMap } from './encryption.ts';
+import type { ExpiryRule } from './expiry.ts';
 
 export interface SyncJob extends CopyJob {
   /** The name under which the destination records the source: `aws`, or its host and port. */
@@ -23,6 +24,8 @@ export interface SyncJob extends CopyJob {
 export interface OpenSyncJob extends SyncJob, OpenJob, BucketSettings {
   /** Reads tags and locks at the destination. */
   readonly destinationDetails: VersionDetails;
+  /** The lifecycle rules of the destination's bucket. */
+  readonly expiryRules: readonly ExpiryRule[];
 }
 
 /**

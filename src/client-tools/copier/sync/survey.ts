@@ -5,7 +5,7 @@ import { Obstacle } from '../objects/errors.ts';
 import { forEachPlan } from '../objects/for-each-key.ts';
 import { requireCopyable } from '../objects/headers.ts';
 import { isMarker, type ListedVersion, NULL_VERSION } from '../objects/page.ts';
-import { compareListings, compareVersion, pairsOf, reportConflict, requireLockable } from './compare.ts';
+import { compareListings, compareVersion, pairsOf, reportIfBlocked, requireLockable } from './compare.ts';
 import {
   type EncryptionChange,
   encryptionOf,
@@ -83,7 +83,7 @@ export async function survey(job: OpenSyncJob): Promise<Survey> {
     if (plan.sourceVersions.length > 0) counts.objects++;
     if (!job.keepsVersions && plan.sourceVersions.some((each) => each.id !== NULL_VERSION || isMarker(each)))
       throw lacksVersioning(job);
-    if (reportConflict(job, plan)) return;
+    if (reportIfBlocked(job, plan)) return;
     await surveyKey(plan).catch((error: unknown) => {
       throw error instanceof Obstacle && error.cause === 'not-lockable' ? lacksObjectLock(job) : error;
     });
