@@ -23,7 +23,11 @@ export type { Survey };
 
 interface SyncRequest
   extends Pick<SyncJob, 'sourceBucket' | 'destinationBucket' | 'prefix' | 'isSelected' | 'deletes'> {
-  readonly source: Clients & { readonly name: string; readonly isLockholm: boolean };
+  readonly source: Clients & {
+    readonly name: string;
+    readonly formerName?: string | undefined;
+    readonly isLockholm: boolean;
+  };
   readonly destination: Destination;
   /** The KMS keys that the user has mapped, each by its ARN, ID or alias. */
   readonly mappings: readonly { readonly source: string; readonly destination: string }[];
@@ -44,6 +48,7 @@ export async function createSyncJob({
   return {
     ...selection,
     sourceName: source.name,
+    formerSourceName: source.formerName,
     sourceEndpoint: { ...source.endpoint, region: from.region },
     isSourceLockholm: source.isLockholm,
     destinationEndpoint: { ...destination.endpoint, region: to.region },

@@ -26,6 +26,8 @@ import { explainProfileError, resolveSource, type SourceProfile } from './source
 export interface Source extends Clients {
   /** The name under which the destination records the source: `aws`, or a host and port. */
   readonly name: string;
+  /** The name under which version 0.7.0 recorded the source, if that was another one. */
+  readonly formerName?: string | undefined;
   readonly isLockholm: boolean;
   /** The caller's identity, or undefined for a store that has only the S3 API. */
   readonly identity: Identity | undefined;
@@ -80,15 +82,23 @@ async function signIn({ profile, url }: SourceProfile, access: SourceAccess): Pr
     throwIfFatal(error, clients.label);
     throw new Failure(`Signing in with ${clients.label} failed: ${describeError(error)}`);
   });
-  if (url === undefined || isAwsHost(url.hostname))
+  if (url === undefined || isAwsService(url.hostname))
     return { ...clients, name: AWS_SOURCE, isLockholm: false, identity: await identify(clients) };
   if (await isLockholm(url, endpoint, access))
     return { ...clients, name: url.host, isLockholm: true, identity: await identify(clients) };
   // A store without STS may return any error, so its credentials are verified only when a bucket is listed.
   const identity = await identifyIfSupported(clients);
-  // A server with STS that is not Lockholm is treated as AWS.
-  return { ...clients, name: identity ? AWS_SOURCE : url.host, isLockholm: false, identity };
+  // Version 0.7.0 took every other server with STS for AWS.
+  return { ...clients, name: url.host, formerName: identity && AWS_SOURCE, isLockholm: false, identity };
 }
+
+/** The labels of host names under AWS's domains that lead to a customer's own server. */
+const CUSTOMER_LABELS = ['compute', 'compute-1', 'elb', 'execute-api'];
+
+/** Whether a host is an endpoint of AWS's own services, and not a server that a customer runs at AWS. */
+export const isAwsService = (host: string): boolean =>
+  isAwsHost(host) &&
+  !host.split('.').some((label) => CUSTOMER_LABELS.includes(label) || label.startsWith('vpce-svc-'));
 
 /** Detects a Lockholm server, which either serves GetAccountUsage or names that action in its refusal. */
 async function isLockholm(
@@ -102,8 +112,8 @@ async function isLockholm(
   return call('GetAccountUsage', {}).then(
     (usage) => typeof usage.RowBytes === 'number',
     (error: unknown) => {
-      // Fail if there is no response. Otherwise a Lockholm source would be mistaken for AWS, and be
-      // recorded under the wrong name.
+      // Fail if there is no response. Otherwise a Lockholm source would be mistaken for another store, and
+      // the earlier sources of its objects would not be recorded.
       if (isOutage(error) || (error instanceof Failure && !(error instanceof ApiFailure))) throw error;
       return messageOf(error).includes('lockholm:GetAccountUsage');
     },

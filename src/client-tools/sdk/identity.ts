@@ -39,13 +39,13 @@ export async function identify(side: StsSide): Promise<Identity> {
 
 /**
  * Returns the caller's identity, or undefined for a store without STS. Rejects with a Failure after an error
- * that may be transient, because the run would otherwise leave out the source's keys and identities.
+ * that may be transient, because the caller would otherwise mistake the kind of store.
  */
 export const identifyIfSupported = (side: StsSide): Promise<Identity | undefined> =>
   readIdentity(side).catch((error: unknown) => {
     if (isFinalResponse(error)) return undefined;
     throwIfFatal(error, side.label);
     throw new Failure(
-      `STS failed for ${side.label} (${describeError(error)}), so it is unknown whether the source has keys and identities. Check the source, and run the command again.`,
+      `STS failed for ${side.label} (${describeError(error)}), so it is unknown what kind of store the source is. Check the source, and run the command again.`,
     );
   });

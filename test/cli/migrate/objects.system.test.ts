@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import type { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { isIncluded, parsePattern } from '../../../src/cli/commands/migrate/objects/selection.ts';
+import { isAwsService } from '../../../src/client-tools/migration/source.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { describeBucket } from '../../support/migration.ts';
 import { folder, newAccount, servers, signIn } from './two-accounts.ts';
@@ -158,6 +159,13 @@ test('patterns have the wildcards of the AWS CLI', () => {
     assert.ok(excludes(pattern, 'a/b.(1)'), pattern);
   for (const pattern of ['a', 'b.(1)', 'a.b*', '[!a]*', '['])
     assert.ok(!excludes(pattern, 'a/b.(1)'), pattern);
+});
+
+test('a server that a customer runs at AWS is not AWS', () => {
+  for (const host of ['s3.amazonaws.com', 'bucket.vpce-1a.s3.eu-west-1.vpce.amazonaws.com'])
+    assert.ok(isAwsService(host), host);
+  for (const host of ['ceph.example', 's3-1.eu-west-1.elb.amazonaws.com', 'ec2-1.compute-1.amazonaws.com'])
+    assert.ok(!isAwsService(host), host);
 });
 
 test('the command line of version 0.7.0 gets an error that says what replaces it', async () => {

@@ -12,6 +12,7 @@ import { Failure } from '../../../src/cli/terminal/failure.ts';
 import type { Problem } from '../../../src/client-tools/copier/contract.ts';
 import type { SyncJob } from '../../../src/client-tools/copier/sync/job.ts';
 import { surveyBucket, syncBucket } from '../../../src/client-tools/copier/sync.ts';
+import { lockholm } from '../../support/command-line.ts';
 import { startFaultyProxy } from '../../support/faulty-proxy.ts';
 import { describeBucket, endpointOf, runSync, syncJob } from '../../support/migration.ts';
 import { startServer } from '../../support/server.ts';
@@ -157,6 +158,30 @@ test('without versioning, a changed object replaces its copy, but not the copy f
   await assertSame();
   await s3.deleteObject({ Bucket: toBucket, Key: 'a' });
   assert.equal(await other.copy({ destinationBucket: toBucket }), 1);
+});
+
+test("copies under the source's former name are continued, unless they may be another store's", async () => {
+  const { bucket, toBucket, put, copy, run, assertSame } = await newPair('versioned');
+  const { VersionId } = await put('continued', 'one');
+  const foreign = await put('foreign', 'one');
+  await put('tagged', 'one');
+  await copy();
+  const renamed = { sourceName: 'ceph.example', formerSourceName: 'aws', deletes: true };
+  await put('continued', 'two');
+  const Tagging = { TagSet: [{ Key: 'a', Value: '1' }] };
+  await s3.putObjectTagging({ Bucket: bucket, Key: 'tagged', Tagging });
+  assert.equal(await copy(renamed), 1);
+  await s3.deleteObject({ Bucket: bucket, Key: 'continued', VersionId });
+  await copy(renamed);
+  await assertSame();
+  const Subject = `s3://${toBucket}/continued`;
+  const report = await lockholm(['custody', 'report', Subject, '--data', server.data]);
+  assert.match(report.stdout.replaceAll(/\s+/g, ' '), /ceph\.example had data/);
+
+  await s3.deleteObject({ Bucket: bucket, Key: 'foreign', VersionId: foreign.VersionId });
+  await put('foreign', 'two');
+  assert.deepEqual((await run(runSync, renamed)).problems, ['conflict foreign']);
+  assert.ok((await contentsOf(toBucket)).includes('foreign: one'));
 });
 
 test('tags and locks follow the source, but a lock is never weakened, and a locked copy stays', async () => {

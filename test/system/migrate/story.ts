@@ -36,6 +36,9 @@ export async function runStory({ name, stop, ...source }: StorySource, options =
     await run(`sops --encrypt --in-place --kms ${key} ${context} deploy/${file}`, atSource);
   }
   reader.names.set(EXAMPLE_KEY_ID, key.split('/')[1] ?? '').set('TagValue=aws', `TagValue=${name}`);
+  // The commands record a source as AWS only if it has one of AWS's endpoints.
+  const { host } = new URL(source.endpoint);
+  reader.names.set('AWS had data', `${host} had data`);
 
   for (const block of ['3.', '4.', '5.'].flatMap(blocksOf)) await follow(block);
   const leastPrivileged = [
@@ -48,7 +51,7 @@ export async function runStory({ name, stop, ...source }: StorySource, options =
   reader.useProfiles(source, administrator);
   const [whoCan = '', report = ''] = await Array.fromAsync(blocksOf('8.'), (block) => follow(block));
   assert.equal(whoCan.match(/:user\/billing +directly/g)?.length, 2, whoCan);
-  assert.match(report.replace(/\s+/g, ' '), /had data that was migrated on/);
+  assert.ok(report.replace(/\s+/g, ' ').includes(`${host} had data that was migrated on`), report);
   const accessKey = JSON.parse(await follow(blockOf('9.', 'create-access-key')));
 
   // The application has kept working at the source.

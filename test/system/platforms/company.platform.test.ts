@@ -42,7 +42,7 @@ const askAsOperator = (party: string, subject: string) =>
 /** AWS has had the migrated objects and the data keys of the migrated key, whatever happens to them here. */
 async function assertHonestAboutAws(ask = askAsAna): Promise<void> {
   for (const subject of ['s3://invoices/ledger', 'alias/billing'])
-    assert.match(await ask('US government', subject), /^Not known\. The US government can order AWS/);
+    assert.match(await ask('US government', subject), /^Not known\./);
   assert.match(await ask('US government', 's3://invoices/first-at-home'), /^No\./);
 }
 

@@ -48,13 +48,17 @@ export async function transfer(job: OpenSyncJob, survey: Survey, sizes?: UploadS
   async function transferKey(plan: KeyPlan): Promise<void> {
     const { key, sourceVersions, pending } = plan;
     if (reportIfBlocked(job, plan)) return;
-    if (plan.needsRewind && pending.length > 0) await rewindMark(job, key);
+    if (plan.needsRewind && pending.length > 0) await rewindMark(job, plan);
     let after = plan.copies[0]?.sourceName;
     for (const version of pending) {
       const stated = {
-        ...sourceHeadersOf(job, nameOf(version), version.date),
+        ...sourceHeadersOf(job, plan, nameOf(version), version.date),
         ...(after !== undefined && { [sourceHeaders.after]: encodeURIComponent(after) }),
         ...(job.isSourceLockholm && version.exposures && { [sourceHeaders.exposures]: version.exposures }),
+        // A copy under the source's former name must still record its true name.
+        ...(plan.markedSource !== job.sourceName && {
+          [sourceHeaders.exposures]: `${job.sourceName}=${Date.now()}`,
+        }),
       };
       await copier.copy(addressOf(key, version, version === sourceVersions[0]), version, {
         stated,
@@ -102,20 +106,20 @@ export async function verify(job: OpenSyncJob, onPair?: OnPair): Promise<number>
     await compareListings(job, plan);
     for (const pair of pairs.filter(({ original }) => !isMarker(original))) {
       const { updates } = await compareVersion(job, plan, pair);
-      for (const update of updates) await updateCopy(job, key, pair, update);
+      for (const update of updates) await updateCopy(job, plan, pair, update);
       if (updates.length > 0) updated++;
     }
   });
   return updated;
 }
 
-async function updateCopy(job: OpenSyncJob, key: string, { original, copy }: VersionPair, update: Update) {
+async function updateCopy(job: OpenSyncJob, plan: KeyPlan, { original, copy }: VersionPair, update: Update) {
   const body = Buffer.from(writeXml(update.root, update.content));
   const headers = {
-    ...sourceHeadersOf(job, nameOf(original), original.date),
+    ...sourceHeadersOf(job, plan, nameOf(original), original.date),
     'content-md5': hash('md5', body, 'base64'),
     'content-type': 'application/xml',
   };
   const query = { versionId: copy.id, [update.subresource]: '' };
-  await job.destination.fetch({ method: 'PUT', key, query, headers, body });
+  await job.destination.fetch({ method: 'PUT', key: plan.key, query, headers, body });
 }

@@ -23,7 +23,7 @@ const NO_VERSION = '0'.repeat(32);
 /** Deletes an obsolete copy. Rejects with Obstacle or RequestError if it cannot be deleted. */
 export async function deleteObsolete(job: OpenSyncJob, plan: KeyPlan, copy: ListedVersion): Promise<void> {
   if (!(await isDeletedAtSource(job, plan, copy))) throw new Obstacle('unlisted');
-  await deleteCopy(job, plan.key, copy).catch(async (error: unknown) => {
+  await deleteCopy(job, plan, copy).catch(async (error: unknown) => {
     const isRefused = error instanceof RequestError && error.status === 403;
     throw isRefused && (await isLocked(job, plan.key, copy)) ? new Obstacle('locked-here') : error;
   });
@@ -37,12 +37,16 @@ async function isLocked(job: OpenSyncJob, key: string, copy: ListedVersion): Pro
 }
 
 /** Moves the copy mark of a key to its newest remaining copy, or removes the mark if no version remains. */
-export const rewindMark = (job: OpenSyncJob, key: string): Promise<unknown> =>
-  deleteCopy(job, key, { id: NO_VERSION, sourceName: NO_VERSION, date: 0 });
+export const rewindMark = (job: OpenSyncJob, plan: KeyPlan): Promise<unknown> =>
+  deleteCopy(job, plan, { id: NO_VERSION, sourceName: NO_VERSION, date: 0 });
 
-function deleteCopy(job: OpenSyncJob, key: string, copy: Pick<ListedVersion, 'id' | 'sourceName' | 'date'>) {
-  const headers = sourceHeadersOf(job, copy.sourceName ?? '', copy.date);
-  const request = { method: 'DELETE', key, query: { versionId: copy.id }, headers } as const;
+function deleteCopy(
+  job: OpenSyncJob,
+  plan: KeyPlan,
+  copy: Pick<ListedVersion, 'id' | 'sourceName' | 'date'>,
+) {
+  const headers = sourceHeadersOf(job, plan, copy.sourceName ?? '', copy.date);
+  const request = { method: 'DELETE', key: plan.key, query: { versionId: copy.id }, headers } as const;
   return job.destination.retry(() => write(job, request));
 }
 

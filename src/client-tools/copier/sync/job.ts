@@ -10,6 +10,8 @@ import type { ExpiryRule } from './expiry.ts';
 export interface SyncJob extends CopyJob {
   /** The name under which the destination records the source: `aws`, or its host and port. */
   readonly sourceName: string;
+  /** The name that the source may have in the copy marks of version 0.7.0, if that was another one. */
+  readonly formerSourceName?: string | undefined;
   readonly keyMap: KeyMap;
   /** Whether copies are deleted if the source has deleted their originals. */
   readonly deletes: boolean;
@@ -32,8 +34,13 @@ export interface OpenSyncJob extends SyncJob, OpenJob, BucketSettings {
  * Returns the headers that identify a version of the source by its name (`nameOf`) and date. The server
  * applies a request with these headers only to the copy of that version.
  */
-export const sourceHeadersOf = (job: SyncJob, name: string, date: number): Headers => ({
-  [sourceHeaders.source]: job.sourceName,
+export const sourceHeadersOf = (
+  job: SyncJob,
+  { markedSource }: { readonly markedSource: string },
+  name: string,
+  date: number,
+): Headers => ({
+  [sourceHeaders.source]: markedSource,
   [sourceHeaders.bucket]: job.sourceBucket,
   [sourceHeaders.version]: encodeURIComponent(name),
   [sourceHeaders.date]: new Date(date).toISOString(),

@@ -20,6 +20,8 @@ const BATCH_VERSIONS = 10_000;
 
 /** What must be copied and deleted for one object key. */
 export interface KeyPlan extends KeyPair {
+  /** The name of the source that requests for this key must state, to match its copy mark. */
+  readonly markedSource: string;
   /** The destination's versions that were copied from this source bucket, newest first. */
   readonly copies: readonly ListedVersion[];
   /** The versions to copy, oldest first. */
@@ -48,9 +50,10 @@ export async function* planKeys(job: OpenSyncJob): AsyncGenerator<KeyPlan> {
   let versions = 0;
   for await (const pair of listPairs(job)) {
     if (!job.isSelected(pair.key)) continue;
-    // Plan without the copy mark first, and read the mark only if there is something to do.
+    // Plan without the copy mark first. Read the mark only if there is something to do, or if it may have
+    // the source's former name.
     const plan = planKey(job, pair, usualMark);
-    if (plan.pending.length === 0 && plan.obsolete.length === 0) {
+    if (plan.pending.length === 0 && plan.obsolete.length === 0 && job.formerSourceName === undefined) {
       if (concernsSource(plan)) yield plan;
       continue;
     }
@@ -89,9 +92,15 @@ async function readMarks(
 
 function planKey(job: OpenSyncJob, pair: KeyPair, mark: MarkState | undefined): KeyPlan {
   const { sourceVersions, destinationVersions } = pair;
-  const isOurs = mark?.Source === job.sourceName && mark.SourceBucket === job.sourceBucket;
-  const copies = isOurs ? destinationVersions.filter(({ position }) => position !== undefined) : [];
   const listed = new Set<string | undefined>(sourceVersions.map(nameOf));
+  // Other stores share the former name, so it counts only if this source has the original of a copy.
+  const hasFormerName =
+    mark !== undefined &&
+    mark.Source === job.formerSourceName &&
+    destinationVersions.some(({ sourceName }) => listed.has(sourceName));
+  const markedSource = hasFormerName ? mark.Source : job.sourceName;
+  const isOurs = mark?.Source === markedSource && mark.SourceBucket === job.sourceBucket;
+  const copies = isOurs ? destinationVersions.filter(({ position }) => position !== undefined) : [];
   const matched = copies.filter(({ sourceName }) => listed.has(sourceName));
   const copied = new Set(matched.map(({ sourceName }) => sourceName));
   const newestCopied = sourceVersions.findIndex((version) => copied.has(nameOf(version)));
@@ -101,6 +110,7 @@ function planKey(job: OpenSyncJob, pair: KeyPair, mark: MarkState | undefined): 
   const replaced = overwrites ? copies.find(({ id }) => id === NULL_VERSION) : undefined;
   return {
     ...pair,
+    markedSource,
     copies,
     pending: newer.toReversed(),
     replaced,
