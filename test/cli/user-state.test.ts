@@ -17,7 +17,10 @@ test('a profile collects the HSMs of its CA, and ignores those of another', asyn
   await rememberHsm('cluster-a', 'our CA', 'one:2223');
   await rememberHsm('cluster-a', 'another CA', 'impostor:2223');
   await rememberHsm('cluster-a', 'our CA', 'two:2223');
-  assert.deepEqual(await listClusterProfiles(), [{ clusterId: 'cluster-a', hsms: ['one:2223', 'two:2223'] }]);
+  assert.deepEqual(await listClusterProfiles(), {
+    profiles: [{ clusterId: 'cluster-a', hsms: ['one:2223', 'two:2223'] }],
+    errors: [],
+  });
   assert.equal(readFileSync(anchorPath('cluster-a'), 'utf8'), 'our CA');
 });
 
