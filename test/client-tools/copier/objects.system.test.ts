@@ -5,18 +5,17 @@ import { after, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
-import { type LifecycleRule, type PutObjectCommandInput, S3 } from '@aws-sdk/client-s3';
+import { type LifecycleRule, S3 } from '@aws-sdk/client-s3';
 import { STS } from '@aws-sdk/client-sts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { Failure } from '../../../src/cli/terminal/failure.ts';
-import type { Problem } from '../../../src/client-tools/copier/contract.ts';
-import type { SyncJob } from '../../../src/client-tools/copier/sync/job.ts';
 import { surveyBucket, syncBucket } from '../../../src/client-tools/copier/sync.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startFaultyProxy } from '../../support/faulty-proxy.ts';
-import { describeBucket, endpointOf, runSync, syncJob } from '../../support/migration.ts';
+import { describeBucket, endpointOf, runSync } from '../../support/migration.ts';
 import { startServer } from '../../support/server.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
+import { type BucketKind, createBucketPair } from './bucket-pair.ts';
 
 const server = await startServer({ args: ['--s3-customer-keys=http'] });
 const proxy = await startFaultyProxy(server.endpoint);
@@ -27,49 +26,10 @@ const settings = { ...store, region: 'us-east-1' };
 const s3 = new S3({ ...settings, forcePathStyle: true });
 const { Account: toAccount = '' } = await new STS(settings).getCallerIdentity();
 const inDays = (days: number) => new Date(Math.floor(Date.now() / 1000 + days * 86_400) * 1000);
-/** Leaves out `not-copied`, with which the comparison reports each object that has failed once more. */
-const summary = (problems: readonly Problem[]) => {
-  const causes = problems.filter(({ cause }) => cause !== 'not-copied');
-  return [
-    ...new Set(causes.map(({ cause, subject }) => `${cause} ${subject.split('/').slice(3).join('/')}`)),
-  ].sort();
-};
 const contentsOf = async (bucket: string) =>
   (await describeBucket(s3, bucket)).map(({ key, content }) => `${key}: ${content}`);
 
-let buckets = 0;
-async function newPair(kind: 'plain' | 'versioned' | 'locked') {
-  const [bucket, toBucket] = [`from-${++buckets}`, `to-${buckets}`];
-  for (const Bucket of [bucket, toBucket]) {
-    await s3.createBucket({ Bucket, ObjectLockEnabledForBucket: kind === 'locked' });
-    if (kind === 'versioned')
-      await s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
-  }
-  const run = async <T>(work: (job: SyncJob) => Promise<T>, more: Partial<SyncJob> = {}) => {
-    const { job, problems } = syncJob(store, store, {
-      sourceBucket: bucket,
-      destinationBucket: toBucket,
-      destinationAccount: toAccount,
-      ...more,
-    });
-    return { result: await work(job), problems: summary(problems) };
-  };
-  return {
-    bucket,
-    toBucket,
-    run,
-    put: (Key: string, Body: string | Buffer, more: Partial<PutObjectCommandInput> = {}) =>
-      s3.putObject({ Bucket: bucket, Key, Body, ...more }),
-    /** Copies, and returns the number of versions and markers. Fails on any problem. */
-    async copy(more: Partial<SyncJob> = {}) {
-      const { result, problems } = await run(runSync, more);
-      assert.deepEqual(problems, []);
-      return result.copied.versions + result.copied.markers;
-    },
-    assertSame: async () =>
-      assert.deepEqual(await describeBucket(s3, toBucket), await describeBucket(s3, bucket)),
-  };
-}
+const newPair = (kind: BucketKind) => createBucketPair(s3, store, toAccount, kind);
 
 test('versions, delete markers, dates, metadata, tags, locks and keys arrive, and only once', async () => {
   const { bucket, put, copy, run, assertSame } = await newPair('locked');
