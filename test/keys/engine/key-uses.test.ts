@@ -194,6 +194,15 @@ for (const [algorithm, key, hashed] of [
     }
   });
 
+test('an RSA signature without its leading zero is invalid (RFC 8017, section 8.1.2)', async () => {
+  const request = { ...rsaSigning, algorithm: 'RSASSA_PSS_SHA_256', type: 'RAW', message };
+  let { signature } = await call('sign', request);
+  // The salt is random, so at least one signature in 256 begins with a zero.
+  while (signature[0] !== 0) ({ signature } = await call('sign', request));
+  assert.equal((await call('verify', { ...request, signature })).valid, true);
+  assert.equal((await call('verify', { ...request, signature: signature.subarray(1) })).valid, false);
+});
+
 test('an Ed25519ph signature is valid under the public key, and a truncated one is not', async () => {
   const request = { ...ed25519, algorithm: 'ED25519_PH_SHA_512', type: 'DIGEST', message: randomBytes(64) };
   const { signature } = await call('sign', request);

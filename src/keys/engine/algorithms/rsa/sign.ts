@@ -4,7 +4,7 @@
  */
 import { constants } from 'node:crypto';
 import type { PssParameters } from '../../../algorithms/pss.ts';
-import { digestInfo, signRsa, verifyRsa } from '../../../algorithms/rsa-signatures.ts';
+import { digestInfo, modulusSize, signRsa, verifyRsa } from '../../../algorithms/rsa-signatures.ts';
 import { hashOf, type Signer, signOnPool, verifyOnPool } from '../signer.ts';
 
 const { RSA_PKCS1_PADDING, RSA_PKCS1_PSS_PADDING, RSA_PSS_SALTLEN_DIGEST } = constants;
@@ -29,6 +29,8 @@ export const rsaSigner: Signer = {
       : signRsa(key, digestInfo(hash, message));
   },
   verify({ publicKey: key }, { algorithm, type, message }, signature) {
+    // OpenSSL accepts a PSS signature without its leading zeros, which RFC 8017, section 8.1.2, forbids.
+    if (signature.length !== modulusSize(key)) return false;
     const hash = hashOf(algorithm);
     if (type === 'RAW') return verifyOnPool(hash, message, { key, ...scheme(algorithm) }, signature);
     return isPss(algorithm)
