@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import type { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
-import { isIncluded, parsePattern } from '../../../src/cli/commands/migrate/objects/selection.ts';
+import { isIncluded, parseFilters } from '../../../src/cli/commands/migrate/objects/selection.ts';
 import { isAwsService } from '../../../src/client-tools/migration/source.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { describeBucket } from '../../support/migration.ts';
@@ -139,7 +139,11 @@ test('a prefix and patterns select the objects to copy and to delete, in any Reg
   const line = 's3://old/logs s3://new --exclude *.tmp --include keep*';
 
   const { problems } = (await migrate(3, `${line} --json`)).json();
+  const { advice, subjects } = problems[0] ?? assert.fail('no conflict');
   assert.partialDeepStrictEqual(problems, [{ cause: 'conflict', subjects: ['s3://old/logs/taken'] }]);
+  assert.doesNotMatch(advice, /delete/i);
+  await migrate(0, `${line} --exclude ${subjects[0]}`);
+  assert.match((await migrate(2, `${line} --exclude s3://new/logs/taken`)).text, /not in s3:\/\/old\/logs\//);
   assert.equal(await keysIn(s3, 'new'), 'logs/a logs/keep.tmp logs/taken');
   for (const Key of ['logs/a', 'logs/keep.tmp']) await from.s3.deleteObject({ Bucket: 'old', Key });
   assert.match((await migrate(0, `${line} --exclude taken`)).text, /To delete them, add --delete/);
@@ -154,11 +158,12 @@ test('a prefix and patterns select the objects to copy and to delete, in any Reg
 
 test('patterns have the wildcards of the AWS CLI', () => {
   const excludes = (pattern: string, path: string) =>
-    !isIncluded([{ pattern: parsePattern(pattern), includes: false }], path);
+    !isIncluded(parseFilters([{ text: pattern, includes: false }], { bucket: 'old', prefix: '' }), path);
   for (const pattern of ['*', 'a/*', '?/b.(1)', '[a-c]*', '[!b]*'])
     assert.ok(excludes(pattern, 'a/b.(1)'), pattern);
   for (const pattern of ['a', 'b.(1)', 'a.b*', '[!a]*', '['])
     assert.ok(!excludes(pattern, 'a/b.(1)'), pattern);
+  for (const pattern of ['s3://old/a[1]', 's3://old/a*']) assert.ok(excludes(pattern, 'a[1]'), pattern);
 });
 
 test('a server that a customer runs at AWS is not AWS', () => {

@@ -79,7 +79,10 @@ test('what was copied from AWS is never "No" for AWS or the US, and the answer h
 });
 
 test('a new object under a migrated key is "No", if the applications have left AWS', async () => {
-  const answer = await ask('s3://moved/new');
+  // AWS is a party only to what it has had, so the advice must name someone else to ask about.
+  const { stdout } = await server.custody('ask', 'AWS', 's3://moved/old');
+  const [, who] = /such as "(.+?)", could read a new object/.exec(stdout.replace(/\s+/g, ' ')) ?? [];
+  const answer = await ask('s3://moved/new', who ?? assert.fail(stdout));
   assert.equal(answer.Level, 'no');
   assert.match(answer.Caveats.join(), /applications no longer run on AWS/);
 });

@@ -184,6 +184,8 @@ test('this version serves with a key host, a device and a tenant’s machine', a
 
 test('after a first start that fails, this version serves again with its HSMs, and nothing is lost', async (t) => {
   await server.run(UNPACK);
+  // The copy must exist before the operator adds the settings that the check asks for.
+  await server.run('cmp /etc/lockholm.yaml /etc/lockholm.yaml-previous');
   await underWriters(t, async () => {
     await server.run('mv /opt/lockholm-new/dist/main.js .');
     await server.run(`${SWAP} --no-block`);

@@ -73,7 +73,7 @@ function parseEndpoint(given: string): string {
 function explainUnreachable(error: unknown): never {
   if (!(error instanceof ApiFailure && error.code === 'XksProxyUriUnreachableException')) throw error;
   throw new Failure(
-    `${messageOf(error)}\nThe host needs an entry in the server's xks-allow-list, which also gives any private address, port or CA.`,
+    `${messageOf(error)}\nThe server's operator finds the cause in its log. The host's entry in xks-allow-list needs "networks" for a private address, "port" for a port other than 443, and "ca" for a private CA.`,
   );
 }
 

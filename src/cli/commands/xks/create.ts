@@ -38,7 +38,10 @@ export function registerCreate(group: Command): void {
     const lines = [
       `The proxy ${Name} exposes ${key.KeyArn} as ${key.KeyName}.`,
       ...(proxy.UriEndpoint === undefined
-        ? ['The server does not serve proxies yet. Its operator must set --xks-listen.']
+        ? [
+            'The server’s XKS listener is closed, so AWS cannot call the proxy yet.',
+            'Its operator opens it with --xks-listen. If that is set already, lockholm status says why it is closed.',
+          ]
         : []),
       ...(file === undefined
         ? [`It has a credential. For a new one, run: ${commandLine(options, 'xks', 'rotate', Name)}`]

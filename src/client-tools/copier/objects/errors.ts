@@ -56,7 +56,7 @@ const incomplete = {
     'These objects have versions with an encryption that the plan did not show. Run the command again to see it.',
   conflict:
     'These objects have versions here that were not copied from this source bucket, and are left as they are. ' +
-    "To keep those versions, add --exclude. To get the source's instead, save what you need, delete those versions here, and run the command again.",
+    `To get the source's versions too, copy these objects into another bucket. ${EXCLUDE}`,
   'out-of-order':
     'These objects lack a version that is older than one that was copied, as after a deletion here or a slow multipart upload. ' +
     `Delete the newer copies here, so that all are copied again in order. ${AGAIN}`,

@@ -1,7 +1,7 @@
 /** Keys that keep their id in a migration, and keys that adopt the ciphertexts of another KMS. */
 
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { KEY_ID_TAG, KEY_SOURCE_TAG } from '../../../../src/base/aws/migration.ts';
 import { DAY_MS } from '../../../../src/base/clock.ts';
@@ -170,6 +170,12 @@ test('replicas open an adopted ciphertext, and its row is deleted with the last 
 });
 
 test('the tags that choose an id are stored, as Terraform expects, and cannot change the id', async () => {
+  await create({
+    Tags: [
+      { TagKey: KEY_ID_TAG, TagValue: randomUUID() },
+      { TagKey: KEY_SOURCE_TAG, TagValue: '[2001:db8::1]:4566' },
+    ],
+  });
   const { Tags } = keeping(newKeyId());
   const KeyId = await create({ Tags });
   assert.deepEqual((await kms.call('ListResourceTags', { KeyId })).Tags, Tags);

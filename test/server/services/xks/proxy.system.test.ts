@@ -382,6 +382,8 @@ test('a removed setting keeps only the XKS listener closed, and status and serve
   succeeded(await anyCaller(closed)('kms:ListKeys', {}));
   const { stdout } = await lockholm(['status', '--data', closed.data]);
   assert.match(stdout.replace(/\s+/g, ' '), /still has xks-client-ca.*Remove .?xks-client-ca/);
+  const created = await lockholm(['xks', 'create', 'closed', '--data', closed.data], { cwd: folder });
+  assert.match(created.stdout.replace(/\s+/g, ' '), /lockholm status says why/, created.stderr);
   const { code, stderr } = await lockholm(['serve', '--check', '--data', join(folder, 'new'), ...args]);
   assert.equal(code, 3, stderr);
   assert.match(stderr, /listener would stay closed/);

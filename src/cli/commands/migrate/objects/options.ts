@@ -1,16 +1,16 @@
 import { type OptionsOf, optionGroup } from '../../../terminal/options.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';
 import { addSourceOptions } from '../options.ts';
-import { type Filter, parsePattern } from './selection.ts';
+import type { FilterArgument } from './selection.ts';
 
 /** Adds the options of `lockholm migrate objects`. */
 export const addObjectOptions = optionGroup((command) => {
   // The order of --exclude and --include matters, so both options have the same list as their value.
-  const filters: Filter[] = [];
+  const filters: FilterArgument[] = [];
   const addFilter =
     (includes: boolean) =>
-    (pattern: string): readonly Filter[] => {
-      filters.push({ pattern: parsePattern(pattern), includes });
+    (text: string): readonly FilterArgument[] => {
+      filters.push({ text, includes });
       return filters;
     };
   return addSourceOptions(command)

@@ -18,7 +18,7 @@ import { recordChange } from '../../../terminal/partial-changes.ts';
 import { progressLine, readableSize } from '../../../terminal/progress.ts';
 import { withSides } from '../sides.ts';
 import type { ObjectOptions } from './options.ts';
-import { isIncluded, type Location } from './selection.ts';
+import { isIncluded, type Location, parseFilters } from './selection.ts';
 import { conclusionOf, planLines, resultLine, warningLines } from './text.ts';
 
 type Job = Awaited<ReturnType<typeof createSyncJob>>;
@@ -36,7 +36,7 @@ export async function migrateObjects(
       `Objects keep their full keys, so name only the bucket: s3://${destination.bucket}`,
       EXIT_USAGE,
     );
-  const filters = options.exclude ?? options.include ?? [];
+  const filters = parseFilters(options.exclude ?? options.include ?? [], source);
   await withSides(options, async (sides) => {
     const job = await createSyncJob({
       ...sides,

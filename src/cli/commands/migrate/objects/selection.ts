@@ -1,5 +1,6 @@
 /** Selects objects as `aws s3 sync` does: by a folder, and by the patterns of `--exclude` and `--include`. */
 import { InvalidArgumentError } from 'commander';
+import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 
 export interface Location {
   readonly bucket: string;
@@ -16,13 +17,36 @@ export function parseLocation(text: string): Location {
 /** Each part is `*`, or a test of one character. */
 type Pattern = readonly ('*' | ((character: string) => boolean))[];
 
-export interface Filter {
+interface Filter {
   readonly pattern: Pattern;
   readonly includes: boolean;
 }
 
+/** The argument of one `--exclude` or `--include`. */
+export interface FilterArgument {
+  readonly text: string;
+  readonly includes: boolean;
+}
+
+/**
+ * Returns the filters for the keys after the source's prefix. An argument may also be an `s3://` URL, which
+ * is how problems name objects. Throws Failure for a URL outside the source, which could never match.
+ */
+export function parseFilters(given: readonly FilterArgument[], source: Location): readonly Filter[] {
+  const root = `s3://${source.bucket}/${source.prefix}`;
+  return given.flatMap(({ text, includes }) => {
+    if (!text.startsWith('s3://')) return { pattern: parsePattern(text), includes };
+    if (!text.startsWith(root))
+      throw new Failure(`${text} is not in ${root}, so it matches no object of the source.`, EXIT_USAGE);
+    const path = text.slice(root.length);
+    // A URL also matches literally, because a key may contain brackets.
+    const literal = [...path].map((expected) => (character: string) => character === expected);
+    return [parsePattern(path), literal].map((pattern) => ({ pattern, includes }));
+  });
+}
+
 /** Parses a pattern with the wildcards `*`, `?`, `[set]` and `[!set]`. A wildcard matches a slash too. */
-export function parsePattern(text: string): Pattern {
+function parsePattern(text: string): Pattern {
   const rest = [...text];
   const parts: Pattern[number][] = [];
   for (let part = rest.shift(); part !== undefined; part = rest.shift()) {

@@ -18,8 +18,9 @@ import type { Question, SubjectExposure } from '../shared/question.ts';
 
 const NEW_DATA_KEYS =
   'Use a new key and new data keys for what applications encrypt themselves, because data that was read cannot be taken back. New objects in S3 need no new key.';
+// A source is a party only to the data that it has had, so a question about a new object cannot name it.
 const NEW_OBJECTS =
-  'Ask about a new object: the migration does not expose those, even in the same bucket and under the same key. Data that was read cannot be taken back.';
+  'Ask whether a government, such as "US government", could read a new object: the migration does not expose those, even in the same bucket and under the same key. Data that was read cannot be taken back.';
 
 const dayOf = (time: number): string => toIsoTime(time).slice(0, 10);
 

@@ -3,6 +3,7 @@
  * prefix, and no duplicate tag keys. The messages are AWS's, as other projects report them.
  */
 
+import { KEY_SOURCE_TAG } from '../../../../base/aws/migration.ts';
 import { isReservedTagKey, tagMerger, tagValidator } from '../../../../base/aws/tags.ts';
 import { type AccountRegion, type KeyId, keyArn } from '../../../../base/ids.ts';
 import { tagError } from '../errors.ts';
@@ -33,7 +34,11 @@ export const newKeyTagTarget = (
 
 /** Throws TagException if the tags break one of these rules. */
 export const requireValidTags = tagValidator<Tag>(
-  ({ TagKey, TagValue }) => [TagKey, TagValue],
+  // The source of a migration may be an IPv6 address in brackets, which no other tag may contain.
+  ({ TagKey, TagValue }) => [
+    TagKey,
+    TagKey === KEY_SOURCE_TAG ? TagValue.replace('[', '').replace(']', '') : TagValue,
+  ],
   [
     ['reservedKey', reserved],
     ['invalidText', () => tagError('Invalid tag')],

@@ -77,7 +77,7 @@ test('the commands of the page work once the operator has listed the host', asyn
   assert.match((await shell(script)).stderr, /Ask the server's operator to add the host/);
   await allow('');
   await succeeds(server.command('admin', 'reload'));
-  assert.match((await shell(script)).stderr, /needs an entry in the server's xks-allow-list/);
+  assert.match((await shell(script)).stderr, /needs "networks" for a private address/);
   assert.equal(proxy.connections, 0);
   await allow('127.0.0.1');
   await succeeds(server.command('admin', 'reload'));

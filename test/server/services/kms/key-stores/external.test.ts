@@ -370,7 +370,7 @@ test('a private address is never dialled unless the allow-list has it for that h
   // The open connection is not used any more.
   entry = { ...allowed, networks: ['10.0.0.0/8'] };
   const use = () => assertFails('Encrypt', { KeyId, Plaintext }, /cannot communicate/);
-  assert.match(await loggedFor(use), /does not allow its address 127.0.0.1/);
+  assert.match(await loggedFor(use), /its address 127.0.0.1.* networks: \[10.0.0.0\/8, 127.0.0.1\]/);
   // Of several addresses, only the allowed one is tried.
   [entry, addresses] = [{ ...allowed, networks: ['127.0.0.2'] }, ['127.0.0.1', '127.0.0.2']];
   assert.match(await loggedFor(use), /127.0.0.2/);

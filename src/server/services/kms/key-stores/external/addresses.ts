@@ -51,9 +51,11 @@ export function allowedAddresses(addresses: readonly string[], entry: AllowedPro
   const allowed = addresses.filter((each) => isPublicAddress(each) || listed.check(each, familyOf(each)));
   if (allowed.length > 0) return allowed;
   const [first] = addresses;
+  if (first === undefined) throw new ProxyFailure('unreachable', 'its name has no address');
+  const networks = [...entry.networks, first].join(', ');
   throw new ProxyFailure(
     'unreachable',
-    first === undefined ? 'its name has no address' : `xks-allow-list does not allow its address ${first}`,
+    `xks-allow-list does not allow its address ${first}. If the proxy is there, set this in the host's entry, and reload: networks: [${networks}]`,
   );
 }
 
