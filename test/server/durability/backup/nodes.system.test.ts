@@ -199,6 +199,7 @@ test('content that the backup lacks is reported and copied after a change of lea
   renameSync(path('away'), path('repo'));
   const isLacking = async (node: TestServer) => /\b2 items/.test((await statusOf(node)).NotBackedUp.join());
   await until(() => isLacking(other));
+  assert.match((await callOperator(other.data, 'DescribeScrub', {})).NotBackedUp ?? '', /^2 items/);
   await addKeys(other);
 
   assert.equal(await leader.stop(), 1);
