@@ -133,7 +133,7 @@ function show(
 }
 
 const HEADINGS = {
-  lost: 'DAMAGED, without a good copy,',
+  lost: 'DAMAGED or missing, without a good copy,',
   pending: 'DAMAGED, and not repaired yet,',
   unreadable: 'COULD NOT BE READ',
 };
@@ -144,13 +144,15 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
   const steps: Record<Damage['Kind'], string> = {
     row: `To look for the damaged rows in the backup, or to discard them: ${recover}`,
     content:
-      'Have the owners upload or delete the damaged objects, or copy them from an older restored backup.',
+      'If the objects are still listed after that, have their owners upload or delete them, or copy them from an older restored backup.',
     log: `To keep the damaged entries, restore the backup (docs/operations/backup-and-restore.md). To discard them: ${recover}`,
     tiles: `Older checkpoints may no longer verify. To begin a new log: ${recover}`,
     backup: 'The backup is whole again once those items are deleted or replaced on the server.',
   };
   const stepFor = ({ State, Kind }: Damage): string =>
     State === 'lost' ? steps[Kind] : 'Fix the causes that are shown. The server retries automatically.';
+  // The scrub cannot tell a lost file from an intact one on a disk that is not mounted.
+  const mayBeDetached = found.Damage.some(({ State, Kind }) => State === 'lost' && Kind === 'content');
   const failed = found.Checks.filter((check) => check.Failure !== undefined);
   const { Rows, Incomplete, RecoveryMode, Corruption } = await callOperator(data, 'CheckRows', {});
   if (Corruption !== undefined) return [`The database is corrupt: ${Corruption}`];
@@ -164,6 +166,11 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
       : []),
     ...(found.Damage.length > 0 && !found.HasBackup
       ? ['Without a backup repository, nothing is repaired.']
+      : []),
+    ...(mayBeDetached
+      ? [
+          `The objects may be intact. First check that their disk or bucket is attached, and scrub again: ${commandLine({ data }, 'admin', 'scrub')}`,
+        ]
       : []),
     ...new Set(found.Damage.map(stepFor)),
     ...(found.NotBackedUp

@@ -96,14 +96,23 @@ const toJson = ({ points, from, to, oldest, damage, losses, notices }: Verified)
   Notices: notices,
 });
 
-function showUndamaged({ points, from, to, oldest, isAuthenticated }: Verified): void {
+const INCOMPLETE = [
+  'complete',
+  'NO: a restore would lack what is listed above',
+  'If its server still exists, check that its disks and buckets are attached, and run lockholm status there.',
+  'The server adds content to its repository as soon as it can read it. An on-demand backup must be created again.',
+] as const;
+
+function showUndamaged({ points, from, to, oldest, losses, isAuthenticated }: Verified): void {
   const authenticity = isAuthenticated
     ? 'Every file was decrypted and is authentic.'
     : 'In a folder, this command cannot detect forged files, even with a seal. The server checks for them at its first start after a restore.';
   printFacts([
     ['points', `${points}, from ${isoTime(from)} to ${isoTime(to)}`],
     ...(oldest === undefined ? [] : [['oldest data', isoTime(oldest)] as const]),
-    ['undamaged', 'yes: every file matches its hash', authenticity],
+    ...(losses.length > 0
+      ? [['files', 'every file matches its hash', authenticity] as const, INCOMPLETE]
+      : [['undamaged', 'yes: every file matches its hash', authenticity] as const]),
   ]);
 }
 

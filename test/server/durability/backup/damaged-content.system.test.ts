@@ -30,6 +30,7 @@ import { openUnverifiedRows } from '../../../../src/server/platform/database/sql
 import { objectTable } from '../../../../src/server/services/s3/model/rows.ts';
 import { element, succeeded } from '../../../support/any-service.ts';
 import { bucketFlags, startSeaweedFs } from '../../../support/buckets.ts';
+import { lockholm } from '../../../support/command-line.ts';
 import { requirePrograms } from '../../../support/programs.ts';
 import { awaitRotation } from '../../rotation/commands.ts';
 import { scrub } from '../scrub/estate.ts';
@@ -154,6 +155,10 @@ for (const place of ['folder', 'bucket'])
     assert.equal((await problems())[0], lacking(5));
     const scrubbed = await scrub(path('data'));
     assert.deepEqual([scrubbed.code, /The backup lacks 5 items/.test(scrubbed.stderr)], [1, true]);
+    assert.match(scrubbed.stderr, /First check that their disk or bucket is attached.*upload or delete/s);
+    const verified = await lockholm(['backup', 'verify', path('repo')]);
+    assert.deepEqual([verified.code, /^undamaged/m.test(verified.stdout)], [3, false]);
+    assert.match(verified.stdout, /^complete +NO.*lockholm status/ms);
     succeeded(await s3('DELETE', '/files/deleted'));
     await until(async () => (await problems())[0] === lacking(4));
     assert.equal(await site.server().stop(), 1);
