@@ -53,8 +53,8 @@ test('a cluster is zeroized although one HSM has erased itself, and again', asyn
   await run(`lockholm hsm user list --key-store first --hsm ${altered?.EniIp}`, 1);
   await awaitCluster(api, id, ({ Hsms }) => Hsms?.[0]?.StateCode === 'ZEROIZED');
   await run('lockholm key-store disconnect first --json');
-  // Neither the damaged profile of another cluster nor a mistake in an unrelated setting stands in the way.
-  await run(`mkdir .local/state/lockholm/clusters/cluster-damaged
+  // Neither the damaged files of another cluster nor a mistake in an unrelated setting stand in the way.
+  await run(`mkdir .local/state/lockholm/{clusters,cluster-keys}/cluster-damaged
 echo '{' > .local/state/lockholm/clusters/cluster-damaged/profile.json
 printf 'data: data\\nlisen: 1\\n' > mistyped.yaml`);
   // That mistake could be a misspelled `data`, and then it is unknown which server is meant.
@@ -67,7 +67,9 @@ printf 'data: data\\nlisen: 1\\n' > mistyped.yaml`);
   await run(zeroize(id, `--cluster-id ${id}`));
   await run(`lockholm hsm zeroize ${altered?.HsmId} --cluster-id ${id} --yes`);
   // Without the server's socket, nothing confirms what the HSMs claim.
-  assert.match(await run(zeroize(id, '--key-store first --data elsewhere'), 1), /describe-clusters/);
+  const unconfirmed = await run(zeroize(id, '--key-store first --data elsewhere'), 1);
+  assert.match(unconfirmed, /describe-clusters/);
+  assert.match(await run('aws cloudhsmv2 describe-clusters'), /"StateMessage": "Zeroized/);
 });
 
 test('locked HSMs of a disconnected store are erased by the commands that zeroize prints', async () => {

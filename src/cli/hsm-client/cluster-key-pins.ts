@@ -5,11 +5,15 @@
  *
  * An impostor can choose its cluster id, and may hold the first key of another family. So pins are looked up
  * by cluster id, by family and by address.
+ *
+ * A file that cannot be read refuses an HSM only if it may be about the cluster that the user means. Another
+ * cluster's file must not stop an emergency command.
  */
 import { readdir, readFile } from 'node:fs/promises';
 import type { HsmPeer } from '../../keys/hsm/client/index.ts';
 import { untrustedBecause } from '../../keys/hsm/protocol/chain.ts';
 import { statePath, writePrivateFile } from '../installation/user-state.ts';
+import { Failure } from '../terminal/failure.ts';
 import { printNotice } from '../terminal/output.ts';
 import type { Selection } from './selection.ts';
 
@@ -32,6 +36,7 @@ interface Pin {
  * trusted only while the certificates are valid, because an expired CA's key may have leaked.
  * @throws HsmError `untrusted` unless the HSM is certified by `given.clusterKey` or, without that, by a
  *   pinned key or one of its successors.
+ * @throws Failure if a pin that is needed cannot be read.
  */
 export async function checkPins(
   peer: HsmPeer,
@@ -41,17 +46,32 @@ export async function checkPins(
   // The cluster's current key, according to the HSM.
   const [shown = ''] = peer.clusterKeys;
   const addressFile = `at-${encodeURIComponent(address)}`;
-  const [pins, lastThere] = await Promise.all([readPins(), read(addressFile)]);
+  const unreadable = new Set<string>();
+  const [pins, lastThere] = await Promise.all([readPins(unreadable), read(addressFile, unreadable)]);
+  const expected = given.clusterId ?? lastThere;
+  if (given.clusterKey === undefined) {
+    requireReadable(unreadable, [peer.clusterId, expected ?? addressFile]);
+    // Only the HSM's own claim names the cluster, so any pin may be the one that refuses it.
+    if (expected === undefined && pinsOfFamily(peer, pins).length === 0)
+      requireReadable(unreadable, [...unreadable]);
+  }
   const isTrusted =
-    given.clusterKey === undefined
-      ? matchesPins(peer, pins, given.clusterId ?? lastThere)
-      : given.clusterKey === shown;
+    given.clusterKey === undefined ? matchesPins(peer, pins, expected) : given.clusterKey === shown;
   if (!isTrusted || !CLUSTER_ID.test(peer.clusterId)) throw untrustedBecause('not-pinned');
   if (peer.isExpired && given.clusterKey === undefined && pinsOfFamily(peer, pins).length === 0)
     throw untrustedBecause('expired-and-not-pinned');
   if (peer.locked) return;
   if (shown !== pins.get(peer.clusterId)?.key) await savePin(peer, shown);
   if (lastThere !== peer.clusterId) await save(addressFile, peer.clusterId);
+}
+
+function requireReadable(unreadable: ReadonlySet<string>, needed: readonly string[]): void {
+  const name = needed.find((each) => unreadable.has(each));
+  if (name !== undefined)
+    throw new Failure(
+      `${statePath(FOLDER, name)} cannot be read, so the HSM is not authenticated. Make the file readable, ` +
+        'or pass --cluster-key: lockholm hsm info shows it on the machine of the HSM.',
+    );
 }
 
 const pinsOfFamily = ({ clusterKeys }: HsmPeer, pins: ReadonlyMap<string, Pin>): readonly Pin[] =>
@@ -89,10 +109,18 @@ async function save(name: string, line: string): Promise<void> {
   }
 }
 
-/** Reads a pin file, or returns undefined if there is none. `save` reports an unusable folder. */
-async function read(name: string): Promise<string | undefined> {
+/**
+ * Reads a pin file. Returns undefined if there is none, or if it cannot be read, which adds its name to
+ * `unreadable`. `save` reports an unusable folder.
+ */
+async function read(name: string, unreadable: Set<string>): Promise<string | undefined> {
   if (!(await names()).includes(name)) return undefined;
-  return unsaved.get(name) ?? (await readFile(statePath(FOLDER, name), 'utf8')).trim();
+  try {
+    return unsaved.get(name) ?? (await readFile(statePath(FOLDER, name), 'utf8')).trim();
+  } catch {
+    unreadable.add(name);
+    return undefined;
+  }
 }
 
 const names = async (): Promise<readonly string[]> => [
@@ -100,11 +128,11 @@ const names = async (): Promise<readonly string[]> => [
   ...(await readdir(statePath(FOLDER)).catch(() => [])),
 ];
 
-/** Returns the pins by cluster id. */
-async function readPins(): Promise<ReadonlyMap<string, Pin>> {
+/** Returns the pins by cluster id, and adds the names of the files that cannot be read to `unreadable`. */
+async function readPins(unreadable: Set<string>): Promise<ReadonlyMap<string, Pin>> {
   const pins = new Map<string, Pin>();
   for (const id of (await names()).filter((name) => CLUSTER_ID.test(name))) {
-    const [key = '', family = ''] = (await read(id))?.split(' ') ?? [];
+    const [key = '', family = ''] = (await read(id, unreadable))?.split(' ') ?? [];
     pins.set(id, { key, family });
   }
   return pins;

@@ -2,11 +2,13 @@
 import assert from 'node:assert/strict';
 import type { KeyObject } from 'node:crypto';
 import { once } from 'node:events';
+import { mkdirSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { after, test } from 'node:test';
 import { createServer } from 'node:tls';
 import { compareHeads } from '../../../src/cli/commands/hsm/audit/heads.ts';
 import { checkPins } from '../../../src/cli/hsm-client/cluster-key-pins.ts';
+import { statePath } from '../../../src/cli/installation/user-state.ts';
 import { hsmCertificate, newKey } from '../../../src/keys/hsm/certificates.ts';
 import { recertifyCluster } from '../../../src/keys/hsm/client/one-time-ca.ts';
 import { certify, newClusterKey } from '../../../src/keys/hsm/cluster-key.ts';
@@ -172,8 +174,10 @@ test('the server follows a renewal only if the cluster key has signed it', async
 
 test('a pinned key is enforced even if the peer claims another cluster', async () => {
   process.env.XDG_STATE_HOME = commands.path('pins');
+  const peerOf = (clusterId: string, keys: string) =>
+    ({ clusterId, clusterKeys: keys.split(' '), locked: false }) as never;
   const check = (address: string, clusterId: string, keys: string, given = {}) =>
-    refusal(checkPins({ clusterId, clusterKeys: keys.split(' '), locked: false } as never, address, given));
+    refusal(checkPins(peerOf(clusterId, keys), address, given));
   assert.equal(await check('a:1', 'cluster-planted', 'k0'), 'done');
   assert.equal(await check('a:1', 'cluster-real', 'abandoned'), 'done');
   assert.equal(await check('a:1', 'cluster-real', 'k1 k0'), 'done');
@@ -185,6 +189,16 @@ test('a pinned key is enforced even if the peer claims another cluster', async (
   assert.equal(await check('b:1', 'cluster-real', 'k2 k1 k0'), 'done');
   assert.equal(await check('b:1', 'cluster-real', 'k1 k0'), 'untrusted');
   assert.equal(await check('b:1', 'cluster-real', 'k1 k0', { clusterKey: 'k1' }), 'done');
+
+  // A folder in place of a file is unreadable even for root.
+  mkdirSync(statePath('cluster-keys', 'cluster-unreadable'));
+  assert.equal(await check('b:1', 'cluster-real', 'k2 k1 k0'), 'done');
+  assert.equal(await check('b:1', 'cluster-real', 'k1 k0'), 'untrusted');
+  assert.equal(await check('c:1', 'cluster-first', 'f0', { clusterId: 'cluster-first' }), 'done');
+  const unknown = (clusterId: string, given = {}) => checkPins(peerOf(clusterId, 'u0'), 'd:1', given);
+  await assert.rejects(unknown('cluster-unreadable', { clusterId: 'cluster-unreadable' }), /cannot be read/);
+  await assert.rejects(unknown('cluster-claimed'), /cannot be read/);
+  await unknown('cluster-unreadable', { clusterKey: 'u0' });
 });
 
 test('the longest chain of keys serves clients and a new member', async () => {

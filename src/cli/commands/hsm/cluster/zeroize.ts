@@ -251,7 +251,7 @@ function describeRemaining(
     ...remaining.map(({ problem }) => `  ${problem}`),
     ...(hasUnknown
       ? [
-          'To see the ID at each address, and whether the server reports it as ZEROIZED: aws cloudhsmv2 describe-clusters',
+          'To see the ID at each address, and whether its StateMessage begins with "Zeroized": aws cloudhsmv2 describe-clusters',
         ]
       : []),
     ...(steps.length > 0
