@@ -7,6 +7,7 @@ import { PassThrough } from 'node:stream';
 import { after, test } from 'node:test';
 import { declare } from '../../../src/cli/commands/custody/declare.ts';
 import { DeclarationsFile } from '../../../src/cli/installation/declarations-file.ts';
+import { EXAMPLES } from '../../../src/cli/program/examples.ts';
 import { loadSettings } from '../../../src/server/settings/settings.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { typing } from '../../support/typing.ts';
@@ -218,4 +219,7 @@ test('the first description of the server makes the first account your own, as w
   const described = declared('fact: jurisdiction, party: operator, jurisdiction: DE');
   assert.deepEqual(await ownership(described, { provider: 'Acme' }), []);
   assert.deepEqual(await ownership(described, { provider: 'Acme', json: false }, ['yes']), ['selfhosted']);
+  // An earlier answer overrides the default, so each example in the help must give its own.
+  assert.deepEqual(await ownership(declared('fact: hosted'), { selfHosted: 'yes' }), ['selfhosted']);
+  assert.doesNotMatch(EXAMPLES, /^custody declare (?!--self-hosted)/m);
 });
