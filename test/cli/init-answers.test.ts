@@ -32,6 +32,11 @@ test('an administrator’s name can contain commas, and an ambiguous comma is re
   assert.deepEqual(await namesOf({ answers: at('names.yaml') }), names);
 });
 
+test('a recovery folder is refused if a profile cannot name its CA file', async () => {
+  await assert.rejects(planOf({ 'recovery-folder': at('safe #1') }), /with --recovery-folder/);
+  await planOf({ 'recovery-folder': at('safe#1') });
+});
+
 test('an answer that the plan would refuse is asked for again at once', async () => {
   const earlier = { 'sign-in': 'https://accounts.google.com', 'tls-cert': 'a', custodians: 'a,b,c' };
   for (const [key, wrong, right] of [

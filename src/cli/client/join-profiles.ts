@@ -8,6 +8,7 @@ import { dirname, resolve } from 'node:path';
 import { awsFiles } from '../../base/aws/profiles/files.ts';
 import { readFileIfExists } from '../../base/files/durable-file.ts';
 import {
+  caBundleLine,
   configSection,
   credentialsSection,
   hasProfile,
@@ -19,7 +20,7 @@ import { createPrivateFolder, writePrivateFile } from '../installation/user-stat
 import { Failure } from '../terminal/failure.ts';
 import { printNotice } from '../terminal/output.ts';
 import { recordChange } from '../terminal/partial-changes.ts';
-import { appendSection, checkProfileLocation } from './profile-file.ts';
+import { appendSection, checkProfileLocation, requireProfilePath } from './profile-file.ts';
 import { unsetCommand } from './variable-commands.ts';
 
 /**
@@ -56,12 +57,16 @@ export async function saveProfiles(file: JoinFile, wanted: string | undefined): 
 export const caFileOf = (config: string, ca: string): string =>
   resolve(dirname(config), `lockholm-ca-${hash('sha256', ca).slice(0, 32)}.pem`);
 
-/** Returns the lines of a profile that pin the server's CA and the public key of its audit log. */
+/**
+ * Returns the lines of a profile that pin the server's CA and the public key of its audit log. Throws a
+ * Failure if a profile cannot hold the path of the CA's file.
+ */
 export const trustSettings = (
   config: string,
   { ca, logKey }: { readonly ca?: string | undefined; readonly logKey?: string | undefined },
 ): string =>
-  (ca ? `ca_bundle = ${caFileOf(config, ca)}\n` : '') + (logKey ? `lockholm_log_key = ${logKey}\n` : '');
+  (ca ? caBundleLine(requireProfilePath(caFileOf(config, ca), 'AWS_CONFIG_FILE')) : '') +
+  (logKey ? `lockholm_log_key = ${logKey}\n` : '');
 
 /**
  * Whether a config or credentials file has the profile. Like AWS's clients, this ignores quotes and extra

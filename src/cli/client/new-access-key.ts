@@ -9,6 +9,7 @@ import { resolve } from 'node:path';
 import { printable } from '../../base/text/printable.ts';
 import type { AccessKeySecret } from '../../server/operator/accounts/access-key-secret.ts';
 import {
+  caBundleLine,
   configSection,
   credentialsSection,
   s3ControlSection,
@@ -166,7 +167,7 @@ const advice = (profile: string): string =>
 
 function showKey(profile: string, made: NewKey): void {
   const { accountId, root, endpoint, region, caFile } = made;
-  const trust = caFile === undefined ? '' : `ca_bundle = ${printable(caFile)}\n`;
+  const trust = caFile === undefined ? '' : caBundleLine(printable(caFile));
   const all = sections(profile, made);
   const credentials = all.map(([name, key]) => credentialsSection(name, inAwsForm(key)));
   const config = all.map(

@@ -12,6 +12,7 @@ import {
   credentialsSection,
   hasProfile,
   isProfileName,
+  isProfileValue,
   type ProfileKey,
 } from '../../server/operator/accounts/aws-files.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
@@ -26,6 +27,16 @@ export interface ProfileLocation {
 export function requireProfileName(name: string): string {
   if (isProfileName(name)) return name;
   throw new Failure('A profile name may have up to 128 letters, digits and . _ @ - characters.', EXIT_USAGE);
+}
+
+/** Returns the path, or throws a Failure if a profile cannot hold it. `setting` chooses its folder. */
+export function requireProfilePath(path: string, setting: string): string {
+  if (isProfileValue(path)) return path;
+  throw new Failure(
+    `An AWS profile cannot name ${quoteForShell(path)}, because a line break, or # or ; after a space, ends the value. ` +
+      `Choose another folder with ${setting}.`,
+    EXIT_USAGE,
+  );
 }
 
 /**

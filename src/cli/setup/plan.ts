@@ -14,6 +14,7 @@ import { hostNameOf } from '../../server/platform/api/bucket-host.ts';
 import { loadSettings, type Settings } from '../../server/settings/settings.ts';
 import { coveredActions, type Rules } from '../../verify/approvals/rules.ts';
 import { parseRules } from '../../verify/approvals/rules-file.ts';
+import { requireProfilePath } from '../client/profile-file.ts';
 import { declareAnswers, jurisdictionsOf } from '../declarations/answers.ts';
 import { DeclaredNames } from '../declarations/names.ts';
 import { DeclarationsFile } from '../installation/declarations-file.ts';
@@ -67,13 +68,15 @@ export function planServer(answers: Answers): Plan {
   declareIssuer(file, answers);
   const settings = parseSettings(layout, values, file);
   setMachines(file, settings);
+  const recovery = assertDefined(settings.recoveryFolder ?? undefined, 'recovery folder');
+  if (settings.tls === 'auto') requireProfilePath(recovery, '--recovery-folder');
   return {
     layout,
     settings,
     url,
     settingsText: file.validText(),
     backup: assertDefined(settings.backup ?? undefined, 'backup'),
-    recovery: assertDefined(settings.recoveryFolder ?? undefined, 'recovery folder'),
+    recovery,
     sealNeeds: SEAL_NEEDS.find((each) => each === answers['seal-needs']) ?? 'nothing',
     company,
     signIn: planSignIn(settings, answers),

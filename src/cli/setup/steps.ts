@@ -18,7 +18,7 @@ import { createFileDurably, syncFolder } from '../../base/files/durable-file.ts'
 import { assertDefined, FIRST_ACCOUNT, HOME_REGION } from '../../base/ids.ts';
 import { usersNotePath } from '../../keys/seal/owner.ts';
 import { IDENTITY_FILE } from '../../server/durability/backup/inspect.ts';
-import { credentialsSection } from '../../server/operator/accounts/aws-files.ts';
+import { caBundleLine, credentialsSection } from '../../server/operator/accounts/aws-files.ts';
 import { authorityPath } from '../../server/operator/tls/authority-files.ts';
 import { isOfProxy } from '../../server/operator/tls/remote-endpoint.ts';
 import { credentialsIn, parseSection } from '../../server/platform/bucket/aws-files.ts';
@@ -321,7 +321,7 @@ export function clientLines({
   url,
 }: Pick<Plan, 'settings' | 'recovery' | 'url'>): string {
   const isOwn = tls === 'auto' && !isOfProxy(url, listen.port, trustedProxies);
-  const trust = isOwn ? `ca_bundle = ${join(recovery, 'ca.pem')}\n` : '';
+  const trust = isOwn ? caBundleLine(join(recovery, 'ca.pem')) : '';
   return `region = ${regions[0] ?? HOME_REGION}\nendpoint_url = ${url.origin}\n${trust}`;
 }
 

@@ -68,6 +68,16 @@ test('a profile that login has not written for this server is never replaced', a
   assert.equal(read(), before);
 });
 
+test('a profile that would be misread is not written', async (t) => {
+  t.after(() => Object.assign(process.env, { XDG_STATE_HOME: folder.path, AWS_CONFIG_FILE: config }));
+  await assert.rejects(save({ prefix: 'p'.repeat(127) }), /shorter prefix/);
+  process.env.AWS_CONFIG_FILE = join(folder.path, 'team #1', 'config');
+  await assert.rejects(save({ server: { ...server, ca: rootCertificates[0] } }), /with AWS_CONFIG_FILE/);
+  Object.assign(process.env, { XDG_STATE_HOME: join(folder.path, 'team ;1'), AWS_CONFIG_FILE: config });
+  await assert.rejects(save({}), /with XDG_STATE_HOME/);
+  assert.equal(read(), OWN);
+});
+
 test('a profile follows the script to another state folder, and keeps her own settings', async () => {
   await save({});
   const current = read().replace('region = us-east-1', 'region = eu-north-1');

@@ -19,6 +19,7 @@ import { lstat, realpath } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { delimiter, dirname, isAbsolute, join } from 'node:path';
 import { quoteLinesForShell } from '../../../base/text/printable.ts';
+import { requireProfilePath } from '../../client/profile-file.ts';
 import { LAUNCHER } from '../../installation/layout.ts';
 import { createPrivateFolder, replaceUserFile, statePath } from '../../installation/user-state.ts';
 
@@ -31,7 +32,8 @@ const REMOVED =
 const scriptPath = (): string => statePath(IS_WINDOWS ? 'credential-process.cmd' : 'credential-process');
 
 /** Returns the value of `credential_process` that runs `lockholm` with the arguments that follow it. */
-export const scriptCommand = (): string => quoteForProfile(scriptPath());
+export const scriptCommand = (): string =>
+  quoteForProfile(requireProfilePath(scriptPath(), 'XDG_STATE_HOME'));
 
 /**
  * Quotes a word of `credential_process`. On Windows, clients split the line as the C runtime does, or pass it

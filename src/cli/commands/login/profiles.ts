@@ -30,11 +30,13 @@ export function hostLabel(origin: string): string {
 
 /**
  * Returns the profile name for a role. It always has a hyphen, so a server cannot choose `default` and
- * receive the calls that are meant for AWS.
+ * receive the calls that are meant for AWS. Throws a Failure if the name is too long.
  */
 function profileName(prefix: string, role: string): string {
   const plain = [...role].filter((character) => !'+=,'.includes(character)).join('');
-  return plain === role ? `${prefix}-${role}` : `${prefix}-${plain}-${hash('sha256', role).slice(0, 6)}`;
+  const name = `${prefix}-${plain === role ? role : `${plain}-${hash('sha256', role).slice(0, 6)}`}`;
+  if (isProfileName(name)) return name;
+  throw new Failure(`The profile name ${name} is too long: choose a shorter prefix with --profile.`);
 }
 
 /** The roles for which to write profiles. */

@@ -20,6 +20,18 @@ function word(text: string): string {
   );
 }
 
+/**
+ * Whether clients read the text back unchanged as the value of a setting. The format has no quoting, and `#`
+ * or `;` after a space begins a comment.
+ */
+export const isProfileValue = (text: string): boolean => !/(?:^|\s)[#;]|\p{Cc}|^\s|\s$/u.test(text);
+
+/** Formats the line that names a CA's file, or a comment with advice if a profile cannot hold its path. */
+export const caBundleLine = (path: string): string =>
+  isProfileValue(path)
+    ? `ca_bundle = ${path}\n`
+    : '# A profile cannot hold the path of the CA file. Set AWS_CA_BUNDLE to that path.\n';
+
 /** A section of a credentials file. */
 export const credentialsSection = (profile: string, key: ProfileKey): string =>
   `[${word(profile)}]

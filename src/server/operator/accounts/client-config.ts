@@ -6,7 +6,7 @@ import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import { readFileIfExists, replaceFileDurably } from '../../../base/files/durable-file.ts';
 import type { Log } from '../../../base/log.ts';
-import { configSection, s3ControlSection } from './aws-files.ts';
+import { caBundleLine, configSection, s3ControlSection } from './aws-files.ts';
 
 export interface ClientConfig {
   readonly data: string;
@@ -22,7 +22,7 @@ const FIRST_LINE =
 const digest = (section: string): string => hash('sha256', section).slice(0, 16);
 
 function render({ endpoint, region, caBundle }: ClientConfig): string {
-  const trust = caBundle === undefined ? '' : `ca_bundle = ${caBundle}\n`;
+  const trust = caBundle === undefined ? '' : caBundleLine(caBundle);
   const section = configSection('default', endpoint, region) + trust + s3ControlSection('default', endpoint);
   return (
     `# Written by Lockholm, and again when the endpoint changes, unless you edit it [${digest(section)}]\n` +
