@@ -15,7 +15,7 @@ import type { ServiceError } from '../../../../src/base/errors.ts';
 import { compileDecoder } from '../../../../src/server/platform/api/json/decode.ts';
 import { compileEncoder } from '../../../../src/server/platform/api/json/encode.ts';
 import { kmsService } from '../../../../src/server/services/kms/index.ts';
-import { startKms, type TestKms } from '../../../support/kms.ts';
+import { noClusters, startKms, type TestKms } from '../../../support/kms.ts';
 import { neededFor, Situation } from './recorded.ts';
 
 interface Recorded {
@@ -56,7 +56,15 @@ const possible = recorded.filter((each) => !differences.has(each.id) && needed(e
 
 let kms: TestKms;
 before(async () => {
-  kms = await startKms();
+  // One record has an unreachable proxy. The server tries to reach only a host that its operator has listed.
+  const proxy = {
+    host: 'xks.nowhere.example.com',
+    networks: [],
+    port: undefined,
+    ca: undefined,
+    timeoutMs: undefined,
+  };
+  kms = await startKms({ network: { ...noClusters.network, allowList: () => [proxy] } });
 });
 after(() => kms.stop());
 
