@@ -38,7 +38,7 @@ export interface ServeParts {
 }
 
 interface CheckResult {
-  /** What is wrong with the files that the settings name. */
+  /** The errors in the files that the settings name. */
   readonly problems: readonly string[];
   readonly warnings: readonly StartWarning[];
 }

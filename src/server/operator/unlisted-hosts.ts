@@ -40,7 +40,7 @@ export interface UnlistedHost {
   readonly host: string;
   /** Whether anything that works with the host listed stops working without it. */
   readonly isInUse: boolean;
-  /** What needs the host, and the line to add. */
+  /** Names the resource that needs the host, and gives the line to add. */
   readonly advice: string;
 }
 

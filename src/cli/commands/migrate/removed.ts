@@ -5,7 +5,7 @@ const CIPHERTEXTS = 'Use lockholm migrate ciphertexts.';
 const NO_POLICIES =
   'Policies are not copied. Write them yourself, and check them with lockholm policy who-can.';
 
-/** What replaces each option. */
+/** The advice for each removed option, which names its replacement. */
 const REPLACEMENTS = new Map([
   ['--from', 'Use --source-profile.'],
   ['--only', 'Name one bucket in each run of lockholm migrate objects.'],

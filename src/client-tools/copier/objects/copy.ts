@@ -24,7 +24,7 @@ const UPLOAD_SIZES: UploadSizes = { maxPutBytes: 5 * 1024 ** 3, partBytes: 128 *
 /** How many large versions are copied at once. */
 const PARALLEL_LARGE_VERSIONS = 8;
 
-/** What a run reads once about its two buckets. */
+/** The settings of the source and destination buckets, which a run reads once. */
 export interface BucketSettings {
   /** Reads tags and locks at the source. */
   readonly sourceDetails: VersionDetails;

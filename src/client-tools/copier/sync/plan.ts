@@ -18,7 +18,7 @@ import type { OpenSyncJob } from './job.ts';
 const BATCH_KEYS = 100;
 const BATCH_VERSIONS = 10_000;
 
-/** What must be copied and deleted for one object key. */
+/** The versions to copy and to delete for one object key. */
 export interface KeyPlan extends KeyPair {
   /** The name of the source that requests for this key must state, to match its copy mark. */
   readonly markedSource: string;

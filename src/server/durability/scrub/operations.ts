@@ -75,7 +75,7 @@ const description = structure(
     Repairs: listOf(structure(item)),
     /** Why garbage collection has stopped on this node, with the next step. */
     Inconsistency: text,
-    /** What the newest recovery point lacks, because the server could not read it. */
+    /** Describes the content that the newest recovery point lacks, because the server could not read it. */
     NotBackedUp: text,
     HasBackup: flag,
     /** Whether the server has a repository that it does not use, and so does not check. */

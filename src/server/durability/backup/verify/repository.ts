@@ -75,7 +75,7 @@ class Verification implements AsyncDisposable {
   readonly #collect = collectDamage(this.#damage);
   readonly #checked = new Set<string>();
   #unchecked: SpillFile | undefined;
-  /** What the last finished snapshot and the recovery points after it lack, apart from `#lostRows`. */
+  /** The messages for other losses than `#lostRows`, in the last finished snapshot and later points. */
   #lost: string[] = [];
   /** The messages for the `lost` records in their indexes, by row, unless a later index has retried it. */
   readonly #lostRows = new Map<string, string>();

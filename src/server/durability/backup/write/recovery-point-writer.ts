@@ -75,7 +75,7 @@ export class RecoveryPointWriter {
   head: Archive<RecoveryPoint> | undefined;
   /** Counts the content that was skipped because the repository was full. */
   readonly shortfall: SkippedContentCounter;
-  /** What the server could not read. It is complete once `copied` has resolved. */
+  /** The content that the server could not read. The list is complete once `copied` has resolved. */
   readonly losses: Losses;
   readonly retries: LossRetries;
   readonly #parts: RecoveryPointWriterParts;
