@@ -14,6 +14,12 @@ import type * as lockholm from '../base/aws/shapes/lockholm.ts';
 import type * as xks from '../base/aws/shapes/xks.ts';
 import { lowerCase } from './pattern.ts';
 
+/**
+ * The managed policy that allows every action that only reads metadata. AWS's policies for auditors do not
+ * name Lockholm's own actions.
+ */
+export const AUDIT_POLICY_NAME = 'LockholmAuditAccess';
+
 type ActionClass = 'administrative' | 'ordinary';
 
 /**
@@ -114,3 +120,6 @@ const administrative: ReadonlySet<string> = new Set(
 
 /** Returns whether an action is administrative. `action` must be in lower case, with its service prefix. */
 export const isAdministrative = (action: string): boolean => administrative.has(action);
+
+/** Returns whether an action belongs to a service that AWS does not have. */
+export const isOwnAction = (action: string): boolean => /^(?:lockholm|xks):/.test(action);

@@ -135,6 +135,7 @@ function managedPolicySection(): string {
 
 Lockholm has the AWS managed policies below. Any other returns \`NoSuchEntity\`. To use another one, get its document from AWS, and
 create a customer managed policy from it with \`aws iam create-policy\`.
+[\`LockholmAuditAccess\`](../getting-started/web-console.md#give-an-auditor-access) is Lockholm's own, and does not exist on AWS.
 
 | Policy | Version |
 |---|---|

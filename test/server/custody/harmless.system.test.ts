@@ -1,4 +1,4 @@
-/** Performs the actions whose effect is `none`, and checks that nobody gains a path to a key or bucket. */
+/** Performs the actions whose effect is `none` or `metadata`, and checks that nobody gains a path to data. */
 import assert from 'node:assert/strict';
 import { createPublicKey, hash, publicEncrypt } from 'node:crypto';
 import { after, test } from 'node:test';
@@ -21,7 +21,9 @@ const firm = await startPartners();
 after(() => firm.stop());
 
 const effects = effectsByAction(services);
-const harmless = [...effects.keys()].filter((action) => effects.get(action) === 'none');
+const harmless = [...effects.keys()].filter((action) =>
+  ['none', 'metadata'].includes(effects.get(action) ?? ''),
+);
 const performed = new Set<string>();
 
 /**
@@ -197,7 +199,7 @@ async function sendAll(samples: readonly Sample[]): Promise<void> {
   if (failed.length < samples.length) await sendAll(failed.filter(({ action }) => !performed.has(action)));
 }
 
-test('no action whose effect is `none` adds a path to an existing key or bucket', async (t) => {
+test('no action whose effect is `none` or `metadata` adds a path to an existing key or bucket', async (t) => {
   const ownKey = (await firm.key()).arn;
   await createProbe(ownKey);
   const made = [

@@ -23,10 +23,12 @@ import {
   recordedAllowance,
   recordedRefusal,
 } from '../../../policy/explain.ts';
+import { AUDIT_POLICY_NAME, isOwnAction } from '../../../policy/own-actions.ts';
 import { lowerCase } from '../../../policy/pattern.ts';
 import type { PolicyPrincipal } from '../../../policy/principal.ts';
 import type { Rows } from '../database/rows-contract.ts';
 import { type Authorizer, ownerAuthorizer } from './authorizer.ts';
+import { metadataActions } from './directory/metadata-actions.ts';
 import { CallerPermissions, compile, type Permissions } from './permissions.ts';
 import { principalOf } from './principal-of.ts';
 import { requestContext, ValueIsPending } from './request-context.ts';
@@ -177,8 +179,14 @@ function accessDeniedError(
     decision.outcome === 'explicitDeny'
       ? `with an explicit deny in ${article(policyKindNames[decidingStatements(decision, request, policies)[0]?.kind ?? 'identity'])}`
       : `because no ${policyKindNames[decision.missing[0] ?? 'identity']} allows the ${action} action`;
+  // AWS's documentation cannot say which policy grants one of Lockholm's own actions.
+  const lacksPolicy = decision.outcome === 'implicitDeny' && decision.missing[0] === 'identity';
+  const advice =
+    lacksPolicy && isOwnAction(action) && metadataActions.includes(action)
+      ? `. The managed policy ${AUDIT_POLICY_NAME} allows it.`
+      : '';
   return accessDenied(
-    `User: ${arn} is not authorized to perform: ${action} on resource: ${resource} ${because}`,
+    `User: ${arn} is not authorized to perform: ${action} on resource: ${resource} ${because}${advice}`,
   );
 }
 

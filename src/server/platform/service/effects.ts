@@ -1,13 +1,20 @@
 /**
  * Classifies API actions by the access that they give their caller. The custody report uses these effects to
- * find the principals that can read data (docs/internals/decisions/custody-reach.md).
+ * find the principals that can read data (docs/internals/decisions/custody-reach.md), and the managed policy
+ * for auditors is generated from them.
  */
 import type { OperationDeclaration } from './operation.ts';
 
 export type Effect =
   /**
-   * Gives no way to read data that is stored now. This is not the same as read-only: Decrypt and AssumeRole
-   * are read-only, but do give access.
+   * Only reads the configuration, listings or logs of an account. The action MUST NOT change anything, return
+   * content or a secret, use a key, or describe other accounts. The managed policy LockholmAuditAccess allows
+   * exactly these actions, so choosing this effect grants the action to every existing auditor.
+   */
+  | 'metadata'
+  /**
+   * Does more than read metadata, but gives no way to read data that is stored now. This is not the same as
+   * read-only: Decrypt and AssumeRole are read-only, but do give access.
    */
   | 'none'
   /** Reads the data, or uses the key's secret. */

@@ -1,7 +1,7 @@
 /**
  * Declares what access each KMS action gives its caller. The custody report uses this table to find the
  * principals that can read data. An action uses the key's secret (`reads`), can change who has access to the
- * key (`resource`), or does neither (`none`).
+ * key (`resource`), only describes keys (`metadata`), or does none of these (`none`).
  */
 
 import type { Effects } from '../../platform/service/effects.ts';
@@ -34,8 +34,8 @@ export const effects = {
   CreateKey: 'none',
   DeleteCustomKeyStore: 'none',
   DeleteImportedKeyMaterial: 'none',
-  DescribeCustomKeyStores: 'none',
-  DescribeKey: 'none',
+  DescribeCustomKeyStores: 'metadata',
+  DescribeKey: 'metadata',
   DisableKey: 'none',
   DisableKeyRotation: 'none',
   DisconnectCustomKeyStore: 'none',
@@ -48,18 +48,18 @@ export const effects = {
   GenerateDataKeyPairWithoutPlaintext: 'none',
   GenerateDataKeyWithoutPlaintext: 'none',
   GenerateRandom: 'none',
-  GetKeyLastUsage: 'none',
-  GetKeyPolicy: 'none',
-  GetKeyRotationStatus: 'none',
+  GetKeyLastUsage: 'metadata',
+  GetKeyPolicy: 'metadata',
+  GetKeyRotationStatus: 'metadata',
   GetParametersForImport: 'none',
-  GetPublicKey: 'none',
+  GetPublicKey: 'metadata',
   ImportKeyMaterial: 'none',
-  ListAliases: 'none',
-  ListGrants: 'none',
-  ListKeyPolicies: 'none',
-  ListKeyRotations: 'none',
-  ListKeys: 'none',
-  ListResourceTags: 'none',
+  ListAliases: 'metadata',
+  ListGrants: 'metadata',
+  ListKeyPolicies: 'metadata',
+  ListKeyRotations: 'metadata',
+  ListKeys: 'metadata',
+  ListResourceTags: 'metadata',
   ListRetirableGrants: 'none',
   ReEncrypt: 'none',
   ReEncryptTo: 'none',

@@ -185,33 +185,33 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     question('ExplainCustody', ['Subject', 'Actor', 'Question', 'Stopped']),
     question('ReportCustody', ['Subject', 'After', 'Stopped']),
   ],
-  // The access to data that each action gives, for the custody report.
+  // The access that each action gives, for the custody report and the auditors' policy.
   effects: {
-    CountEvents: 'none',
-    ListEvents: 'none',
-    GetCheckpoint: 'none',
-    ListLogEntries: 'none',
-    GetLogProof: 'none',
-    GetRootRecipient: 'none',
+    CountEvents: 'metadata',
+    ListEvents: 'metadata',
+    GetCheckpoint: 'metadata',
+    ListLogEntries: 'metadata',
+    GetLogProof: 'metadata',
+    GetRootRecipient: 'metadata',
     // The caller can decrypt the next root access key that the custodians (who approve sensitive operator
     // actions) create.
     PutRootRecipient: 'account',
     // Only a root access key can call these two, and it has every permission already.
     CreateRecoveryKey: 'none',
     SecureAccount: 'none',
-    ListPeople: 'none',
+    ListPeople: 'metadata',
     // Undoing a removal lets a person sign in again, but the report already counts everyone whom a trust
     // policy allows.
     RemovePerson: 'none',
-    GetAccountJurisdiction: 'none',
+    GetAccountJurisdiction: 'metadata',
     PutAccountJurisdiction: 'none',
-    GetAccountUsage: 'none',
+    GetAccountUsage: 'metadata',
     ListKeyInventory: 'none',
-    ListKeysAtRisk: 'none',
+    ListKeysAtRisk: 'metadata',
     AcknowledgeKeyLoss: 'none',
-    GetCustodianRules: 'none',
-    ListOperatorActions: 'none',
-    ListOrders: 'none',
+    GetCustodianRules: 'metadata',
+    ListOperatorActions: 'metadata',
+    ListOrders: 'metadata',
     // The operation needs ec2:AttachVolume too, which is counted as reading, so this action gives nothing
     // alone.
     GetVolumeConnection: 'none',
@@ -220,12 +220,12 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     // on that machine.
     AddHsmMachine: 'none',
     DeclareHsmMachine: 'none',
-    ListHsmMachines: 'none',
+    ListHsmMachines: 'metadata',
     RemoveHsmMachine: 'none',
     MarkHsmMachineLost: 'none',
     MarkHsmLost: 'none',
     RestoreHsm: 'none',
-    DescribeKeyBackup: 'none',
+    DescribeKeyBackup: 'metadata',
     // Reading an image (a backup of an HSM cluster) needs its owner's recovery key and the code that unlocks
     // the HSMs. The report already covers that case for the backup itself.
     GetHsmImage: 'none',
@@ -233,20 +233,20 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     ChooseKeyId: 'none',
     StateObjectDate: 'none',
     AdoptCiphertext: 'none',
-    ListCopyMarks: 'none',
+    ListCopyMarks: 'metadata',
     // The link's session is the caller's own credential in another form: it has the same permissions, and
-    // ends with it.
-    CreateSignInLink: 'none',
+    // ends with it. An auditor needs the link to open the console.
+    CreateSignInLink: 'metadata',
     RedeemSignInLink: 'none',
     EndConsoleSession: 'none',
-    AskCustody: 'none',
-    CompareEncryption: 'none',
-    DescribeCustody: 'none',
-    ListCustodyFindings: 'none',
-    ListKeyDependents: 'none',
-    PreviewRekey: 'none',
-    ExplainCustody: 'none',
-    ReportCustody: 'none',
+    AskCustody: 'metadata',
+    CompareEncryption: 'metadata',
+    DescribeCustody: 'metadata',
+    ListCustodyFindings: 'metadata',
+    ListKeyDependents: 'metadata',
+    PreviewRekey: 'metadata',
+    ExplainCustody: 'metadata',
+    ReportCustody: 'metadata',
   },
   // What an account at its storage limit may still call. `overdraft` charges the call to a small daily
   // allowance.

@@ -10,7 +10,7 @@ export const effects = {
   AssumeRoleWithWebIdentity: 'becomes',
   GetFederationToken: 'becomes',
 
-  DecodeAuthorizationMessage: 'none',
+  DecodeAuthorizationMessage: 'metadata',
   GetAccessKeyInfo: 'none',
   GetCallerIdentity: 'none',
   GetSessionToken: 'none',

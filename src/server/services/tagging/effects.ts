@@ -5,9 +5,9 @@ import type { Effects } from '../../platform/service/effects.ts';
  * the permission of the resource's own service, and is counted there.
  */
 export const effects = {
-  GetResources: 'none',
-  GetTagKeys: 'none',
-  GetTagValues: 'none',
+  GetResources: 'metadata',
+  GetTagKeys: 'metadata',
+  GetTagValues: 'metadata',
   TagResources: 'none',
   UntagResources: 'none',
 } satisfies Effects;

@@ -45,8 +45,8 @@ export const xksService = defineService({
   // The access to data that each action gives, for the custody report.
   effects: {
     CreateProxy: 'none',
-    DescribeProxy: 'none',
-    ListProxies: 'none',
+    DescribeProxy: 'metadata',
+    ListProxies: 'metadata',
     DeleteProxy: 'none',
     // These two also need kms:PutKeyPolicy on each key that they expose, and the report counts that
     // permission instead.
