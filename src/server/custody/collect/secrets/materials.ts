@@ -1,17 +1,26 @@
 /**
- * Produces facts (simple statements about the system) on key material: where it came from, which files and
- * processes have it, and whether it has been destroyed. The custody rules derive from these facts who can
- * obtain the material.
+ * Produces the facts about a key's *materials*: its secret bytes, of which a rotated key has several. The
+ * rules give a material to every party that can reach one of its copies, so the facts answer two questions:
+ *
+ * 1. **Where did it come from?** A material counts as `inside` only if a record shows that it was generated
+ *    here, and as `receipt` only if every import is traced to one of this server's HSMs. Otherwise it has
+ *    been `outside`, and an unknown party may have a copy.
+ * 2. **Where is it, and who could have copied it?** That depends on its *backend*, the component that holds
+ *    it. Most materials are held by the *engine*, the process that performs the server's cryptography.
+ *
+ * The evidence is the material's *lineage*: the records of its creation, imports and deletion
+ * (../shared/key-history.ts). A *receipt* is an HSM's record of an export. custody/facts.ts defines each
+ * kind of fact.
  */
 
 import type { AccountId } from '../../../../base/ids.ts';
 import { assumed, enforced, recorded, withBasis } from '../../../../custody/basis.ts';
-import type { Fact, FactOf, FactWithoutBasis } from '../../../../custody/facts.ts';
+import type { Fact, FactOf } from '../../../../custody/facts.ts';
 import { API_PROCESS, DATA_FOLDER, ENGINE } from '../../../../custody/names.ts';
 import type { Export, LineageRecord } from '../../../services/kms/index.ts';
 import type { Machine } from '../../sources/index.ts';
 import { exposures } from '../shared/exposures.ts';
-import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
+import type { KeyHistory, MaterialHistory, StoragePeriod } from '../shared/key-history.ts';
 import { engineHostOf } from '../shared/key-hosts.ts';
 import { type ExposureContext, engineExposures } from '../shared/material-exposures.ts';
 import { storedIn } from '../shared/stored-secrets.ts';
@@ -19,6 +28,7 @@ import { storedIn } from '../shared/stored-secrets.ts';
 export interface MaterialContext extends ExposureContext {
   /** Returns the party that owns an account. */
   readonly tenantOf: (account: AccountId) => string;
+  /** The IDs of the domain keys, under which the database's copy of a material is encrypted. */
   readonly domainKeys: readonly number[];
   /** Whether deleted material is still to be erased from the database's files. */
   readonly erasurePending: boolean;
@@ -37,58 +47,65 @@ export interface MaterialContext extends ExposureContext {
   readonly findUntracedExport: (material: MaterialHistory) => Export | undefined;
 }
 
-const locationFacts: Readonly<Record<MaterialHistory['backend'], typeof engineFacts>> = {
-  engine: engineFacts,
-  // ../hsms/hsm.ts produces these facts.
-  hsm: () => [],
-  // ../copies/disk-facts.ts produces these facts.
-  volume: () => [],
-  client: ({ machine, accessPeriods }, key, { id }) => [
-    ...inRequests(machine, key, id),
-    // Clients may have sent the same key for other buckets before, so every period counts.
-    ...exposures(id, [{ begin: { time: 0, entry: '' } }], accessPeriods, ({ server }) => server.memory),
-  ],
-};
-
-/**
- * Returns the origin of each material of a key and, unless HSMs hold it, its locations and who could have
- * copied it in the past.
- */
+/** Returns the facts about every material that the key has, or has had. */
 export const materialFacts = (context: MaterialContext, key: KeyHistory): readonly Fact[] =>
   key.materials.flatMap((material) => [
-    ...withBasis(recorded(key.name === undefined ? 'store' : 'lineage'), {
+    ...withBasis(recorded(isKmsKey(key) ? 'lineage' : 'store'), {
       fact: 'material',
       key: key.nameInFacts,
       material: material.id,
     }),
     ...originFacts(context, key, material),
-    ...locationFacts[material.backend](context, key, material),
+    ...locationFacts(context, key, material),
   ]);
 
-/**
- * Returns the facts about the material's origin. The origin is `outside`, which means that an unknown person
- * may have a copy, if any import or export cannot be traced.
- */
+/** Whether the key is in KMS. Other keys, such as SSE-S3 root keys, have no lineage records. */
+const isKmsKey = (key: KeyHistory): boolean => key.name !== undefined;
+
+interface Origin {
+  readonly from: FactOf<'came'>['from'];
+  /** The record that shows the origin, if there is one. */
+  readonly entry?: string;
+  /** Set if the material is `outside` because its owner imported it from an unknown source. */
+  readonly isUntracedImport?: true;
+}
+
 function originFacts(context: MaterialContext, key: KeyHistory, material: MaterialHistory): readonly Fact[] {
-  const { knowsHsm, mayHaveUnknownExports, findUntracedExport } = context;
-  const originFact = (from: FactOf<'came'>['from'], entry?: string): readonly Fact[] =>
-    withBasis(recorded('lineage', entry), { fact: 'came', material: material.id, from });
-  const untracedExport = findUntracedExport(material);
-  if (untracedExport !== undefined) return originFact('outside', `export/${untracedExport.wrappedHash}`);
-  if (mayHaveUnknownExports(material)) return originFact('outside');
-  const imported = (entry?: string) => [
-    ...originFact('outside', entry),
-    ...importerFacts(context, key, material),
+  const { from, entry, isUntracedImport } = findOrigin(context, key, material);
+  return [
+    ...withBasis(recorded('lineage', entry), { fact: 'came', material: material.id, from }),
+    ...(isUntracedImport ? assumeOnlyImporterHasOriginal(context, key, material) : []),
   ];
-  if (material.hsmOrigin === 'imported' || material.hsmOrigin === 'unwrapped') return imported();
-  if (key.name === undefined) return originFact(material.wasOutside ? 'outside' : 'inside');
-  const arrivals = material.lineage.filter(({ event }) => event === 'imported');
-  const unknown = arrivals.find((arrival) => !isReceipted(arrival, knowsHsm));
-  if (unknown !== undefined) return imported(unknown.eventId);
-  const [first] = arrivals;
-  if (first !== undefined) return originFact('receipt', first.eventId);
-  const creation = material.lineage.find(({ event }) => event === 'made' || event === 'replicated');
-  return creation === undefined ? originFact('outside') : originFact('inside', creation.eventId);
+}
+
+/** Decides a material's origin. Exports come first: one that cannot be traced outweighs any other record. */
+function findOrigin(context: MaterialContext, key: KeyHistory, material: MaterialHistory): Origin {
+  const untracedExport = context.findUntracedExport(material);
+  if (untracedExport !== undefined) return { from: 'outside', entry: `export/${untracedExport.wrappedHash}` };
+  if (context.mayHaveUnknownExports(material)) return { from: 'outside' };
+
+  const wasImportedIntoHsm = material.hsmOrigin === 'imported' || material.hsmOrigin === 'unwrapped';
+  if (wasImportedIntoHsm) return { from: 'outside', isUntracedImport: true };
+
+  if (isKmsKey(key)) return originInLineage(context, material.lineage);
+  return { from: material.wasOutside ? 'outside' : 'inside' };
+}
+
+/** Reads the origin of a KMS key's material from its lineage. */
+function originInLineage({ knowsHsm }: MaterialContext, lineage: readonly LineageRecord[]): Origin {
+  const isFromOwnHsm = ({ arrival }: LineageRecord) =>
+    arrival?.from !== undefined && knowsHsm(arrival.from.lineage);
+  const imports = lineage.filter(({ event }) => event === 'imported');
+
+  const untracedImport = imports.find((record) => !isFromOwnHsm(record));
+  if (untracedImport !== undefined)
+    return { from: 'outside', entry: untracedImport.eventId, isUntracedImport: true };
+
+  const [firstImport] = imports;
+  if (firstImport !== undefined) return { from: 'receipt', entry: firstImport.eventId };
+
+  const creation = lineage.find(({ event }) => event === 'made' || event === 'replicated');
+  return creation === undefined ? { from: 'outside' } : { from: 'inside', entry: creation.eventId };
 }
 
 const IMPORTER_ONLY = 'only whoever imported the key has its original';
@@ -98,77 +115,114 @@ const IMPORTER_ONLY = 'only whoever imported the key has its original';
  * can prove that. But without the assumption, every answer about the key would be "Not known", which would
  * hide all other differences. present/notes/caveats.ts states the assumption in the answers.
  */
-const importerFacts = (
+function assumeOnlyImporterHasOriginal(
   { people, tenantOf }: MaterialContext,
-  { account }: KeyHistory,
-  { id: material }: MaterialHistory,
-): readonly Fact[] =>
-  people.each('sole').some((declared) => declared.material === material)
-    ? []
-    : withBasis(assumed(IMPORTER_ONLY, 'importer-only'), {
-        fact: 'sole',
-        party: tenantOf(account),
-        material,
-      });
-
-/** Whether an import is traced, by an HSM's receipt, to a cluster of this server. */
-const isReceipted = ({ arrival }: LineageRecord, knowsHsm: (lineage: string) => boolean): boolean =>
-  arrival?.from !== undefined && knowsHsm(arrival.from.lineage);
-
-function engineFacts(context: MaterialContext, key: KeyHistory, material: MaterialHistory): readonly Fact[] {
-  const { machine, domainKeys } = context;
-  const { id, storagePeriods } = material;
-  const last = storagePeriods.at(-1);
-  if (last === undefined) return [];
-  const stored = storedIn(DATA_FOLDER, domainKeys, { kind: 'key-material', name: id });
-  const neverExported = enforced(
-    'the engine, which never returns material in plaintext',
-    engineHostOf(machine),
-  );
-  const extractable = (process: string): FactWithoutBasis => ({
-    fact: 'extractable',
-    process,
-    material: id,
-    answer: 'no',
+  key: KeyHistory,
+  material: MaterialHistory,
+): readonly Fact[] {
+  const isHolderDeclared = people.each('sole').some((declared) => declared.material === material.id);
+  if (isHolderDeclared) return [];
+  return withBasis(assumed(IMPORTER_ONLY, 'importer-only'), {
+    fact: 'sole',
+    party: tenantOf(key.account),
+    material: material.id,
   });
-  return [
-    ...withBasis(recorded('store', last.begin.entry), ...stored),
-    ...withBasis(neverExported, extractable(API_PROCESS), extractable(ENGINE)),
-    ...engineExposures(context, key, material),
-    ...(last.end === undefined ? inMemory(machine, key, id) : destructionFacts(context, id, last.end.entry)),
-  ];
+}
+
+/** Returns where a material is now, and who could have copied it in the past. */
+function locationFacts(
+  context: MaterialContext,
+  key: KeyHistory,
+  material: MaterialHistory,
+): readonly Fact[] {
+  switch (material.backend) {
+    case 'engine':
+      return engineMaterialFacts(context, key, material);
+    case 'client':
+      return customerProvidedKeyFacts(context, key, material);
+    case 'hsm': // See ../hsms/hsm.ts.
+    case 'volume': // See ../copies/disk-facts.ts.
+      return [];
+  }
 }
 
 /**
- * Returns the facts about an SSE-C key. It is in the API process's memory, because every read or write of the
- * object contains it.
+ * Returns the facts about a material that the engine holds. The database in the data folder stores it under
+ * the domain keys, and no call returns it. It is in the engine's memory until it is deleted.
  */
-const inRequests = ({ host }: Machine, key: KeyHistory, id: string): readonly Fact[] =>
-  withBasis(
-    enforced('the API process, to which clients send the key with each request', host),
-    { fact: 'mem', process: API_PROCESS, secret: id },
-    { fact: 'live', process: API_PROCESS, key: key.nameInFacts },
-    { fact: 'passes', process: API_PROCESS, key: key.nameInFacts },
-  );
+function engineMaterialFacts(
+  context: MaterialContext,
+  key: KeyHistory,
+  material: MaterialHistory,
+): readonly Fact[] {
+  const { machine, domainKeys } = context;
+  const { id } = material;
+  const latestPeriod = material.storagePeriods.at(-1);
+  if (latestPeriod === undefined) return [];
+  const { begin: storage, end: deletion } = latestPeriod;
+  return [
+    ...withBasis(
+      recorded('store', storage.entry),
+      ...storedIn(DATA_FOLDER, domainKeys, { kind: 'key-material', name: id }),
+    ),
+    ...withBasis(
+      enforced('the engine, which never returns material in plaintext', engineHostOf(machine)),
+      { fact: 'extractable', process: API_PROCESS, material: id, answer: 'no' },
+      { fact: 'extractable', process: ENGINE, material: id, answer: 'no' },
+    ),
+    ...engineExposures(context, key, material),
+    ...(deletion === undefined
+      ? engineMemoryFacts(machine, key, id)
+      : destructionFacts(context, id, deletion.entry)),
+  ];
+}
 
-const inMemory = (machine: Machine, key: KeyHistory, id: string): readonly Fact[] =>
+/** States that the engine has the material and can use it, and that both processes see the plaintext. */
+const engineMemoryFacts = (machine: Machine, key: KeyHistory, materialId: string): readonly Fact[] =>
   withBasis(
     enforced('the engine', engineHostOf(machine)),
-    { fact: 'mem', process: ENGINE, secret: id },
+    { fact: 'mem', process: ENGINE, secret: materialId },
     { fact: 'live', process: ENGINE, key: key.nameInFacts },
     { fact: 'passes', process: ENGINE, key: key.nameInFacts },
     { fact: 'passes', process: API_PROCESS, key: key.nameInFacts },
   );
 
 /**
- * Returns the `destroyed` fact of a deleted material. The fact is omitted until the material is erased from
- * the database's files, and while a related key still has it.
+ * Returns the `destroyed` fact of a deleted material, which cancels the data folder's copy. The fact is
+ * omitted until the material is erased from the database's files, and while a related key still has it.
+ * `entry` is the audit log entry of the deletion.
  */
 function destructionFacts(
   { erasurePending, isHeld }: MaterialContext,
-  id: string,
+  materialId: string,
   entry: string,
 ): readonly Fact[] {
-  if (erasurePending || isHeld(id)) return [];
-  return withBasis(recorded('journal', entry), { fact: 'destroyed', secret: id, place: DATA_FOLDER, entry });
+  if (erasurePending || isHeld(materialId)) return [];
+  return withBasis(recorded('journal', entry), {
+    fact: 'destroyed',
+    secret: materialId,
+    place: DATA_FOLDER,
+    entry,
+  });
 }
+
+const SINCE_ALWAYS: StoragePeriod = { begin: { time: 0, entry: '' } };
+
+/**
+ * Returns the facts about an SSE-C key. The server does not store it, but the client sends it with every
+ * read and write, so it is in the API process's memory. Clients may have sent the same key for other buckets
+ * before, so every party that could ever read that memory may have a copy.
+ */
+const customerProvidedKeyFacts = (
+  { machine, accessPeriods }: MaterialContext,
+  key: KeyHistory,
+  material: MaterialHistory,
+): readonly Fact[] => [
+  ...withBasis(
+    enforced('the API process, to which clients send the key with each request', machine.host),
+    { fact: 'mem', process: API_PROCESS, secret: material.id },
+    { fact: 'live', process: API_PROCESS, key: key.nameInFacts },
+    { fact: 'passes', process: API_PROCESS, key: key.nameInFacts },
+  ),
+  ...exposures(material.id, [SINCE_ALWAYS], accessPeriods, ({ server }) => server.memory),
+];
