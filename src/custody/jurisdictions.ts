@@ -145,3 +145,10 @@ export const jurisdictionsOverlap = (one: Jurisdiction, other: Jurisdiction): bo
  * The name that an operator gives as a machine's hosting provider to state that the machine is not rented.
  */
 export const OWN_HARDWARE = 'nobody';
+
+/**
+ * The countries to list for a company, and for the user. Every question about jurisdictions names all three,
+ * because the government of an omitted country would get a false "No".
+ */
+export const COMPANY_COUNTRIES = 'its own country, its parent company’s, and the location of the machine';
+export const YOUR_COUNTRIES = 'your country, your parent company’s, and the location of your own machines';

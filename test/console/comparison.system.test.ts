@@ -33,7 +33,12 @@ test('the comparison page asks, and only the command on the server keeps the ans
   const before = await declared();
   await choose('Who runs this server?', 'We do');
   await choose('On whose machine?', 'Our own');
-  await choose('Your jurisdiction', 'German law');
+  await choose('Your jurisdictions', 'German law');
+  await choose('Your jurisdictions', 'Swiss law');
+  await page.getByRole('columnheader', { name: 'Swiss government' }).waitFor();
+  // Choosing a country again removes it.
+  await choose('Your jurisdictions', 'Swiss law');
+  await page.getByRole('columnheader', { name: 'Swiss government' }).waitFor({ state: 'detached' });
   await page.getByText('require two people to unseal the server').waitFor();
   assert.deepEqual(await declared(), before);
 

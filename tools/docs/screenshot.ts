@@ -1,6 +1,6 @@
 /**
  * Takes the screenshots of the console's main tasks, for the README and the console's guide. The server is
- * declared to be that of a German company at a US hosting provider.
+ * declared to be that of a German company at a US hosting provider, on a machine in Germany.
  */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -25,7 +25,7 @@ const images = join(import.meta.dirname, '../../docs/images');
 await using closing = new AsyncDisposableStack();
 const folder = closing.use(await mkdtempDisposable(join(tmpdir(), 'lockholm-picture-'))).path;
 const parties = ['--self-hosted', 'yes', '--provider', 'Example Cloud'];
-const jurisdictions = ['--provider-jurisdiction', 'US', '--jurisdiction', 'DE'];
+const jurisdictions = ['--provider-jurisdiction', 'US,DE', '--jurisdiction', 'DE'];
 const lockholm = (...args: readonly string[]) =>
   execFileSync(process.execPath, [lockholmMain, ...args], {
     cwd: folder,

@@ -1,11 +1,18 @@
 /**
- * The form on the comparison page that asks who runs the server, on whose machine, and in which jurisdiction.
- * The custody report depends on these answers. Until they are saved, they only affect a preview.
+ * The form on the comparison page that asks who runs the server, on whose machine, and in which
+ * jurisdictions. The custody report depends on these answers. Until they are saved, they only affect a
+ * preview.
  */
 import FormField from '@cloudscape-design/components/form-field';
+import Multiselect from '@cloudscape-design/components/multiselect';
 import Select, { type SelectProps } from '@cloudscape-design/components/select';
 import { useState } from 'react';
-import { allJurisdictions, jurisdictionName } from '../../../src/custody/jurisdictions.ts';
+import {
+  allJurisdictions,
+  COMPANY_COUNTRIES,
+  jurisdictionName,
+  YOUR_COUNTRIES,
+} from '../../../src/custody/jurisdictions.ts';
 import {
   hasProvider,
   isUndeclared,
@@ -37,6 +44,7 @@ export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
   const change = (part: Partial<SetUp>, all = theirs) =>
     onChange({ ...setUp, OperatorJurisdictions: all, HostJurisdictions: all, ...part });
   const isProviders = hasRunner && RunBy === 'provider';
+  const asksAboutProvider = hasRunner && hasProvider(setUp);
   return (
     <fieldset className="set-up" aria-label="Your deployment">
       <Choice
@@ -55,17 +63,20 @@ export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
         onChange={(next) => change({ Machine: next })}
       />
       <JurisdictionChoice
-        label="Your jurisdiction"
+        label="Your jurisdictions"
         value={YourJurisdictions}
         onChange={(next) => onChange({ ...setUp, YourJurisdictions: next })}
       />
-      {hasRunner && hasProvider(setUp) && (
+      {asksAboutProvider && (
         <JurisdictionChoice
-          label="The provider’s jurisdiction"
+          label="The provider’s jurisdictions"
           value={theirs}
           onChange={(next) => change({}, next)}
         />
       )}
+      <small>
+        List {YOUR_COUNTRIES}.{asksAboutProvider && ` For the provider, list ${COMPANY_COUNTRIES}.`}
+      </small>
     </fieldset>
   );
 }
@@ -95,15 +106,17 @@ const Choice = <Value extends string>({
 
 const JurisdictionChoice = ({ label, value = [], onChange }: ChoiceProps<readonly string[]>) => (
   <FormField label={label}>
-    <Select
+    <Multiselect
       placeholder="Choose"
+      inlineTokens
+      keepOpen={false}
       filteringType="auto"
       filteringAriaLabel="Find a country"
       filteringPlaceholder="Find a country"
       expandToViewport
       options={jurisdictions}
-      selectedOption={value.length === 0 ? null : { value: value.join(), label: jurisdictionListText(value) }}
-      onChange={({ detail: { selectedOption } }) => onChange([selectedOption.value ?? []].flat())}
+      selectedOptions={value.map((each) => ({ value: each, label: jurisdictionListText([each]) }))}
+      onChange={({ detail }) => onChange(detail.selectedOptions.flatMap((option) => option.value ?? []))}
     />
   </FormField>
 );

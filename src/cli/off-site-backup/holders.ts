@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { messageOf } from '../../base/errors.ts';
 import { processUser } from '../../base/processes/process-user.ts';
 import { joinList, listOf } from '../../base/text/comma-list.ts';
-import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
+import { COMPANY_COUNTRIES, OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { backupName, OFF_SITE_BACKUP } from '../../custody/names.ts';
 import type { Settings } from '../../server/settings/settings.ts';
 import { callOperator, OperatorFailure } from '../client/operator-client.ts';
@@ -39,7 +39,7 @@ function namesIn(answer: string): string {
 const jurisdictionQuestion = (key: string): Question => ({
   key: `${key}-jurisdiction`,
   takes: '<jurisdictions>',
-  text: `the jurisdiction of that ${key}, such as US`,
+  text: `the jurisdictions of that ${key}, such as LU,US,DE: ${COMPANY_COUNTRIES}`,
   parse(answer) {
     if (jurisdictionsIn(answer).length === 0) throw new Error('give a country');
     return jurisdictionsIn(answer).join();

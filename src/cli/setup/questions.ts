@@ -11,7 +11,7 @@ import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
 import { OPERATOR_ACCOUNT, parseAccountId } from '../../base/ids.ts';
 import { processUser } from '../../base/processes/process-user.ts';
 import { joinList, listOf } from '../../base/text/comma-list.ts';
-import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
+import { COMPANY_COUNTRIES, OWN_HARDWARE, YOUR_COUNTRIES } from '../../custody/jurisdictions.ts';
 import { isIdentifying } from '../../policy/sso-trust.ts';
 import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
 import { parsePostgresUrl } from '../../server/platform/database/postgres/address.ts';
@@ -241,7 +241,7 @@ export const signInQuestions: readonly Question[] = [
   {
     key: 'sign-in-jurisdiction',
     ...jurisdictions,
-    text: 'the jurisdiction of the identity provider’s operator',
+    text: `the jurisdictions of the identity provider’s operator, such as IE,US: ${COMPANY_COUNTRIES}`,
     applies: ({ 'sign-in-operator': operator = OURSELVES }) => operator !== OURSELVES,
   },
 ];
@@ -326,7 +326,11 @@ export const questions: readonly Question[] = [
     check: (root) => tryDeclaring({ root }),
     fallback: () => process.env.SUDO_USER ?? processUser(),
   },
-  { key: 'jurisdiction', ...jurisdictions, text: 'your jurisdiction, such as DE, or US,DE' },
+  {
+    key: 'jurisdiction',
+    ...jurisdictions,
+    text: `your jurisdictions, such as DE or DE,US: ${YOUR_COUNTRIES}`,
+  },
   {
     key: 'provider',
     takes: '<name>',
@@ -336,7 +340,7 @@ export const questions: readonly Question[] = [
   {
     key: 'provider-jurisdiction',
     ...jurisdictions,
-    text: 'the hosting provider’s jurisdiction',
+    text: `the hosting provider’s jurisdictions, such as LU,US,DE: ${COMPANY_COUNTRIES}`,
     applies: ({ provider = OWN_HARDWARE }) => provider !== OWN_HARDWARE,
   },
   {

@@ -5,7 +5,7 @@
  */
 
 import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
+import { OWN_HARDWARE, YOUR_COUNTRIES } from '../../../custody/jurisdictions.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import type { TaskOptions } from '../../client/task.ts';
 import { type Answers, answered, jurisdictionsIn } from '../../declarations/answers.ts';
@@ -16,6 +16,8 @@ import { recordChange } from '../../terminal/partial-changes.ts';
 import { ask, type Terminal } from '../../terminal/prompt.ts';
 
 type Options = Answers & TaskOptions & { readonly machine: string | undefined };
+
+export const JURISDICTION_QUESTION = `Which jurisdictions apply to you? List ${YOUR_COUNTRIES}, such as DE or DE,US`;
 
 const FOR_TENANTS: readonly (keyof Answers)[] = ['jurisdiction', 'provider', 'providerJurisdiction'];
 
@@ -31,7 +33,7 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
   const machine = provider && (await findMachine(api, options.machine));
   const isAsking = answered(options).length === 0 && on.input.isTTY && !options.json;
   const Jurisdictions = isAsking
-    ? await ask('Which jurisdiction are you subject to? For example DE, or US,DE: ', '', jurisdictionsIn, on)
+    ? await ask(`${JURISDICTION_QUESTION}: `, '', jurisdictionsIn, on)
     : jurisdictionsIn(jurisdictions);
   const account =
     Jurisdictions.length > 0

@@ -11,7 +11,7 @@ import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { processUser } from '../../../base/processes/process-user.ts';
 import { listOf } from '../../../base/text/comma-list.ts';
 import { OPERATOR, TENANT } from '../../../custody/facts.ts';
-import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
+import { COMPANY_COUNTRIES, OWN_HARDWARE, YOUR_COUNTRIES } from '../../../custody/jurisdictions.ts';
 import { OWNER } from '../../../custody/names.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { loadSettings } from '../../../server/settings/settings.ts';
@@ -44,7 +44,7 @@ import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { ask, requireTerminal, type Terminal, terminal } from '../../terminal/prompt.ts';
-import { declareAsTenant } from './declare-tenant.ts';
+import { declareAsTenant, JURISDICTION_QUESTION } from './declare-tenant.ts';
 
 const SELF_HOSTED_QUESTION = `Account ${FIRST_ACCOUNT} was created with the server. Is it for your own data, and not a customer’s? yes or no`;
 
@@ -61,11 +61,14 @@ const defineCommand = (custody: Command) =>
         )
         .option(
           '--jurisdiction <jurisdictions>',
-          'your jurisdiction, such as DE; or NAME=COUNTRY for another person or company',
+          `your jurisdictions, such as DE or DE,US: ${YOUR_COUNTRIES}; or NAME=COUNTRY,... for another person or company`,
           repeated,
         )
         .option('--provider <name>', `the hosting provider of the machine, or ${OWN_HARDWARE} if you own it`)
-        .option('--provider-jurisdiction <jurisdictions>', 'the hosting provider’s jurisdiction, such as US')
+        .option(
+          '--provider-jurisdiction <jurisdictions>',
+          `the hosting provider’s jurisdictions, such as LU,US,DE: ${COMPANY_COUNTRIES}`,
+        )
         .option(
           '--machine <name>',
           'the machine that these facts describe (default: the server, or a tenant’s only machine)',
@@ -296,11 +299,7 @@ async function promptForAnswers(
   const own = ownAccounts({ facts });
   const ownership = own.length === 0 && statesOwnership(facts) ? ['no'] : own;
   await question('selfHosted', SELF_HOSTED_QUESTION, own.join() === FIRST_ACCOUNT ? ['yes'] : ownership);
-  await question(
-    'jurisdiction',
-    'Which jurisdiction are you subject to? For example DE, or US,DE',
-    jurisdictionsOf(OPERATOR, facts),
-  );
+  await question('jurisdiction', JURISDICTION_QUESTION, jurisdictionsOf(OPERATOR, facts));
   const companies = companiesOn({ facts, host });
   const isOwn = companies.length === 0 && partiesOn('provider', { facts, host }).length > 0;
   await question(
@@ -312,7 +311,7 @@ async function promptForAnswers(
   if (company !== OWN_HARDWARE)
     await question(
       'providerJurisdiction',
-      `Which jurisdiction is ${company} subject to?`,
+      `Which jurisdictions apply to ${company}? List ${COMPANY_COUNTRIES}, such as LU,US,DE`,
       jurisdictionsOf(company, facts),
     );
   await question(

@@ -16,7 +16,7 @@ import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
 import { findOtherOwner } from '../../../base/files/folder-owner.ts';
 import { addressText } from '../../../base/net/address.ts';
 import { splitList } from '../../../base/text/comma-list.ts';
-import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
+import { COMPANY_COUNTRIES, OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
 import { machineKinds } from '../../../server/platform/machines/kinds.ts';
 import { hostsIn } from '../../../server/settings/machine-entries.ts';
 import { expandMachines } from '../../../server/settings/machines.ts';
@@ -62,10 +62,13 @@ export function registerAdd(machine: Command): void {
     .option('--holder <names>', 'for an off-site backup: who administers the machine; us for your own staff')
     .option(
       '--holder-jurisdiction <jurisdictions>',
-      'the jurisdiction of that holder, unless it is your own staff',
+      `the jurisdictions of that holder, unless it is your own staff: ${COMPANY_COUNTRIES}`,
     )
     .option('--provider <name>', `for an off-site backup: its hosting provider, or ${OWN_HARDWARE}`)
-    .option('--provider-jurisdiction <jurisdictions>', 'the jurisdiction of that provider')
+    .option(
+      '--provider-jurisdiction <jurisdictions>',
+      `the jurisdictions of that provider: ${COMPANY_COUNTRIES}`,
+    )
     .option('--config <file>', 'the configuration file (LOCKHOLM_CONFIG; default: ./lockholm.yaml)')
     .action(async (text, options) => {
       const {
