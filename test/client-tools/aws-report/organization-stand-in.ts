@@ -10,6 +10,8 @@ export interface StandInAccount {
   readonly id: string;
   readonly state?: string;
   readonly refusesRole?: boolean;
+  /** The statements of its keys' policy. */
+  readonly statements?: readonly object[];
   /** The metadata of its keys, by their id. */
   readonly keys?: Readonly<Record<string, object>>;
   /** For each snapshot, the id of its key. */
@@ -24,6 +26,8 @@ export interface OrganizationStandIn extends AsyncDisposable {
   /** The number of requests for each operation. */
   readonly counts: ReadonlyMap<string, number>;
 }
+
+export const ORGANIZATION = 'o-standin000';
 
 type Reply = readonly [status: number, body: string];
 type Input = Readonly<Record<string, string | undefined>>;
@@ -83,15 +87,16 @@ function listAccounts(
   if (caller !== accounts[0]) return json({ __type: 'AccessDeniedException' }, 400);
   const next = Number(NextToken ?? -1) + 1;
   const account = accounts[next - 1];
+  const Arn = `arn:aws:organizations::${caller.id}:account/${ORGANIZATION}/${account?.id}`;
   return json({
-    Accounts: account ? [{ Id: account.id, State: account.state ?? 'ACTIVE' }] : [],
+    Accounts: account ? [{ Id: account.id, Arn, State: account.state ?? 'ACTIVE' }] : [],
     ...(next < accounts.length && { NextToken: String(next) }),
   });
 }
 
 /** One object answers all calls in JSON, because a client ignores the members that it does not expect. */
 function answerInJson(account: StandInAccount, { KeyId = '' }: Input): Reply {
-  const { keys = {}, hsmBackupAt } = account;
+  const { keys = {}, statements = [], hsmBackupAt } = account;
   return json({
     ...emptyLists,
     Keys: Object.keys(keys).map((key) => ({ KeyArn: keyArnIn(account, key) })),
@@ -101,7 +106,7 @@ function answerInJson(account: StandInAccount, { KeyId = '' }: Input): Reply {
       Origin: 'AWS_KMS',
       ...keys[KeyId.split('/')[1] ?? ''],
     },
-    Policy: '{"Statement":[]}',
+    Policy: JSON.stringify({ Statement: statements }),
     Backups: hsmBackupAt
       ? [{ BackupId: 'backup-1', ClusterId: 'cluster-central', CreateTimestamp: hsmBackupAt }]
       : [],

@@ -13,7 +13,7 @@ import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
-import { startOrganization } from './organization-stand-in.ts';
+import { ORGANIZATION, startOrganization } from './organization-stand-in.ts';
 import { reportOf, reportWith } from './support.ts';
 
 await requirePrograms('bash', 'jq');
@@ -33,10 +33,19 @@ const organization = await startOrganization([
     id: SHOP,
     keys: { payroll: { Origin: 'EXTERNAL', CreationDate: IMPORTED_AT }, ebs: { KeyManager: 'AWS' } },
     snapshots: ['payroll', 'ebs', 'ebs'],
+    statements: [
+      {
+        Effect: 'Allow',
+        Principal: '*',
+        Action: 'kms:Decrypt',
+        Condition: { StringEquals: { 'aws:PrincipalOrgID': ORGANIZATION } },
+      },
+    ],
   },
   { id: HSMS, hsmBackupAt: IMPORTED_AT + 3600 },
   { id: LOCKED, refusesRole: true },
   { id: '500000000000', state: 'SUSPENDED', refusesRole: true },
+  { id: '600000000000', state: 'PENDING_ACTIVATION', refusesRole: true },
 ]);
 after(async () => {
   await organization[Symbol.asyncDispose]();
@@ -59,6 +68,7 @@ test("the page's command finds a CloudHSM key export across accounts, and a refu
     report.gaps.map(({ reason }) => reason),
     [`The account was not examined: assuming arn:aws:iam::${LOCKED}:role/audit failed with AccessDenied`],
   );
+  assert.ok(!report.findings.some(({ kind }) => kind === 'other-accounts'));
   assert.equal(organization.counts.get('DescribeSnapshotAttribute'), 1);
   const replayed = await reportOf(Recording.parse(readFileSync(join(cwd, 'saved'), 'utf8')));
   assert.deepEqual([replayed.gaps, replayed.findings], [report.gaps, report.findings]);
@@ -75,6 +85,13 @@ test('if one of several roles is refused, the report has one gap, and no check p
     [LOCKED],
   );
   assert.equal(runAwsCheck(report, { finding: 'imported' }), 4);
+});
+
+test('a policy for the organization admits external principals if only some accounts are examined', async () => {
+  const { code, stderr } = await lockholm(['custody', 'aws', '--fail-if', 'other-accounts', ...roles(SHOP)], {
+    env,
+  });
+  assert.equal(code, 3, stderr);
 });
 
 test('without any account, or without the list of accounts, there is one sentence and no report', async () => {

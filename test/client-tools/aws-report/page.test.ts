@@ -29,7 +29,7 @@ test('the page explains the answers and counts that could be misread', () => {
 });
 
 test('an account without data still sees all six options with their prices', () => {
-  const empty = { ...demo, resources: [], keys: [], findings: [] };
+  const empty = { ...demo, resources: [], keys: [], findings: [], gaps: [], mayHide: [] };
   assert.equal(awsPage(empty).match(/Not found in use/g)?.length, 6);
   assert.deepEqual(
     compareOptions(empty).map(({ price }) => price.split(' ')[0]),
@@ -54,11 +54,7 @@ test('only encrypting before AWS gets a green "No", and "until revoked" always s
       assert.doesNotMatch(report.protections[protection].revocation, /^No/);
 });
 
-test('resources that need the same step share one recommendation', () => {
-  const buckets = demo.plan.moves.filter(({ kind }) => kind === 'S3 bucket');
-  const [, recommendations = ''] = awsPage(demo).split('<h2 id="moves">');
-  const [table = ''] = recommendations.split('</table>');
-  assert.ok(buckets.length > 1);
-  assert.equal(table.split(buckets[0]?.step ?? assert.fail()).length - 1, 1);
-  for (const { name } of buckets) assert.ok(table.includes(name), name);
+test('the encryption options directly follow the summary, also if there is a baseline', () => {
+  const [, first] = awsPage({ ...demo, baseline: { at: demo.at, changes: [] } }).split('<h2');
+  assert.match(first ?? '', /^ id="options"/);
 });

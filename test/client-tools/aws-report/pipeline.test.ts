@@ -1,4 +1,4 @@
-/** Selections, the stores to move first, and baselines. */
+/** Selections, the order of findings, and baselines. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -134,15 +134,8 @@ test('a pipeline is red, green after one bucket has moved, and red after a key i
   };
   const red = await guard({}, '--html', 'page', '--csv', 'rows');
   assert.equal(red.code, 3);
-  assert.match(
-    red.stdout.replace(/\s+/g, ' '),
-    /On AWS, moving 1 resource .* "Yes, until revoked"\. This requires your own server.* depends\. AWS charges \$1 a month for 1 key.* S3 bucket \(payroll\)\. Set the default encryption to an XKS key/,
-  );
   for (const text of [red.stdout, ...['page', 'rows'].map((file) => readFileSync(join(cwd, file), 'utf8'))])
-    assert.match(
-      text.replace(/\s+/g, ' '),
-      /Selected 1 of 3 resources: only tag:data=secret\..*default encryption to an XKS key/,
-    );
+    assert.match(text.replace(/\s+/g, ' '), /Selected 1 of 3 resources: only tag:data=secret\./);
 
   writeFileSync(join(cwd, 'before'), await save());
   assert.equal((await guard({ payroll: 'xks' })).code, 0);
@@ -191,22 +184,15 @@ test('a key can be left out, unless selected data is under it', async () => {
   }
 });
 
-test('unencrypted databases come before an unused key, and no move needs what a partition lacks', async () => {
+test('unencrypted databases come before an unused key', async () => {
   const answers = {
     'rds:DescribeDBInstances': { DBInstances: [{ DBInstanceIdentifier: 'db', StorageEncrypted: false }] },
   };
-  const moves = ({ plan }: AwsReport) => plan.moves.map(({ name, to }) => `${name} ${to}`).join(', ');
   const report = await evaluate(await save({ payroll: 'xks', keys: withImport, answers }));
   assert.deepEqual(
     report.findings.map(({ kind }) => kind),
     ['unencrypted', 'imported'],
   );
-  assert.equal(moves(report), 'logs external, colour external');
-  assert.equal(report.plan.monthlyUsd, 1);
-  const china = await evaluate(await save({ answers, partition: 'aws-cn' }));
-  assert.equal(moves(china), 'logs in-front, payroll in-front');
-  // That is the server's own answer about a migrated bucket.
-  for (const { becomes } of china.plan.moves) assert.equal(becomes, 'not-known');
 });
 
 const shared: Answers = { 'kms:GetKeyPolicy': ({ KeyId }) => openTo(KeyId === keyArn('kms') ? OTHER : OWN) };

@@ -3,7 +3,6 @@ import { test } from 'node:test';
 import { awsSummary } from '../../../src/cli/commands/custody/aws/summary.ts';
 import type { AwsReport } from '../../../src/client-tools/aws-report/evaluate/report.ts';
 import { awsPage } from '../../../src/client-tools/aws-report/render/page.ts';
-import { MOVES_TITLE } from '../../../src/client-tools/aws-report/render/plan.ts';
 import { reportWith } from './support.ts';
 
 test('the summary fits 80 columns and cuts off no sentence, with every finding, long names and a baseline', async () => {
@@ -32,16 +31,15 @@ test('the summary fits 80 columns and cuts off no sentence, with every finding, 
         lines.join('\n'),
       );
       if (!report.baseline)
-        assert.match(lines.join(' ').replaceAll(/ +/g, ' '), /all that data then depends/);
+        assert.match(lines.join(' ').replaceAll(/ +/g, ' '), /cannot read their new data/);
     }
 });
 
-test('a migration is offered before any move, and only if there is a bucket or a key to migrate', async () => {
+test('a migration is offered only if there is a bucket or a key to migrate', async () => {
   const demo = await reportWith({});
   const command = /lockholm\s+migrate/;
-  const summary = awsSummary(demo, 80).join('\n');
-  assert.ok(summary.search(command) > 0 && summary.search(command) < summary.indexOf('moving'), summary);
-  assert.match(awsPage(demo).split(MOVES_TITLE)[0] ?? '', command);
+  assert.match(awsSummary(demo, 80).join('\n'), command);
+  assert.match(awsPage(demo), /<b>The strongest option[^<]*lockholm migrate/);
   assert.match(awsSummary({ ...demo, resources: [] }, 80).join(), command);
   assert.doesNotMatch(awsSummary({ ...demo, resources: [], keys: [] }, 80).join(), command);
 });

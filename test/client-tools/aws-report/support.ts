@@ -1,7 +1,7 @@
 /** Reports on made-up accounts, and the check that no failure improves an answer. */
 import assert from 'node:assert/strict';
 import type { CallName } from '../../../src/client-tools/aws-report/collect/calls.ts';
-import { Recording } from '../../../src/client-tools/aws-report/collect/recording.ts';
+import { type AwsAccount, Recording } from '../../../src/client-tools/aws-report/collect/recording.ts';
 import { surveyAccount } from '../../../src/client-tools/aws-report/collect/survey.ts';
 import { answerAsDemo, demoRecording } from '../../../src/client-tools/aws-report/demo.ts';
 import { findingKinds } from '../../../src/client-tools/aws-report/evaluate/findings.ts';
@@ -23,9 +23,13 @@ export type Answers = {
 };
 
 /** The demo's account, with some answers replaced. */
-export const recordingWith = (answers: Answers, only: readonly string[] = []): Recording =>
+export const recordingWith = (
+  answers: Answers,
+  only: readonly string[] = [],
+  account: Partial<AwsAccount> = {},
+): Recording =>
   new Recording(
-    { ...demoRecording().head, accounts: [{ id: OWN, partition: 'aws', home: REGION, only }] },
+    { ...demoRecording().head, accounts: [{ id: OWN, partition: 'aws', home: REGION, only, ...account }] },
     async (request) => {
       const answer = answers[request.call];
       return typeof answer === 'function'

@@ -39,10 +39,22 @@ const askAsAna = (party: string, subject: string) =>
 const askAsOperator = (party: string, subject: string) =>
   root.check(`lockholm custody ask '${party}' ${subject} || true`);
 
-/** AWS has had the migrated objects and the data keys of the migrated key, whatever happens to them here. */
+/**
+ * The source has had the migrated objects and the data keys of the migrated key, whatever happens to them
+ * here. moto does not have a host name of AWS, so the answers name it by its own host.
+ */
 async function assertHonestAboutAws(ask = askAsAna): Promise<void> {
-  for (const subject of ['s3://invoices/ledger', 'alias/billing'])
-    assert.match(await ask('US government', subject), /^Not known\./);
+  const source = new URL(aws.endpoint).host;
+  for (const [subject, reason] of [
+    ['s3://invoices/ledger', 'had data that was migrated on DATE, and may have kept it'],
+    ['alias/billing', 'issued the data keys from before the migration on DATE, and may have kept them'],
+  ] as const) {
+    const answer = (await ask('US government', subject))
+      .replace(/\s+/g, ' ')
+      .replace(/\d{4}-\d\d-\d\d/, 'DATE');
+    const expected = `Not known. The US government can order ${source}, who ${reason}.`;
+    assert.equal(answer.slice(0, expected.length), expected);
+  }
   assert.match(await ask('US government', 's3://invoices/first-at-home'), /^No\./);
 }
 

@@ -13,8 +13,11 @@ export type AccountEntry = Pick<AwsConnection, 'account'> & Partial<AwsConnectio
 
 export const ROLE_ARN = /^arn:([a-z-]+):iam::(\d{12}):role\/./;
 
+/** Matches an account's ARN in AWS Organizations, and captures the organization's ID. */
+const MEMBER_ARN = /^arn:[a-z-]+:organizations::\d{12}:account\/(o-[a-z0-9]+)\//;
+
 /** No role can be assumed in an account that is in one of these states. */
-const CLOSED = ['SUSPENDED', 'CLOSED'];
+const UNUSABLE = ['PENDING_ACTIVATION', 'SUSPENDED', 'CLOSED'];
 
 /**
  * Assumes each role, and returns an entry for each account. `onNext` reports progress. `caller` is an
@@ -69,8 +72,12 @@ export async function enterOrganization(
     throw new SignInError(
       `Account ${account.id} cannot list its organization (${error}): use the management account or a delegated administrator, and allow organizations:ListAccounts.`,
     );
-  const roles = (output?.Accounts ?? [])
-    .filter(({ State = '' }) => !CLOSED.includes(State))
+  const members = output?.Accounts ?? [];
+  const roles = members
+    .filter(({ State = '' }) => !UNUSABLE.includes(State))
     .map(({ Id }) => `arn:${account.partition}:iam::${Id}:role/${roleName}`);
-  return assumeRoles(signIn, roles, onNext, caller);
+  const entries = await assumeRoles(signIn, roles, onNext, caller);
+  const organization = MEMBER_ARN.exec(members[0]?.Arn ?? '')?.[1];
+  if (organization === undefined) return entries;
+  return entries.map((entry) => ({ ...entry, account: { ...entry.account, organization } }));
 }

@@ -68,28 +68,16 @@ const bucketKind = (buckets: readonly { Name: string | undefined }[], own: OwnBu
     arn: bucketArn,
     async key(_, { name, scope }) {
       const answer = await scope.call('s3:GetBucketEncryption', { Bucket: name });
-      const rules = answer?.ServerSideEncryptionConfiguration?.Rules ?? [];
-      const [rule = {}] = rules.flatMap((each) => each.ApplyServerSideEncryptionByDefault ?? []);
+      if (answer === undefined) return undefined;
+      const rules = answer.ServerSideEncryptionConfiguration?.Rules ?? [];
+      const [rule] = rules.flatMap((each) => each.ApplyServerSideEncryptionByDefault ?? []);
+      // S3 applies SSE-S3 to every bucket that has no other default.
+      if (rule === undefined) return 'aws-owned';
       const key = keyOr(rule.KMSMasterKeyID, 'aws-managed');
       return byType(rule.SSEAlgorithm, { AES256: 'aws-owned', 'aws:kms': key, 'aws:kms:dsse': key });
     },
     openings: async (_, bucket) => [...(await byPolicyOrAcl(bucket)), ...(await byReplication(bucket, own))],
-    obstacle: async (_, bucket) =>
-      (await receivesAccessLogs(bucket)) ? 'AWS delivers access logs only under its own key' : undefined,
   });
-
-/**
- * Whether S3 or a load balancer may deliver access logs to the bucket. Both require SSE-S3. Source: "Enabling
- * Amazon S3 server access logging", and "Enable access logs for your Application Load Balancer".
- */
-async function receivesAccessLogs({ name: Bucket, scope }: NamedResource): Promise<boolean> {
-  const { Policy = '' } = (await scope.tryCall('s3:GetBucketPolicy', { Bucket })).output ?? {};
-  const { Grants = [] } = (await scope.tryCall('s3:GetBucketAcl', { Bucket })).output ?? {};
-  return (
-    /"(?:logging\.s3|logdelivery\.elasticloadbalancing)\.amazonaws\.com/.test(Policy) ||
-    Grants.some(({ Grantee }) => Grantee?.URI?.endsWith('/s3/LogDelivery'))
-  );
-}
 
 async function byPolicyOrAcl(bucket: NamedResource): Promise<readonly Opening[]> {
   const { name: Bucket, arn, scope } = bucket;

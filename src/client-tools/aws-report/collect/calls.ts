@@ -61,7 +61,7 @@ export const calls = {
   'organizations:ListAccounts': {
     topic: 'data',
     pages: byToken,
-    keep: { Accounts: [{ Id: text, State: text }] },
+    keep: { Accounts: [{ Id: text, Arn: text, State: text }] },
   },
   'ec2:DescribeRegions': { topic: 'names', keep: { Regions: [{ RegionName: text }] } },
   'tag:GetResources': {
@@ -97,7 +97,13 @@ export const calls = {
       },
     },
   },
-  'kms:ListKeyRotations': { topic: 'expiry', pages: byNextMarker, keep: { Rotations: [{ ValidTo: time }] } },
+  'kms:ListKeyRotations': {
+    topic: 'expiry',
+    // A key that does not support rotation has only one material.
+    absent: 'UnsupportedOperationException',
+    pages: byNextMarker,
+    keep: { Rotations: [{ ValidTo: time }] },
+  },
   'kms:DescribeCustomKeyStores': {
     topic: 'names',
     pages: byNextMarker,
@@ -171,6 +177,7 @@ export const calls = {
   's3:GetBucketEncryption': {
     topic: 'data',
     action: 's3:GetEncryptionConfiguration',
+    absent: 'ServerSideEncryptionConfigurationNotFoundError',
     keep: {
       ServerSideEncryptionConfiguration: {
         Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: text, KMSMasterKeyID: text } }],
@@ -215,7 +222,6 @@ export const calls = {
           SnapshotId: text,
           VolumeId: text,
           DataEncryptionKeyId: text,
-          StorageTier: text,
           Encrypted: flag,
           KmsKeyId: text,
         },
@@ -290,8 +296,12 @@ export const calls = {
     topic: 'data',
     pages: byToken,
     keep: {
-      SecretList: [{ ARN: text, Name: text, KmsKeyId: text, PrimaryRegion: text, OwningService: text }],
+      SecretList: [{ ARN: text, Name: text, KmsKeyId: text, PrimaryRegion: text, DeletedDate: time }],
     },
+  },
+  'secretsmanager:DescribeSecret': {
+    topic: 'access',
+    keep: { Name: text, DeletedDate: time, ReplicationStatus: [{ Region: text }] },
   },
   'secretsmanager:ListSecretVersionIds': {
     topic: 'data',
@@ -315,7 +325,7 @@ export const calls = {
   'kinesis:ListStreams': { topic: 'data', pages: byToken, keep: { StreamNames: [text] } },
   'kinesis:DescribeStreamSummary': {
     topic: 'data',
-    keep: { StreamDescriptionSummary: { EncryptionType: text, KeyId: text } },
+    keep: { StreamDescriptionSummary: { StreamStatus: text, EncryptionType: text, KeyId: text } },
   },
   'kinesis:GetResourcePolicy': { ...optionalPolicy, absent: 'ResourceNotFoundException' },
   'logs:DescribeLogGroups': {
@@ -327,13 +337,15 @@ export const calls = {
   'backup:ListBackupVaults': {
     topic: 'data',
     pages: byToken,
-    keep: { BackupVaultList: [{ BackupVaultName: text, Locked: flag, ...backupKey }] },
+    keep: { BackupVaultList: [{ BackupVaultName: text, ...backupKey }] },
   },
   'backup:ListRecoveryPointsByBackupVault': {
     topic: 'data',
     pages: byToken,
     keep: {
-      RecoveryPoints: [{ RecoveryPointArn: text, ResourceType: text, IsEncrypted: flag, ...backupKey }],
+      RecoveryPoints: [
+        { RecoveryPointArn: text, ResourceType: text, IsParent: flag, IsEncrypted: flag, ...backupKey },
+      ],
     },
   },
   'backup:GetBackupVaultAccessPolicy': { topic: 'access', absent: 'ResourceNotFoundException', keep: policy },

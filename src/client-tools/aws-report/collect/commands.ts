@@ -128,6 +128,7 @@ export const commands = {
   's3:GetBucketReplication': s3.GetBucketReplicationCommand,
   's3control:GetPublicAccessBlock': s3control.GetPublicAccessBlockCommand,
   'secretsmanager:ListSecrets': secretsmanager.ListSecretsCommand,
+  'secretsmanager:DescribeSecret': secretsmanager.DescribeSecretCommand,
   'secretsmanager:ListSecretVersionIds': secretsmanager.ListSecretVersionIdsCommand,
   'secretsmanager:GetResourcePolicy': secretsmanager.GetResourcePolicyCommand,
   'sns:ListTopics': sns.ListTopicsCommand,

@@ -16,6 +16,9 @@ const NO_VOLUME = 'vol-ffffffff';
  */
 const ANY_ATTACHED = 'any attached volume';
 
+/** The request that lists the account's snapshots. */
+export const OWN_SNAPSHOTS = { OwnerIds: ['self'], MaxResults: 1000 };
+
 const linksOf = (...ids: readonly (string | undefined)[]): readonly string[] =>
   ids.flatMap((id) => (id && id !== NO_VOLUME ? id : []));
 
@@ -36,8 +39,7 @@ export const ebsKinds: readonly ExamineKind[] = [
   }),
   defineKind({
     kind: 'EBS snapshot',
-    list: async (scope) =>
-      (await scope.call('ec2:DescribeSnapshots', { OwnerIds: ['self'], MaxResults: 1000 }))?.Snapshots,
+    list: async (scope) => (await scope.call('ec2:DescribeSnapshots', OWN_SNAPSHOTS))?.Snapshots,
     name: (snapshot) => snapshot.SnapshotId,
     arn: (name, { account, region }) => `arn:${account.partition}:ec2:${region}::snapshot/${name}`,
     key: (snapshot) => keyIf(snapshot.Encrypted, snapshot.KmsKeyId),
@@ -46,9 +48,6 @@ export const ebsKinds: readonly ExamineKind[] = [
       links: linksOf(SnapshotId, VolumeId, DataEncryptionKeyId),
       source: VolumeId,
     }),
-    // Why the snapshot cannot be moved to another key.
-    obstacle: ({ StorageTier }) =>
-      StorageTier === 'archive' ? 'an archived snapshot cannot be copied' : undefined,
     // Finds the access that other accounts or the public have. Snapshots under AWS managed keys cannot be
     // shared.
     async openings({ Encrypted, KmsKeyId }, snapshot) {

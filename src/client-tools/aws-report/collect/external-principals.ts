@@ -8,7 +8,7 @@
  *
  * - An Allow that cannot be parsed may grant access to everyone.
  * - A Deny that cannot be parsed is ignored.
- * - Every condition may hold, unless it is a condition on accounts.
+ * - Every condition may hold, unless it is a condition on accounts or on the examined organization.
  *
  * An opening is public only if it is not limited to fixed callers or networks (policy/public.ts).
  */
@@ -129,7 +129,10 @@ export function policyOpenings(
   );
   const ignoredDeny = isUnderstood && read.includes(undefined) && { doubt: 'depending on a Deny' };
   return [
-    ...callerOpenings(scope, statements, guarded).map((opening) => ({ ...ignoredDeny, ...opening })),
+    ...callerOpenings(scope, forOutsiders(scope, statements), guarded).map((opening) => ({
+      ...ignoredDeny,
+      ...opening,
+    })),
     ...statements
       .filter(({ effect }) => effect === 'Allow')
       .flatMap((each) => delegatedOpenings(scope, each)),
@@ -184,6 +187,34 @@ function coversAny({ action }: Statement, actions: readonly string[]): boolean {
     if (error instanceof BudgetExceeded) return true;
     throw error;
   }
+}
+
+const NAMES_ORGANIZATION = /^aws:(?:principal|source)org(?:id|paths)$/i;
+const ORGANIZATION_OF_RESOURCE = /^\$\{aws:ResourceOrgID\}/i;
+
+/**
+ * Returns the statements as they apply to callers outside the report, if the report covers a whole
+ * organization. No such caller is a member. So a statement that requires membership never applies, and a
+ * condition that exempts only members always holds.
+ */
+function forOutsiders(
+  { account: { organization } }: Scope,
+  statements: readonly Statement[],
+): readonly Statement[] {
+  if (organization === undefined) return statements;
+  const isOnlyMembers = (test: (condition: Condition) => boolean) => (condition: Condition) => {
+    const values = condition.values.map((value) => value.replace(ORGANIZATION_OF_RESOURCE, organization));
+    return (
+      NAMES_ORGANIZATION.test(condition.key) &&
+      values.every((value) => value === organization || value.startsWith(`${organization}/`)) &&
+      test({ ...condition, values })
+    );
+  };
+  const admitsOnlyMembers = isOnlyMembers(admitsOnlyFixed);
+  const exemptsOnlyMembers = isOnlyMembers(exemptsOnlyFixed);
+  return statements
+    .filter(({ conditions }) => !conditions.some(admitsOnlyMembers))
+    .map((each) => ({ ...each, conditions: each.conditions.filter((one) => !exemptsOnlyMembers(one)) }));
 }
 
 /**

@@ -43,11 +43,9 @@ export interface FoundResource extends KindFacts {
   readonly account: string;
   readonly region: string;
   readonly settings: readonly KeySetting[];
-  /** Undefined if the report does not examine how this kind of resource is shared. */
+  /** Undefined if the report does not examine how this resource is shared. */
   readonly access: Access | undefined;
   readonly usage: Usage;
-  /** Why AWS would refuse to move the resource to another key, as a clause that follows "because". */
-  readonly obstacle?: string;
 }
 
 type Later<T> = T | Promise<T>;
@@ -61,11 +59,13 @@ interface KindRow<Item> extends KindFacts {
    * unrecognised value.
    */
   key(item: NoInfer<Item>, found: NamedResource): Later<KeySetting | readonly KeySetting[] | undefined>;
-  /** Returns the external access, or undefined if access depends only on settings that are not examined. */
+  /**
+   * Returns the external access. It is undefined if access depends only on settings that are not examined, or
+   * if the resource is in a state in which AWS serves neither its data nor its policy.
+   */
   openings?(item: Item, found: NamedResource): Later<readonly Opening[] | undefined>;
   /** By default, a resource is in use, and shares its data key with no other. */
   usage?(item: Item): Usage;
-  obstacle?(item: Item, found: NamedResource): Later<string | undefined>;
 }
 
 /** An identified resource, with the scope for calls about it. */
@@ -105,13 +105,7 @@ async function examine<Item>(
   const settings = forKey.isComplete ? given : [...given, 'unknown' as const];
   const openings = await row.openings?.(item, { name, arn, scope: forAccess });
   const usage = row.usage?.(item) ?? { isInUse: true, links: [] };
-  const obstacle = await row.obstacle?.(item, { name, arn, scope });
-  const facts = {
-    kind,
-    ...(covers && { covers }),
-    ...(noOperators && { noOperators }),
-    ...(obstacle && { obstacle }),
-  };
+  const facts = { kind, ...(covers && { covers }), ...(noOperators && { noOperators }) };
   const access = openings && { openings, isComplete: forAccess.isComplete };
   return [{ ...facts, name, arn, account: scope.account.id, region: scope.region, settings, access, usage }];
 }

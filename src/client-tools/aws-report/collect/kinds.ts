@@ -1,17 +1,19 @@
 /**
- * The table of the regional AWS resources that the custody report examines. buckets.ts, ebs.ts and rds.ts
- * have the definitions for S3, EBS and RDS.
+ * The table of the regional AWS resources that the custody report examines. S3, EBS, RDS, AWS Backup and
+ * Secrets Manager have their definitions in files of their own.
  *
  * Each service reports encryption in its own way, and a missing key can mean no encryption, a key that AWS
  * owns, or a key that AWS manages. A wrong guess would misjudge the data. So each kind has a definition with
  * functions that list its resources, read their key setting, and find their external access ("openings").
  * kind.ts runs the definitions, and documents their fields. An unrecognised setting is reported as not known.
  */
+import { backupKinds } from './backup.ts';
 import { ebsKinds } from './ebs.ts';
 import { type Opening, policyOpenings } from './external-principals.ts';
 import { arnOf, byType, defineKind, type ExamineKind, keyIf, keyOr, type NamedResource } from './kind.ts';
 import { rdsKinds } from './rds.ts';
 import type { Scope } from './scope.ts';
+import { secretKind } from './secrets.ts';
 
 const itself = (name: string): string => name;
 
@@ -28,29 +30,52 @@ const topicAttributes = async ({ scope, arn }: NamedResource) =>
   (await scope.call('sns:GetTopicAttributes', { TopicArn: arn }))?.Attributes;
 const domainStatus = async ({ scope, name }: NamedResource) =>
   (await scope.call('es:DescribeDomain', { DomainName: name }))?.DomainStatus;
-const listVaults = async (scope: Scope) => (await scope.call('backup:ListBackupVaults', {}))?.BackupVaultList;
+
+/** The actions that return a table's items. A write can return the item that it replaces. */
+const TABLE_READS = [
+  'GetItem',
+  'BatchGetItem',
+  'Query',
+  'Scan',
+  'PartiQLSelect',
+  'ExportTableToPointInTime',
+  'PutItem',
+  'UpdateItem',
+  'DeleteItem',
+].map((action) => `dynamodb:${action}`);
 
 /**
- * Returns a DynamoDB table's resource policy. DynamoDB also reports "not found" for a table that is not
- * active, which must not be mistaken for a deletion.
+ * Returns the external access to a DynamoDB table. DynamoDB also reports "not found" for the policy of a
+ * table that is not active, which must not be mistaken for a deletion.
  */
-async function tablePolicy({ scope, name, arn }: NamedResource): Promise<string | undefined> {
+async function tableOpenings(table: NamedResource): Promise<readonly Opening[] | undefined> {
+  const { scope, name, arn } = table;
   const { output } = await scope.tryCall('dynamodb:DescribeTable', { TableName: name });
   const { TableStatus = 'ACTIVE' } = output?.Table ?? {};
   const { error } = await scope.tryCall('dynamodb:GetResourcePolicy', { ResourceArn: arn });
   if (error === 'ResourceNotFoundException' && !['ACTIVE', 'DELETING'].includes(TableStatus)) {
+    // An archived table allows no operations.
+    if (['ARCHIVING', 'ARCHIVED'].includes(TableStatus)) return undefined;
     scope.addGap('access', 'A table is not active, so its policy could not be read');
-    return undefined;
+    return [];
   }
-  return (await scope.call('dynamodb:GetResourcePolicy', { ResourceArn: arn }))?.Policy;
+  const answer = await scope.call('dynamodb:GetResourcePolicy', { ResourceArn: arn });
+  return byPolicy(table, answer?.Policy, ...TABLE_READS);
 }
 
-const LOCKED = 'a locked vault can refuse to delete its backups';
 /**
- * AWS Backup encrypts these resource types under the vault's key, whatever protects their source
- * (lifetimes.ts).
+ * Returns the names of a Region's Kinesis streams, except those that are being created or deleted. Such a
+ * stream has no records to read, and Kinesis refuses to return its policy.
  */
-const INDEPENDENT_BACKUPS = ['S3', 'EFS', 'Timestream', 'VirtualMachine'];
+async function listStreams(scope: Scope): Promise<readonly string[]> {
+  const { StreamNames = [] } = (await scope.call('kinesis:ListStreams', {})) ?? {};
+  const kept = StreamNames.map(async (StreamName) => {
+    const { output } = await scope.tryCall('kinesis:DescribeStreamSummary', { StreamName });
+    const status = output?.StreamDescriptionSummary?.StreamStatus;
+    return status === 'CREATING' || status === 'DELETING' ? [] : StreamName;
+  });
+  return (await Promise.all(kept)).flat();
+}
 
 /**
  * Returns the OIDC issuers of a Region's EKS clusters. Failed calls are ignored here, because the definition
@@ -67,6 +92,8 @@ export async function listClusterIssuers(scope: Scope): Promise<readonly string[
 export const regionalKinds: readonly ExamineKind[] = [
   ...ebsKinds,
   ...rdsKinds,
+  ...backupKinds,
+  secretKind,
   defineKind({
     kind: 'DynamoDB table',
     list: async (scope) => (await scope.call('dynamodb:ListTables', {}))?.TableNames,
@@ -80,21 +107,7 @@ export const regionalKinds: readonly ExamineKind[] = [
       );
       return [keyOr(Table.SSEDescription.KMSMasterKeyArn, 'unknown'), ...replicas];
     },
-    async openings(_, table) {
-      const reads = [
-        'GetItem',
-        'BatchGetItem',
-        'Query',
-        'Scan',
-        'PartiQLSelect',
-        'ExportTableToPointInTime',
-        'PutItem',
-        'UpdateItem',
-        'DeleteItem',
-      ];
-      // A write can return the item that it replaces.
-      return byPolicy(table, await tablePolicy(table), ...reads.map((action) => `dynamodb:${action}`));
-    },
+    openings: (_, table) => tableOpenings(table),
   }),
   defineKind({
     kind: 'EFS file system',
@@ -109,42 +122,6 @@ export const regionalKinds: readonly ExamineKind[] = [
       // Without a policy, access depends only on the network, which is not examined.
       if (answer && !answer.Policy) return undefined;
       return ifReachable(byPolicy(system, answer?.Policy, 'elasticfilesystem:ClientMount'));
-    },
-  }),
-  defineKind({
-    kind: 'Secret',
-    list: async (scope) =>
-      (await scope.call('secretsmanager:ListSecrets', { IncludePlannedDeletion: true, MaxResults: 100 }))
-        ?.SecretList,
-    name: (secret) => secret.Name,
-    arn: (name, scope, { ARN }) => ARN ?? scope.arn('secretsmanager', `secret:${name}`),
-    async key({ KmsKeyId, PrimaryRegion }, { arn, scope }) {
-      if (PrimaryRegion && scope.account.only.length > 0)
-        scope
-          .about(undefined)
-          .addGap('data', 'A secret has replicas, perhaps in a Region that was not examined');
-      const answer = await scope.call('secretsmanager:ListSecretVersionIds', {
-        SecretId: arn,
-        IncludeDeprecated: true,
-        MaxResults: 100,
-      });
-      const keys = new Set([
-        KmsKeyId,
-        ...(answer?.Versions ?? []).flatMap(({ KmsKeyIds = [] }) => KmsKeyIds),
-      ]);
-      return [...keys].map((key) =>
-        key === 'DefaultEncryptionKey' ? 'aws-managed' : keyOr(key, 'aws-managed'),
-      );
-    },
-    obstacle: ({ OwningService }) => OwningService && 'another service of AWS manages the secret',
-    async openings(_, secret) {
-      const answer = await secret.scope.call('secretsmanager:GetResourcePolicy', { SecretId: secret.arn });
-      return byPolicy(
-        secret,
-        answer?.ResourcePolicy,
-        'secretsmanager:GetSecretValue',
-        'secretsmanager:PutResourcePolicy',
-      );
     },
   }),
   defineKind({
@@ -200,49 +177,6 @@ export const regionalKinds: readonly ExamineKind[] = [
     name: (group) => group.logGroupName,
     arn: arnOf('logs', 'log-group:'),
     key: (group) => keyOr(group.kmsKeyId, 'aws-owned'),
-  }),
-  defineKind({
-    kind: 'Backup vault',
-    list: listVaults,
-    name: (vault) => vault.BackupVaultName,
-    arn: arnOf('backup', 'backup-vault:'),
-    key: (vault) =>
-      vault.EncryptionKeyType === 'AWS_OWNED_KMS_KEY'
-        ? 'aws-owned'
-        : keyOr(vault.EncryptionKeyArn, 'unknown'),
-    obstacle: ({ Locked }) => (Locked ? LOCKED : undefined),
-    async openings(_, vault) {
-      const answer = await vault.scope.call('backup:GetBackupVaultAccessPolicy', {
-        BackupVaultName: vault.name,
-      });
-      return byPolicy(
-        vault,
-        answer?.Policy,
-        'backup:StartRestoreJob',
-        'backup:StartCopyJob',
-        'backup:CopyFromBackupVault',
-      );
-    },
-  }),
-  defineKind({
-    kind: 'Recovery point',
-    async list(scope) {
-      const ofVaults = ((await listVaults(scope)) ?? []).map(async ({ BackupVaultName, Locked }) => {
-        if (!BackupVaultName) return [];
-        const vault = scope.arn('backup', `backup-vault:${BackupVaultName}`);
-        const answer = await scope.call('backup:ListRecoveryPointsByBackupVault', { BackupVaultName }, vault);
-        return (answer?.RecoveryPoints ?? []).map((point) => ({ ...point, Locked }));
-      });
-      return (await Promise.all(ofVaults)).flat();
-    },
-    name: (point) => point.RecoveryPointArn,
-    arn: itself,
-    key: (point) =>
-      point.EncryptionKeyType === 'AWS_OWNED_KMS_KEY'
-        ? 'aws-owned'
-        : keyIf(point.IsEncrypted, point.EncryptionKeyArn),
-    usage: ({ ResourceType = '' }) => ({ isInUse: !INDEPENDENT_BACKUPS.includes(ResourceType), links: [] }),
-    obstacle: ({ Locked }) => (Locked ? LOCKED : undefined),
   }),
   defineKind({
     kind: 'ECR repository',
@@ -310,7 +244,7 @@ export const regionalKinds: readonly ExamineKind[] = [
   defineKind({
     kind: 'Kinesis stream',
     covers: 'new records',
-    list: async (scope) => (await scope.call('kinesis:ListStreams', {}))?.StreamNames,
+    list: listStreams,
     name: itself,
     arn: arnOf('kinesis', 'stream/'),
     async key(StreamName, { scope }) {

@@ -49,10 +49,6 @@ const canBeShared = async (
  */
 const links = ['any database'];
 
-/** Returns why a snapshot cannot be moved to another key, or undefined for a manual snapshot, which can. */
-const unlessManual = (type: string | undefined): string | undefined =>
-  type === 'manual' ? undefined : 'RDS deletes only manual snapshots on request';
-
 /** Returns the external access ("openings") of the accounts that may restore a snapshot. */
 function byRestoring(
   scope: Scope,
@@ -89,7 +85,6 @@ export const rdsKinds: readonly ExamineKind[] = [
     arn: arnOf('rds', 'snapshot:'),
     key: rdsKey,
     usage: () => ({ isInUse: false, links }),
-    obstacle: (snapshot) => unlessManual(snapshot.SnapshotType),
     async openings(item, snapshot) {
       if (!(await canBeShared(item, snapshot))) return [];
       const { name, scope } = snapshot;
@@ -104,7 +99,6 @@ export const rdsKinds: readonly ExamineKind[] = [
     arn: arnOf('rds', 'cluster-snapshot:'),
     key: rdsKey,
     usage: () => ({ isInUse: false, links }),
-    obstacle: (snapshot) => unlessManual(snapshot.SnapshotType),
     async openings(item, snapshot) {
       if (!(await canBeShared(item, snapshot))) return [];
       const { name, scope } = snapshot;

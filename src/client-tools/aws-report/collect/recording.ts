@@ -23,6 +23,8 @@ export interface AwsAccount {
   readonly only: readonly string[];
   /** The host that answered, if it does not belong to AWS. */
   readonly otherHost?: string;
+  /** The ID of the account's organization. Set only if the report covers that whole organization. */
+  readonly organization?: string;
   /** Set if the account's role could not be assumed. It names the role and the error code. */
   readonly refusal?: string;
 }
@@ -150,9 +152,13 @@ function parseHead({ at, isDemo, accounts }: Record<string, unknown>): Recording
 const isAccount = (value: unknown): value is AwsAccount =>
   isObject(value) &&
   Array.isArray(value.only) &&
-  [value.id, value.partition, value.home, value.otherHost ?? '', value.refusal ?? '', ...value.only].every(
-    (text) => typeof text === 'string',
-  );
+  [
+    value.id,
+    value.partition,
+    value.home,
+    ...value.only,
+    ...[value.otherHost, value.organization, value.refusal].map((optional) => optional ?? ''),
+  ].every((text) => typeof text === 'string');
 
 async function fetchPages(send: SendToAws, request: AwsRequest): Promise<AwsReply> {
   const { keep, pages, absent, mayBeEmpty } = callRow(request.call);

@@ -3,6 +3,7 @@
  * such as the result of a denied call, is recorded as a "gap". All calls go through a `Recording`, which
  * keeps their responses.
  */
+import { meansNotOffered } from './availability.ts';
 import { type CallInput, type CallName, type CallResult, callRow, type Topic } from './calls.ts';
 import { meansDeleted } from './deletions.ts';
 import { EVERYTHING, type Gap } from './gaps.ts';
@@ -53,7 +54,8 @@ export class Scope {
   }
 
   /**
-   * Makes a call. If the call fails, records a gap and returns the pages that arrived, or undefined.
+   * Makes a call. If the call fails, records a gap and returns the pages that arrived, or undefined. A
+   * service that does not exist in the Region returns undefined without a gap.
    *
    * @param parent The ARN of the resource whose contents the call lists. A "not found" error is attributed to
    *   that resource, and any other error to this scope.
@@ -64,11 +66,12 @@ export class Scope {
     parent?: string,
   ): Promise<CallResult<Name> | undefined> {
     const { output, error } = await this.tryCall(call, input);
-    if (error !== undefined) {
-      const service = call.slice(0, call.indexOf(':'));
-      const scope = parent && meansDeleted({ service, error }) ? this.about(parent) : this;
-      scope.addGap(callRow(call).topic, `${call} failed with ${error}`, { service, error });
-    }
+    if (error === undefined) return output;
+    const failure = { service: call.slice(0, call.indexOf(':')), error };
+    if (output === undefined && meansNotOffered(failure, this.account.partition, this.region))
+      return undefined;
+    const scope = parent && meansDeleted(failure) ? this.about(parent) : this;
+    scope.addGap(callRow(call).topic, `${call} failed with ${error}`, failure);
     return output;
   }
 

@@ -5,10 +5,10 @@
 import type { Topic } from '../collect/calls.ts';
 import type { Opening } from '../collect/external-principals.ts';
 import type { Access, KeyRisk } from '../collect/keys.ts';
+import type { KindName } from '../collect/lifetimes.ts';
 import type { AccountSurvey, AwsRole } from '../collect/survey.ts';
 import { hsmExportFinder } from './hsm-export.ts';
 import type { AwsInventory, EvaluatedKey, EvaluatedResource } from './inventory.ts';
-import { weightOf } from './moves.ts';
 
 /** The kinds of finding. `exported-from-cloudhsm` is a key that may have been exported from CloudHSM. */
 export const findingKinds = [
@@ -159,6 +159,36 @@ function rolesOf(surveys: readonly AccountSurvey[]): readonly AwsRole[] {
 }
 
 /**
+ * The amount of data that a resource is assumed to have, for ranking. Contents and sizes are not read, so it
+ * depends only on the kind of resource.
+ */
+const weightOfKind: Readonly<Record<KindName, number>> = {
+  'S3 bucket': 100,
+  'RDS instance': 100,
+  'RDS cluster': 100,
+  'DynamoDB table': 100,
+  'Redshift cluster': 100,
+  'EFS file system': 100,
+  'OpenSearch domain': 100,
+  'EBS volume': 10,
+  'EBS snapshot': 10,
+  'RDS snapshot': 10,
+  'RDS cluster snapshot': 10,
+  'Backup vault': 10,
+  'Recovery point': 10,
+  Secret: 10,
+  'ElastiCache group': 10,
+  'SSM parameter': 1,
+  'Lambda function': 1,
+  'SQS queue': 1,
+  'SNS topic': 1,
+  'Kinesis stream': 1,
+  'Log group': 1,
+  'ECR repository': 1,
+  'EKS cluster': 1,
+};
+
+/**
  * Sorts the findings. The kind of finding with the most data at stake comes first. Within a kind, certain
  * findings come first, then the earliest dates, and then those with the most data.
  */
@@ -166,7 +196,7 @@ function rankFindings(
   found: readonly AwsFinding[],
   resources: readonly EvaluatedResource[],
 ): readonly AwsFinding[] {
-  const weights = new Map(resources.map((each) => [each.arn, weightOf(each)]));
+  const weights = new Map(resources.map((each) => [each.arn, weightOfKind[each.kind]]));
   const weigh = (findings: readonly AwsFinding[]) => {
     const arns = new Set(findings.flatMap((each) => [each, ...each.data].map(({ arn }) => arn)));
     return [...arns].reduce((sum, arn) => sum + (weights.get(arn) ?? 0), 0);

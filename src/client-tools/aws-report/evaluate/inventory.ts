@@ -53,7 +53,6 @@ interface Resolved {
   readonly protection: Protection;
   readonly key?: string;
   readonly isDeleted?: boolean;
-  readonly isUnusable?: boolean;
 }
 
 /** Returns the keys and resources, each list with the least protected first. */
@@ -71,10 +70,7 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
     if (typeof setting === 'string') return { protection: setting };
     const name = qualifyKey(setting.key, resource);
     const key = byName.get(name);
-    if (key) {
-      const isUnusable = key.risk !== undefined && !key.risk.isUsable;
-      return { protection: key.protection, key: key.arn, isDeleted: key.isDeleted === true, isUnusable };
-    }
+    if (key) return { protection: key.protection, key: key.arn, isDeleted: key.isDeleted === true };
     if (isAliasOfAws(name)) return { protection: 'aws-managed', key: name };
     unresolved.getOrInsert(name, resource);
     return { protection: 'unknown', key: name };
@@ -98,9 +94,6 @@ export function takeInventory(surveys: readonly AccountSurvey[]): AwsInventory {
       protection,
       keys: named,
       dataKey,
-      ...(found.some(({ isUnusable }) => isUnusable) && {
-        obstacle: 'data under an unusable key cannot be copied',
-      }),
       ...(isLost && { isLost: true }),
       ...levels,
       ...(isDoubtful && { ifStatementsHold: 'not-known' }),

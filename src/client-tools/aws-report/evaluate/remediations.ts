@@ -23,7 +23,7 @@ export interface AwsRemediation {
   readonly policy?: object;
 }
 
-export const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
+const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
 /** The price of a customer managed key, as text. */
 const perKey = `${dollars(prices.key.usd)} a month for each key`;
 

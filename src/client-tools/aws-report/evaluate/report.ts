@@ -17,7 +17,6 @@ import { type Comparison, compareReports, isRegression } from './baseline.ts';
 import { type ProtectionText, protectionText } from './encryption-setups.ts';
 import { type AwsFinding, collectFindings, type FindingKind, findingKinds, findingRows } from './findings.ts';
 import { type AwsInventory, hasUnknownKeys, takeInventory } from './inventory.ts';
-import { type MovePlan, planMoves } from './moves.ts';
 import { type AwsRemediation, remedies } from './remediations.ts';
 import { type Selection, select } from './selection.ts';
 import { awsStatements, type DatedFact, dataKeyFacts, legalFacts, neverExamined } from './sources.ts';
@@ -43,8 +42,6 @@ export interface AwsReport extends AwsInventory {
   };
   /** Set if the report was compared with a baseline. */
   readonly baseline?: Comparison;
-  /** The resources to move to a key that is held outside AWS. */
-  readonly plan: MovePlan;
   readonly remedies: readonly AwsRemediation[];
   /** AWS's own statements about its access. */
   readonly statements: readonly DatedFact[];
@@ -99,7 +96,6 @@ function evaluateAccounts(
       },
     }),
     findings: collectFindings(inventory, surveys).filter(({ arn }) => !leftOut?.has(arn)),
-    plan: planMoves(inventory.resources),
     mayHide: findingKinds.filter((kind) => findingRows[kind].needs.some((topic) => topics.has(topic))),
     ...inventory,
     protections: protectionText,

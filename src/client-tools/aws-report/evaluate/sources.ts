@@ -174,5 +174,6 @@ export const neverExamined: readonly string[] = [
   'Who can only write, delete or invoke, except for buckets that are publicly writable.',
   "S3 access points, presigned URLs, Resource Access Manager, subscriptions, and what AWS's services do on behalf of others.",
   'The sharing of EBS volumes, RDS instances and clusters, parameters, log groups, recovery points, Redshift, EKS, ElastiCache, and EFS without a policy.',
+  'The sharing of secrets that are scheduled for deletion, and of archived tables, if AWS withholds their policies.',
   'The policies of your organization. They can only remove access that is listed here.',
 ];

@@ -27,7 +27,6 @@ const columns = [
   'outsiders',
   'findings',
   'not known',
-  'step',
 ] as const;
 type CsvRow = { readonly [Column in (typeof columns)[number]]?: string | undefined };
 
@@ -78,10 +77,6 @@ export function awsCsv(report: AwsReport): string {
       outsiders: externalPrincipalsText(each.access),
     };
   };
-  const steps = new Map([
-    ...report.plan.moves.map(({ arn, step }) => [arn, step] as const),
-    ...report.plan.unmoved.map(({ arn, because }) => [arn, `None, because ${because}.`] as const),
-  ]);
   const listed = new Set([...report.resources, ...report.keys].map(({ arn }) => arn));
   const others = [...new Set([...findings.keys(), ...gaps.keys()])].flatMap((arn) =>
     arn && !listed.has(arn) ? arn : [],
@@ -94,7 +89,6 @@ export function awsCsv(report: AwsReport): string {
       kind: each.kind,
       covers: each.covers,
       keys: each.keys.join(' '),
-      step: steps.get(each.arn),
     })),
     ...report.keys.map((each) => ({
       ...evaluation(each),

@@ -9,7 +9,7 @@ import {
   protectionText,
   type TwoLevels,
 } from '../evaluate/encryption-setups.ts';
-import type { EvaluatedResource } from '../evaluate/inventory.ts';
+import { type EvaluatedResource, hasUnknownKeys } from '../evaluate/inventory.ts';
 import type { AwsReport } from '../evaluate/report.ts';
 import { findExportedKeys } from './keys.ts';
 
@@ -20,6 +20,8 @@ import { findExportedKeys } from './keys.ts';
 export interface ComparedOption extends ProtectionText, TwoLevels {
   /** The number of the report's resources that use it. */
   readonly resources: number;
+  /** Whether a gap may hide resources that use it. */
+  readonly mayBeHidden: boolean;
   /** Set if `resources` is inferred from evidence, because AWS does not report this option. */
   readonly isInferred?: true;
   readonly price: string;
@@ -36,12 +38,15 @@ export function compareOptions(report: AwsReport): readonly ComparedOption[] {
     return protection === 'aws-managed' ? 'aws-owned' : protection;
   };
   const users = Map.groupBy(resources, optionOf);
+  const hasUnknownData = hasUnknownKeys(report);
+  const mayHideExports = report.mayHide.includes('exported-from-cloudhsm');
   const option = (id: ReturnType<typeof optionOf>, price: string): ComparedOption => {
     const protection = id === 'exported' ? 'imported' : id;
     return {
       ...protectionText[protection],
       ...evaluateEncryptionSetup(protection, 'stated'),
       resources: users.get(id)?.length ?? 0,
+      mayBeHidden: hasUnknownData || (id === 'exported' && mayHideExports),
       price,
     };
   };

@@ -10,30 +10,23 @@ import { type Html, html } from '../../../custody/html.ts';
 import { type Level, levelStyles, levels, levelText } from '../../../custody/levels.ts';
 import type { TwoLevels } from '../evaluate/encryption-setups.ts';
 import { type AwsFinding, type FindingKind, findingKinds, findingRows } from '../evaluate/findings.ts';
-import type { Move } from '../evaluate/moves.ts';
 import { type AwsRemediation, priceNote } from '../evaluate/remediations.ts';
 import type { AwsReport } from '../evaluate/report.ts';
 import { type DatedFact, legalNote } from '../evaluate/sources.ts';
 import { type ComparedOption, compareOptions } from './encryption-options.ts';
 import { describeKeys, keyCaveats } from './keys.ts';
-import {
-  changesTitle,
-  changeText,
-  costText,
-  groupMoves,
-  MOVES_TITLE,
-  migrationText,
-  unmovedTexts,
-} from './plan.ts';
 import { awsStyle } from './style.ts';
 import {
   answerReason,
   answerText,
+  changesTitle,
+  changeText,
   count,
   dataText,
   externalPrincipalsText,
   findingText,
   groupGaps,
+  migrationText,
   nextStep,
   notAwsNotes,
   QUESTION,
@@ -74,12 +67,12 @@ ${selectionNotes(report).map((note) => html`<p><b>${note}</b></p>`)}
 <p>AWS can access the data under all <a href="#options">six encryption options</a>. To prevent that, you must encrypt the data before AWS receives it: see <a href="#remedies">what you can do</a>.</p></div>
 <div class="card"><h3>${report.findings.length > 0 ? 'Most important findings' : 'What would help'}</h3>${topFindings(report).map((each) => html`<p><b>${findingRows[each.kind].title}:</b> ${findingText(each, 2)}</p>`)}<p><b>Next:</b> ${nextStep(report)}</p></div></div>
 ${report.gaps.length > 0 ? html`<p class="soft">This report is incomplete: see <a href="#gaps">what was not examined</a>.</p>` : ''}
-${changesSection(report)}${migrationSection(report)}${movesSection(report)}
 ${comparison(report)}
+${changesSection(report)}
 ${report.resources.length > 0 ? picture(report) : ''}
 <h2>Findings, most important first</h2>
 ${[...new Set([...report.findings.map(({ kind }) => kind), ...findingKinds])].map((kind) => findingsOfKind(report, kind))}
-<h2 id="remedies">What you can do</h2><div class="two">${report.remedies.map(remediationCard)}</div>
+<h2 id="remedies">What you can do</h2>${migrationNote(report)}<div class="two">${report.remedies.map(remediationCard)}</div>
 <p class="soft">${priceNote} No change can take back data that AWS could read before the change.</p>
 ${gapsSection(report)}
 <h2>What AWS states</h2><p class="soft">This report cannot verify these statements.</p>${datedFacts(report.statements)}
@@ -149,8 +142,11 @@ function picture({ resources }: AwsReport): Html {
 <div class="legend">${shown.map((level) => html`${statedChip(level)}<span class="soft">${awsMeanings[level] ?? levelStyles[level].meaning}</span>`)}</div>`;
 }
 
-function usageText({ resources, isInferred }: ComparedOption): string {
-  if (resources === 0) return 'Not found in use';
+function usageText({ resources, mayBeHidden, isInferred }: ComparedOption): string {
+  if (resources === 0)
+    return mayBeHidden
+      ? 'Not known whether it is in use, because not everything could be examined'
+      : 'Not found in use';
   return isInferred
     ? `Possibly used by ${count(resources, 'resource')}. This is evidence, not proof, so the list of resources shows this option as imported key material (BYOK).`
     : `Used by ${count(resources, 'resource')}`;
@@ -199,36 +195,9 @@ function changesSection({ baseline }: AwsReport): Html | string {
   return html`<h2>${changesTitle(baseline)}</h2>${bullets([...changes.slice(0, MOST_CHANGES).map(changeText), ...more])}`;
 }
 
-function migrationSection(report: AwsReport): Html | string {
+function migrationNote(report: AwsReport): Html | string {
   const text = migrationText(report);
-  if (text === undefined) return '';
-  return html`<h2 id="migrate">Migrate buckets and application keys off AWS</h2>
-<p><b>${text}</b> The command shows a plan first, and its --only option selects buckets as it does for this report. See <a href="#remedies">the price and limitations</a>.</p>`;
-}
-
-function movesSection({ plan, protections }: AwsReport): Html | string {
-  const { moves } = plan;
-  const unmoved = plan.unmoved.length > 0 ? bullets(unmovedTexts(plan)) : '';
-  if (moves.length === 0)
-    return unmoved && html`<h2 id="moves">No change of key is recommended</h2>${unmoved}`;
-  const rows = groupMoves(plan).map(({ kind, moves: same, step, becomes }) => [
-    html`${kind} (${same.length})${namesByPlace(same)}`,
-    [...new Set(same.map(({ from }) => protections[from].name))].join(', '),
-    step,
-    chip(becomes),
-  ]);
-  return html`<h2 id="moves">${MOVES_TITLE}</h2>
-<p><b>${costText(plan)}</b> That price covers one key in each Region of each account, and excludes the cost of copying the data. The server must run outside AWS, around the clock. While the server is down, the data cannot be read. If the server's keys are lost, the data is lost. See <a href="#remedies">the setup and limitations</a>.</p>
-<div class="list">${table(['Resources', 'Current encryption', 'Step', 'Can AWS read the data afterwards?'], rows)}</div>
-<p class="soft">Buckets come first, then snapshots, backups and secrets. Within each row, the least protected resources come first. This report does not read sizes or contents, so select the data that matters with --only. The CSV report (--csv) lists the step for every resource.</p>${unmoved}`;
-}
-
-/** Names the first resources of a recommendation, with a line for each account and Region. */
-function namesByPlace(moves: readonly Move[]): Html {
-  const places = Map.groupBy(moves.slice(0, MOST_FINDINGS), ({ account, region }) => `${account}, ${region}`);
-  const lines = [...places].map(([place, all]) => `${all.map(({ name }) => name).join(', ')} (${place})`);
-  const more = moves.length > MOST_FINDINGS ? [`and ${moves.length - MOST_FINDINGS} more`] : [];
-  return html`${[...lines, ...more].map((line) => html`<small>${line}</small>`)}`;
+  return text === undefined ? '' : html`<p><b>${text}</b></p>`;
 }
 
 function findingsOfKind(report: AwsReport, kind: FindingKind): Html {

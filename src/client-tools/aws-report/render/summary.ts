@@ -4,13 +4,15 @@ import { type Level, levels } from '../../../custody/levels.ts';
 import { findingKinds, findingRows } from '../evaluate/findings.ts';
 import type { AwsReport } from '../evaluate/report.ts';
 import { describeKeys, keyCaveats } from './keys.ts';
-import { changesTitle, changeText, costText, groupMoves, migrationText, unmovedTexts } from './plan.ts';
 import {
   answerReason,
   answerText,
+  changesTitle,
+  changeText,
   count,
   findingText,
   groupGaps,
+  migrationText,
   nextStep,
   notAwsNotes,
   QUESTION,
@@ -20,7 +22,6 @@ import {
 } from './text.ts';
 
 const MOST_CHANGES = 3;
-const MOST_NAMES = 3;
 const MOST_KEYS_PER_OPTION = 10;
 
 /**
@@ -41,10 +42,10 @@ export function summarySections(report: AwsReport, page?: string): readonly Summ
     ...(report.resources.length > 0 ? [{ paragraphs: [statedText(report)] }] : []),
     ...keySections(report),
     { title: 'Findings', items: findingTexts(report) },
-    ...changesOrRecommendations(report),
+    ...changesOrMigration(report),
     { paragraphs: [`Next: ${nextStep(report)}`] },
     { paragraphs: [gapsText(report)] },
-    { paragraphs: [`For all steps, the evidence and what was not examined, ${whereToFindMore}.`] },
+    { paragraphs: [`For the evidence, your options and what was not examined, ${whereToFindMore}.`] },
   ];
 }
 
@@ -67,15 +68,15 @@ function keySections(report: AwsReport): readonly SummarySection[] {
   ];
 }
 
-/** Lists the changes since an earlier report (the baseline) if there is one, and else the recommendations. */
-function changesOrRecommendations(report: AwsReport): readonly SummarySection[] {
+/** Lists the changes since an earlier report (the baseline) if there is one, and else offers a migration. */
+function changesOrMigration(report: AwsReport): readonly SummarySection[] {
   const { baseline } = report;
   if (baseline) {
     const changes = baseline.changes.slice(0, MOST_CHANGES);
     return [{ title: `${changesTitle(baseline)}.`, items: changes.map(changeText) }];
   }
-  const items = recommendations(report);
-  return items.length > 0 ? [{ title: 'Recommendations', items }] : [];
+  const migration = migrationText(report);
+  return migration ? [{ paragraphs: [migration] }] : [];
 }
 
 const statedAccess: Readonly<Record<Exclude<Level, 'not-known'>, string>> = {
@@ -106,21 +107,6 @@ function statedText({ resources }: AwsReport): string {
   );
 }
 
-/** Returns the recommendations, with the step for the most important group of resources. */
-function recommendations(report: AwsReport): readonly string[] {
-  const { plan } = report;
-  const first = groupMoves(plan)
-    .slice(0, 1)
-    .flatMap(({ kind, moves, step }) => {
-      const names = moves.map(({ name }) => name);
-      return [
-        costText(plan),
-        `Start with ${count(moves.length, kind)} (${some(names, MOST_NAMES)}). ${step}`,
-      ];
-    });
-  return [migrationText(report) ?? [], first, unmovedTexts(plan)].flat();
-}
-
 /**
  * Returns a text for each kind of finding that occurs, the most important first, and then lists the kinds
  * that do not occur.
@@ -133,7 +119,7 @@ function findingTexts({ findings, mayHide }: AwsReport): readonly string[] {
   );
   for (const [words, isHidden] of [
     ['None found', false],
-    ['None found, but not everything could be examined', true],
+    ['Not known, because not everything could be examined', true],
   ] as const) {
     const kinds = findingKinds.filter((kind) => !byKind.has(kind) && mayHide.includes(kind) === isHidden);
     if (kinds.length > 0)

@@ -6,7 +6,9 @@
 import { type Level, levelText } from '../../../custody/levels.ts';
 import type { Access } from '../collect/keys.ts';
 import type { Gap } from '../collect/scope.ts';
+import type { Change, Comparison } from '../evaluate/baseline.ts';
 import { type AwsFinding, findingRows } from '../evaluate/findings.ts';
+import { MIGRATE_COMMAND } from '../evaluate/remediations.ts';
 import type { AwsReport } from '../evaluate/report.ts';
 
 export const QUESTION = 'Can AWS, or a government through AWS, read your data?';
@@ -95,26 +97,16 @@ export function topFindings({ findings }: AwsReport): readonly AwsFinding[] {
   return [...new Set([findings[0] ?? [], urgent ?? []].flat())];
 }
 
-/**
- * Returns the recommended next step. Public access and data at risk of loss come before any change of key.
- */
-export function nextStep(report: AwsReport): string {
-  const { gaps, findings, plan } = report;
-  const [move] = plan.moves;
-  if (move) {
-    const steps = [
-      findings.some(({ kind, isDoubtful }) => kind === 'public' && !isDoubtful) && 'remove the public access',
-      findings.some(({ kind, due }) => kind === 'key-at-risk' && due !== undefined) &&
-        'save the data that is at risk of loss',
-      move.kind === 'S3 bucket'
-        ? `migrate S3 bucket ${move.name}${move.to === 'external' ? ', or move it to an external key store' : ''}`
-        : `move ${move.kind} ${move.name} to an external key store`,
-    ];
-    const text = steps.filter(Boolean).join(', then ');
-    return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
-  }
-  const [first, urgent] = topFindings(report);
-  if (first) return `${findingRows[first.kind].next}${urgent ? ' Also remove the public access.' : ''}`;
+/** Returns the recommended next step. Public access and data at risk of loss come before other findings. */
+export function nextStep({ gaps, findings }: AwsReport): string {
+  const isPublic = findings.some(({ kind, isDoubtful }) => kind === 'public' && !isDoubtful);
+  const isAtRisk = findings.some(({ kind, due }) => kind === 'key-at-risk' && due !== undefined);
+  if (isPublic && isAtRisk)
+    return 'Remove the public access, unless it is intended. Then save the data that is at risk of loss.';
+  if (isPublic) return findingRows.public.next;
+  if (isAtRisk) return findingRows['key-at-risk'].next;
+  const [first] = findings;
+  if (first) return findingRows[first.kind].next;
   if (gaps.length > 0)
     return 'Fix the causes of the gaps, and run the report again. --print-policy lists the calls that must be allowed.';
   return 'The answer becomes "No" only if you encrypt the data before AWS receives it.';
@@ -134,3 +126,25 @@ export const groupGaps = (
   gaps: readonly Gap[],
 ): readonly (readonly [reason: string, gaps: readonly Gap[]])[] =>
   [...Map.groupBy(gaps, ({ reason }) => reason)].sort(([, a], [, b]) => b.length - a.length);
+
+/**
+ * Returns the recommendation to migrate off AWS, or undefined if the report has no bucket and no customer
+ * key.
+ */
+export function migrationText({ resources, keys }: AwsReport): string | undefined {
+  const canMigrate =
+    resources.some(({ kind }) => kind === 'S3 bucket') ||
+    keys.some(({ protection, isDeleted }) => protection !== 'aws-managed' && !isDeleted);
+  if (!canMigrate) return undefined;
+  return `The strongest option for buckets and application keys is to migrate them to your own server, with ${MIGRATE_COMMAND}. Once the applications have also left AWS, AWS cannot read their new data.`;
+}
+
+export function changesTitle({ at, changes }: Comparison): string {
+  const counts = [...Map.groupBy(changes, ({ change }) => change)].map(
+    ([change, all]) => `${all.length} ${change}`,
+  );
+  return `Since ${at.slice(0, 10)}: ${counts.join(', ') || 'no change was found'}`;
+}
+
+export const changeText = ({ change, text }: Change): string =>
+  `${change.charAt(0).toUpperCase()}${change.slice(1)}: ${text}`;

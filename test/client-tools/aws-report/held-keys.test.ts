@@ -1,18 +1,16 @@
-/** A move is recommended only if AWS would accept it, and if it gives the promised level. */
+/** An external key store does not protect a resource whose data key AWS holds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { compareReports } from '../../../src/client-tools/aws-report/evaluate/baseline.ts';
 import type { AwsReport } from '../../../src/client-tools/aws-report/evaluate/report.ts';
 import { everyKind } from './every-kind.ts';
-import { type Answers, keyArn, refuse, reportWith } from './support.ts';
+import { keyArn, refuse, reportWith } from './support.ts';
 
-const movedKinds = ({ plan }: AwsReport) => plan.moves.map(({ kind }) => kind).sort();
 const levelOf = ({ resources }: AwsReport, kind: string) =>
   resources.find((each) => each.kind === kind)?.possible;
 const underKey = { Encrypted: true, KmsKeyId: keyArn('k') };
 
-test('exactly those kinds are moved that an external key improves, and they get the promised level', async () => {
-  const before = await reportWith(everyKind('AWS_KMS'));
+test('under an external key, exactly the kinds whose data key AWS holds stay at "Yes, permanently"', async () => {
   const copy = { SnapshotId: 'snap-one', VolumeId: 'vol-ffffffff', Encrypted: true, KmsKeyId: keyArn('own') };
   const { resources, gaps } = await reportWith({
     ...everyKind('EXTERNAL_KEY_STORE'),
@@ -20,8 +18,8 @@ test('exactly those kinds are moved that an external key improves, and they get 
   });
   assert.deepEqual(gaps, []);
   assert.deepEqual(
-    new Map(before.plan.moves.map(({ arn, becomes }) => [arn, becomes])),
-    new Map(resources.flatMap(({ arn, possible }) => (possible === 'permanently' ? [] : [[arn, possible]]))),
+    new Set(resources.map(({ possible }) => possible)),
+    new Set(['permanently', 'until-revoked']),
   );
   assert.deepEqual(
     resources.flatMap(({ kind, possible }) => (possible === 'permanently' ? kind : [])).sort(),
@@ -40,34 +38,6 @@ test('exactly those kinds are moved that an external key improves, and they get 
       'Redshift cluster',
     ],
   );
-});
-
-test('the demo moves neither its volumes nor its databases', async () => {
-  const demo = await reportWith({});
-  assert.deepEqual(new Set(movedKinds(demo)), new Set(['EBS snapshot', 'Log group', 'S3 bucket']));
-  assert.equal(demo.plan.moves.length, 17);
-});
-
-test('nothing is moved that AWS would refuse to move', async () => {
-  const all = movedKinds(await reportWith(everyKind('AWS_KMS')));
-  const logDelivery = { Effect: 'Allow', Principal: { Service: 'logging.s3.amazonaws.com' }, Action: '*' };
-  const logGroup = { URI: 'http://acs.amazonaws.com/groups/s3/LogDelivery' };
-  const snapshot = { SnapshotId: 's', VolumeId: 'v', StorageTier: 'archive', ...underKey };
-  const vault = { BackupVaultName: 'v', Locked: true, EncryptionKeyArn: keyArn('k') };
-  const disabled = { KeyManager: 'CUSTOMER', KeyState: 'Disabled', Origin: 'AWS_KMS' };
-  const cases: readonly (readonly [Answers, readonly string[]])[] = [
-    [{ 's3:GetBucketPolicy': { Policy: JSON.stringify({ Statement: logDelivery }) } }, ['S3 bucket']],
-    [{ 's3:GetBucketAcl': { Grants: [{ Grantee: logGroup }] } }, ['S3 bucket']],
-    [{ 'ec2:DescribeSnapshots': { Snapshots: [snapshot] } }, ['EBS snapshot']],
-    [{ 'secretsmanager:ListSecrets': { SecretList: [{ Name: 's', OwningService: 'rds' }] } }, ['Secret']],
-    [{ 'backup:ListBackupVaults': { BackupVaultList: [vault] } }, ['Backup vault', 'Recovery point']],
-    [{ 'kms:DescribeKey': { KeyMetadata: disabled } }, all],
-  ];
-  for (const [answers, refused] of cases)
-    assert.deepEqual(
-      movedKinds(await reportWith({ ...everyKind('AWS_KMS'), ...answers })),
-      all.filter((kind) => !refused.includes(kind)),
-    );
 });
 
 test('a snapshot is not known if the volumes that may share its data key cannot be listed', async () => {
