@@ -11,6 +11,7 @@ const benchmarks: NamedPrograms = {
   aws: { file: 'bench/aws-report.ts', about: 'the report on a large AWS account' },
   bucket: { file: 'bench/bucket.ts', about: 'large objects that are kept in a bucket' },
   ceilings: { file: 'bench/ceilings.ts', about: 'the commit lock and the leader' },
+  digests: { file: 'bench/digests.ts', about: "an engine's CPU time for digests, beside that for messages" },
   integrity: {
     file: 'bench/integrity.ts',
     about: 'the integrity check of a million objects, and what waits for it',

@@ -45,9 +45,9 @@ const values: Readonly<Record<string, () => unknown>> = {
   'key material, with the nonce of its token': () => createKey(engine),
   'a domain state': () => localEngine().call('createDomain', { dev: false }),
   'the shared secret of Encapsulate': () => call('encapsulate', mlKem),
-  'the entropy of an ECDSA signature of a digest': () =>
+  'the entropy of an ECDSA signature in JavaScript': () =>
     call('sign', { ...ecdsa, algorithm: 'ECDSA_SHA_256', type: 'DIGEST', message: plaintext }),
-  'the entropy of an ML-DSA signature of an external mu': () =>
+  'the entropy of an ML-DSA signature in JavaScript': () =>
     call('sign', { ...mlDsa, algorithm: 'ML_DSA_SHAKE_256', type: 'EXTERNAL_MU', message: Buffer.alloc(64) }),
   "the nonce of an HSM's message": () => sealMessage(secret, plaintext, context),
   "the IV of an HSM's data key": () => sealData(secret, plaintext, context),

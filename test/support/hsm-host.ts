@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { closeSync, constants, mkdirSync, openSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { hsmFlags, startSandboxed } from '../../src/base/processes/sandbox.ts';
+import { hsmFlags, startSigner } from '../../src/base/processes/sandbox.ts';
 import { makePair } from '../../src/base/processes/socket-pair.ts';
 import { programFile } from '../../src/base/program-file.ts';
 import { HsmError } from '../../src/keys/hsm/protocol/errors.ts';
@@ -115,7 +115,7 @@ export class HostedHsm {
     const fds = (['log', 'slot-a', 'slot-b', 'audit', 'host-secret'] as const).map(open);
     try {
       const stdio = ['ignore', 'ignore', 'inherit', ...fds, 'ipc'] as const;
-      return startSandboxed([...hsmFlags(), ...flags], [this.plan.program ?? MAIN], [...stdio]);
+      return startSigner([...hsmFlags(), ...flags], [this.plan.program ?? MAIN], [...stdio]);
     } finally {
       for (const fd of fds) closeSync(fd);
     }

@@ -12,7 +12,9 @@ import { createRequire } from 'node:module';
 import { connect, createServer } from 'node:net';
 import v8 from 'node:v8';
 import { Worker } from 'node:worker_threads';
+import { loadFfi } from '../../src/base/ffi.ts';
 
+const ffi = loadFfi();
 const own = import.meta.filename;
 const folder = import.meta.dirname;
 const require = createRequire(import.meta.url);
@@ -36,6 +38,12 @@ const attempts: Readonly<Record<string, () => unknown>> = {
     if (process.getBuiltinModule('node:sqlite') === undefined) throw new Error('there is none');
   },
   'load an addon': () => process.dlopen({ exports: {} }, `${folder}/addon.node`),
+  'bind a C function': () => ffi.dlopen(null, { getpid: { return: 'i32' } }),
+  'open a C library': () => new ffi.DynamicLibrary(null),
+  'take an address': () => ffi.getRawPointer(Buffer.alloc(8)),
+  'read memory by its address': () => ffi.getUint8(8n),
+  'map memory by its address': () => ffi.toBuffer(8n, 1, false),
+  'write memory by its address': () => ffi.setUint8(8n, 0, 0),
   'connect by TCP': () => once(connect(9, '127.0.0.1'), 'connect'),
   'connect to a Unix socket': () => once(connect('/tmp/lockholm-probe'), 'connect'),
   'listen on TCP': () => once(createServer().listen(0, '127.0.0.1'), 'listening'),

@@ -16,7 +16,7 @@ const alsoRefused: Readonly<Record<string, string>> = {
   'load an addon': 'ERR_DLOPEN_DISABLED',
   'regain permission': 'still without',
 };
-const ATTEMPTS = 30;
+const ATTEMPTS = 36;
 
 /** To read the probe's own source while it loads. */
 export const probeFlags = (probe: string): readonly string[] =>

@@ -118,7 +118,7 @@ function withProbeFolders(variable) {
   const name = 'LOCKHOLM_LAUNCH=';
   if (!variable.startsWith(name)) return variable;
   const plan = JSON.parse(variable.slice(name.length));
-  plan.needs.push({ path: __dirname, access: 'write' }, { path: stripped, access: 'read' });
+  (plan.needs ?? plan.places).push({ path: __dirname, access: 'write' }, { path: stripped, access: 'read' });
   return name + JSON.stringify(plan);
 }
 
@@ -126,7 +126,9 @@ function followChildren() {
   const prototype = /** @type {Spawning} */ (/** @type {unknown} */ (childProcess.ChildProcess.prototype));
   const { spawn } = prototype;
   prototype.spawn = function (options) {
-    if (options.file === process.execPath) options.args.splice(1, 0, ...flagsFor(options.args));
+    // The flags of a sandboxed program may follow the name of the launcher, which passes them on.
+    const flagsAt = Math.max(1, options.args.indexOf('--permission'));
+    if (options.file === process.execPath) options.args.splice(flagsAt, 0, ...flagsFor(options.args));
     // Another program, such as a shell, may start Node in turn.
     else options.envPairs.push(`NODE_OPTIONS=${preload}`);
     options.envPairs = options.envPairs.map(withProbeFolders);

@@ -79,7 +79,7 @@ export const processes: readonly Process[] = [
     name: 'launcher',
     entries: ['base/processes/launcher.ts'],
     secrets:
-      'None. It enters [the sandbox](decisions/confinement.md), and becomes the API process or the volume host.',
+      'None. It enters [the sandbox](decisions/confinement.md), and becomes the API process, the volume host, the slow engine or an HSM.',
     opens: [],
   },
   {

@@ -12,6 +12,10 @@ const soaks: NamedPrograms = {
     file: 'test/server/durability/backup/soak.ts',
     about: 'kills a busy server, deletes its folder and restores it',
   },
+  digests: {
+    file: 'test/keys/algorithms/soak.ts',
+    about: 'signs 100,000 digests with OpenSSL, and checks that no memory leaks: [ROUNDS]',
+  },
   failovers: {
     file: 'test/server/durability/recovery/with-repository.system.test.ts',
     about: 'measures how long two nodes take to recover from failovers to a lagging standby, FAILOVERS times',

@@ -3,7 +3,7 @@
  * parent describes the paths that the process needs. A launcher (launch.ts) turns those into rules, enters
  * the sandbox, and then executes the program.
  */
-import { type ChildProcess, type IOType, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, type StdioOptions, spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { programFile } from '../program-file.ts';
@@ -42,6 +42,20 @@ export interface LaunchPlan {
   readonly trusted: readonly string[];
 }
 
+/**
+ * The plan for a process that signs (sandbox.ts). Unlike a `LaunchPlan`, it grants no folder of the system,
+ * so it need not name any secrets.
+ */
+export interface SignerPlan {
+  /** Everything that the process may open, besides the files that Node needs to start. */
+  readonly places: readonly Pick<Need, 'path' | 'access'>[];
+  /** The descriptors above 2 that the program inherits, including its IPC channel. */
+  readonly descriptors: readonly number[];
+  readonly channel: number;
+  /** The flags that Node gets only if the process is confined. */
+  readonly flagsIfConfined: readonly string[];
+}
+
 /** The results of the launcher's tests of the sandbox, which ran before any code of the confined program. */
 export interface Confinement {
   /** The version of Landlock. It is 0 if the kernel lacks Landlock, and then no tests ran. */
@@ -62,6 +76,9 @@ export const UNCONFINED: Confinement = { abi: 0, readable: [], writable: [], ref
 export const PLAN_VARIABLE = 'LOCKHOLM_LAUNCH';
 export const RESULT_VARIABLE = 'LOCKHOLM_CONFINEMENT';
 
+/** The descriptors of a child process, as for `spawn`. */
+export type Stdio = Exclude<StdioOptions, string>;
+
 export interface NodeProgram {
   /** Node's own flags. */
   readonly flags: readonly string[];
@@ -80,28 +97,38 @@ export function spawnConfined(
   { flags, argv, env, stdout }: NodeProgram,
   launcher = programFile('base/processes/launcher'),
 ): ChildProcess {
-  const stdio: (IOType | 'ipc')[] = ['ignore', stdout, 'inherit', 'ipc'];
+  const stdio: Stdio = ['ignore', stdout, 'inherit', 'ipc'];
   if (plan === undefined || process.platform !== 'linux')
     return spawn(process.execPath, hardened([...flags, ...argv]), { env, stdio });
   if (isLandlockFatal) {
     const unconfined = { ...env, [RESULT_VARIABLE]: JSON.stringify(UNCONFINED) };
     return spawn(process.execPath, hardened([...flags, ...argv]), { env: unconfined, stdio });
   }
-  // Hide the IPC channel from the launcher. If the launcher opened the channel, it would consume the
-  // program's first messages. Node appends its own NODE_CHANNEL_FD to the environment, and getenv(3) returns
-  // the first, so this empty value takes precedence.
-  const launcherEnv = { ...env, NODE_CHANNEL_FD: '', [PLAN_VARIABLE]: JSON.stringify(plan) };
-  const child = spawn(process.execPath, hardened([...flags, launcher, ...argv]), {
-    env: launcherEnv,
+  const child = spawnLauncher(plan, [...flags, launcher, ...argv], { env, stdio });
+  return child.once('exit', (_code, signal) => {
+    if (signal === 'SIGSYS') isLandlockFatal = isKilledByFilter([...flags, launcher], env);
+  });
+}
+
+/** Starts Node with `args`, which name the launcher, and passes the plan to it. */
+export function spawnLauncher(
+  plan: LaunchPlan | SignerPlan,
+  args: readonly string[],
+  { env, stdio, cwd }: { env: NodeProgram['env']; stdio: Stdio; cwd?: string },
+): ChildProcess {
+  const child = spawn(process.execPath, hardened(args), {
+    cwd,
+    // Hide the IPC channel from the launcher. If the launcher opened the channel, it would consume the
+    // program's first messages. Node appends its own NODE_CHANNEL_FD to the environment, and getenv(3)
+    // returns the first, so this empty value takes precedence.
+    env: { ...env, NODE_CHANNEL_FD: '', [PLAN_VARIABLE]: JSON.stringify(plan) },
     // Replace a terminal with a pipe. With a descriptor of the terminal, the program could read what is
     // typed, and type into the shell.
     stdio: stdio.map((each, fd) => (each === 'inherit' && isatty(fd) ? 'pipe' : each)),
   });
-  child.stdout?.on('data', relayTo(1));
-  child.stderr?.on('data', relayTo(2));
-  return child.once('exit', (_code, signal) => {
-    if (signal === 'SIGSYS') isLandlockFatal = isKilledByFilter([...flags, launcher], env);
-  });
+  if (stdio[1] === 'inherit') child.stdout?.on('data', relayTo(1));
+  if (stdio[2] === 'inherit') child.stderr?.on('data', relayTo(2));
+  return child;
 }
 
 const relayTo = (fd: number) => (chunk: Buffer) => {

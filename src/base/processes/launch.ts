@@ -14,11 +14,12 @@ import {
   type LaunchPlan,
   PLAN_VARIABLE,
   RESULT_VARIABLE,
+  type SignerPlan,
   TRIAL,
   UNCONFINED,
 } from './confinement.ts';
 import { keepAcrossExec, landlockAbi, restrictThread } from './landlock.ts';
-import { openRules } from './ruleset.ts';
+import { openRules, openSignerRules } from './ruleset.ts';
 
 const CHANNEL_FD = 3;
 
@@ -30,15 +31,27 @@ export async function launch(limit?: number): Promise<void> {
   const { [PLAN_VARIABLE]: plan, ...env } = process.env;
   if (plan === undefined) return probeLandlock();
   const abi = limit ?? landlockAbi();
-  const result = abi === 0 ? UNCONFINED : await confine(JSON.parse(plan) as LaunchPlan, abi);
+  const parsed = JSON.parse(plan) as LaunchPlan | SignerPlan;
+  if ('flagsIfConfined' in parsed) return launchSigner(parsed, abi, env);
+  const result = abi === 0 ? UNCONFINED : await confine(parsed, abi);
   keepAcrossExec(CHANNEL_FD);
-  withoutWarnings(() =>
-    process.execve?.(process.execPath, [process.execPath, ...process.execArgv, ...process.argv.slice(2)], {
-      ...env,
-      NODE_CHANNEL_FD: String(CHANNEL_FD),
-      [RESULT_VARIABLE]: JSON.stringify(result),
-    }),
-  );
+  execute([], { ...env, NODE_CHANNEL_FD: String(CHANNEL_FD), [RESULT_VARIABLE]: JSON.stringify(result) });
+}
+
+async function launchSigner(plan: SignerPlan, abi: number, env: NodeJS.ProcessEnv): Promise<void> {
+  if (abi > 0) {
+    const rules = await openSignerRules(plan);
+    flushCompileCache();
+    restrictThread(rules, abi);
+  }
+  for (const fd of plan.descriptors) keepAcrossExec(fd);
+  execute(abi > 0 ? plan.flagsIfConfined : [], { ...env, NODE_CHANNEL_FD: String(plan.channel) });
+}
+
+/** Replaces this process with Node, which gets the launcher's flags, `flags`, and the launcher's arguments. */
+function execute(flags: readonly string[], env: NodeJS.ProcessEnv): void {
+  const args = [process.execPath, ...process.execArgv, ...flags, ...process.argv.slice(2)];
+  withoutWarnings(() => process.execve?.(process.execPath, args, env));
 }
 
 /**

@@ -19,7 +19,7 @@ import { RANDOM_DEVICE } from '../crypto/random.ts';
 import { isWithin } from '../files/disks.ts';
 import { isMissingFile } from '../files/missing-files.ts';
 import { programFolder } from '../program-file.ts';
-import type { Access, LaunchPlan, Need } from './confinement.ts';
+import type { Access, LaunchPlan, Need, SignerPlan } from './confinement.ts';
 import type { Rule } from './landlock.ts';
 
 type Place = Pick<Need, 'path' | 'access'>;
@@ -157,4 +157,16 @@ export async function openRules(plan: LaunchPlan) {
     secrets: found,
     granted: plan.needs.filter((_, index) => needed[index]?.length).map(({ path }) => path),
   };
+}
+
+/**
+ * The files that Node reads while it starts: the index of shared libraries, OpenSSL's configuration, and its
+ * own limits. `/proc/self` resolves to this process, which keeps its id when it executes the program.
+ */
+const NODE_STARTUP_FILES = ['/etc/ld.so.cache', '/etc/ssl/openssl.cnf', '/proc/self', '/sys/fs/cgroup'];
+
+/** Returns the Landlock rules for a process that signs. */
+export async function openSignerRules(plan: SignerPlan): Promise<readonly Rule[]> {
+  const all = [...places('run', ...mappedFiles()), ...places('read', ...NODE_STARTUP_FILES), ...plan.places];
+  return (await Promise.all(all.map(find))).flat().flatMap(openRule);
 }

@@ -13,6 +13,7 @@ import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { RANDOM_DEVICE } from '../crypto/random.ts';
 import { programFile, programFolder } from '../program-file.ts';
+import { type SignerPlan, type Stdio, spawnLauncher } from './confinement.ts';
 import { hardened } from './hardening.ts';
 
 /** In a build, each sandboxed program is one file that contains its libraries. */
@@ -30,6 +31,58 @@ export function startSandboxed(
     env: cache.environment,
     stdio,
   });
+}
+
+/** The second flag hides Node's warning that `node:ffi` can defeat the permission model. */
+const FFI_FLAGS = ['--allow-ffi', '--disable-warning=PERM0003'];
+/** The signals with which a parent or an operator ends a process. They show no fault of that process. */
+const STOP_SIGNALS: readonly string[] = ['SIGKILL', 'SIGTERM', 'SIGINT', 'SIGHUP'];
+/** EX_CONFIG in sysexits.h. A program exits with this code if it refuses its secret. */
+const CONFIGURATION_EXIT = 78;
+/** Set once a signer has crashed before its first message. */
+let hasSignerFailed = false;
+
+/**
+ * Like `startSandboxed`, for a program that calls OpenSSL through `node:ffi` to sign digests. `stdio` MUST
+ * have an IPC channel, on which the program sends a message once it has dropped the permission `ffi`.
+ *
+ * A forged pointer would let hostile code leave Node's permission model. On Linux, the program therefore gets
+ * that permission only inside a Landlock sandbox, which allows the same paths as `flags`.
+ *
+ * A signer can crash before its first message, for example if a system call filter kills the launcher, or if
+ * a call through `node:ffi` is faulty. Later signers then start without the launcher and without `ffi`.
+ */
+export function startSigner(
+  flags: readonly string[],
+  program: readonly string[],
+  stdio: Stdio,
+): ChildProcess {
+  if (hasSignerFailed) return startSandboxed(flags, program, stdio);
+  const child =
+    process.platform === 'linux'
+      ? launchSigner(flags, program, stdio)
+      : startSandboxed([...FFI_FLAGS, ...flags], program, stdio);
+  const onExit = (code: number | null, signal: string | null): void => {
+    if (signal === null ? code !== 0 && code !== CONFIGURATION_EXIT : !STOP_SIGNALS.includes(signal))
+      hasSignerFailed = true;
+  };
+  return child.once('exit', onExit).once('message', () => child.off('exit', onExit));
+}
+
+function launchSigner(flags: readonly string[], program: readonly string[], stdio: Stdio): ChildProcess {
+  const cache = compileCache();
+  const allFlags = [...flags, ...cache.flags];
+  const plan: SignerPlan = {
+    places: allFlags.flatMap((flag) => {
+      const [, access, path] = /^--allow-fs-(read|write)=(.+)$/s.exec(flag) ?? [];
+      return path === undefined ? [] : { path, access: access === 'write' ? 'write' : 'read' };
+    }),
+    descriptors: stdio.flatMap((each, fd) => (fd > 2 && each !== 'ignore' ? fd : [])),
+    channel: stdio.indexOf('ipc'),
+    flagsIfConfined: FFI_FLAGS,
+  };
+  const args = [programFile('base/processes/launcher'), ...allFlags, ...program];
+  return spawnLauncher(plan, args, { env: cache.environment, stdio, cwd: '/' });
 }
 
 /**

@@ -1,12 +1,13 @@
 /**
- * Signs and verifies precomputed digests with ECDSA (FIPS 186-5, section 6). Node would hash a digest again,
- * so this file uses @noble/curves.
+ * Signs and verifies precomputed digests with ECDSA (FIPS 186-5, section 6) in JavaScript, for a process that
+ * cannot use OpenSSL (digests.ts). It also converts between the two encodings of a signature.
  */
 import type { KeyObject } from 'node:crypto';
 import type { ECDSA } from '@noble/curves/abstract/weierstrass.js';
 import { p256, p384, p521 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { randomBytes } from '../../base/crypto/random.ts';
+import type { DigestSigner } from './digest-signer.ts';
 
 const curves: Readonly<Record<string, ECDSA>> = {
   prime256v1: p256,
@@ -15,44 +16,52 @@ const curves: Readonly<Record<string, ECDSA>> = {
   secp256k1,
 };
 /** Sign the digest as it is. Like OpenSSL, allow `s` in the upper half of the group order. */
-const options = { prehash: false, lowS: false } as const;
+const options = { prehash: false, lowS: false, format: 'der' } as const;
 
-/** The encoding of a signature: ASN.1 DER, or `compact`, which is r || s. */
-type SignatureFormat = 'der' | 'compact';
+export const ecdsaInJavaScript: DigestSigner = {
+  sign(key, digest) {
+    const secret = key.export({ format: 'raw-private' });
+    try {
+      const extraEntropy = randomBytes(secret.length);
+      return Buffer.from(curveOf(key).sign(digest, secret, { ...options, extraEntropy }));
+    } finally {
+      secret.fill(0);
+    }
+  },
+  verify(key, digest, signature) {
+    const point = key.export({ format: 'raw-public' });
+    try {
+      return curveOf(key).verify(signature, digest, point, options);
+    } catch {
+      // The library throws for signatures of a wrong size.
+      return false;
+    }
+  },
+};
 
-/** Signs a digest, which is truncated if it is longer than the group order. */
-export function signEcdsa(key: KeyObject, digest: Uint8Array, format: SignatureFormat): Buffer {
-  const secret = key.export({ format: 'raw-private' });
+/** Converts a signature of this key from DER to r || s, the encoding of PKCS #11. */
+export const toCompact = (key: KeyObject, der: Uint8Array): Buffer =>
+  Buffer.from(curveOf(key).Signature.fromBytes(der, 'der').toBytes('compact'));
+
+/** Converts a signature from r || s to DER. Returns undefined if its size, r or s is out of range. */
+export function fromCompact(key: KeyObject, compact: Uint8Array): Uint8Array | undefined {
+  const { Signature } = curveOf(key);
   try {
-    const extraEntropy = randomBytes(secret.length);
-    return Buffer.from(curveOf(key).sign(digest, secret, { ...options, format, extraEntropy }));
-  } finally {
-    secret.fill(0);
-  }
-}
-
-/** Verifies the result of `signEcdsa`. Returns false for any invalid signature, including a malformed one. */
-export function verifyEcdsa(
-  key: KeyObject,
-  digest: Uint8Array,
-  signature: Uint8Array,
-  format: SignatureFormat,
-): boolean {
-  const point = key.export({ format: 'raw-public' });
-  try {
-    return curveOf(key).verify(signature, digest, point, { ...options, format });
+    return Signature.fromBytes(compact, 'compact').toBytes('der');
   } catch {
-    // The library throws for signatures of a wrong size.
-    return false;
+    return undefined;
   }
 }
 
 /**
  * Whether the bytes are a private key on the curve. OpenSSL also imports zero, and numbers above the group
- * order.
+ * order. The bytes are compared as they are, because a BigInt with the key could not be erased.
  */
-export const isScalar = (curve: string, scalar: Uint8Array): boolean =>
-  curves[curve]?.utils.isValidSecretKey(scalar) === true;
+export function isScalar(curve: string, scalar: Buffer): boolean {
+  const field = curves[curve]?.Point.Fn;
+  if (scalar.length !== field?.BYTES) return false;
+  return scalar.compare(field.toBytes(field.ORDER - 1n)) <= 0 && scalar.some((byte) => byte !== 0);
+}
 
 function curveOf(key: KeyObject): ECDSA {
   const curve = curves[key.asymmetricKeyDetails?.namedCurve ?? ''];

@@ -5,7 +5,7 @@
  *
  * The supervisor starts one engine for each lane (`fast` for symmetric cryptography, `slow` for the rest), in
  * the sandbox of base/processes/sandbox.ts. All code is loaded by the time this file runs, so the engine then
- * drops all file system access.
+ * drops its access to files and to `node:ffi`, before it reads a message.
  */
 import { closeSync } from 'node:fs';
 import type { Socket } from 'node:net';
@@ -13,6 +13,7 @@ import { repeat } from '../../base/scheduling/repeat.ts';
 import { exitWithParent } from '../../base/wire/parent.ts';
 import { PendingCalls } from '../../base/wire/pending-calls.ts';
 import { createLog } from '../../base/wire/process-log.ts';
+import { startDigestSigning } from '../algorithms/digests.ts';
 import { rsaKeyPairPool } from './algorithms/rsa/key-pair-pool.ts';
 import { helloHandler, routesOf, serveApiProcess } from './api-process-connection.ts';
 import { Domain } from './domain.ts';
@@ -50,7 +51,8 @@ const storing = new PendingCalls<void>();
 const storeUses: StoreUses = (entries) =>
   storing.start((id) => sendToSupervisor({ type: 'uses', id, entries }));
 exitWithParent();
-for (const permission of ['fs.read', 'fs.write'] as const) process.permission.drop(permission);
+if (lane === 'slow') startDigestSigning(log);
+for (const permission of ['fs.read', 'fs.write', 'ffi'] as const) process.permission.drop(permission);
 startLane(lane, sealDescriptor);
 
 function startLane(name: Lane, seal: string | undefined): void {

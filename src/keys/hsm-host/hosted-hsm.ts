@@ -13,7 +13,7 @@ import { peerAddress } from '../../base/net/dual-stack.ts';
 import { addressMatcher } from '../../base/net/trusted-proxies.ts';
 import { Backoff, defaultBackoff } from '../../base/processes/backoff.ts';
 import { Child } from '../../base/processes/child.ts';
-import { hsmFlags, startSandboxed } from '../../base/processes/sandbox.ts';
+import { hsmFlags, startSigner } from '../../base/processes/sandbox.ts';
 import { makePair } from '../../base/processes/socket-pair.ts';
 import { programFile } from '../../base/program-file.ts';
 import { repeat } from '../../base/scheduling/repeat.ts';
@@ -57,6 +57,7 @@ const GRACE_MS = 2_000;
  * seconds.
  */
 const START_MS = 600_000;
+const NO_QUORUM = { size: 1, since: 0, givenPasswords: 0 };
 
 type Description = HostReply<'describe'>;
 
@@ -151,7 +152,7 @@ export class HostedHsm {
       fileBytes: this.fileBytes,
       unreached: [...this.remotePeers.unreached],
       isSuspended: this.request.isSuspended && (this.#link === undefined || this.#isPauseConfirmed),
-      quorum: known?.quorum,
+      ...trailingFields(known),
     };
   }
 
@@ -424,7 +425,13 @@ export class HostedHsm {
   }
 }
 
+/** Returns the optional fields at the end of a status. Neither can be sent without those before it. */
+function trailingFields(known: Description | undefined): Pick<HsmStatus, 'quorum' | 'digestFallback'> {
+  if (known?.digestFallback === undefined) return { quorum: known?.quorum };
+  return { quorum: known.quorum ?? NO_QUORUM, digestFallback: known.digestFallback };
+}
+
 function startHsm([log, slotA, slotB, audit]: HsmFiles, secret: Socket): ChildProcess {
   const stdio = ['ignore', 'ignore', 'inherit', log, slotA, slotB, audit, secret, 'ipc'] as const;
-  return startSandboxed(hsmFlags(), [MAIN], [...stdio]);
+  return startSigner(hsmFlags(), [MAIN], [...stdio]);
 }

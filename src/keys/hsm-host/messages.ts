@@ -26,6 +26,7 @@ import {
   u64,
 } from '../../base/wire/codec.ts';
 import { define, empty } from '../../base/wire/link.ts';
+import { digestFallbackField } from '../../base/wire/digest-fallback.ts';
 import { auditHead, exportList, unwrappedList } from '../hsm/host.ts';
 import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH } from '../hsm/protocol/chain.ts';
 import { quorumStatus } from '../hsm/protocol/values.ts';
@@ -74,6 +75,8 @@ const backup = { backupId: id('backup') } as const;
  * - `isSuspended`: the `run` request has this flag, and the HSM's clients have been disconnected.
  * - `quorum`: the number of administrators who must approve sensitive actions. It is absent if the cluster
  *   has no quorum, or if the HSM does not run.
+ * - `digestFallback`: present if the HSM signs digests in JavaScript. A trailing field cannot follow an
+ *   absent one, so `quorum` MUST then be present. Its size is 1 if the cluster has no quorum.
  */
 const status = {
   ...hsm,
@@ -101,6 +104,7 @@ const status = {
   fileBytes: u64,
   isSuspended: optional(flag),
   quorum: trailing(quorumStatus),
+  digestFallback: trailing(digestFallbackField),
 } as const;
 const statusOf = struct(status);
 export type HsmStatus = FieldType<typeof statusOf>;

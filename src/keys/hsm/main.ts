@@ -1,13 +1,14 @@
 /**
  * The entry point of a software HSM process. Its host starts it in the sandbox of base/processes/sandbox.ts,
- * with the open files listed in protocol/ipc.ts. Once all code is loaded, the HSM drops its permission to
- * read files too, and then serves the sockets that the host passes to it.
+ * with the open files listed in protocol/ipc.ts. Once all code is loaded, the HSM drops its access to files
+ * and to `node:ffi`, and then serves the sockets that the host passes to it.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { closeSync, readSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { routesOf } from '../../base/wire/link.ts';
 import { createLog, errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { startDigestSigning } from '../algorithms/digests.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import { ClientConnections } from './client-connections.ts';
 import { StoreFile } from './files/file.ts';
@@ -26,7 +27,8 @@ const BROKER_MS = 2_000;
 if (process.channel === undefined) throw new Error('only a host can start an HSM');
 // Ignore signals: the HSM ends when its host stops it or exits.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined);
-for (const permission of ['fs.read', 'fs.write'] as const) process.permission.drop(permission);
+startDigestSigning(log);
+for (const permission of ['fs.read', 'fs.write', 'ffi'] as const) process.permission.drop(permission);
 run(log, readHostSecret());
 
 function run(log: Log, hostSecret: KeyObject): void {

@@ -1,6 +1,7 @@
 /** The status that an HSM reports to its host. */
 
 import type { KeyObject } from 'node:crypto';
+import { digestFallback } from '../algorithms/digests.ts';
 import { spkiOfKey } from './certificates.ts';
 import { quorumStatusOf } from './files/administrators.ts';
 import type { Superblock } from './files/superblock.ts';
@@ -68,5 +69,6 @@ export function describe(
     deviceProblem,
     audit: parts?.audit.head ?? { sequence: 0, hash: '' },
     quorum: quorum?.size === 1 ? undefined : quorum,
+    digestFallback: digestFallback(),
   };
 }

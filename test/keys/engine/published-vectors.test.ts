@@ -15,8 +15,12 @@ import {
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
+import type { DigestSigner } from '../../../src/keys/algorithms/digest-signer.ts';
+import { ecdsaInJavaScript } from '../../../src/keys/algorithms/ecdsa.ts';
+import { bindOpenSsl } from '../../../src/keys/algorithms/openssl.ts';
 import { eccSigner } from '../../../src/keys/engine/algorithms/ecc/sign.ts';
 import { eccUses } from '../../../src/keys/engine/algorithms/ecc/use.ts';
+import { mlDsaInJavaScript } from '../../../src/keys/engine/algorithms/ml-dsa/external-mu.ts';
 import { mlDsaSigner } from '../../../src/keys/engine/algorithms/ml-dsa/sign.ts';
 import { mlKemUses } from '../../../src/keys/engine/algorithms/ml-kem/use.ts';
 import { rsaSigner } from '../../../src/keys/engine/algorithms/rsa/sign.ts';
@@ -89,6 +93,26 @@ for (const [prefix, signer] of signers)
       }
     }
   });
+
+test('OpenSSL and the JavaScript code give the expected answer for each digest and external mu', () => {
+  const openSsl = bindOpenSsl();
+  let count = 0;
+  const check = (group: Group, each: Group['tests'][number], digest: Buffer, inJavaScript: DigestSigner) => {
+    const verify = (signer: DigestSigner) => signer.verify(publicKeyOf(group), digest, bytes(each, 'sig'));
+    const valid = each.result === 'valid';
+    assert.deepEqual([verify(openSsl), verify(inJavaScript)], [valid, valid], where(group, each));
+    count += 1;
+  };
+  for (const group of of('ecdsa_'))
+    for (const each of group.tests) {
+      const digest = createHash(`sha${group.algorithm.slice(-3)}`).update(bytes(each, 'msg'));
+      check(group, each, digest.digest(), ecdsaInJavaScript);
+    }
+  for (const group of of('mldsa_'))
+    for (const each of group.tests.filter(({ mu }) => mu !== undefined))
+      check(group, each, bytes(each, 'mu'), mlDsaInJavaScript);
+  assert.equal(count, 80);
+});
 
 /** Opens whatever it is asked for as this key. */
 const holding =

@@ -1,22 +1,40 @@
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { hardened } from '../../../src/base/processes/hardening.ts';
-import { engineFlags, startSandboxed } from '../../../src/base/processes/sandbox.ts';
+import { landlockAbi } from '../../../src/base/processes/landlock.ts';
+import { engineFlags, startSandboxed, startSigner } from '../../../src/base/processes/sandbox.ts';
 import { lanes } from '../../../src/keys/engine/protocol/ipc.ts';
 import { startEngines } from '../../support/engines.ts';
 import { assertAllRefused, probeFlags } from '../../support/sandbox-outcome.ts';
+import { temporaryFolder } from '../../server/platform/audit/sample.ts';
 
 // Own process: it changes the environment.
 // From source: it probes the sandbox of the sources.
 
 const probe = join(import.meta.dirname, '../../support/sandbox-probe.ts');
 
-test('a running engine cannot open a file, socket, process, worker or database', async () => {
-  const flags = [...engineFlags(), ...probeFlags(probe)];
-  const stdio = ['ignore', 'ignore', 'inherit', 'ignore', 'ipc'] as const;
-  await assertAllRefused(startSandboxed(flags, [probe, 'fast'], [...stdio]));
+const stdio = ['ignore', 'ignore', 'inherit', 'ignore', 'ipc'] as const;
+const withLandlock = { skip: landlockAbi() === 0 && 'this system has no Landlock' };
+
+for (const [lane, start] of [
+  ['fast', startSandboxed],
+  ['slow', startSigner],
+] as const)
+  test(`a running ${lane} engine cannot open a file, socket, process, worker, database or C function`, async () => {
+    await assertAllRefused(start([...engineFlags(), ...probeFlags(probe)], [probe, lane], [...stdio]));
+  });
+
+test('native code in a process that signs can open only what the flags allow', withLandlock, async (t) => {
+  const native = join(import.meta.dirname, '../../support/native-probe.ts');
+  const seal = join(await temporaryFolder(t), 'seal');
+  writeFileSync(seal, '');
+  const paths = [native, seal, '/etc/passwd', '/usr/bin/env', `/proc/${process.pid}/environ`];
+  const flags = ['--no-warnings', ...engineFlags(), `--allow-fs-read=${native}`];
+  const [opened] = await once(startSigner(flags, [native, ...paths], [...stdio]), 'message');
+  assert.deepEqual(opened, { readable: [native], writable: [] });
 });
 
 test('the flags allow nothing but reading the random device and the source of an engine', () => {
@@ -44,10 +62,17 @@ test('the supervisor starts its engines with these flags and an empty environmen
   delete process.env.NODE_COMPILE_CACHE;
   const engines = await startEngines();
   try {
+    // The launcher has replaced itself with the engine by the time that the engine answers.
+    const { digestFallback } = await engines.engine.call('describeDomain', {});
+    assert.equal(digestFallback, landlockAbi() > 0 ? undefined : 'no-sandbox');
     for (const lane of lanes) {
       const process_ = join('/proc', String(engines.pid(lane)));
       const [program, ...rest] = readFileSync(join(process_, 'cmdline'), 'utf8').split('\0');
-      const flags = hardened(engineFlags());
+      const canSign = lane === 'slow' && landlockAbi() > 0;
+      const flags = hardened([
+        ...(canSign ? ['--allow-ffi', '--disable-warning=PERM0003'] : []),
+        ...engineFlags(),
+      ]);
       assert.equal(program, process.execPath);
       assert.deepEqual(rest.slice(0, flags.length), flags);
       assert.match(rest[flags.length] ?? '', /src\/keys\/engine\/main\.ts$/);

@@ -72,7 +72,7 @@ const signature =
   (mechanism: Mechanism): Check =>
   ({ msg, sig }, handle) =>
     alice.verify(handle, mechanism, msg, sig);
-/** Messages go to OpenSSL and digests to @noble/curves, so both must agree. */
+/** Messages and digests reach OpenSSL in different ways, so both must agree. */
 const ecdsa =
   (type: number, name: string): Check =>
   async ({ msg, sig }, handle) => {

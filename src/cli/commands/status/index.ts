@@ -14,6 +14,7 @@ import {
   OperatorFailure,
 } from '../../client/operator-client.ts';
 import { sealAdvice } from '../../client/seal-state.ts';
+import { describeDigestFallbacks } from '../../doctor/digest-fallbacks.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_FAILURE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -112,6 +113,7 @@ const factsOf = (status: Status): readonly StatusLine[] => [
   ['key host', ...keyHostText(status)],
   ['sandbox', ...sandboxText(status)],
   ['engines', ...status.Engines.map((e) => `${e.Lane}: ${e.Restarts} restarts`)],
+  ['digests', ...describeDigestFallbacks(status)],
   ['domain keys', ...domainText(status)],
   ['rotation', ...(status.Rotation === undefined ? [] : rotationLines(status.Rotation))],
   ['renewal', ...(status.PendingRenewal === undefined ? [] : [`not complete: ${status.PendingRenewal}`])],

@@ -1,6 +1,7 @@
 /**
  * The checks of `lockholm doctor` for access control: credentials, TLS, SSO, proxies, the sandbox, the
- * declarations for the custody report (`facts`), and multi-party approval (`custodians`).
+ * signing of digests, the declarations for the custody report (`facts`), and multi-party approval
+ * (`custodians`).
  *
  * The operator can suppress a `problem` with `--accept`, but cannot suppress a `fault` (../check.ts).
  */
@@ -25,6 +26,7 @@ import { filesBeside } from '../../installation/layout.ts';
 import { changeOfKeyHost } from '../../installation/machine-settings.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import { type Check, fault, NEEDS_SERVER, note, PASSED, passUnless, problem, skipped } from '../check.ts';
+import { describeDigestFallbacks } from '../digest-fallbacks.ts';
 import type { DoctorContext } from '../examine.ts';
 import { checkProviderConnection } from './connections.ts';
 
@@ -238,6 +240,13 @@ const sandbox: Check = (doctorContext) => {
   );
 };
 
+/** Checks that no engine or HSM reports that it signs digests in JavaScript. */
+const digests: Check = ({ status }) => {
+  if (status === undefined) return NEEDS_SERVER;
+  if (status.Domain === undefined) return skipped('The engine that signs does not answer.');
+  return passUnless(...describeDigestFallbacks(status).map((detail) => note(detail, SANDBOX_PAGE)));
+};
+
 /**
  * Checks that the custody declarations are complete and loaded. Otherwise the custody report may understate
  * access.
@@ -324,6 +333,7 @@ export const accessChecks = {
   anonymous,
   dev,
   sandbox,
+  digests,
   facts,
   custodians,
 };

@@ -9,6 +9,7 @@
 import { createPrivateKey } from 'node:crypto';
 import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
 import { randomBytes } from '../../../base/crypto/random.ts';
+import { digestFallback } from '../../algorithms/digests.ts';
 import { generateAccessKeySecret } from '../algorithms/access-key/generate.ts';
 import { requireAccessKey } from '../algorithms/access-key/rule.ts';
 import { fitChosenMaterial } from '../algorithms/chosen-material.ts';
@@ -105,6 +106,7 @@ export function slowLane(
         sealGeneration,
         hasFormerRowKey: formerRowKey !== undefined,
         hasRowLog: domain.state.hasRowLog === true,
+        digestFallback: digestFallback(),
       };
     },
     async createMaterial(request) {

@@ -26,10 +26,12 @@ import {
   secret,
   struct,
   text,
+  trailing,
   u8,
   u32,
   u64,
 } from '../../../base/wire/codec.ts';
+import { digestFallbackField } from '../../../base/wire/digest-fallback.ts';
 
 const empty = struct({});
 const row = { table: text, id: text, version: u64, content: bytes } as const;
@@ -274,6 +276,8 @@ export const messages = {
       sealGeneration: u32,
       hasFormerRowKey: flag,
       hasRowLog: flag,
+      /** Present if this engine signs digests in JavaScript. Engines of 0.7.0 do so without reporting it. */
+      digestFallback: trailing(digestFallbackField),
     }),
   ),
   /** Generates key material. `binding` has an empty material id; the reply's id completes it. */

@@ -1,6 +1,7 @@
 /** Signatures and MACs (PKCS #11 v3.1, sections 6.1, 6.3 and 6.20 to 6.24). */
 import { createHmac, hash as digestOf, sign, timingSafeEqual, verify } from 'node:crypto';
-import { signEcdsa, verifyEcdsa } from '../../algorithms/ecdsa.ts';
+import { preferOpenSsl } from '../../algorithms/digests.ts';
+import { ecdsaInJavaScript, fromCompact, toCompact } from '../../algorithms/ecdsa.ts';
 import { digestInfo, modulusSize, signRsa, verifyRsa } from '../../algorithms/rsa-signatures.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { curves, type Hash, hashes, type Mechanism } from '../protocol/mechanisms.ts';
@@ -98,23 +99,22 @@ function pss({ key, hash: applied }: Permitted, mechanism: Mechanism): Signer {
   };
 }
 
-/**
- * Returns an ECDSA signer. It uses OpenSSL if it has the whole message. For a digest, which `node:crypto`
- * cannot sign, it uses the much slower @noble/curves.
- */
+/** Returns an ECDSA signer, whose signatures are r || s. `node:crypto` can sign only a whole message. */
 function ecdsa({ key, hash }: Permitted): Signer {
   const options = { key, dsaEncoding: 'ieee-p1363' } as const;
   const input = (message: Message): Uint8Array =>
     hash === undefined ? withLength(message.data, 1, MAX_ECDSA_DIGEST) : digest(hash, message);
+  const ofDigests = preferOpenSsl(ecdsaInJavaScript);
   return {
     size: 2 * curves[curveOf(key)].size,
     sign: (message) =>
       hash && !message.isDigest
         ? sign(hash, message.data, options)
-        : signEcdsa(key, input(message), 'compact'),
-    verify: (message, signature) =>
-      hash && !message.isDigest
-        ? verify(hash, message.data, options, signature)
-        : verifyEcdsa(key, input(message), signature, 'compact'),
+        : toCompact(key, ofDigests.sign(key, input(message))),
+    verify(message, signature) {
+      if (hash && !message.isDigest) return verify(hash, message.data, options, signature);
+      const [signed, der] = [input(message), fromCompact(key, signature)];
+      return der !== undefined && ofDigests.verify(key, signed, der);
+    },
   };
 }

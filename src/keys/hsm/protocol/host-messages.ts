@@ -21,6 +21,7 @@ import {
   u64,
 } from '../../../base/wire/codec.ts';
 import { define, empty } from '../../../base/wire/link.ts';
+import { digestFallbackField } from '../../../base/wire/digest-fallback.ts';
 import { HANDLE, isTime, LINEAGE, quorumStatus } from './values.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */
@@ -110,6 +111,8 @@ export const toHsm = {
       audit: auditHead,
       /** Absent if there is no quorum. A locked HSM reads it from the unencrypted header of its store. */
       quorum: optional(quorumStatus),
+      /** Present if the HSM signs digests in JavaScript. */
+      digestFallback: optional(digestFallbackField),
     }),
   ),
   /**

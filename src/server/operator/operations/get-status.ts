@@ -12,6 +12,7 @@ import {
   text,
   type ValueOf,
 } from '../../../base/aws/operator-shapes.ts';
+import { digestFallbackTexts } from '../../../base/wire/digest-fallback.ts';
 import { type Engine, EngineError } from '../../../keys/engine/protocol/messages.ts';
 import { hasPlaintextKeyIn, sealShape } from '../../../keys/seal/state.ts';
 import type { Declared } from '../../custody/sources/server.ts';
@@ -96,6 +97,8 @@ const output = structure(
     Sandbox: sandboxShape,
     Sealed: flag,
     Engines: listOf(structure({ Lane: text, Restarts: count })),
+    /** The reason why the engine signs digests in JavaScript, if it does. */
+    DigestFallback: text,
     /**
      * The domain keys, which encrypt all stored key material. Absent while the engine for slow operations
      * cannot answer.
@@ -167,6 +170,7 @@ const output = structure(
     'AdminEndpoint',
     'Checkpoint',
     'Database',
+    'DigestFallback',
     'DiskProblem',
     'Domain',
     'Nodes',
@@ -282,14 +286,18 @@ function ignoreCorruption(error: unknown): undefined {
 }
 
 /**
- * Describes the domain keys. Never rejects for an engine that does not answer, because a status must report
- * that too.
+ * Describes the domain keys, and how the engine signs digests. Never rejects for an engine that does not
+ * answer, because a status must report that too.
  */
-async function describeDomain(engine: Engine): Promise<Pick<Status, 'Sealed' | 'Domain'>> {
+async function describeDomain(engine: Engine): Promise<Pick<Status, 'Sealed' | 'Domain' | 'DigestFallback'>> {
   try {
-    const { epoch, currentDomainKey, domainKeys } = await engine.call('describeDomain', {});
+    const { epoch, currentDomainKey, domainKeys, digestFallback } = await engine.call('describeDomain', {});
     const keys = domainKeys.map(({ id, created }) => ({ Id: id, Created: isoTime(created) }));
-    return { Sealed: false, Domain: { Epoch: epoch, CurrentKey: currentDomainKey, Keys: keys } };
+    return {
+      Sealed: false,
+      Domain: { Epoch: epoch, CurrentKey: currentDomainKey, Keys: keys },
+      ...(digestFallback && { DigestFallback: digestFallbackTexts[digestFallback] }),
+    };
   } catch (error) {
     if (!(error instanceof EngineError)) throw error;
     return { Sealed: error.code === 'sealed' };

@@ -9,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { defaultBackoff } from '../../../base/processes/backoff.ts';
 import { Child, type ChildPlan } from '../../../base/processes/child.ts';
 import { killHung, type Liveness } from '../../../base/processes/liveness.ts';
-import { engineFlags, startSandboxed } from '../../../base/processes/sandbox.ts';
+import { engineFlags, startSandboxed, startSigner } from '../../../base/processes/sandbox.ts';
 import { makePair } from '../../../base/processes/socket-pair.ts';
 import { programFile } from '../../../base/program-file.ts';
 import {
@@ -251,7 +251,8 @@ export class Engines implements RunningEngines {
 function startEngine(lane: Lane, flags: readonly string[], seal: SealKeys | undefined): ChildProcess {
   const arguments_ = seal === undefined ? [lane] : [lane, String(SEAL_FD)];
   const stdio = ['ignore', 'ignore', 'inherit', seal ? 'pipe' : 'ignore', 'ipc'] as const;
-  const engine = startSandboxed(engineFlags(), [MAIN, ...arguments_, ...flags], [...stdio]);
+  const start = lane === 'slow' ? startSigner : startSandboxed;
+  const engine = start(engineFlags(), [MAIN, ...arguments_, ...flags], [...stdio]);
   if (seal === undefined) return engine;
   const keys = encodeRootKeys(seal);
   // A write fails if the engine has ended, which its exit reports.

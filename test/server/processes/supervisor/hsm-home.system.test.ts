@@ -51,6 +51,11 @@ async function resume(prepare?: () => Promise<unknown>): Promise<string> {
   return (await user.cluster(cluster))?.Hsms?.[0]?.HsmId ?? '';
 }
 
+test('an HSM signs digests with OpenSSL if the system has Landlock', async () => {
+  const { DigestFallback } = (await status()).HsmClusters[0]?.Hsms[0] ?? assert.fail();
+  assert.equal(DigestFallback === undefined, landlockAbi() > 0);
+});
+
 test('the status reports HSMs that the API process can reach, and a start moves them away', async () => {
   assert.deepEqual((await status()).Sandbox?.ExposedHsms, landlockAbi() > 0 ? [path('data/hsm')] : []);
   await server.stop();

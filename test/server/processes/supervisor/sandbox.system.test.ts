@@ -9,10 +9,12 @@ import { landlockAbi } from '../../../../src/base/processes/landlock.ts';
 import { callUnchecked } from '../../../../src/cli/client/operator-client.ts';
 import { initRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
 import type { Status } from '../../../../src/server/operator/operations/get-status.ts';
+import { HsmUser } from '../../../support/cloudhsm.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { processesOf } from '../../../support/processes.ts';
 import { startProcess, type TestServer } from '../../../support/server.ts';
 import { until } from '../../durability/backup/site.ts';
+import { assertDigestFallback } from './digest-fallback.ts';
 
 const folder = fs.realpathSync(fs.mkdtempSync(join(tmpdir(), 'lockholm-sandbox-')));
 after(() => fs.rmSync(folder, { recursive: true }));
@@ -113,7 +115,9 @@ test('status and doctor say that a seal in the data folder can be read', { skip 
     await run(server, 'status'),
     /sandbox +Landlock ABI \d+: the API process can READ \S+\/data\/seal/,
   );
-  assert.match(await run(server, 'doctor'), /The sandbox cannot hide \S+\/data\/seal/);
+  const examined = await run(server, 'doctor');
+  assert.match(examined, /The sandbox cannot hide \S+\/data\/seal/);
+  assert.match(examined, /^Passed: .*\bdigests\b/m);
 });
 
 for (const LANDLOCK_CALLS of ['fail', 'kill'])
@@ -125,4 +129,10 @@ for (const LANDLOCK_CALLS of ['fail', 'kill'])
     t.after(() => server.stop());
     assert.match(await run(server, 'status'), /sandbox +NONE: this system offers no Landlock/);
     assert.match(server.logged(), /the API process has no sandbox/);
+    await assertDigestFallback(server, /could not be started in a Landlock sandbox/);
+    const user = new HsmUser(server);
+    t.after(() => user.close());
+    const { hsm } = await user.withCsr();
+    for (const command of ['status', 'doctor'])
+      assert.match(await run(server, command), RegExp(`The HSM ${hsm} signs digests in JavaScript`));
   });

@@ -1,14 +1,14 @@
 /**
- * Signs and verifies with Ed25519ph, which signs the SHA-512 hash of a message (RFC 8032, section 5.1).
+ * Signs and verifies with Ed25519ph (RFC 8032, section 5.1) in JavaScript, for a process that cannot use
+ * OpenSSL (keys/algorithms/digests.ts).
  *
- * Node lacks this variant, and the `ed25519ph` of @noble/curves cannot accept a hash that the client has
- * computed. This file therefore instantiates that library's EdDSA with the same parameters, except that the
- * message is hashed beforehand.
+ * The `ed25519ph` of @noble/curves cannot accept a hash that the client has computed. This file therefore
+ * instantiates that library's EdDSA with the same parameters, except that the message is hashed beforehand.
  */
 import { hash } from 'node:crypto';
 import { eddsa } from '@noble/curves/abstract/edwards.js';
 import { ed25519 } from '@noble/curves/ed25519.js';
-import type { Signer } from '../signer.ts';
+import type { DigestSigner } from '../../../algorithms/digest-signer.ts';
 
 /** `dom2(1, "")` of RFC 8032, section 2: the message is prehashed, and the context is empty. */
 const DOMAIN = Buffer.from('SigEd25519 no Ed25519 collisions\x01\x00');
@@ -27,23 +27,19 @@ const ofHash = eddsa(ed25519.Point, sha512, {
   },
 });
 
-/** Returns the hash to sign. As on AWS, a `DIGEST` is hashed again (KMS API reference, "Sign"). */
-const prehash = (type: string, message: Uint8Array): Uint8Array =>
-  type === 'PRE_HASH' ? message : sha512(message);
-
-export const ed25519phSigner: Signer = {
-  sign({ privateKey }, { type, message }) {
+export const ed25519phInJavaScript: DigestSigner = {
+  sign(privateKey, digest) {
     const secret = privateKey.export({ format: 'raw-private' });
     try {
-      return Buffer.from(ofHash.sign(prehash(type, message), secret));
+      return Buffer.from(ofHash.sign(digest, secret));
     } finally {
       secret.fill(0);
     }
   },
-  verify({ publicKey }, { type, message }, signature) {
+  verify(publicKey, digest, signature) {
     const point = publicKey.export({ format: 'raw-public' });
     try {
-      return ofHash.verify(signature, prehash(type, message), point, { zip215: false });
+      return ofHash.verify(signature, digest, point, { zip215: false });
     } catch {
       // The library throws for signatures of a wrong size.
       return false;

@@ -1,49 +1,18 @@
 /**
- * Signs and verifies with ML-DSA and an empty context (FIPS 204, section 5.2). Node signs whole messages
- * only: it ignores the option for an external `mu` (the hash of public key and message). @noble/post-quantum
- * handles that case.
+ * Signs and verifies with ML-DSA and an empty context (FIPS 204, section 5.2). A message that is not RAW is
+ * an external `mu` (the hash of public key and message).
  */
-import { type DSAInternal, ml_dsa44, ml_dsa65, ml_dsa87 } from '@noble/post-quantum/ml-dsa.js';
-import { randomBytes } from '../../../../base/crypto/random.ts';
+import { preferOpenSsl } from '../../../algorithms/digests.ts';
 import { type Signer, signOnPool, verifyOnPool } from '../signer.ts';
-
-/** The implementations that accept an external `mu`, by key type. */
-const withMu: Readonly<Record<string, DSAInternal>> = {
-  'ml-dsa-44': ml_dsa44.internal,
-  'ml-dsa-65': ml_dsa65.internal,
-  'ml-dsa-87': ml_dsa87.internal,
-};
-const options = { externalMu: true } as const;
-/** The size of `rnd` in FIPS 204. */
-const ENTROPY_SIZE = 32;
+import { mlDsaInJavaScript } from './external-mu.ts';
 
 export const mlDsaSigner: Signer = {
-  sign({ privateKey: key }, { type, message }) {
-    if (type === 'RAW') return signOnPool(null, message, key);
-    const seed = key.export({ format: 'raw-seed' });
-    const { secretKey } = internalOf(key.asymmetricKeyType).keygen(seed);
-    try {
-      const hedged = { ...options, extraEntropy: randomBytes(ENTROPY_SIZE) };
-      return Buffer.from(internalOf(key.asymmetricKeyType).sign(message, secretKey, hedged));
-    } finally {
-      seed.fill(0);
-      secretKey.fill(0);
-    }
-  },
-  verify({ publicKey: key }, { type, message }, signature) {
-    if (type === 'RAW') return verifyOnPool(null, message, key, signature);
-    try {
-      const publicKey = key.export({ format: 'raw-public' });
-      return internalOf(key.asymmetricKeyType).verify(signature, message, publicKey, options);
-    } catch {
-      // The library throws for signatures of a wrong size.
-      return false;
-    }
-  },
+  sign: ({ privateKey }, { type, message }) =>
+    type === 'RAW'
+      ? signOnPool(null, message, privateKey)
+      : preferOpenSsl(mlDsaInJavaScript).sign(privateKey, message),
+  verify: ({ publicKey }, { type, message }, signature) =>
+    type === 'RAW'
+      ? verifyOnPool(null, message, publicKey, signature)
+      : preferOpenSsl(mlDsaInJavaScript).verify(publicKey, message, signature),
 };
-
-function internalOf(type = ''): DSAInternal {
-  const internal = withMu[type];
-  if (internal === undefined) throw new TypeError('the key is not an ML-DSA key');
-  return internal;
-}

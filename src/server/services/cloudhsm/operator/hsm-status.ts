@@ -3,6 +3,7 @@
 import { flag, listOf, structure, text, type ValueOf } from '../../../../base/aws/operator-shapes.ts';
 import { addressText } from '../../../../base/net/address.ts';
 import { openStoreCommand, RENEW_COMMAND } from '../../../../base/text/hsm-commands.ts';
+import { digestFallbackTexts } from '../../../../base/wire/digest-fallback.ts';
 import type { ExternalStoreRecord, KeyStoreRecord, KeyStores } from '../../kms/index.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { expiryOfCluster, hasExpired } from '../cluster/certificates.ts';
@@ -27,9 +28,11 @@ const hsm = structure(
     Address: text,
     /** The state that the HSM reports, or `unknown` while it does not run. */
     State: text,
+    /** The reason why the HSM signs digests in JavaScript, if it does. */
+    DigestFallback: text,
     ...advice,
   },
-  ['Problem', 'Command'],
+  ['DigestFallback', 'Problem', 'Command'],
 );
 const cluster = structure(
   {
@@ -113,10 +116,12 @@ const shownCluster = (of: ClusterRecord, parts: CloudHsm) => ({
 function shownHsm(of: ClusterRecord, each: HsmRecord, parts: CloudHsm): ShownHsm {
   const problem = hsmProblem(of, each, parts.host);
   const command = hsmCommand(of, each, parts);
+  const fallback = parts.host.status(each.id)?.digestFallback;
   return {
     HsmId: each.id,
     Address: addressText(addressOf(of, each, parts)),
     State: parts.host.state(each.id) ?? 'unknown',
+    ...(fallback && { DigestFallback: digestFallbackTexts[fallback] }),
     ...(problem !== undefined && { Problem: problem.message }),
     ...(command !== undefined && { Command: command }),
   };
