@@ -2,8 +2,9 @@
  * Decides whether this process signs and verifies digests with OpenSSL or with JavaScript libraries, which
  * are slower and not constant-time: docs/internals/decisions/digests-in-openssl.md.
  */
-import { errorOrigin, type Log, type ProcessLogFields } from '../../base/wire/process-log.ts';
+
 import type { DigestFallback } from '../../base/wire/digest-fallback.ts';
+import { errorOrigin, type Log, type ProcessLogFields } from '../../base/wire/process-log.ts';
 import { passesSelfTest } from './digest-self-test.ts';
 import type { DigestSigner } from './digest-signer.ts';
 import { bindOpenSsl } from './openssl.ts';

@@ -25,8 +25,8 @@ import {
   u32,
   u64,
 } from '../../base/wire/codec.ts';
-import { define, empty } from '../../base/wire/link.ts';
 import { digestFallbackField } from '../../base/wire/digest-fallback.ts';
+import { define, empty } from '../../base/wire/link.ts';
 import { auditHead, exportList, unwrappedList } from '../hsm/host.ts';
 import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH } from '../hsm/protocol/chain.ts';
 import { quorumStatus } from '../hsm/protocol/values.ts';

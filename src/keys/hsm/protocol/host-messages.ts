@@ -20,8 +20,8 @@ import {
   u32,
   u64,
 } from '../../../base/wire/codec.ts';
-import { define, empty } from '../../../base/wire/link.ts';
 import { digestFallbackField } from '../../../base/wire/digest-fallback.ts';
+import { define, empty } from '../../../base/wire/link.ts';
 import { HANDLE, isTime, LINEAGE, quorumStatus } from './values.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */
