@@ -38,6 +38,7 @@ const rules: readonly Rule[] = [
     name: 'private keys from outside are parsed by keys/algorithms/pkcs8.ts (docs/internals/untrusted-keys.md)',
     pattern: /\bcreatePrivateKey\b|\bsubtle\.(?:importKey|unwrapKey)\b|\bparseKeyPair\b/,
     allowed: [
+      'keys/algorithms/digest-self-test.ts',
       'keys/algorithms/pkcs8.ts',
       // They parse keys that the server has generated, or has stored in authenticated form.
       'keys/engine/algorithms/key-pair.ts',

@@ -48,7 +48,7 @@ async function launchSigner(plan: SignerPlan, abi: number, env: NodeJS.ProcessEn
   execute(abi > 0 ? plan.flagsIfConfined : [], { ...env, NODE_CHANNEL_FD: String(plan.channel) });
 }
 
-/** Replaces this process with Node, which gets the launcher's flags, `flags`, and the launcher's arguments. */
+/** Replaces this process with the program in its arguments. Node keeps its flags, and also gets `flags`. */
 function execute(flags: readonly string[], env: NodeJS.ProcessEnv): void {
   const args = [process.execPath, ...process.execArgv, ...flags, ...process.argv.slice(2)];
   withoutWarnings(() => process.execve?.(process.execPath, args, env));

@@ -176,8 +176,8 @@ export function bindOpenSsl(): DigestSigner {
 }
 
 /** Returns the key's algorithm. Throws if there is none, or if it takes no digest of this length. */
-function algorithmFor({ asymmetricKeyType = '' }: KeyObject, digest: Uint8Array): Algorithm {
-  const algorithm = algorithms.get(asymmetricKeyType);
+function algorithmFor(key: KeyObject, digest: Uint8Array): Algorithm {
+  const algorithm = algorithms.get(key.asymmetricKeyType ?? '');
   if (algorithm === undefined) throw new TypeError('the key has no algorithm for digests');
   const [min, max] = algorithm.digestSizes;
   if (digest.length < min || digest.length > max) throw new RangeError('the digest has a wrong length');

@@ -1,4 +1,4 @@
-/** OpenSSL's signer for digests, compared with the JavaScript code. Vectors: ../engine/published-vectors.test.ts. */
+/** OpenSSL's signer for digests, compared with the JavaScript code. */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { test } from 'node:test';

@@ -14,8 +14,8 @@ import {
   OperatorFailure,
 } from '../../client/operator-client.ts';
 import { sealAdvice } from '../../client/seal-state.ts';
-import { describeDigestFallbacks } from '../../doctor/digest-fallbacks.ts';
 import { addServerOptions } from '../../program/program.ts';
+import { describeDigestFallbacks } from '../../terminal/digest-fallbacks.ts';
 import { EXIT_FAILURE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { printFacts, printJson } from '../../terminal/output.ts';

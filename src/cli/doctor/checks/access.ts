@@ -24,9 +24,9 @@ import { parseSignedFile } from '../../../verify/approvals/signed-file.ts';
 import { fetchCustodians } from '../../client/approval-request.ts';
 import { filesBeside } from '../../installation/layout.ts';
 import { changeOfKeyHost } from '../../installation/machine-settings.ts';
+import { describeDigestFallbacks } from '../../terminal/digest-fallbacks.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 import { type Check, fault, NEEDS_SERVER, note, PASSED, passUnless, problem, skipped } from '../check.ts';
-import { describeDigestFallbacks } from '../digest-fallbacks.ts';
 import type { DoctorContext } from '../examine.ts';
 import { checkProviderConnection } from './connections.ts';
 

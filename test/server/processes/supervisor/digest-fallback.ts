@@ -4,7 +4,7 @@ import { hash } from 'node:crypto';
 import { CreateKeyCommand, KMSClient, SignCommand, VerifyCommand } from '@aws-sdk/client-kms';
 import { lockholm } from '../../../support/command-line.ts';
 import type { TestServer } from '../../../support/server.ts';
-import { type Reachable, readCredentials } from '../system/clients/environment.ts';
+import { readCredentials } from '../../../system/clients/environment.ts';
 
 /** Asserts that a digest is still signed, and that `status` and `doctor` give this reason. */
 export async function assertDigestFallback(server: TestServer, reason: RegExp): Promise<void> {

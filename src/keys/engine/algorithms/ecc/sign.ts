@@ -25,7 +25,9 @@ export const eccSigner: Signer = {
   },
 };
 
-/** Returns the hash that Ed25519ph signs. As on AWS, a `DIGEST` is hashed again (KMS API reference, "Sign"). */
+/**
+ * Returns the hash that Ed25519ph signs. As on AWS, a `DIGEST` is hashed again (KMS API reference, "Sign").
+ */
 const prehash = ({ type, message }: SigningInput): Uint8Array =>
   type === 'PRE_HASH' ? message : hash('sha512', message, 'buffer');
 
