@@ -38,7 +38,6 @@ const rules: readonly Rule[] = [
     name: 'private keys from outside are parsed by keys/algorithms/pkcs8.ts (docs/internals/untrusted-keys.md)',
     pattern: /\bcreatePrivateKey\b|\bsubtle\.(?:importKey|unwrapKey)\b|\bparseKeyPair\b/,
     allowed: [
-      'keys/algorithms/digest-self-test.ts',
       'keys/algorithms/pkcs8.ts',
       // They parse keys that the server has generated, or has stored in authenticated form.
       'keys/engine/algorithms/key-pair.ts',
@@ -50,6 +49,8 @@ const rules: readonly Rule[] = [
       'keys/hsm/tls-identity.ts',
       'keys/hsm/unlock/wraps.ts',
       'server/operator/tls/local-authority.ts',
+      // Its keys are constants.
+      'keys/algorithms/digest-self-test.ts',
       // It builds keys from numbers whose sizes it has checked.
       'keys/hsm/objects/material.ts',
     ],
