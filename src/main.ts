@@ -302,6 +302,7 @@ export async function programFor(words: readonly string[]): Promise<Command> {
   const layout = isServe ? undefined : await import('./cli/terminal/help-layout.ts');
   if (layout !== undefined) program.configureHelp(layout.helpLayout);
   await registerCommands(program, commands, words, layout?.HEADINGS);
+  if (!isServe) (await import('./cli/program/operator-commands.ts')).markOperatorCommands(program);
   if (words.some((word) => ['help', '-h', '--help', '--help-all'].includes(word)))
     (await import('./cli/program/add-examples.ts')).addExamples(program);
   if (!isServe) await (await import('./cli/program/guesses.ts')).addGuessHint(program, words);

@@ -82,6 +82,10 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   PreviewRekey: 'ordinary',
   ReportCustody: 'ordinary',
 
+  // Permissions. ExplainDenial is authorized by sts:DecodeAuthorizationMessage instead of its own action.
+  ExplainDenial: 'ordinary',
+  ListAccess: 'ordinary',
+
   // The audit log, oversight of the operator, and usage.
   CountEvents: 'ordinary',
   GetAccountUsage: 'ordinary',

@@ -30,16 +30,39 @@ function helpOf(command: Command): string {
   return written.join('');
 }
 
-/** Returns the error for a command line that names no command. */
-async function errorOf(line: string): Promise<string> {
+/** Returns the error for a command line that is refused. By default, it names no command. */
+async function errorOf(line: string, code = 'commander.unknownCommand'): Promise<string> {
   const words = line.split(' ');
   const root = await programFor(words);
   const written: string[] = [];
   for (const [, each] of [['', root] as const, ...below(root, '')])
     each.configureOutput({ writeErr: (text) => written.push(text) });
-  await assert.rejects(root.parseAsync(words, { from: 'user' }), { code: 'commander.unknownCommand' }, line);
+  await assert.rejects(root.parseAsync(words, { from: 'user' }), { code }, line);
   return written.join('');
 }
+
+test('a command that needs the data folder takes a profile, or says whom it is for', async () => {
+  const has = (command: Command, flag: string) => command.options.some(({ long }) => long === flag);
+  const unmarked = leaves.filter(
+    ([, each]) =>
+      has(each, '--data') &&
+      !has(each, '--endpoint-url') &&
+      !has(each, '--hsm') &&
+      !helpOf(each).includes('is for the server’s operator'),
+  );
+  assert.deepEqual(
+    unmarked.map(([name]) => name),
+    ['init', 'serve', 'custodians approve'],
+  );
+  const code = 'commander.unknownOption';
+  for (const [line, advice] of [
+    ['policy reset KEY --profile shop', /is for the server’s operator/],
+    ['account access-key list --endpoint-url=URL', /operator.*aws iam list-access-keys/s],
+    ['hsm info --profile shop', /--key-store or --hsm/],
+    ['policy decide --profile shop', /uses no profile/],
+  ] as const)
+    assert.match(await errorOf(line, code), advice);
+});
 
 test('--version loads no command', async () => {
   assert.equal((await programFor(['--version'])).commands.length, 0);

@@ -12,6 +12,7 @@ import { ActionModal } from '../components/form.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { notify } from '../components/notifications.tsx';
 import { Page } from '../components/page.tsx';
+import { WhoCan } from '../components/who-can.tsx';
 import { DeletionButton } from './deletion-dialog.tsx';
 import { planEmptying } from './deletion-plan.ts';
 import {
@@ -84,12 +85,21 @@ export function BucketPage() {
             { id: 'objects', label: 'Objects', content: <Objects bucket={bucket} /> },
             { id: 'properties', label: 'Properties', content: <Properties bucket={bucket} /> },
             { id: 'permissions', label: 'Permissions', content: <Permissions bucket={bucket} /> },
+            { id: 'access', label: 'Who has access', content: <BucketAccess bucket={bucket} /> },
           ]}
         />
       )}
     </Page>
   );
 }
+
+const BucketAccess = ({ bucket }: { readonly bucket: string }) => (
+  <WhoCan
+    subject={`s3://${bucket}`}
+    actions={['s3:GetObject', 's3:GetObjectVersion', 's3:PutObject', 's3:DeleteObject', 's3:ListBucket']}
+    note="An object under a KMS key also needs permission to use that key."
+  />
+);
 
 function DeleteBucketButton({ bucket }: { readonly bucket: string }) {
   const navigate = useNavigate();

@@ -16,6 +16,7 @@ import { Link } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
 import { Time } from '../components/time.tsx';
+import { WhoCan } from '../components/who-can.tsx';
 import type { Problem } from '../usability/problems.ts';
 import { stateDetails, UsabilityAlert } from '../usability/usability.tsx';
 import { Aliases } from './aliases.tsx';
@@ -68,9 +69,19 @@ export function KeyPage() {
   );
 }
 
+/** The actions that use a key, by the key's usage. */
+const uses = {
+  ENCRYPT_DECRYPT: ['kms:Decrypt', 'kms:ReEncryptFrom', 'kms:Encrypt'],
+  SIGN_VERIFY: ['kms:Sign'],
+  GENERATE_VERIFY_MAC: ['kms:GenerateMac', 'kms:VerifyMac'],
+  KEY_AGREEMENT: ['kms:DeriveSharedSecret'],
+  ENCAPSULATE_DECAPSULATE: ['kms:Decapsulate'],
+} as const;
+const ADMINISTRATION = ['kms:PutKeyPolicy', 'kms:ScheduleKeyDeletion'];
+
 /** For a user who may not describe the key, `metadata` has only the ID, which is enough for some tabs. */
 function tabsOf(metadata: KeyMetadata): readonly Tab[] {
-  const { KeySpec = 'SYMMETRIC_DEFAULT', Origin, KeyManager } = metadata;
+  const { KeySpec = 'SYMMETRIC_DEFAULT', KeyUsage = 'ENCRYPT_DECRYPT', Origin, KeyManager } = metadata;
   const canRotate = keySpecs[KeySpec].rotates && Origin === 'AWS_KMS';
   return [
     Origin === 'EXTERNAL' && {
@@ -84,6 +95,11 @@ function tabsOf(metadata: KeyMetadata): readonly Tab[] {
       content: <KeyMembers metadata={metadata} />,
     },
     { id: 'policy', label: 'Key policy', content: <KeyPolicy metadata={metadata} /> },
+    metadata.Arn !== undefined && {
+      id: 'access',
+      label: 'Who has access',
+      content: <WhoCan subject={metadata.Arn} actions={[...uses[KeyUsage], ...ADMINISTRATION]} />,
+    },
     metadata.Arn !== undefined && {
       id: 'data',
       label: 'Dependent data',

@@ -41,11 +41,16 @@ export async function callCustody<N extends keyof SharedApi, const Given extends
   const asked: CustodyInput<N> = given;
   const input = { ...asked, ...(options.stopped && { Stopped: true }) };
   if (await actsAsTenant(options)) return (await ApiClient.open(options)).call(model, name, input);
-  if (isMissingDefault(options.data))
-    throw new Failure(
-      `There is no data folder ${options.data}. As the operator, name it with --data. As a tenant, use --profile.`,
-    );
+  requireRole(options.data);
   return callOperator<N, unknown>(options.data, name, input);
+}
+
+/** Throws a Failure if a command that was given no profile has no data folder either. */
+export function requireRole(data: string): void {
+  if (isMissingDefault(data))
+    throw new Failure(
+      `There is no data folder ${data}. As the operator, name it with --data. As a tenant, use --profile.`,
+    );
 }
 
 /**

@@ -179,7 +179,7 @@ interface Answer {
 async function post(data: string, call: OperatorCall): Promise<Answer> {
   if (process.platform === 'win32')
     throw new Failure(
-      'Operator commands need Linux: run this one on the server. To call the server as a tenant, use --profile.',
+      'Operator commands need Linux: run this one on the server. As a tenant, use --profile if the command has that option.',
     );
   await requireFolder(data);
   const socketPath = await findOperatorSocket(data);

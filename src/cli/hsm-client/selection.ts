@@ -1,5 +1,6 @@
 /** Selects the HSMs that a command connects to, and the customer's CA certificate that authenticates them. */
 
+import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { TcpAddress } from '../../base/net/address.ts';
@@ -115,10 +116,10 @@ export function parseAddress(given: string): TcpAddress {
  */
 export async function targetsOf({ hsm, clusterId, data }: Selection): Promise<readonly Target[]> {
   if (hsm !== undefined) return hsm.map((address) => ({ address }));
-  if (clusterId !== undefined) return findClusterHsms(data, clusterId);
+  if (clusterId !== undefined && existsSync(data)) return findClusterHsms(data, clusterId);
   throw new Failure(
     'Name an HSM with --hsm HOST:PORT (aws cloudhsmv2 describe-clusters shows each as EniIp), ' +
-      'or use --cluster-id on the server’s machine.',
+      'or use --cluster-id with --data on the server’s machine.',
     EXIT_USAGE,
   );
 }

@@ -56,7 +56,10 @@ volume revoke vol-0123456789abcdef0 arn:aws:iam::111122223333:role/web
 
 # Show why the last denied request was denied.
 policy explain
+# As a tenant, find a denial by its error message.
+policy explain "user/ana is not authorized to perform: kms:Decrypt" --profile shop
 policy who-can kms:Decrypt alias/payroll
+policy who-can s3:GetObject s3://invoices --profile shop
 policy remove-statement arn:aws:s3:::invoices AllowPartner
 policy reset arn:aws:kms:us-east-1:111122223333:key/1234abcd-12ab-34cd-56ef-1234567890ab
 policy decide policies.jsonl

@@ -28,13 +28,8 @@ export function newProgram(): Command {
       'A self-hosted server with the APIs of AWS KMS, CloudHSM, S3, EBS, IAM and STS.\nRun lockholm COMMAND --help for a command’s options and examples.',
     )
     .showHelpAfterError('(--help lists them)')
-    .configureOutput({ outputError: (text, write) => write(NO_PROFILE.test(text) ? NOT_FOR_TENANTS : text) })
     .exitOverride();
 }
-
-const NO_PROFILE = /^error: unknown option '--profile[=']/;
-const NOT_FOR_TENANTS =
-  "error: unknown option '--profile'. This command uses no access key. If it needs the server, ask the operator to run it.\n";
 
 /**
  * Returns the data folder according to the server's configuration. Throws if the configuration is invalid,

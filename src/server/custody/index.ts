@@ -8,5 +8,3 @@ export type { ApiProcessSources } from './thread/messages.ts';
 // The operations that it answers.
 
 export type { SharedApi } from './api.ts';
-export type { AccessStep } from './collect/access.ts';
-export type { Reporter } from './reporter/reporter.ts';

@@ -171,6 +171,7 @@ async function useOtherServices(key: string): Promise<void> {
   await perform('lockholm:AskCustody', { Who: 'anybody', Subject: key });
   await perform('lockholm:ExplainCustody', { Actor: 'staff', Subject: key });
   await perform('lockholm:DescribeCustody', { Subject: key });
+  await perform('lockholm:ListAccess', { Action: 'kms:Decrypt', Subject: key });
   await perform('lockholm:ListKeyDependents', { KeyArn: key });
   await perform('lockholm:ReportCustody', { Subject: key });
 }

@@ -2,9 +2,8 @@
  * A running server with a firm under EU law, and a partner's account and an identity provider under US law.
  */
 import assert from 'node:assert/strict';
-import type { AskCustodyResponse } from '../../../src/base/aws/shapes/lockholm.ts';
+import type { AskCustodyResponse, ListAccessResponse } from '../../../src/base/aws/shapes/lockholm.ts';
 import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
-import type { ListedAccess } from '../../../src/server/operator/custody/list-access.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
 import { startOidcIssuer } from '../../support/oidc-issuer.ts';
 import { type S3Options, s3Caller } from '../services/s3/s3-raw.ts';
@@ -82,7 +81,7 @@ export async function startPartners() {
       return verdictOf(answer);
     },
     whoCan: async (Action: string, Subject: string) =>
-      (await callUnchecked<ListedAccess>(server.data, 'ListAccess', { Action, Subject })).Access,
+      (await callUnchecked<ListAccessResponse>(server.data, 'ListAccess', { Action, Subject })).Access,
     async role(RoleName: string, trusts: object, ...statements: readonly object[]) {
       await must('iam:CreateRole', { RoleName, AssumeRolePolicyDocument: policyOf(trusts) });
       if (statements.length > 0) await setPolicy(RoleName, ...statements);

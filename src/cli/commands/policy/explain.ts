@@ -5,16 +5,23 @@
 
 import type { Command } from 'commander';
 import type { DecidingStatement } from '../../../base/aws/call.ts';
+import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { policyKindNames } from '../../../policy/explain.ts';
 import { isOwnerCopy, type JournalEntry } from '../../../server/platform/audit/contract.ts';
 import {
   type DecisionExplanation,
   explainDecision,
+  matchPrinted,
+  requestIdIn,
 } from '../../../server/platform/audit/decision-explanation.ts';
-import { parseEnvelope } from '../../../verify/log/entry.ts';
+import { parseEnvelope, parseEvent } from '../../../verify/log/entry.ts';
+import { ApiClient } from '../../client/api-client.ts';
+import { addProfileOptions } from '../../client/api-profile.ts';
+import { actsAsTenant } from '../../client/custody-connection.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printJson, printLines } from '../../terminal/output.ts';
+import { progressLine } from '../../terminal/progress.ts';
 import { lastEntries } from '../audit/journal.ts';
 import { addJournalAdvice } from '../audit/tail.ts';
 
@@ -23,34 +30,64 @@ export function registerExplain(policy: Command): void {
     .command('explain')
     .summary('Explain why a request was allowed or denied')
     .description(
-      'Explain why a request was allowed or denied. The output shows the deciding statement, or the permission that was missing.',
+      'Explain why a request was allowed or denied. The output shows the deciding statement, or the permission that was missing. With a profile, this explains only your own account’s denied requests, and needs the permission sts:DecodeAuthorizationMessage.',
     )
-    .argument('[id]', 'a request ID or an event ID (default: the last denied request)');
-  addServerOptions(command).action(async (id, { data, json }) => {
+    .argument(
+      '[request]',
+      'a request ID, an event ID, or all or part of the error message in quotes (default: the last denied request)',
+    );
+  addServerOptions(addProfileOptions(command)).action(async (request, options) => {
     await addJournalAdvice(async () => {
-      const found = await findRequest(data, id);
-      if (json) printJson(found);
+      const found = (await actsAsTenant(options))
+        ? await findDenial(await ApiClient.open(options), request)
+        : await findRequest(options.data, request);
+      if (options.json) printJson(found);
       else printLines([...headOf(found), ...reasonsOf(found)]);
     });
   });
 }
 
 /**
- * Explains the request with this id, or else the last denied request. Rejects with a Failure if the audit log
- * has no such request.
+ * Explains the request with this id, or else the last denied request that matches. Rejects with a Failure if
+ * the audit log has no such request.
  */
-async function findRequest(data: string, id: string | undefined): Promise<DecisionExplanation> {
+async function findRequest(data: string, request = ''): Promise<DecisionExplanation> {
+  const wanted = requestIdIn(request);
+  const isWanted = matchPrinted(wanted);
   const matches = (entry: JournalEntry): boolean => {
     const envelope = parseEnvelope(entry);
     // A cross-account request is logged twice. Use the event in the caller's account.
     if (isOwnerCopy(envelope)) return false;
-    if (id !== undefined) return envelope.id === id || envelope.requestId === id;
-    return envelope.errorCode !== undefined && explainDecision(entry).Outcome === 'refused';
+    if (envelope.id === wanted || envelope.requestId === wanted) return true;
+    if (envelope.errorCode === undefined) return false;
+    const event = parseEvent(entry);
+    return isWanted(event) && explainDecision(event).Outcome === 'refused';
   };
   const [entry] = (await lastEntries(data, matches, 1)).entries;
-  if (entry !== undefined) return explainDecision(entry);
+  if (entry !== undefined) return explainDecision(parseEvent(entry));
   throw new Failure(
-    id === undefined ? 'No request was refused.' : `The audit log has no event and no request ${id}.`,
+    wanted === '' ? 'No request was refused.' : `The audit log has no event and no request ${wanted}.`,
+  );
+}
+
+/** Like `findRequest`, for the denials that the profile's account may see. */
+async function findDenial(api: ApiClient, request: string | undefined): Promise<DecisionExplanation> {
+  const progress = progressLine();
+  try {
+    let page: model.ExplainDenialResponse = {};
+    let pages = 0;
+    do {
+      page = await api.call(model, 'ExplainDenial', { Message: request, NextToken: page.NextToken });
+      if (page.Explanation !== undefined) return JSON.parse(page.Explanation);
+      progress.show(`Searched ${++pages} pages of the audit log`);
+    } while (page.NextToken !== undefined);
+  } finally {
+    progress.end();
+  }
+  throw new Failure(
+    `Your account's audit log has no ${request === undefined ? '' : 'such '}request that a policy denied.\n` +
+      "A denial by another account's key or role is not shown: ask that account to check its policy. " +
+      'To see a request that was allowed, or that failed for another reason: lockholm audit show ID',
   );
 }
 

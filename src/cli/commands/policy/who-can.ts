@@ -1,11 +1,17 @@
 /** `lockholm policy who-can`: lists the principals that can perform an action on a resource. */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import { PERSON_HELP } from '../../../custody/person-name.ts';
+import { conditionsOf, howOf, TRUNCATED_ACCESS } from '../../../base/aws/access-entries.ts';
+import * as model from '../../../base/aws/shapes/lockholm.ts';
+import { PERSON_HELP, parsePerson } from '../../../custody/person-name.ts';
 import { SUBJECT_HELP } from '../../../custody/subject-name.ts';
+import { ApiClient } from '../../client/api-client.ts';
+import { addProfileOptions } from '../../client/api-profile.ts';
+import { actsAsTenant, requireRole } from '../../client/custody-connection.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { entriesOfPerson } from '../../client/person-filter.ts';
 import { addServerOptions } from '../../program/program.ts';
+import { Failure } from '../../terminal/failure.ts';
 import { print, printJson, printTable } from '../../terminal/output.ts';
 
 const OPEN_TO_ALL = ['anybody', 'any account'];
@@ -22,32 +28,46 @@ export function registerWhoCan(policy: Command): void {
     .command('who-can')
     .summary('List who can perform an action on a key or bucket')
     .description(
-      'List who can perform an action on a key or bucket. The list includes principals who could grant themselves the permission.',
+      'List who can perform an action on a key or bucket. The list includes principals who could grant themselves the permission. With a profile, you can ask about your own account’s resources, and other accounts appear as whole accounts.',
     )
     .argument('<action>', 'the action, such as kms:Decrypt or s3:GetObject', parseAction)
     .argument('<subject>', `${SUBJECT_HELP}; or a volume or snapshot`)
-    .option('--who <name>', `show only ${PERSON_HELP}`);
-  addServerOptions(command).action(async (Action, Subject, { data, json, who }) => {
-    const { Arn, Access } = await callOperator(data, 'ListAccess', { Action, Subject });
-    const named = new Set(await entriesOfPerson(data, who, Access));
-    // Also keep the access that is open to everyone, because the named principal has it too.
-    const listed = {
-      Arn,
-      Access: Access.filter((entry) => named.has(entry) || OPEN_TO_ALL.includes(entry.Principal)),
-    };
-    if (json) printJson({ Arn, Access: listed.Access.map(({ Grant: _, ...entry }) => entry) });
-    else if (listed.Access.length === 0)
-      print(
-        `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${listed.Arn}.`,
-      );
-    else
+    .option('--who <name>', `show only ${PERSON_HELP}`)
+    .addHelpText('after', '\nExit code 1: the command failed, or the list is incomplete.');
+  addServerOptions(addProfileOptions(command)).action(async (Action, Subject, options) => {
+    const { data, json, who } = options;
+    const isTenant = await actsAsTenant(options);
+    if (!isTenant) requireRole(data);
+    const listed = isTenant
+      ? await (await ApiClient.open(options)).call(model, 'ListAccess', { Action, Subject })
+      : await callOperator(data, 'ListAccess', { Action, Subject });
+    const { Arn, IsTruncated } = listed;
+    const Access = await selectEntries(listed, data, who, isTenant);
+    if (json) printJson({ Arn, Access: Access.map(({ Grant: _, ...entry }) => entry), IsTruncated });
+    else if (Access.length > 0)
       printTable(
         ['PRINCIPAL', 'HOW', 'CONDITIONS'],
-        listed.Access.map(({ Principal, Through, Grant, Conditions }) => [
-          Principal,
-          [...Through, ...(Grant ? ['by a grant'] : [])].join(', then ') || 'directly',
-          Conditions.join('; ') || 'none',
-        ]),
+        Access.map((entry) => [entry.Principal, howOf(entry), conditionsOf(entry)]),
       );
+    else if (!IsTruncated)
+      print(
+        `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${Arn}.`,
+      );
+    if (IsTruncated) throw new Failure(TRUNCATED_ACCESS);
   });
+}
+
+/** Returns the entries that `who` names, and those that may include that principal. */
+async function selectEntries(
+  { Account, Access }: model.ListAccessResponse,
+  data: string,
+  who: string | undefined,
+  isTenant: boolean,
+): Promise<readonly model.AccessEntry[]> {
+  const { account = Account } = parsePerson(who ?? '') ?? {};
+  // A tenant sees other accounts only as a whole, and cannot see to whom they have passed their access on.
+  const isOutsider = isTenant && account !== Account && account !== 'anybody';
+  if (isOutsider) return Access.filter(({ Principal }) => parsePerson(Principal)?.account !== Account);
+  const named = new Set(await entriesOfPerson(data, who, Access));
+  return Access.filter((entry) => named.has(entry) || OPEN_TO_ALL.includes(entry.Principal));
 }

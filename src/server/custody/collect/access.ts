@@ -4,7 +4,7 @@
 
 export { findNamedCaller } from './callers/named-caller.ts';
 export type { NamedCaller } from './shared/question.ts';
-export { type Permitted, whoCan } from './who-can.ts';
+export { whoCan } from './who-can.ts';
 
 // The graph of principals, and the paths through it.
 
@@ -15,7 +15,7 @@ export {
   type Permit,
   type RemovedPermits,
 } from './callers/access-path.ts';
-export { Reach } from './callers/reach.ts';
+export { Reach, type TenantSearch } from './callers/reach.ts';
 
 // Evaluation of one principal against one resource (a "gate"), to preview a change of key.
 

@@ -3,8 +3,13 @@
  * volume or snapshot, directly or by assuming roles. It searches the graph of IAM principals in
  * ../collect/callers/reach.ts, in which a "gate" is a resource with its policies.
  */
+import type {
+  AccessEntry,
+  ListAccessRequest,
+  ListAccessResponse,
+} from '../../../base/aws/shapes/lockholm.ts';
 import { ServiceError } from '../../../base/errors.ts';
-import { parseKeyId } from '../../../base/ids.ts';
+import { accountInArn, parseKeyId } from '../../../base/ids.ts';
 import { abbreviatedKeyId } from '../../../custody/subject-name.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { effectsByAction } from '../../platform/service/effects.ts';
@@ -13,19 +18,13 @@ import { findNamedKey } from '../../services/kms/index.ts';
 import { getBucket, isBucketName } from '../../services/s3/index.ts';
 import type { Sources } from '../sources/index.ts';
 import { bucketGate, diskGate, type Gate, keyGate } from './callers/gates.ts';
-import { type Path, Reach, rankOf } from './callers/reach.ts';
+import { type Path, Reach, rankOf, type TenantSearch } from './callers/reach.ts';
 import { XksProxies } from './callers/xks-proxies.ts';
 import { findSubject } from './subjects/subjects.ts';
 
-export interface Permitted {
-  /** The ARN of the key or bucket. */
-  readonly arn: string;
-  /**
-   * The API calls by which each principal gets the permission, keyed by the principal's name. Direct paths
-   * come first, and paths with conditions last.
-   */
-  readonly paths: ReadonlyMap<string, Path>;
-}
+/** The limits of a tenant's question: the time of its search, and the length of its answer as JSON. */
+const TENANT_MS = 20_000;
+const TENANT_CHARACTERS = 2_000_000;
 
 /** Maps lower-case actions to their exact names. Policies ignore case, but grants and gates do not. */
 const actionNames: ReadonlyMap<string, string> = new Map(
@@ -33,18 +32,64 @@ const actionNames: ReadonlyMap<string, string> = new Map(
 );
 
 /**
- * Returns who can perform the action `given` on the resource `name`. The action's service determines whether
- * `name` is a key, a bucket or a disk. Rejects with NotFoundException if the resource does not exist.
+ * Returns who can perform `Action` on `Subject`. The action's service determines whether the subject is a
+ * key, a bucket or a disk. Rejects with NotFoundException if it does not exist.
+ * @param ownerOf MUST be given if `sources` are a tenant's. The answer is then limited in time and size.
  */
-export async function whoCan(sources: Sources, given: string, name: string): Promise<Permitted> {
-  const action = actionNames.get(given.toLowerCase()) ?? given;
-  const gate = await findGate(sources.rows, action, name);
-  const paths = new Map(await (await Reach.open(sources)).whoCan(gate));
+export async function whoCan(
+  sources: Sources,
+  { Action, Subject }: ListAccessRequest,
+  ownerOf?: TenantSearch['ownerOf'],
+): Promise<ListAccessResponse> {
+  const action = actionNames.get(Action.toLowerCase()) ?? Action;
+  const gate = await findGate(sources.rows, action, Subject);
+  const reach = await Reach.open(sources);
+  const deadline = performance.now() + TENANT_MS;
+  let isStopped = false;
+  const shouldStop = () => {
+    isStopped = performance.now() > deadline;
+    return isStopped;
+  };
+  const paths = new Map(await reach.whoCan(gate, ownerOf && { ownerOf, shouldStop }));
   if (action === 'kms:Decrypt') {
     const { value } = await findNamedKey(gate.arn, sources);
     for (const step of (await XksProxies.open(sources.rows)).steps(value, [])) paths.set(step.from, [step]);
   }
-  return { arn: gate.arn, paths: new Map([...paths].sort(([, a], [, b]) => rankOf(a) - rankOf(b))) };
+  const kept = ownerOf ? withinLimit(paths, gate.account) : [...paths];
+  return {
+    Arn: gate.arn,
+    Account: gate.account,
+    Access: kept.sort(([, a], [, b]) => rankOf(a) - rankOf(b)).map(entryOf),
+    IsTruncated: isStopped || kept.length < paths.size,
+  };
+}
+
+type Found = readonly [principal: string, path: Path];
+
+/** Returns as many paths as fit into a tenant's answer. The account's own principals are dropped first. */
+function withinLimit(paths: ReadonlyMap<string, Path>, account: string): Found[] {
+  const isOwn = ([principal]: Found) => Number(accountInArn(principal) === account);
+  const kept: Found[] = [];
+  let size = 0;
+  for (const found of [...paths].sort((a, b) => isOwn(a) - isOwn(b))) {
+    size += JSON.stringify(entryOf(found)).length;
+    if (size > TENANT_CHARACTERS) break;
+    kept.push(found);
+  }
+  return kept;
+}
+
+function entryOf([Principal, steps]: Found): AccessEntry {
+  const grant = steps.find(({ effect }) => effect === 'reads')?.permits.find(({ kind }) => kind === 'grant');
+  return {
+    Principal,
+    ...(grant && { Grant: grant.id }),
+    Through: steps.flatMap(({ effect, action, to }) => {
+      if (effect === 'reads') return [];
+      return effect === 'becomes' ? `as ${to}` : action;
+    }),
+    Conditions: [...new Set(steps.flatMap(({ conditions }) => conditions))],
+  };
 }
 
 async function findGate(rows: Rows, action: string, name: string): Promise<Gate> {

@@ -21,7 +21,7 @@ import type { Diagram, OptionId, WhatIf } from '../../../base/aws/shapes/lockhol
 import { TooManyWays } from '../../../custody/evaluate-facts.ts';
 import type { Question } from '../../../custody/questions.ts';
 import { SubjectError } from '../../../custody/subject-name.ts';
-import { type Permitted, type Reach, whoCan } from '../collect/access.ts';
+import type { Reach } from '../collect/access.ts';
 import { Collector } from '../collect/index.ts';
 import {
   countObjects,
@@ -240,13 +240,6 @@ export class Reporter {
       warnings: [...this.#warnings(collector), ...log.warnings],
       diagrams: async () => (await findProofs()).map((proof) => diagramOf(proof, found)),
     };
-  }
-
-  /**
-   * Lists who can perform an action on a key, bucket or object, or could grant themselves that permission.
-   */
-  whoCan(action: string, name: string): Promise<Permitted> {
-    return whoCan(this.#parts, action, name);
   }
 
   #warnings(collector: Collector): readonly string[] {

@@ -8,6 +8,7 @@ import type { AccountId } from '../../../base/ids.ts';
 import { getRules } from '../../platform/service/custodians/rules.ts';
 import type { CustodyApi } from '../../services/lockholm/index.ts';
 import { custodyApi, PAGE, refuseUnknown } from '../api.ts';
+import { type TenantSearch, whoCan } from '../collect/access.ts';
 import { listKeyDependents } from '../collect/subjects.ts';
 import {
   optionNamed,
@@ -29,12 +30,18 @@ import { Reporter } from '../reporter/reporter.ts';
 
 /**
  * Returns the operations. `sources` MUST be restricted to `account` by `tenantSources`. `show` replaces the
- * unique IDs in a stored policy with ARNs.
+ * unique IDs in a stored policy with ARNs, and `ownerOf` finds the account of such an ID.
  */
-export function tenantApi(sources: ReporterParts, account: AccountId, show: ShowPolicy): CustodyApi {
+export function tenantApi(
+  sources: ReporterParts,
+  account: AccountId,
+  show: ShowPolicy,
+  ownerOf: TenantSearch['ownerOf'],
+): CustodyApi {
   const reporter = new Reporter(sources);
   return {
     ...custodyApi(sources, reporter),
+    ListAccess: (input) => whoCan(sources, input, ownerOf).catch(refuseUnknown),
     ListKeyDependents: ({ KeyArn }) => listKeyDependents(sources, account, KeyArn).catch(refuseUnknown),
     PreviewRekey: (input) => previewRekey(sources, show, input).catch(refuseUnknown),
 

@@ -7,8 +7,7 @@ import type { MessagePort } from 'node:worker_threads';
 import type { AccountId } from '../../../base/ids.ts';
 import type { ScanOptions, TableName } from '../../platform/database/contract.ts';
 import { untypedTable } from '../../platform/database/table.ts';
-import type { CustodyInput, CustodyOperation, CustodyOutput } from '../../services/lockholm/index.ts';
-import type { Permitted } from '../collect/access.ts';
+import type { CustodyApi } from '../../services/lockholm/index.ts';
 import type { ReporterParts } from '../evaluate/index.ts';
 import type { ClusterParts } from '../sources/thread.ts';
 
@@ -54,15 +53,8 @@ export type Calls = {
   [N in keyof Members as Members[N] extends (...args: never[]) => unknown ? N : never]: Members[N];
 };
 
-/**
- * The operations of the thread. Only the operator may call `WhoCan`, and some other operations are only for
- * tenants.
- */
-export type Operations = {
-  [N in CustodyOperation]: (input: CustodyInput<N>) => Promise<CustodyOutput<N>>;
-} & {
-  WhoCan(input: { readonly action: string; readonly subject: string }): Promise<Permitted>;
-};
+/** The operations of the thread. Some are only for tenants. */
+export type Operations = CustodyApi;
 
 export interface ThreadOptions extends Pick<ClusterParts, 'otherMachine'> {
   readonly isNode: boolean | undefined;

@@ -5,14 +5,15 @@
  */
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads';
 import { ServiceError } from '../../../base/errors.ts';
-import { assertDefined } from '../../../base/ids.ts';
+import { accountInArn, assertDefined, parseAccountId } from '../../../base/ids.ts';
 import { asParty, currentParty } from '../../../base/scheduling/party.ts';
 import { TlogError } from '../../../base/tlog/error.ts';
 import { PendingCalls } from '../../../base/wire/pending-calls.ts';
 import { Directory } from '../../platform/auth/directory/directory.ts';
-import { toPrincipalArns } from '../../platform/auth/directory/principal-ids.ts';
+import { principalArn, toPrincipalArns } from '../../platform/auth/directory/principal-ids.ts';
 import { RowError } from '../../platform/database/row-error.ts';
 import { custodyApi, refuseUnknown } from '../api.ts';
+import { whoCan } from '../collect/access.ts';
 import { Reporter } from '../reporter/reporter.ts';
 import { tenantApi } from '../tenant/api.ts';
 import type {
@@ -73,7 +74,7 @@ const sources = remoteSources(apiProcess, options);
 const reporter = new Reporter(sources.all);
 const ofOperator: Partial<Operations> = {
   ...custodyApi(sources.all, reporter),
-  WhoCan: ({ action, subject }) => reporter.whoCan(action, subject).catch(refuseUnknown),
+  ListAccess: (input) => whoCan(sources.all, input).catch(refuseUnknown),
 };
 
 /**
@@ -82,12 +83,16 @@ const ofOperator: Partial<Operations> = {
  */
 const showPolicy = (stored: string) => toPrincipalArns(new Directory(sources.all.rows), stored);
 
+/** Returns the account of a user or role. Policies and grants show an account their principals' ARNs too. */
+const ownerOf = async (id: string) =>
+  parseAccountId(accountInArn(await principalArn(new Directory(sources.all.rows), id)));
+
 async function answer({ id, account, name, input }: Question): Promise<void> {
   try {
     const operations: Partial<Operations> =
       account === undefined
         ? ofOperator
-        : tenantApi(await tenantSources(sources, account), account, showPolicy);
+        : tenantApi(await tenantSources(sources, account), account, showPolicy, ownerOf);
     send({ is: 'outcome', id, value: await assertDefined(operations[name], 'operation')(input as never) });
   } catch (error) {
     send({ is: 'outcome', id, failure: failureOf(error) });

@@ -3,6 +3,7 @@
  * this API process and its services.
  */
 
+import type { ListAccessRequest } from '../../../base/aws/shapes/lockholm.ts';
 import { modes } from '../../../keys/hsm/protocol/values.ts';
 import { type ApiProcessSources, CustodyThread, type SharedApi } from '../../custody/index.ts';
 import {
@@ -83,7 +84,7 @@ export async function startCustody(apiProcess: CustodyStart, server: ServerFacts
   return {
     api,
     keyHosts,
-    whoCan: (action: string, subject: string) => thread.answer(undefined, 'WhoCan', { action, subject }),
+    whoCan: (input: ListAccessRequest) => thread.answer(undefined, 'ListAccess', input),
   };
 }
 

@@ -63,7 +63,7 @@ const budgetOf = ({ type }: Caller): StepBudget =>
 export class PipelineCall implements Call<RowsChange> {
   readonly bound: BoundOperation;
   readonly requestId: string;
-  readonly eventId: string = newUuid();
+  readonly eventId: string;
   readonly time: number;
   readonly service: string;
   readonly operation: string;
@@ -106,6 +106,7 @@ export class PipelineCall implements Call<RowsChange> {
   constructor(facts: CallFacts, committer: Committer) {
     this.bound = facts.bound;
     this.requestId = facts.requestId;
+    this.eventId = newUuid(facts.time);
     this.time = facts.time;
     this.service = facts.bound.service.name;
     this.operation = facts.bound.operation.name;

@@ -15,7 +15,7 @@ export function eventFacts(call: PipelineCall, error?: ServiceError): EventFacts
   const facts = {
     // If a commit was started, its success event may be stored despite the error, so the failure gets a new
     // id.
-    id: error !== undefined && call.commitBegun ? newUuid() : call.eventId,
+    id: error !== undefined && call.commitBegun ? newUuid(call.time) : call.eventId,
     requestId: call.requestId,
     time: call.time,
     type: service.name === OPERATOR_SERVICE ? ('LockholmEvent' as const) : ('AwsApiCall' as const),

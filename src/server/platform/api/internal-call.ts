@@ -16,7 +16,7 @@ import type { InternalRequest } from './pipeline-parts.ts';
 export function internalFacts({ input: _, ...request }: InternalRequest, time: number) {
   // CloudTrail shows the calling service instead of an address and a user agent.
   const from = request.caller.invokedBy ?? request.bound.service.eventSource;
-  return { sourceIp: from, userAgent: from, ...request, requestId: newUuid(), time, isInternal: true };
+  return { sourceIp: from, userAgent: from, ...request, requestId: newUuid(time), time, isInternal: true };
 }
 
 /**

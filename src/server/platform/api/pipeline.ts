@@ -11,6 +11,7 @@
  * (auth/removed-person.ts).
  */
 
+import { newUuid } from '../../../base/crypto/random-uuid.ts';
 import type { ServiceError } from '../../../base/errors.ts';
 import type { HttpHead } from '../../../base/net/http-head.ts';
 import { EventLoopBatch } from '../../../base/scheduling/event-loop-batch.ts';
@@ -130,6 +131,11 @@ export class Pipeline {
       read: () => this.catchUp()?.then(() => input) ?? input,
       encode: (output) => output,
     });
+  }
+
+  /** Returns the id for a request that has just arrived. */
+  newRequestId(): string {
+    return newUuid(this.#parts.clock.now());
   }
 
   /** Counts a request that failed before authentication, and returns its error reply. */

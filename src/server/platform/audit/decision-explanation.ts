@@ -1,7 +1,6 @@
 /** Explains why policies allowed or refused a request, based on its audit event. */
 import type { DecidingStatement } from '../../../base/aws/call.ts';
-import { parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
-import type { EncodedEvent } from './contract.ts';
+import type { ParsedEvent } from '../../../verify/log/entry.ts';
 
 export interface DecisionExplanation {
   readonly RequestId: string;
@@ -28,9 +27,8 @@ export interface DecisionExplanation {
 }
 
 /** Returns the decision recorded in an event. Policies are not evaluated again. */
-export function explainDecision(event: Pick<EncodedEvent, 'envelope' | 'body'>): DecisionExplanation {
-  const { id, requestId, time, name, account, errorCode } = parseEnvelope(event);
-  const body = parseBody(event);
+export function explainDecision({ envelope, body }: ParsedEvent): DecisionExplanation {
+  const { id, requestId, time, name, account, errorCode } = envelope;
   const { arn, principalId } = body?.userIdentity ?? {};
   const error = body?.errorMessage ?? errorCode;
   const common = {
@@ -55,5 +53,25 @@ export function explainDecision(event: Pick<EncodedEvent, 'envelope' | 'body'>):
     Resource: resource,
     ...(missing[0] !== undefined && { Missing: missing[0] }),
     Statements: statements,
+  };
+}
+
+/** Returns the request id in an error message, or else the text itself. Only some clients print the id. */
+export const requestIdIn = (text: string): string =>
+  /(?<!extended )request ?id[:>] ?([0-9a-f-]{36})/i.exec(text)?.[1] ?? text.trim();
+
+/**
+ * Returns a test of whether `printed` refers to an event. It can be the event's id, its request id, or all or
+ * part of the error that a client has printed, possibly with line breaks. An empty text matches every event.
+ */
+export function matchPrinted(printed: string): (event: ParsedEvent) => boolean {
+  const text = printed.trim().replace(/\s+/g, ' ');
+  // The response to a HEAD request has no message, so the AWS CLI prints only the status and the operation.
+  const head = /\(403\) when calling the (Head\w+) operation/.exec(text)?.[1];
+  return ({ envelope, body }) => {
+    if (head !== undefined) return envelope.name === head;
+    if (text === '' || envelope.id === text || envelope.requestId === text) return true;
+    const message = body?.errorMessage?.replace(/\s+/g, ' ');
+    return message !== undefined && (text.includes(message) || message.includes(text));
   };
 }

@@ -91,7 +91,7 @@ export function createEncoder(node: string): (facts: EventFacts) => FreshEvent {
     if (owners.length === 0) return encode(facts);
     const own = { ...facts, shared: id };
     const forOwner = { ...withoutNames(own), ...decisionForOwner(facts) };
-    const copies = owners.map((account) => encode({ ...forOwner, account, id: newUuid() }));
+    const copies = owners.map((account) => encode({ ...forOwner, account, id: newUuid(facts.time) }));
     return { ...encode(own), copies };
   };
   return (facts) => {
@@ -101,7 +101,7 @@ export function createEncoder(node: string): (facts: EventFacts) => FreshEvent {
     const event = encodeWithCopies({ ...facts, additionalEventData: first });
     const further = rest
       .map((additionalEventData) =>
-        encodeWithCopies({ ...facts, id: newUuid(), uses: [], additionalEventData }),
+        encodeWithCopies({ ...facts, id: newUuid(facts.time), uses: [], additionalEventData }),
       )
       .flatMap(({ copies = [], ...part }) => [part, ...copies]);
     return { ...event, copies: [...(event.copies ?? []), ...further] };

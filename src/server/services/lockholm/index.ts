@@ -31,6 +31,7 @@ import { kmsService } from '../kms/index.ts';
 import { getAccountJurisdiction, putAccountJurisdiction } from './account-jurisdiction.ts';
 import { getAccountUsage } from './account-usage.ts';
 import { countEvents, listEvents } from './events.ts';
+import { explainDenial } from './explain-denial.ts';
 import { findKeyWarnings, type RiskParts } from './keys/at-risk.ts';
 import { acknowledgeKeyLoss, listKeyInventory, listKeysAtRisk } from './keys/operations.ts';
 import { pacedCheck } from './keys/paced-check.ts';
@@ -121,6 +122,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     live,
     lastUse: audit.accessKeyUse,
     journal: audit.journal,
+    refusals: audit.refusals,
     tree,
     hasRefusedRows,
     questions: new Questions(),
@@ -142,6 +144,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
   operations: [
     countEvents,
     listEvents,
+    explainDenial,
     getCheckpoint,
     listLogEntries,
     getLogProof,
@@ -176,6 +179,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     question('AskCustody', ['Who', 'Subject', 'Stopped', 'WhatIf', 'SetUp']),
     question('CompareEncryption', ['SetUp']),
     question('DescribeCustody', ['Subject', 'Stopped', 'WhatIf']),
+    question('ListAccess', ['Action', 'Subject']),
     question('ListCustodyFindings', ['After']),
     question('ListKeyDependents', ['KeyArn']),
     question('PreviewRekey', ['Bucket', 'KeyId', 'Prefix', 'IsExact']),
@@ -189,6 +193,8 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
   effects: {
     CountEvents: 'metadata',
     ListEvents: 'metadata',
+    // The operation is authorized by sts:DecodeAuthorizationMessage, so this action gives nothing.
+    ExplainDenial: 'none',
     GetCheckpoint: 'metadata',
     ListLogEntries: 'metadata',
     GetLogProof: 'metadata',
@@ -242,6 +248,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     AskCustody: 'metadata',
     CompareEncryption: 'metadata',
     DescribeCustody: 'metadata',
+    ListAccess: 'metadata',
     ListCustodyFindings: 'metadata',
     ListKeyDependents: 'metadata',
     PreviewRekey: 'metadata',
@@ -277,7 +284,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
       'ListOrders',
     ],
     ...['AskCustody', 'CompareEncryption', 'DescribeCustody', 'ExplainCustody', 'ListCustodyFindings'],
-    ...['ListKeyDependents', 'PreviewRekey', 'ReportCustody'],
+    ...['ListAccess', 'ListKeyDependents', 'PreviewRekey', 'ReportCustody'],
   ],
   // The service has no files outside the database.
   content: 'none',

@@ -33,6 +33,7 @@ export interface Parts extends MachineParts, RiskParts {
   readonly consoleSessions: ConsoleSessions;
   readonly ec2: Ec2;
   readonly search: LogSearch;
+  readonly refusals: Platform['audit']['refusals'];
   /** The storage layer of the audit log. */
   readonly journal: Platform['audit']['journal'];
   /** The audit log's Merkle tree. */

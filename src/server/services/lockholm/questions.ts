@@ -14,6 +14,7 @@ export type CustodyOperation =
   | 'CompareEncryption'
   | 'DescribeCustody'
   | 'ExplainCustody'
+  | 'ListAccess'
   | 'ListCustodyFindings'
   | 'ListKeyDependents'
   | 'PreviewRekey'

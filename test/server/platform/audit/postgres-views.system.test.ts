@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { after, it, type TestContext } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DAY_MS } from '../../../../src/base/clock.ts';
+import { newUuid } from '../../../../src/base/crypto/random-uuid.ts';
 import type { EventFacts } from '../../../../src/server/platform/audit/contract.ts';
 import { createEncoder } from '../../../../src/server/platform/audit/event.ts';
 import { Snapshots } from '../../../../src/server/platform/audit/follower/snapshots.ts';
@@ -98,16 +99,17 @@ it('a removed batch is a gap for the custody report, and a forged row is rebuilt
 });
 
 it("a node finds another's refusals, but not those that reveal a foreign key", async (t) => {
-  const { a, b } = await cluster(t);
+  const { a, b, clock } = await cluster(t);
   const refuse = (resource: string) =>
     a.use({
+      requestId: newUuid(clock.now()),
       uses: [],
       errorCode: 'Denied',
       decision: { action: 'kms:Decrypt', resource, missing: ['resource'], statements: [] },
     });
   const own = await refuse(keyArn());
   const foreign = await refuse(keyArn().replace(ACCOUNT, '444455556666'));
-  assert.equal((await b.audit.refusals.find(ACCOUNT, own.requestId))?.id, own.id);
+  assert.equal((await b.audit.refusals.find(ACCOUNT, own.requestId))?.envelope.id, own.id);
   assert.equal(await b.audit.refusals.find('444455556666', own.requestId), undefined);
   assert.equal(await b.audit.refusals.find(ACCOUNT, foreign.requestId), undefined);
 });

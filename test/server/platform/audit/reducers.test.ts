@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Caller } from '../../../../src/base/aws/call.ts';
+import { newUuid } from '../../../../src/base/crypto/random-uuid.ts';
 import type { Json, JsonObject } from '../../../../src/base/text/json.ts';
 import { resourceTypeOf, toCloudTrail } from '../../../../src/server/platform/audit/cloudtrail.ts';
 import type {
@@ -157,7 +158,7 @@ it('CloudTrail names a service without an account, and tells buckets from object
 it('an explanation has the outcome that was recorded, if any was', () => {
   const decisions = [{ statements: [] }, refusal, undefined, { ...refusal, resource: 'x'.repeat(30_000) }];
   assert.deepEqual(
-    decisions.map((decision) => explainDecision(stored({ decision })).Outcome),
+    decisions.map((decision) => explainDecision(parseEvent(stored({ decision }))).Outcome),
     ['allowed', 'refused', 'fixed', 'fixed'],
   );
 });
@@ -198,17 +199,18 @@ describe('a digest', () => {
 });
 
 describe('the search for a refusal', () => {
+  const wanted = newUuid(1000);
   const step = (changes: Partial<EventFacts> = {}) => ({
     index: 0,
-    entry: stored({ requestId: 'wanted', errorCode, decision: refusal, ...changes }),
+    entry: stored({ requestId: wanted, errorCode, decision: refusal, ...changes }),
   });
   const foreign = { ...refusal, resource: FOREIGN_KEY };
   const cases: Record<string, readonly [readonly AccountStep[], boolean]> = {
     'finds it after 200 blocks': [[...Array(200).fill({ index: 0 }), step()], true],
     'ends after more blocks': [[...Array(201).fill({ index: 0 }), step()], false],
     'ends after 10,000 entries': [[...Array(10_000).fill(step({ requestId: 'other' })), step()], false],
-    'needs the whole request id': [[step({ requestId: 'wanted-too' })], false],
-    'takes the id of the event too': [[step({ id: 'wanted', requestId: 'other' })], true],
+    'needs the whole request id': [[step({ requestId: `${wanted}-too` })], false],
+    'takes the id of the event too': [[step({ id: wanted, requestId: 'other' })], true],
     "skips the copy of another account's call": [[step({ shared: 'original' })], false],
     "does not reveal that another account's key exists": [[step({ decision: foreign })], false],
     "shows what the caller's own policies lack": [
@@ -221,7 +223,13 @@ describe('the search for a refusal', () => {
       async function* readAccount() {
         yield* steps;
       }
-      const search = searchRefusals({ size: 1, catchUp: async () => undefined, readAccount });
-      assert.equal(await search.find(ACCOUNT, 'wanted'), isFound ? steps.at(-1)?.entry : undefined);
+      const search = searchRefusals({
+        size: 1,
+        catchUp: async () => undefined,
+        indexBefore: async () => 0,
+        readAccount,
+      });
+      const last = steps.at(-1)?.entry ?? assert.fail();
+      assert.deepEqual(await search.find(ACCOUNT, wanted), isFound ? parseEvent(last) : undefined);
     });
 });

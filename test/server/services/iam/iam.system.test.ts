@@ -8,9 +8,9 @@ import {
   EncryptCommand,
   PutKeyPolicyCommand,
 } from '@aws-sdk/client-kms';
+import type { ListAccessResponse } from '../../../../src/base/aws/shapes/lockholm.ts';
 import { callUnchecked } from '../../../../src/cli/client/operator-client.ts';
 import { readJournal } from '../../../../src/cli/commands/audit/journal.ts';
-import type { ListedAccess } from '../../../../src/server/operator/custody/list-access.ts';
 import { parseBody, parseEnvelope } from '../../../../src/verify/log/entry.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { requirePrograms } from '../../../support/programs.ts';
@@ -81,9 +81,9 @@ test('an operator lists who can use a key, and resets a policy that locks everyo
   const made = await kms.send(new CreateKeyCommand({ Policy: sealed, BypassPolicyLockoutSafetyCheck: true }));
   const KeyId = made.KeyMetadata?.Arn ?? '';
   const can = async (Action: string, Key = KeyId) =>
-    (await callUnchecked<ListedAccess>(server.data, 'ListAccess', { Action, Subject: Key })).Access.find(
-      ({ Principal }) => Principal === root,
-    )?.Conditions;
+    (
+      await callUnchecked<ListAccessResponse>(server.data, 'ListAccess', { Action, Subject: Key })
+    ).Access.find(({ Principal }) => Principal === root)?.Conditions;
   assert.deepEqual(await can('kms:DescribeKey'), []);
   assert.deepEqual(await can('kms:Decrypt'), ['if kms:EncryptionContext:tenant StringEquals one']);
   assert.equal(await can('kms:PutKeyPolicy'), undefined);

@@ -38,7 +38,7 @@ import type { Issuers } from './issuers.ts';
 import { NodeIndex } from './node-index.ts';
 import { type GraphSources, readSnapshot, type Snapshot } from './reach-snapshot.ts';
 import { MAX_STEPS, SearchBudget, unexaminedStep } from './search-budget.ts';
-import { type PrincipalNode, Steps } from './steps.ts';
+import { type GatePolicy, type PrincipalNode, Steps } from './steps.ts';
 
 export type Path = readonly AccessStep[];
 export const isCertain = (path: Path): boolean => path.every((step) => step.isCertain);
@@ -79,6 +79,14 @@ interface ForwardSearch {
   readonly frontier: Set<PrincipalNode>;
 }
 
+/** The parts that `whoCan` needs for a tenant, whose view of the server has no other accounts. */
+export interface TenantSearch {
+  /** Returns the account of a user or role, given its unique ID. Returns undefined if it was deleted. */
+  ownerOf(id: string): Promise<AccountId | undefined>;
+  /** Called before each step. Once it has returned true, it MUST keep doing so. */
+  shouldStop(): boolean;
+}
+
 /** The graph of principals at one point in time, and the searches over it. */
 export class Reach {
   readonly #snapshot: Snapshot;
@@ -93,6 +101,8 @@ export class Reach {
   readonly #narrowed = new WeakMap<Gate, Promise<Gate>>();
   /** Counts the accounts that gates have added to the graph, by the owner and the kind of the gate. */
   readonly #mentioned = new Map<string, number>();
+  /** The accounts of the principal IDs that a tenant's `whoCan` has met. A deleted principal has none. */
+  readonly #owners = new Map<string, AccountId | undefined>();
   readonly #maxSteps: number;
   readonly #budget: SearchBudget;
   #storedSteps = 0;
@@ -111,7 +121,8 @@ export class Reach {
       { ...this.#accountNode(UNNAMED_ACCOUNT), id: ANY_ACCOUNT, name: 'any account' },
     );
     if (snapshot.viewer !== undefined) {
-      const callers = callersOutside(snapshot.viewer, UNNAMED_ACCOUNT, (id) => snapshot.entities.has(id));
+      const isKnown = (id: string) => snapshot.entities.has(id) || this.#owners.has(id);
+      const callers = callersOutside(snapshot.viewer, UNNAMED_ACCOUNT, isKnown);
       this.#origins.push({
         ...this.#accountNode(UNNAMED_ACCOUNT),
         id: HIDDEN_ACCOUNT,
@@ -131,7 +142,7 @@ export class Reach {
     for (const id of new Set(snapshot.held.values().flatMap((holders) => holders.keys())))
       if (id.startsWith('issuer '))
         this.#origins.push({ kind: 'issuer', id, name: id, account: undefined, callers: anonymousCallers });
-    this.#addAccounts(snapshot.accounts);
+    for (const account of snapshot.accounts) this.#addAccount(account);
     for (const entity of snapshot.entities.values()) {
       const { id, account } = entity;
       const gate = entityGate(entity);
@@ -187,7 +198,7 @@ export class Reach {
    * id.
    */
   async originsOf(gates: readonly Gate[], also?: AccountId): Promise<ReadonlyMap<string, Path>> {
-    if (also !== undefined) this.#addAccounts([also]);
+    if (also !== undefined) this.#addAccount(also);
     const found = new Map<string, Path>();
     for (const gate of gates) {
       this.#addMentioned(gate);
@@ -206,15 +217,18 @@ export class Reach {
     return found;
   }
 
-  /** Searches backwards from a gate. Returns the best path of every node that has one, by the node's name. */
-  async whoCan(last: Gate): Promise<ReadonlyMap<string, Path>> {
+  /**
+   * Searches backwards from a gate. Returns the best path of every node that has one, by the node's name. If
+   * `tenant` ends the search early, the result has the paths that were found until then.
+   */
+  async whoCan(last: Gate, tenant?: TenantSearch): Promise<ReadonlyMap<string, Path>> {
     this.#addMentioned(last);
     const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
     const found = new Map<string, Path>();
     const budget = new SearchBudget(this.#maxSteps);
     const queue: { gate: Gate; rest: Path; to?: PrincipalNode }[] = [{ gate: last, rest: [] }];
     for (const { gate, rest, to } of queue)
-      for (const node of await this.#candidates(index, gate, to)) {
+      for await (const node of this.#callersOf(index, gate, to, tenant)) {
         const known = found.get(node.name);
         const isAssumed = to !== undefined && budget.isSpent(node);
         if (!outranks(rest, known) || (isAssumed && known)) continue;
@@ -227,6 +241,25 @@ export class Reach {
         if (own !== undefined) queue.push({ gate: own, rest: [step, ...rest], to: node });
       }
     return found;
+  }
+
+  /**
+   * Yields the nodes that might pass a gate. A tenant's graph lacks the other accounts, so this first adds
+   * each account that the gate names, or whose user or role it names.
+   */
+  async *#callersOf(index: NodeIndex, gate: Gate, to?: PrincipalNode, tenant?: TenantSearch) {
+    const named = new Set<PrincipalNode>();
+    for (const id of tenant ? principalIdsIn(gate, this.#steps.policyOf(gate)) : []) {
+      if (tenant?.shouldStop()) return;
+      if (this.#snapshot.entities.has(id)) continue;
+      if (!this.#owners.has(id)) this.#owners.set(id, parseAccountId(id) ?? (await tenant?.ownerOf(id)));
+      const account = this.#owners.get(id);
+      if (account !== undefined) named.add(this.#addAccount(account));
+    }
+    for (const node of named.union(new Set(await this.#candidates(index, gate, to)))) {
+      if (tenant?.shouldStop()) return;
+      yield node;
+    }
   }
 
   /**
@@ -374,15 +407,13 @@ export class Reach {
   #addMentioned(gate: Gate): void {
     const owner = `${gate.account} ${gate.kind}`;
     const [count = 0, before] = [this.#mentioned.get(owner), this.#accounts.size];
-    if (count < MAX_MENTIONED_BY_OWNER) this.#addAccounts(accountsIn(gate));
+    if (count < MAX_MENTIONED_BY_OWNER) for (const account of accountsIn(gate)) this.#addAccount(account);
     this.#mentioned.set(owner, count + this.#accounts.size - before);
   }
 
-  #addAccounts(accounts: readonly AccountId[]): void {
-    for (const account of accounts) {
-      if (this.#accounts.has(account)) continue;
+  #addAccount(account: AccountId): PrincipalNode {
+    return this.#accounts.getOrInsertComputed(account, () => {
       const node = this.#accountNode(account);
-      this.#accounts.set(account, node);
       this.#origins.push(node);
       this.#gates.set(node, {
         kind: 'account',
@@ -391,11 +422,13 @@ export class Reach {
         attempts: takeovers,
         isPrivate: true,
       });
-    }
+      return node;
+    });
   }
 
   #accountNode(account: AccountId): PrincipalNode {
-    const callers = accountCallers(account, (id) => this.#snapshot.entities.get(id)?.account === account);
+    const ownerOf = (id: string) => this.#snapshot.entities.get(id)?.account ?? this.#owners.get(id);
+    const callers = accountCallers(account, (id) => ownerOf(id) === account);
     return { kind: 'account', id: account, name: rootArn(account), account, callers };
   }
 }
@@ -413,3 +446,10 @@ const accountsIn = ({ account, policy = '', grants }: Gate): readonly AccountId[
   [...new Set([account, ...(policy.match(/[0-9]{12}/g) ?? []), ...(grants?.keys() ?? [])])]
     .flatMap((id) => parseAccountId(id) ?? [])
     .slice(0, MAX_MENTIONED);
+
+/** Returns the account IDs and unique IDs that a gate's policy or grants name, in conditions too. */
+const principalIdsIn = ({ policy = '', grants }: Gate, { names }: GatePolicy): readonly string[] => [
+  ...names.flatMap((name) => /^AWS:(\w+)/.exec(name)?.[1] ?? []),
+  ...(policy.match(/(?<=[":])[0-9]{12}(?=[":])/g) ?? []),
+  ...(grants?.keys() ?? []),
+];

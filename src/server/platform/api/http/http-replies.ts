@@ -107,7 +107,7 @@ export function answerConnect(socket: Duplex): void {
  * Writes an empty response directly to the socket, and closes it. `status` may be followed by header lines.
  */
 function answerBare(status: string, socket: Duplex): void {
-  const headers = `x-amzn-RequestId: ${newUuid()}\r\nContent-Length: 0\r\nConnection: close`;
+  const headers = `x-amzn-RequestId: ${newUuid(Date.now())}\r\nContent-Length: 0\r\nConnection: close`;
   socket.end(`HTTP/1.1 ${status}\r\n${headers}\r\n\r\n`);
 }
 

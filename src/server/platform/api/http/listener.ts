@@ -16,7 +16,6 @@ import {
 } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
-import { newUuid } from '../../../../base/crypto/random-uuid.ts';
 import { ServiceError } from '../../../../base/errors.ts';
 import { HttpHead } from '../../../../base/net/http-head.ts';
 import { isSignedForS3 } from '../bucket-host.ts';
@@ -180,7 +179,14 @@ export class HttpListener {
     const timer = setTimeout(() => answerMalformed(timedOut, socket), this.#limits.requestMs).unref();
     request.once('end', () => clearTimeout(timer));
     for (const [name, value] of this.#options.headers?.() ?? []) response.setHeader(name, value);
-    const exchange = { head, requestId: newUuid(), request, response, waits, timer };
+    const exchange = {
+      head,
+      requestId: this.#options.pipeline.newRequestId(),
+      request,
+      response,
+      waits,
+      timer,
+    };
     const refusal = this.#options.screen?.(head);
     if (refusal !== undefined) this.#refuseScreened(exchange, refusal);
     else if (request.httpVersion === '1.1' && head.get('host') === undefined) {

@@ -1,57 +1,82 @@
 /**
- * Finds refused requests by request id or event id, so that an account's administrators can look up the
- * reason (STS API reference, "DecodeAuthorizationMessage"). Only the account's recent entries are searched,
- * because a full search would be too expensive. The operator's `lockholm policy explain` searches the whole
- * audit log.
+ * Finds a refused request by its request id or event id, so that an account's administrators can look up the
+ * reason (STS API reference, "DecodeAuthorizationMessage").
+ *
+ * An id contains the time at which its request arrived. The search therefore reads only the account's first
+ * entries from that time on, and its cost depends neither on the event's age nor on whether the id is genuine.
  */
 import type { Refusal } from '../../../../base/aws/call.ts';
+import { timeInUuid } from '../../../../base/crypto/random-uuid.ts';
 import { accountInArn } from '../../../../base/ids.ts';
 import { FairQueue } from '../../../../base/scheduling/fair-queue.ts';
-import { envelopeIncludes, parseEvent } from '../../../../verify/log/entry.ts';
-import { type AccountLog, isOwnerCopy, type JournalEntry } from '../contract.ts';
+import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
+import { envelopeIncludes, type ParsedEvent, parseEvent } from '../../../../verify/log/entry.ts';
+import { type AccountLog, isOwnerCopy } from '../contract.ts';
 
 /** The limits of one search. Entries are stored in blocks of at most 1 MiB. */
 const SEARCH_ENTRIES = 10_000;
 const SEARCH_BLOCKS = 200;
+const SEARCH_MS = 3_600_000;
 
-export function searchRefusals(log: AccountLog): {
-  find(account: string, id: string): Promise<JournalEntry | undefined>;
+interface TimedLog extends AccountLog {
+  /** Returns an index before which all events are older than `time`. */
+  indexBefore(time: number): Promise<number>;
+}
+
+export function searchRefusals(log: TimedLog): {
+  /** Returns undefined unless the id belongs to a refusal whose reason the account may see. */
+  find(account: string, id: string): Promise<ParsedEvent | undefined>;
 } {
   const queue = new FairQueue(1);
   return {
     async find(account, id) {
+      const since = timeInUuid(id);
+      if (since === undefined) return undefined;
       await log.catchUp();
-      return queue.run(account, () => searchRecentEntries(log, account, id));
+      return queue.run(account, () => findRefusal(failedCalls(log, account, since), id));
     },
   };
 }
 
-/** Searches an account's entries, newest first, until it finds the refusal or reaches a limit. */
-async function searchRecentEntries(
-  log: AccountLog,
-  account: string,
-  id: string,
-): Promise<JournalEntry | undefined> {
-  const range = { account, from: 0, to: log.size, since: -Infinity, until: Infinity, newestFirst: true };
+/** Yields the account's failed calls from the time `since` on, until the search reaches a limit. */
+async function* failedCalls(log: TimedLog, account: string, since: number): AsyncGenerator<ParsedEvent> {
+  const until = since + SEARCH_MS;
+  const [from, to] = [await log.indexBefore(since), await log.indexBefore(until)];
   let entries = 0;
   let blocks = 0;
-  for await (const { entry } of log.readAccount(range)) {
+  for await (const { entry } of log.readAccount({ account, from, to, since, until, newestFirst: false })) {
     // A step without an entry reports progress, such as the end of a block.
     if (entry === undefined) blocks += 1;
     else entries += 1;
-    if (blocks > SEARCH_BLOCKS || entries > SEARCH_ENTRIES) break;
-    if (entry !== undefined && isVisibleRefusal(entry, account, id)) return entry;
+    if (blocks > SEARCH_BLOCKS || entries > SEARCH_ENTRIES) return;
+    if (entry !== undefined && envelopeIncludes(entry, '"errorCode":')) yield parseEvent(entry);
+    await yieldIfDue();
+  }
+}
+
+/**
+ * Returns the refusal that made the call with this id fail. If KMS refuses a call that S3 or EC2 makes for
+ * the caller, the refusal is in an earlier event. The two events have the same error message, which names the
+ * caller.
+ */
+async function findRefusal(calls: AsyncIterable<ParsedEvent>, id: string): Promise<ParsedEvent | undefined> {
+  const byMessage = new Map<string | undefined, ParsedEvent>();
+  for await (const call of calls) {
+    const { envelope, body } = call;
+    if (isOwnerCopy(envelope)) continue;
+    if (envelope.requestId === id || envelope.id === id)
+      return isVisibleRefusal(call) ? call : byMessage.get(body?.errorMessage);
+    if (body?.userIdentity.invokedBy !== undefined && isVisibleRefusal(call))
+      byMessage.set(body.errorMessage, call);
   }
   return undefined;
 }
 
-/** Whether an entry has this request id or event id, and is a refusal whose reason the account may see. */
-function isVisibleRefusal(entry: JournalEntry, account: string, id: string): boolean {
-  if (!envelopeIncludes(entry, id)) return false;
-  const { envelope, body: { decision } = {} } = parseEvent(entry);
-  const hasId = envelope.requestId === id || envelope.id === id;
-  if (!hasId || isOwnerCopy(envelope)) return false;
-  return decision !== undefined && 'missing' in decision && mayKnow(account, decision);
+/** Whether an event is a refusal whose reason the event's account may see. */
+export function isVisibleRefusal({ envelope, body }: ParsedEvent): boolean {
+  const decision = body?.decision;
+  if (decision === undefined || !('missing' in decision)) return false;
+  return !isOwnerCopy(envelope) && mayKnow(envelope.account, decision);
 }
 
 /**

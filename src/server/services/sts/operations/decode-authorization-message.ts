@@ -1,5 +1,9 @@
 import type { DecidingStatement } from '../../../../base/aws/call.ts';
-import { type DecisionExplanation, explainDecision } from '../../../platform/audit/decision-explanation.ts';
+import {
+  type DecisionExplanation,
+  explainDecision,
+  requestIdIn,
+} from '../../../platform/audit/decision-explanation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
 import { invalidAuthorizationMessage } from '../errors.ts';
 import { operation } from '../sts.ts';
@@ -15,11 +19,12 @@ export const decodeAuthorizationMessage = operation('DecodeAuthorizationMessage'
   audit: ['EncodedMessage'],
   on: noResource,
   async run({ EncodedMessage }, { account }, _resolved, { refusals }) {
-    const entry = await refusals.find(account, EncodedMessage);
-    if (entry !== undefined) return { DecodedMessage: JSON.stringify(decoded(explainDecision(entry))) };
+    const event = await refusals.find(account, requestIdIn(EncodedMessage));
+    if (event !== undefined) return { DecodedMessage: JSON.stringify(decoded(explainDecision(event))) };
     throw invalidAuthorizationMessage(
-      "The message must be the id of one of the account's recently refused requests. " +
-        'If KMS refused a call from S3 or EC2, use the id of that call: lockholm audit tail',
+      "The message must be the request id or event id of one of the account's denied requests. " +
+        'A denial by a key or role of another account is not explained. ' +
+        "If you have only the error message, run: lockholm policy explain 'MESSAGE' --profile NAME",
     );
   },
 });
