@@ -30,6 +30,7 @@ const allow = (Action: string, more: object = {}) => ({ Effect: 'Allow', Action,
 const allowFor = (AWS: string | readonly string[], action: string, more: object = {}) =>
   allow(action, { Principal: { AWS }, ...more });
 const root = (id: string) => `arn:aws:iam::${id}:root`;
+const administrators = [root(ids.acme), `arn:aws:iam::${ids.acme}:user/administrator`];
 
 async function addProfile(name: string, added: Credentials): Promise<void> {
   credentials.set(name, added);
@@ -53,7 +54,13 @@ const policy = (profile: string, ...args: readonly string[]) =>
   inThisProcess(
     registerPolicy,
     ['policy', ...args, '--profile', profile, '--endpoint-url', server.endpoint, '--data', '/nowhere'],
-    { env: { AWS_REGION: 'us-east-1', AWS_CONFIG_FILE: '/nowhere', AWS_SHARED_CREDENTIALS_FILE: credentialsFile } },
+    {
+      env: {
+        AWS_REGION: 'us-east-1',
+        AWS_CONFIG_FILE: '/nowhere',
+        AWS_SHARED_CREDENTIALS_FILE: credentialsFile,
+      },
+    },
   );
 
 async function whoCan(...args: readonly string[]): Promise<ReadonlyMap<string, string>> {
@@ -83,11 +90,12 @@ after(async () => {
 
 test('who-can names the account’s own principals, and other accounts as a whole', async () => {
   const key = await createKey('acme', allowFor(`arn:aws:iam::${ids.rival}:user/spy`, 'kms:Decrypt'));
-  const own = [root(ids.acme), `arn:aws:iam::${ids.acme}:user/ana`];
+  const ana = `arn:aws:iam::${ids.acme}:user/ana`;
+  const own = [...administrators, ana];
   const listed = async (...args: readonly string[]) =>
     new Set((await whoCan('kms:Decrypt', key, ...args)).keys());
   assert.deepEqual(await listed(), new Set([...own, root(ids.rival)]));
-  assert.deepEqual(await listed('--who', 'user/ana'), new Set(own.slice(1)));
+  assert.deepEqual(await listed('--who', 'user/ana'), new Set([ana]));
   assert.deepEqual(await listed('--who', `arn:aws:iam::${ids.rival}:user/spy`), new Set([root(ids.rival)]));
 
   const earlier = await whoCan('kms:Decrypt', key);
@@ -127,7 +135,7 @@ test('who-can omits no account that a policy, a condition or a role lets in', as
   const shared = allowFor(ids.rival, 's3:GetObject', { Resource: 'arn:aws:s3:::shared/*' });
   succeeded(await s3('acme', 'PUT', '/shared?policy', policyOf(shared)));
   assert.deepEqual([...(await whoCan('s3:GetObject', 'shared')).keys()].sort(), [
-    root(ids.acme),
+    ...administrators,
     root(ids.rival),
   ]);
 });
@@ -261,6 +269,9 @@ test('the managed policy for auditors allows both commands', async () => {
   await call('acme', 'iam:AttachUserPolicy', { UserName: 'auditor', PolicyArn });
   const KeyId = await createKey('acme');
   const { id } = denial(await send('auditor', 'kms:DisableKey', { KeyId }));
-  assert.match((await policy('auditor', 'explain', id)).stdout, /No identity-based policy allows kms:Disable/);
+  assert.match(
+    (await policy('auditor', 'explain', id)).stdout,
+    /No identity-based policy allows kms:Disable/,
+  );
   assert.match((await policy('auditor', 'who-can', 'kms:Decrypt', KeyId)).stdout, /user\/ana +directly/);
 });

@@ -20,16 +20,16 @@ export type AccessEntry = ValueOf<typeof accessEntry>;
 
 /** The operator's socket has this operation too. */
 export const listAccessShapes = {
-    input: structure({
-      Action: doc({ ...name, pattern: '(kms|s3|ec2|ebs):[A-Za-z0-9]+' }, 'Such as kms:Decrypt.'),
-      Subject: doc(name, 'A key, bucket, object, volume or snapshot.'),
-    }),
-    output: structure({
-      Arn: doc(text, 'The ARN of the resource.'),
-      Account: doc(text, 'The account that owns the resource.'),
-      Access: doc(listOf(accessEntry), 'One way for each principal. Direct access comes first.'),
-      IsTruncated: doc(flag, 'Whether the search reached a limit, so that principals may be missing.'),
-    }),
+  input: structure({
+    Action: doc({ ...name, pattern: '(kms|s3|ec2|ebs):[A-Za-z0-9]+' }, 'Such as kms:Decrypt.'),
+    Subject: doc(name, 'A key, bucket, object, volume or snapshot.'),
+  }),
+  output: structure({
+    Arn: doc(text, 'The ARN of the resource.'),
+    Account: doc(text, 'The account that owns the resource.'),
+    Access: doc(listOf(accessEntry), 'One way for each principal. Direct access comes first.'),
+    IsTruncated: doc(flag, 'Whether the search reached a limit, so that principals may be missing.'),
+  }),
 };
 
 export const accessOperations = declareOperations({

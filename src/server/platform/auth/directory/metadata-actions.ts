@@ -111,6 +111,7 @@ export const metadataActions: readonly string[] = [
   'lockholm:GetCustodianRules',
   'lockholm:GetLogProof',
   'lockholm:GetRootRecipient',
+  'lockholm:ListAccess',
   'lockholm:ListCopyMarks',
   'lockholm:ListCustodyFindings',
   'lockholm:ListEvents',
