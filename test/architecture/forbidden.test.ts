@@ -201,6 +201,8 @@ const rules: readonly Rule[] = [
       'server/platform/database/postgres/failures.ts',
       // It removes a caller's ARN from a message, whatever the message says.
       'server/platform/audit/event.ts',
+      // It searches the audit log for a message that a user has given.
+      'server/platform/audit/decision-explanation.ts',
     ],
     catches: [
       'error.message.includes(x)',

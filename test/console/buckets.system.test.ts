@@ -299,3 +299,32 @@ test('a read-only user sees each denial, and a user who may only list and delete
   await submit(dialog, 'Delete');
   assert.deepEqual(await list(), []);
 });
+
+test('the pages of a key and of a bucket list who has access', async (t) => {
+  const { KeyId } = (await json<{ KeyMetadata: { KeyId: string } }>('kms', 'TrentService.CreateKey', {}))
+    .KeyMetadata;
+  const partner = 'arn:aws:iam::444455556666:root';
+  const Statement = {
+    Effect: 'Allow',
+    Principal: { AWS: partner },
+    Action: 's3:PutObject',
+    Resource: 'arn:aws:s3:::drop-box/*',
+  };
+  await s3.createBucket({ Bucket: 'drop-box' });
+  await s3.putBucketPolicy({
+    Bucket: 'drop-box',
+    Policy: JSON.stringify({ Version: '2012-10-17', Statement }),
+  });
+  const page = await open(t, `/keys/${KeyId}`);
+  await page.getByRole('tab', { name: 'Who has access' }).click();
+  await row(page, ':root').getByText('directly').waitFor();
+  await checkPage(page, 'key-access');
+
+  await goTo(page, '/buckets/drop-box');
+  await page.getByRole('tab', { name: 'Who has access' }).click();
+  await row(page, ':root').getByText('directly').waitFor();
+  assert.equal(await row(page, partner).count(), 0);
+  await page.getByRole('button', { name: 's3:GetObject' }).click();
+  await page.getByRole('option', { name: 's3:PutObject' }).click();
+  await row(page, partner).getByText('directly').waitFor();
+});

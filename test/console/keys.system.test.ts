@@ -225,34 +225,6 @@ test('a command passes on a value that looks like a file or an option, or has co
   }
 });
 
-test('the pages of a key and of a bucket list who has access', async (t) => {
-  const { KeyId } = await createKey('shared-out');
-  const partner = 'arn:aws:iam::444455556666:root';
-  const Statement = {
-    Effect: 'Allow',
-    Principal: { AWS: partner },
-    Action: 's3:PutObject',
-    Resource: 'arn:aws:s3:::inbox/*',
-  };
-  await request('s3', '/inbox', { method: 'PUT' });
-  await request('s3', '/inbox?policy', {
-    method: 'PUT',
-    body: JSON.stringify({ Version: '2012-10-17', Statement }),
-  });
-  const page = await open(t, `/keys/${KeyId}`);
-  await tab(page, 'Who has access');
-  await row(page, ':root').getByText('directly').waitFor();
-  await checkPage(page, 'key-access');
-
-  await goTo(page, '/buckets/inbox');
-  await tab(page, 'Who has access');
-  await row(page, ':root').getByText('directly').waitFor();
-  assert.equal(await row(page, partner).count(), 0);
-  await page.getByRole('button', { name: 's3:GetObject' }).click();
-  await page.getByRole('option', { name: 's3:PutObject' }).click();
-  await row(page, partner).getByText('directly').waitFor();
-});
-
 test('disabling and deleting a key first show the data that needs it', async (t) => {
   const { KeyId, Arn = '' } = await createKey('doomed');
   await request('s3', '/ledger', { method: 'PUT' });

@@ -63,8 +63,11 @@ const requests = [
     action: 'lockholm:StateObjectDate',
     send: (as: S3Options) => s3('PUT', '/migrated/a', { ...as, headers }),
   },
-  // EndConsoleSession needs no permission, and ListKeyInventory needs those of KMS.
-].filter(({ action }) => !['lockholm:EndConsoleSession', 'lockholm:ListKeyInventory'].includes(action));
+  // EndConsoleSession needs no permission, ExplainDenial needs one of STS, and ListKeyInventory those of KMS.
+].filter(
+  ({ action }) =>
+    !['lockholm:EndConsoleSession', 'lockholm:ExplainDenial', 'lockholm:ListKeyInventory'].includes(action),
+);
 const ALL = [...new Set(requests.map(({ action }) => action))].sort();
 
 const ADMINISTRATIVE = [

@@ -3,7 +3,7 @@
  * reason (STS API reference, "DecodeAuthorizationMessage").
  *
  * An id contains the time at which its request arrived. The search therefore reads only the account's first
- * entries from that time on, and its cost depends neither on the event's age nor on whether the id is genuine.
+ * entries from that time on, within limits that are the same for a recent, an old and a forged id.
  */
 import type { Refusal } from '../../../../base/aws/call.ts';
 import { timeInUuid } from '../../../../base/crypto/random-uuid.ts';
