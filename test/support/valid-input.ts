@@ -42,6 +42,7 @@ const candidates = (min: number): readonly string[] => [
   '{}',
   'arn:aws:kms:us-east-1:111122223333:key/x',
   'us-east-1a',
+  'kms:Decrypt',
 ];
 
 function matching(pattern: string, min: number): string {

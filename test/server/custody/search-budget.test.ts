@@ -48,6 +48,12 @@ test('if an account’s search budget is spent, access counts as possible, but o
     const forwards = (await reach.originsOf([key])).get(OUTSIDER);
     const backwards = (await reach.whoCan(key)).get(`arn:aws:iam::${OUTSIDER}:root`);
     assert.ok(forwards && backwards);
+    let steps = 0;
+    const stopped = await reach.whoCan(key, {
+      ownerOf: async () => undefined,
+      shouldStop: () => ++steps > 20,
+    });
+    assert.ok(stopped.size > 0 && stopped.size < (await reach.whoCan(key)).size);
     const isFollowed = maxSteps === 1000;
     assert.deepEqual(
       [forwards.length === 13, isCertain(forwards), isCertain(backwards)],

@@ -248,6 +248,7 @@ export class Reach {
    * each account that the gate names, or whose user or role it names.
    */
   async *#callersOf(index: NodeIndex, gate: Gate, to?: PrincipalNode, tenant?: TenantSearch) {
+    if (tenant?.shouldStop()) return;
     const named = new Set<PrincipalNode>();
     for (const id of tenant ? principalIdsIn(gate, this.#steps.policyOf(gate)) : []) {
       if (tenant?.shouldStop()) return;
