@@ -2,7 +2,7 @@
  * Keys at risk, the rotation of imported keys, and the inventory. The tests share a server, and run in order.
  */
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
@@ -41,9 +41,14 @@ const problem = async () =>
 const reportWarnings = async (as?: S3Options) =>
   (await json('lockholm:ListCustodyFindings', {}, as)).Warnings.join();
 
-async function run(line: string, expected = 0): Promise<string> {
+async function run(line: string, expected = 0, as?: typeof partner): Promise<string> {
+  const { accessKeyId = '', secretAccessKey = '' } = as?.credentials ?? {};
+  const caller = as && { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey };
   const args = line.replace(/^lockholm /, '').split(' ');
-  const { code, stdout, stderr } = await inThisProcess(registerKey, args, { env, cwd });
+  const { code, stdout, stderr } = await inThisProcess(registerKey, args, {
+    env: { ...env, ...caller },
+    cwd,
+  });
   assert.equal(code, expected, `${line}\n${stdout}${stderr}`);
   return stdout + stderr;
 }
@@ -120,8 +125,13 @@ test('a deletion is reported to the operator and the owner, until the printed co
     );
     assert.ok(text.includes(shared) && !text.includes('of-partner'), text);
   }
-  assert.deepEqual(await atRisk(partner), []);
-  assert.ok(!(await reportWarnings(partner)).includes(shared));
+  for (const text of [
+    await reportWarnings(partner),
+    (await run('key list', 0, partner)).replaceAll(/\s+/g, ' '),
+  ]) {
+    assert.match(text, /will be deleted at 20.*by: bucket of-partner \(1 object\)\. .*account 000000000000/);
+    assert.ok(text.includes(shared) && !/ledgers|vol-|other accounts|key enable/.test(text), text);
+  }
   await run((await atRisk())[0].Command);
   await waitFor('the end of the problem', async () => (await problem()) === undefined);
 });
@@ -135,11 +145,12 @@ test('an acknowledgement needs both permissions, is audited, and covers one date
     /perform: kms:ScheduleKeyDeletion/,
   );
   assert.match(await acknowledge(await createUser('only-kms', allow('kms:*'))), /perform: lockholm:Ack/);
-  assert.match(await acknowledge(partner), /has no key/);
+  assert.match(await acknowledge(partner, DeletionDate + 60), /no deletion or expiry at that date/);
   assert.match(await acknowledge({}, DeletionDate + 60), /no deletion or expiry at that date/);
   await run(`key acknowledge ${shared} --yes`);
   await waitFor('the end of the problem', async () => (await problem()) === undefined);
   assert.match(await run('key list --at-risk'), /^Acknowledged/);
+  assert.match(await run('key list --at-risk', 0, partner), /^WARNING/);
   const LookupAttributes = [{ AttributeKey: 'EventName', AttributeValue: 'AcknowledgeKeyLoss' }];
   const [event] = (await json('cloudtrail:LookupEvents', { LookupAttributes })).Events;
   assert.equal(JSON.parse(event.CloudTrailEvent).additionalEventData.cause, 'deletion');
@@ -147,6 +158,61 @@ test('an acknowledgement needs both permissions, is audited, and covers one date
   await json('kms:ScheduleKeyDeletion', { KeyId: shared });
   assert.equal((await atRisk())[0].IsAcknowledged, false);
   await run(`key enable ${shared}`);
+});
+
+test('an account is warned of each kind of resource under a foreign key, and acknowledges for itself', async () => {
+  const use = {
+    ...allow('kms:GenerateDataKey*', 'kms:ReEncrypt*', 'kms:DescribeKey'),
+    Principal: { AWS: created.AccountId },
+  };
+  const ownerOnly = { ...allow('kms:*'), Principal: { AWS: '000000000000' } };
+  const [KeyId, closed] = [await createKey({ Policy: policyOf(ownerOnly, use) }), await createKey()];
+  await json('kms:CreateAlias', { AliasName: 'alias/lent', TargetKeyId: KeyId });
+  for (const [bucket, key] of Object.entries({
+    waiting: KeyId.replace(/key\/.*/, 'alias/lent'),
+    probe: closed,
+  })) {
+    const rule = `<SSEAlgorithm>aws:kms</SSEAlgorithm><KMSMasterKeyID>${key}</KMSMasterKeyID>`;
+    const body = `<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>${rule}</ApplyServerSideEncryptionByDefault></Rule></ServerSideEncryptionConfiguration>`;
+    succeeded(await s3('PUT', `/${bucket}`, partner));
+    const headers = { 'content-md5': hash('md5', body, 'base64') };
+    succeeded(await s3('PUT', `/${bucket}?encryption`, { ...partner, headers, body }));
+  }
+  const listed = async () => (await run('key list --at-risk', 0, partner)).replaceAll(/\s+/g, ' ');
+  for (const each of [KeyId, closed]) await json('kms:ScheduleKeyDeletion', { KeyId: each });
+  assert.match(await listed(), /by: bucket waiting \(default key\)\. /);
+  // Naming a key as a default reveals nothing about a key that is not shared, and does not alarm its owner.
+  assert.deepEqual([(await atRisk(partner)).length, await atRisk()], [1, []]);
+  assert.match((await call('lockholm:AcknowledgeKeyLoss', { KeyId: closed }, partner)).text, /has no key/);
+
+  await run(`key enable ${KeyId}`);
+  succeeded(await call('ec2:ModifyEbsDefaultKmsKeyId', { KmsKeyId: KeyId }, partner));
+  const volume = { AvailabilityZone: 'us-east-1a', Size: 1, Encrypted: true };
+  const [VolumeId] = /vol-\w+/.exec(succeeded(await call('ec2:CreateVolume', volume, partner))) ?? [];
+  await waitFor(
+    'a snapshot',
+    async () => (await call('ec2:CreateSnapshot', { VolumeId }, partner)).status === 200,
+  );
+  await json('kms:PutKeyPolicy', { KeyId, Policy: policyOf(ownerOnly) });
+  const { DeletionDate } = await json('kms:ScheduleKeyDeletion', { KeyId });
+  const text = await listed();
+  assert.match(
+    text,
+    /waiting .*, volume vol-\w+, snapshot snap-\w+, new volumes in us-east-1 \(default key\)/,
+  );
+  assert.doesNotMatch(text, /alias\/lent/);
+  await run(/lockholm key acknowledge .*\S/.exec(text)?.[0].concat(' --yes') ?? '', 0, partner);
+  assert.match(await listed(), /^Acknowledged/);
+  const [ofOwner] = await atRisk();
+  assert.deepEqual(
+    [ofOwner.IsAcknowledged, ofOwner.Date, ofOwner.StoredData.InOtherAccounts],
+    [false, DeletionDate, true],
+  );
+  await run(`key enable ${KeyId}`);
+  await json('kms:ScheduleKeyDeletion', { KeyId });
+  assert.match(await listed(), /^WARNING/);
+  for (const each of [KeyId, closed]) await run(`key enable ${each}`);
+  assert.deepEqual(await callOperator(server.data, 'RecountStorage', {}), { Corrected: 0 });
 });
 
 test('a key without stored data is at risk once an authorized caller tries to use it', async () => {
@@ -164,13 +230,15 @@ test('a key without stored data is at risk once an authorized caller tries to us
 });
 
 test('the printed command extends material that expires in an hour', async () => {
-  const KeyId = await createKey({ Origin: 'EXTERNAL' });
+  const KeyId = await createKey({ Origin: 'EXTERNAL', Policy });
   await json('kms:CreateAlias', { AliasName: 'alias/brought', TargetKeyId: KeyId });
   await importInto(KeyId, newMaterial('my-key.bin'), { ValidTo: Date.now() / 1000 + 3600 });
   await store('archive', KeyId);
   assert.match(await run('key list --at-risk'), /alias\/brought.*expires.*archive/s);
+  await store('borrowed', KeyId, partner);
+  assert.match(await reportWarnings(partner), /has imported material that expires .* bucket borrowed/);
   await run((await atRisk())[0].Command.replace('FILE', 'my-key.bin'));
-  assert.deepEqual(await atRisk(), []);
+  assert.deepEqual([await atRisk(), await atRisk(partner)], [[], []]);
 });
 
 test('an imported key rotates once, and old objects and Encryption SDK messages still open', async () => {

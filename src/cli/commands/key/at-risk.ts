@@ -1,7 +1,7 @@
 /** Shows the keys at risk for `lockholm key list`, and implements `lockholm key acknowledge`. */
 
 import type { Command } from 'commander';
-import { describeRisk } from '../../../base/aws/keys-at-risk.ts';
+import { describeRisk, foreignKeyAdvice, UNCHECKED_RESOURCES } from '../../../base/aws/keys-at-risk.ts';
 import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { wrapText } from '../../../base/text/text-layout.ts';
@@ -18,18 +18,21 @@ const WIDTH = 100;
 
 /** Returns a paragraph for each key, with its next steps. The commands name the key's own Region. */
 export function riskParagraphs(
-  { Keys, Omitted, Unreadable }: lockholm.ListKeysAtRiskResponse,
+  { Keys, Omitted, Unreadable, IsIncomplete }: lockholm.ListKeysAtRiskResponse,
   { region: _, ...target }: Target,
 ): readonly string[] {
   const paragraphs = Keys.map((risk) => {
     const [, , , region, , , id] = risk.KeyArn.split(/[:/]/);
-    const acknowledge = withTarget(`lockholm key acknowledge ${id} --region ${region}`, target);
+    const name = risk.Command === undefined ? risk.KeyArn : id;
+    const acknowledge = withTarget(`lockholm key acknowledge ${name} --region ${region}`, target);
     return [
       ...wrapText(
         `${risk.IsAcknowledged ? 'Acknowledged' : 'WARNING'}: ${describeRisk(risk, Date.now())}`,
         WIDTH,
       ),
-      `To keep the key:\n  ${withTarget(risk.Command, target)}`,
+      ...(risk.Command === undefined
+        ? wrapText(foreignKeyAdvice(risk), WIDTH)
+        : [`To keep the key:\n  ${withTarget(risk.Command, target)}`]),
       ...(risk.IsAcknowledged ? [] : [`If the loss is intended:\n  ${acknowledge}`]),
     ].join('\n');
   });
@@ -38,6 +41,7 @@ export function riskParagraphs(
     paragraphs.push(
       `${counted(Unreadable, 'damaged key', 'damaged keys')} could not be checked. Tell the operator.`,
     );
+  if (IsIncomplete) paragraphs.push(UNCHECKED_RESOURCES);
   return paragraphs;
 }
 
@@ -47,17 +51,18 @@ export function registerAcknowledge(key: Command): void {
     .argument('<key>', KEY_HELP, parseKeyArgument)
     .summary('End the warning about an intended deletion or expiry')
     .description(
-      'End the warning about a key whose deletion or expiry is intended. The acknowledgement is recorded in the audit log, and applies only to the current date of the loss.',
+      'End the warning about a key whose deletion or expiry is intended. The acknowledgement is recorded in the audit log, and applies only to your account, and to the current date of the loss.',
     )
     .option('--yes', 'do not ask for confirmation');
   addTaskOptions(command).action(async (name, options) => {
     const api = await ApiClient.open(options);
-    const { Arn } = await describeKey(api, name);
+    // The caller may not be allowed to describe another account's key.
+    const Arn = /^arn:.*:key\//.test(name) ? name : (await describeKey(api, name)).Arn;
     const risk = (await api.call(lockholm, 'ListKeysAtRisk', {})).Keys.find(({ KeyArn }) => KeyArn === Arn);
     if (risk === undefined)
       throw new Failure(`${name} is not in the list of keys at risk. Nothing was changed.`);
     printNotice(wrapText(describeRisk(risk, Date.now()), WIDTH).join('\n'));
-    const warning = 'Nobody will be warned again that the data under this key becomes unreadable.';
+    const warning = 'Your account will not be warned again that its data under this key becomes unreadable.';
     if (!options.yes && !(await askYesOrNo(`${warning} Type yes: `, `${warning} To confirm, add --yes.`)))
       throw new Failure('Nothing was changed.');
     const result = await api.call(lockholm, 'AcknowledgeKeyLoss', { KeyId: risk.KeyArn, Date: risk.Date });

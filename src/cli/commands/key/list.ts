@@ -32,7 +32,7 @@ const defineCommand = (key: Command) =>
       .addOption(
         new Option(
           '--at-risk',
-          'only keys that are still needed, but will be deleted or expire; covers all Regions',
+          'only keys that are still needed, but will be deleted or expire; covers all Regions, and other accounts’ keys',
         ).conflicts(['unused', 'unrotated']),
       ),
   );
@@ -72,7 +72,7 @@ async function showInventory(api: ApiClient, options: Options): Promise<void> {
 async function showKeysAtRisk(api: ApiClient, options: Options): Promise<void> {
   const found = await api.call(lockholm, 'ListKeysAtRisk', {});
   if (options.json) printJson(found);
-  else print(riskParagraphs(found, options).join('\n\n') || 'No key of this account is at risk.');
+  else print(riskParagraphs(found, options).join('\n\n') || 'No key that this account needs is at risk.');
 }
 
 async function warnOfKeysAtRisk(api: ApiClient, options: Options): Promise<void> {

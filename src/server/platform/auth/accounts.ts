@@ -9,6 +9,7 @@ import { type AccountId, assertDefined, FIRST_ACCOUNT, parseAccountId } from '..
 import type { Jurisdiction } from '../../../custody/jurisdictions.ts';
 import type { Engine } from '../../../keys/engine/protocol/messages.ts';
 import { toAccountOfId } from '../database/charges.ts';
+import { keyTalliesOfAccount } from '../database/key-tallies.ts';
 import type { Rows, RowsChange } from '../database/rows-contract.ts';
 import { scanAll, scanAllPastDamage } from '../database/scan-all.ts';
 import { defineTable, joinChanges } from '../database/table.ts';
@@ -54,6 +55,13 @@ export interface Account {
   readonly secured?: number;
   /** Sessions that were issued before this time are refused. In milliseconds since the epoch. */
   readonly sessionsSince?: number;
+  /** The losses of other accounts' KMS keys that this account has accepted for its own data. */
+  readonly acknowledgedLosses?: readonly {
+    readonly keyArn: string;
+    readonly cause: string;
+    /** In milliseconds since the epoch. */
+    readonly date?: number | undefined;
+  }[];
   /** Milliseconds since the epoch. */
   readonly created: number;
 }
@@ -69,7 +77,7 @@ export const accountTable = defineTable<Account>({
   onReset: { keeps: ({ id }) => id === FIRST_ACCOUNT },
   token: 'none',
   files: 'none',
-  charges: toAccountOfId,
+  charges: { ...toAccountOfId, keyTallies: ({ id }) => keyTalliesOfAccount(id) },
 });
 
 const IDS = 10 ** 12;

@@ -55,6 +55,8 @@ export interface Charges<Row> {
    * row's value is an empty object.
    */
   tallies?(row: Pick<Stored<Row>, 'id' | 'value'>): readonly RowTally[];
+  /** Returns the row's key tallies (key-tallies.ts), under the same rules as `tallies`. */
+  keyTallies?(row: Pick<Stored<Row>, 'id' | 'value'>): readonly RowTally[];
 }
 
 interface WrittenRow extends RowRef {

@@ -12,7 +12,7 @@
  */
 
 import { crc32 } from 'node:zlib';
-import type { Charges, RowsChange, Stored } from './rows-contract.ts';
+import type { Charges, RowsChange, RowTally, Stored } from './rows-contract.ts';
 import { COMPLETE, type StoredTally, type Tally, type TallyEntry, UNREADABLE } from './tally-contract.ts';
 
 const CHECKSUM = 'checksum';
@@ -36,8 +36,13 @@ export class TallySums {
 
   /** Adds a row that is written, or subtracts one that is replaced if `sign` is -1. */
   addRow(charges: Charges<object> | 'none', row: Pick<Stored<object>, 'id' | 'value'>, sign = 1): void {
-    if (charges === 'none' || charges.tallies === undefined) return;
-    for (const { bucket, name, peak } of charges.tallies(row)) {
+    if (charges === 'none') return;
+    if (charges.tallies) this.#addAll(charges.tallies(row), sign);
+    if (charges.keyTallies) this.#addAll(charges.keyTallies(row), sign);
+  }
+
+  #addAll(tallies: readonly RowTally[], sign: number): void {
+    for (const { bucket, name, peak } of tallies) {
       this.#add(bucket, name, sign, peak, sign < 0 ? peak : -Infinity);
       this.#add(bucket, CHECKSUM, sign * weightOf(name), 0, 0);
     }

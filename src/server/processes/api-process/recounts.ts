@@ -4,11 +4,14 @@
  * damaged.
  */
 
+import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import type { Log } from '../../../base/log.ts';
 import { repeat } from '../../../base/scheduling/repeat.ts';
+import { accountTable } from '../../platform/auth/accounts.ts';
+import { accountOfKeyTallies, findKeyHolders } from '../../platform/database/key-tallies.ts';
 import { countIfNew, type RecountParts, repairTallies } from '../../platform/database/recount.ts';
 import type { ApiProcessRows } from '../../platform/database/rows-contract.ts';
-import { bucketTable } from '../../services/s3/index.ts';
+import { bucketTable, matchesKeyTallies } from '../../services/s3/index.ts';
 
 export interface CountingParts extends Pick<RecountParts, 'store' | 'tables'> {
   readonly rows: ApiProcessRows;
@@ -56,6 +59,8 @@ export function startCounting(parts: CountingParts, rowsBeforeServing = ROWS_BEF
   });
   rows.onUnknownTallies((bucket) =>
     run(async (recountParts) => {
+      const account = accountOfKeyTallies(bucket);
+      if (account !== undefined) return checkKeyTallies(recountParts, rows, account);
       // A bucket that was deleted during a query has no tallies either, so read the bucket and its tallies
       // again. Recount only if the same bucket still exists and still lacks them. A tenant could otherwise
       // cause recounts at will.
@@ -66,7 +71,25 @@ export function startCounting(parts: CountingParts, rowsBeforeServing = ROWS_BEF
       await repairTallies(recountParts);
     }),
   );
+  const countIfDue = async (recountParts: RecountParts): Promise<void> => {
+    await countIfNew(recountParts);
+    await checkKeyTallies(recountParts, rows, FIRST_ACCOUNT);
+  };
   // Retry a failed count every hour, because garbage collection waits for the counts.
-  closing.defer(repeat(CHECK_MS, () => run(countIfNew), { startsNow: true }));
+  closing.defer(repeat(CHECK_MS, () => run(countIfDue), { startsNow: true }));
   return mayServe.promise;
+}
+
+/**
+ * Recounts if the account's key tallies are unusable, or if those of any account contradict the tallies of
+ * the buckets. Version 0.7.0 does not maintain them, so they are missing after an upgrade, and can be wrong
+ * after a rolling upgrade or a rollback.
+ */
+async function checkKeyTallies(parts: RecountParts, rows: ApiProcessRows, account: string): Promise<void> {
+  if ((await parts.store.get(accountTable.name, account)) === undefined) return;
+  if ((await findKeyHolders(rows, account)) !== undefined) {
+    const snapshot = await parts.store.readSnapshot();
+    if (matchesKeyTallies(await snapshot.tallies().finally(() => snapshot.close()))) return;
+  }
+  await repairTallies(parts);
 }

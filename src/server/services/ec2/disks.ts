@@ -23,7 +23,10 @@ import {
 } from './tables.ts';
 
 export interface Disk
-  extends Pick<ImageRecord, 'id' | 'account' | 'region' | 'pool' | 'created' | 'dataKey' | 'earlier'> {
+  extends Pick<
+    ImageRecord,
+    'id' | 'account' | 'region' | 'pool' | 'created' | 'dataKey' | 'copy' | 'earlier'
+  > {
   readonly kind: 'volume' | 'snapshot';
   readonly arn: string;
   /** The version of its database row. */

@@ -114,6 +114,7 @@ export {
   backedUpPoolTable,
   defaultsTable,
   GIB,
+  keysOfImage,
   type Provenance,
   type SnapshotRecord,
   snapshotTable,

@@ -3,8 +3,9 @@
  * is a disk image with the same id on the volume host.
  */
 
-import { type AccountRegion, accountRegionPrefix } from '../../../base/ids.ts';
+import { type AccountRegion, accountInArn, accountRegionPrefix } from '../../../base/ids.ts';
 import { toAccountOfId } from '../../platform/database/charges.ts';
+import { keyTalliesOfData } from '../../platform/database/key-tallies.ts';
 import { defineIndex, defineRenewedTable, defineTable, indexSource } from '../../platform/database/table.ts';
 
 export const GIB = 2 ** 30;
@@ -62,6 +63,10 @@ export interface ImageRecord extends AccountRegion {
    */
   readonly copy?: { readonly sourceKey?: ImageKey; readonly grants: readonly Grant[]; readonly next: number };
 }
+
+/** Returns the ARNs of the KMS keys that an image needs, including that of an unfinished copy's source. */
+export const keysOfImage = ({ dataKey, copy }: Pick<ImageRecord, 'dataKey' | 'copy'>): readonly string[] =>
+  [...new Set([dataKey?.keyArn, copy?.sourceKey?.keyArn])].filter((arn) => typeof arn === 'string');
 
 export interface Attachment {
   /** A new id for each AttachVolume call. */
@@ -148,6 +153,11 @@ const image = {
       account,
       provisionedBytes: size * GIB,
     }),
+    // An account finds its own disks by their ids, so only the disks of other accounts are tallied.
+    keyTallies: ({ id, value }: { readonly id: string; readonly value: ImageRecord }) =>
+      keysOfImage(value).flatMap((arn) =>
+        accountInArn(arn) === value.account ? [] : keyTalliesOfData(arn, id),
+      ),
   },
 } as const;
 

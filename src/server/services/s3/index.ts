@@ -130,6 +130,7 @@ export type { S3Call } from './model/s3.ts';
 export { describeContent, placeAfterMove } from './model/storage/damaged-content.ts';
 export {
   type EarlierKey,
+  matchesKeyTallies,
   type Protection,
   readTallies,
   type TalliedRows,

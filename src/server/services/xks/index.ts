@@ -78,4 +78,4 @@ export {
   type ProxyCredential,
   revocationOf,
 } from './credentials.ts';
-export { listProxies, type ProxyRecord, proxyArn } from './proxies.ts';
+export { listProxies, type ProxyRecord, proxyArn, proxyTable } from './proxies.ts';

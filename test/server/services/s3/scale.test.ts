@@ -5,7 +5,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { DAY_MS } from '../../../../src/base/clock.ts';
-import { assertDefined } from '../../../../src/base/ids.ts';
+import { type AccountId, assertDefined, FIRST_ACCOUNT, parseAccountId } from '../../../../src/base/ids.ts';
 import {
   contentsOf,
   countObjects,
@@ -17,18 +17,29 @@ import {
   lastStored,
   listErasures,
 } from '../../../../src/server/custody/sources/records/erasures.ts';
+import { accountTable } from '../../../../src/server/platform/auth/accounts.ts';
+import { accountOfKeyTallies, findKeyHolders } from '../../../../src/server/platform/database/key-tallies.ts';
 import { recount } from '../../../../src/server/platform/database/recount.ts';
 import { joinChanges } from '../../../../src/server/platform/database/table.ts';
+import { talliesOf } from '../../../../src/server/platform/database/tallies.ts';
 import { startCounting } from '../../../../src/server/processes/api-process/recounts.ts';
 import { kmsService } from '../../../../src/server/services/kms/index.ts';
+import { findKeysAtRisk } from '../../../../src/server/services/lockholm/keys/at-risk.ts';
 import { s3Service } from '../../../../src/server/services/s3/index.ts';
 import { runLifecycles } from '../../../../src/server/services/s3/model/lifecycle/lifecycle-runner.ts';
 import { dropUploadsOfDeletedBuckets } from '../../../../src/server/services/s3/model/multipart/deleted-buckets.ts';
 import { partTable, uploadTable } from '../../../../src/server/services/s3/model/multipart/upload-rows.ts';
 import { dropEndedParts } from '../../../../src/server/services/s3/model/multipart/uploads.ts';
-import { getBucket, getObject, objectTable } from '../../../../src/server/services/s3/model/rows.ts';
+import {
+  bucketsByAccount,
+  bucketTable,
+  getBucket,
+  getObject,
+  objectTable,
+} from '../../../../src/server/services/s3/model/rows.ts';
 import { element } from '../../../support/any-service.ts';
 import { pauseAt } from '../../../support/faults.ts';
+import { ACCOUNT } from '../../../support/kms.ts';
 import { damageRow, overwriteRow } from '../../../support/rows.ts';
 import {
   clock,
@@ -267,4 +278,71 @@ test('a recount does not believe a damaged row, whose bucket is unknown until it
   });
   await recount({ ...kms, tables });
   await contentsOf(rows, 'flipped');
+});
+
+const PARTNER = assertDefined(parseAccountId('111111111111'), 'account');
+const withAccounts = { allTables: [...tables.allTables, accountTable] };
+const keysAtRisk = async (account: AccountId) =>
+  (await findKeysAtRisk({ ...kms, lastRefusedUse: async () => undefined }, account)).Keys;
+
+/** Returns the change that gives an account a bucket with one object under a key. */
+async function bucketOf(account: AccountId, name: string, arn: string) {
+  const bucket = assertDefined(await getBucket(rows, 'counted'), 'bucket').value;
+  const object = assertDefined(await getObject(rows, 'counted', 'first'), 'object').value;
+  assert.equal(object.wrap.by, 'kms');
+  return joinChanges(
+    bucketTable.insert(name, { ...bucket, account }),
+    bucketsByAccount.insert(`${account}/${name}`, { region: bucket.region, created: 0 }),
+    objectTable.insert(`${name}/a`, { ...object, wrap: { ...object.wrap, keyArn: arn } }),
+  );
+}
+
+async function keyToBeDeleted(): Promise<string> {
+  const { Arn } = (await kms.call('CreateKey')).KeyMetadata;
+  await kms.call('ScheduleKeyDeletion', { KeyId: Arn });
+  return Arn;
+}
+
+test('the keys at risk of two accounts take as many reads beside 300 unrelated buckets as beside none', async (t) => {
+  for (const id of [FIRST_ACCOUNT, ACCOUNT, PARTNER])
+    await rows.commit(accountTable.insert(id, { id, name: id, created: 0 }));
+  const arn = await keyToBeDeleted();
+  await rows.commit(await bucketOf(PARTNER, 'of-partner', arn));
+  const reads = async () => {
+    const get = t.mock.method(rows, 'get');
+    const scanned = await rowsRead(t, async () => {
+      assert.equal((await keysAtRisk(ACCOUNT))[0]?.StoredData.InOtherAccounts, true);
+      assert.equal((await keysAtRisk(PARTNER))[0]?.KeyArn, arn);
+    });
+    get.mock.restore();
+    return scanned + get.mock.callCount();
+  };
+  const alone = await reads();
+  const stranger = assertDefined(parseAccountId('222222222222'), 'account');
+  for (let i = 0; i < 300; i += 1)
+    await rows.commit(await bucketOf(stranger, `unrelated-${i}`, arn.replace(ACCOUNT, stranger)));
+  assert.equal(await reads(), alone);
+  t.diagnostic(`${alone} reads`);
+});
+
+test('key tallies that version 0.7.0 left missing or outdated hide no data, and a start repairs them', async () => {
+  const start = async () => {
+    await using closing = new AsyncDisposableStack();
+    await startCounting({ ...kms, tables: withAccounts, closing, log: { warn: assert.fail } });
+    rows.onUnknownTallies(() => undefined);
+  };
+  const needed = async () =>
+    (await keysAtRisk(ACCOUNT)).filter((key) => key.StoredData.InOtherAccounts).length;
+  // Without the table of accounts, a recount leaves the key tallies incomplete.
+  await recount({ ...kms, tables });
+  assert.deepEqual([await findKeyHolders(rows, ACCOUNT), await needed()], [undefined, 1]);
+  await start();
+  assert.notEqual(await findKeyHolders(rows, ACCOUNT), undefined);
+
+  const change = await bucketOf(PARTNER, 'after-rollback', await keyToBeDeleted());
+  const tallies = talliesOf(change).filter(({ bucket }) => accountOfKeyTallies(bucket) === undefined);
+  await rows.commit({ ...change, tallies });
+  assert.equal((await keysAtRisk(PARTNER)).length, 2);
+  await start();
+  assert.equal(await needed(), 2);
 });

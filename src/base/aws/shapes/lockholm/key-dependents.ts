@@ -4,12 +4,12 @@ import { count, flag, listOf, oneOf, structure, text, type ValueOf } from '../..
 import { name } from './common.ts';
 import { rating } from './custody.ts';
 
-const dependentKind = oneOf('bucket', 'volume', 'snapshot', 'xks-proxy');
+const dependentKind = oneOf('bucket', 'volume', 'snapshot', 'volume-default', 'xks-proxy');
 
 export const keyDependent = structure(
   {
     Kind: doc(dependentKind, 'The type of the resource.'),
-    Name: doc(text, 'The name of a bucket, or the id of a volume or snapshot.'),
+    Name: doc(text, 'A name, the id of a volume or snapshot, or the Region of a default for volumes.'),
     Objects: doc(integer, 'For a bucket: the object versions under the key.'),
     HasUploads: doc(flag, 'For a bucket: whether an unfinished upload is under the key.'),
     IsDefault: doc(flag, 'For a bucket: whether new objects get the key.'),

@@ -5,9 +5,9 @@ import { name, pageToken } from './common.ts';
 import { keyDependent } from './key-dependents.ts';
 
 const storedData = structure({
-  Dependents: doc(listOf(keyDependent), 'At most 10 resources of the key’s account.'),
+  Dependents: doc(listOf(keyDependent), 'At most 10 resources of your account.'),
   Omitted: doc(integer, 'The number of further resources of that account.'),
-  InOtherAccounts: doc(flag, 'Whether another account stores data under the key.'),
+  InOtherAccounts: doc(flag, 'For a key of your account: whether another account stores data under it.'),
   IsIncomplete: doc(flag, 'Whether some resources could not be checked, so that there may be more data.'),
 });
 export type StoredData = ValueOf<typeof storedData>;
@@ -55,16 +55,16 @@ export type InventoryEntry = ValueOf<typeof inventoryEntry>;
 const keyAtRisk = structure(
   {
     KeyArn: doc(text, 'The ARN of the key.'),
-    Aliases: doc(listOf(text), 'The aliases of the key.'),
+    Aliases: doc(listOf(text), 'The aliases of the key, if it is a key of your account.'),
     Cause: doc(oneOf('deletion', 'expiry'), 'A scheduled deletion, or the expiry of imported material.'),
     Date: doc(timestamp, 'Absent for a primary key whose deletion waits for its replicas.'),
     KeyMaterialId: doc(text, 'For an expiry: the material that expires first.'),
     StoredData: doc(storedData, 'The data that depends on the key.'),
     LastAttempt: doc(timestamp, 'When an authorized caller last tried to use the key, if within 7 days.'),
-    Command: doc(text, 'The command that cancels the loss.'),
+    Command: doc(text, 'The command that cancels the loss. Absent for another account’s key.'),
     IsAcknowledged: doc(flag, 'Whether the loss is intended. It then raises no warning.'),
   },
-  ['Date', 'KeyMaterialId', 'LastAttempt'],
+  ['Date', 'KeyMaterialId', 'LastAttempt', 'Command'],
 );
 export type KeyAtRisk = ValueOf<typeof keyAtRisk>;
 
@@ -93,7 +93,8 @@ export const keyInventoryOperations = declareOperations({
   ListKeysAtRisk: {
     documentation:
       'Lists the KMS keys of your account, in all Regions, that stored data or callers still need, and ' +
-      'that are pending deletion or whose imported material has expired or expires within 30 days.',
+      'that are pending deletion or whose imported material has expired or expires within 30 days. ' +
+      'It also lists such keys of other accounts, if resources of your account depend on them.',
     input: structure({}),
     output: structure({
       Keys: doc(listOf(keyAtRisk), 'At most 1,000, the earliest loss first. Acknowledged losses are last.'),
@@ -102,16 +103,20 @@ export const keyInventoryOperations = declareOperations({
         integer,
         'The number of keys that could not be checked, because their rows are damaged.',
       ),
+      IsIncomplete: doc(flag, 'Whether some of your resources could not be checked for their keys.'),
     }),
   },
 
   AcknowledgeKeyLoss: {
     documentation:
       'Records that the deletion or expiry of a key is intended, which ends the warning for that date. ' +
-      'It also needs the permission kms:ScheduleKeyDeletion on the key.',
+      'It applies only to your account. For your own key, it also needs the permission kms:ScheduleKeyDeletion.',
     input: structure(
       {
-        KeyId: doc(name, 'The id or ARN of a key of your account and Region.'),
+        KeyId: doc(
+          name,
+          'The id or ARN of a key of your account and Region, or the ARN of another account’s key.',
+        ),
         Date: doc(timestamp, 'The date of the loss, if ListKeysAtRisk returns one.'),
       },
       ['Date'],

@@ -29,7 +29,14 @@ import { findConfirmedRecipient, recipientTable } from '../../../platform/servic
 import { tenantMachineTable } from '../../cloudhsm/index.ts';
 import { defaultsTable, snapshotTable } from '../../ec2/index.ts';
 import { providerArn } from '../../iam/index.ts';
-import { arnOf, externalStoreTable, grantTable, keyStoreTable, keyTable } from '../../kms/index.ts';
+import {
+  arnOf,
+  externalStoreTable,
+  grantTable,
+  type KeyRecord,
+  keyStoreTable,
+  keyTable,
+} from '../../kms/index.ts';
 import { bucketArn, bucketsByAccount, getBucket } from '../../s3/index.ts';
 
 export interface ExternalPermission extends Pick<TheftItem, 'Name' | 'Why' | 'Steps'> {
@@ -169,6 +176,13 @@ async function admittedBy(scope: Scope, statements: readonly Statement[]): Promi
 }
 
 const statementsOf = (document: string): readonly Statement[] => [JSON.parse(document).Statement].flat();
+
+/** Returns whether an Allow of the key's policy names `account`, or one of its users or roles. */
+export async function keyPolicyNames(rows: Rows, key: KeyRecord, account: AccountId): Promise<boolean> {
+  for (const principal of await admittedBy({ rows, account: key.account }, statementsOf(key.policy)))
+    if ((await accountOfPrincipal(rows, principal)) === account) return true;
+  return false;
+}
 
 async function* ofPolicy(
   scope: Scope,

@@ -1,14 +1,17 @@
 /**
  * Finds the *keys at risk*: KMS keys that are about to be lost, although stored data or callers still need
  * them. The result is derived from the current state, so a warning ends when its cause does.
+ *
+ * An account is warned about its own keys, and about the *foreign* keys (those of other accounts) that its
+ * resources depend on. Of a foreign key it learns only the ARN, and the cause and date of the loss.
  */
 
-import { describeRisk, hasStoredData } from '../../../../base/aws/keys-at-risk.ts';
+import { describeRisk, foreignKeyAdvice, hasStoredData } from '../../../../base/aws/keys-at-risk.ts';
 import type { KeyAtRisk, ListKeysAtRiskResponse } from '../../../../base/aws/shapes/lockholm.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
-import type { AccountId } from '../../../../base/ids.ts';
+import { type AccountId, accountInArn, parseKeyId, parseKmsArn } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
-import { accountTable } from '../../../platform/auth/accounts.ts';
+import { accountTable, getAccount } from '../../../platform/auth/accounts.ts';
 import { ignoreDamage } from '../../../platform/database/damage.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAllPastDamage } from '../../../platform/database/scan-all.ts';
@@ -19,10 +22,12 @@ import {
   type KeyLoss,
   type KeyRecord,
   type Kms,
+  keyRowId,
   keyTable,
   pendingLoss,
 } from '../../kms/index.ts';
-import { findStoredData } from './stored-data.ts';
+import { keyPolicyNames } from '../access-review/external-permissions.ts';
+import { type FoundData, findStoredData } from './stored-data.ts';
 
 export interface RiskParts extends Pick<Platform, 'rows' | 'clock'> {
   readonly kms: Kms;
@@ -31,7 +36,7 @@ export interface RiskParts extends Pick<Platform, 'rows' | 'clock'> {
 
 /** For how long a caller's attempt counts as a sign that the key is still needed. */
 const RECENT_MS = 7 * DAY_MS;
-const MAX_LISTED = 1000;
+export const MAX_LISTED = 1000;
 const MAX_WARNINGS = 10;
 
 /** The facts about a key that the search keeps in memory. They omit its policy, which can be large. */
@@ -39,6 +44,7 @@ interface Candidate extends Pick<KeyRecord, 'account' | 'region' | 'id' | 'creat
   readonly arn: string;
   readonly loss: KeyLoss;
   readonly isIntended: boolean;
+  readonly isForeign: boolean;
 }
 
 type NeededKey = Candidate & Pick<KeyAtRisk, 'StoredData' | 'LastAttempt'>;
@@ -51,9 +57,9 @@ export interface KeyWarnings {
 
 /** Returns the keys at risk of an account, the most urgent first. */
 export async function findKeysAtRisk(parts: RiskParts, account: AccountId): Promise<ListKeysAtRiskResponse> {
-  const { needed, Unreadable } = await findNeededKeys(parts, account);
+  const { needed, ...gaps } = await findNeededKeys(parts, account);
   const Keys = await Array.fromAsync(needed.slice(0, MAX_LISTED), (key) => describeLoss(key, parts.kms));
-  return { Keys, Omitted: needed.length - Keys.length, Unreadable };
+  return { Keys, Omitted: needed.length - Keys.length, ...gaps };
 }
 
 /**
@@ -69,7 +75,8 @@ export async function findKeyWarnings(parts: RiskParts, account?: AccountId): Pr
     .slice(0, MAX_WARNINGS);
   const warnings = await Array.fromAsync(shown, async ({ key }) => {
     const risk = await describeLoss(key, parts.kms);
-    return `${describeRisk(risk, parts.clock.now())} To keep the key: ${risk.Command}`;
+    const remedy = risk.Command === undefined ? foreignKeyAdvice(risk) : `To keep the key: ${risk.Command}`;
+    return `${describeRisk(risk, parts.clock.now())} ${remedy}`;
   });
   if (risks.length > MAX_WARNINGS)
     warnings.push('More keys are at risk. To list those of an account: lockholm key list --at-risk');
@@ -79,19 +86,56 @@ export async function findKeyWarnings(parts: RiskParts, account?: AccountId): Pr
 /** Returns the keys at risk, the most urgent first. Data that cannot be checked counts as present. */
 async function findNeededKeys(parts: RiskParts, account: AccountId | undefined) {
   const { candidates, Unreadable } = await findCandidates(parts, account === undefined ? '' : `${account}/`);
-  const dataUnder = await findStoredData(
-    parts.rows,
-    candidates.map(({ arn }) => arn),
-  );
-  const needed: NeededKey[] = [];
-  for (const key of candidates.sort(byUrgency)) {
+  if (account === undefined && candidates.length === 0)
+    return { needed: [], Unreadable, IsIncomplete: false };
+  const data = await findStoredData(parts, account);
+  const foreign = account && (await findForeignKeys(parts, account, data));
+  const needed = [...(foreign?.needed ?? [])];
+  for (const key of candidates) {
     await yieldIfDue();
-    const StoredData = dataUnder(key.arn);
+    const StoredData = await data.under(key.arn);
     const LastAttempt = await recentAttempt(key, parts);
     if (hasStoredData(StoredData) !== 'no' || LastAttempt !== undefined)
       needed.push({ ...key, StoredData, LastAttempt });
   }
+  return {
+    needed: needed.sort(byUrgency),
+    Unreadable: Unreadable + (foreign?.Unreadable ?? 0),
+    IsIncomplete: data.isIncomplete,
+  };
+}
+
+/** Returns the foreign keys at risk that the account's resources, in `data`, depend on. */
+export async function findForeignKeys({ rows, clock }: RiskParts, account: AccountId, data: FoundData) {
+  const { acknowledgedLosses = [] } = (await getAccount(rows, account).catch(ignoreDamage)) ?? {};
+  const acknowledged = new Map(acknowledgedLosses.map((loss) => [loss.keyArn, loss]));
+  const needed: NeededKey[] = [];
+  let Unreadable = 0;
+  for (const arn of data.keys.filter((each) => accountInArn(each) !== account)) {
+    await yieldIfDue();
+    const key = await readKey(rows, arn).catch((error) => ignoreDamage(error) ?? ('damaged' as const));
+    if (key === 'damaged') Unreadable += 1;
+    if (key === undefined || key === 'damaged') continue;
+    const loss = await findLoss(rows, key, clock.now());
+    if (loss === undefined) continue;
+    // Anybody can name a key as a bucket's default, so that alone must not reveal the key's state.
+    if (!data.hasUsed(arn) && !(await keyPolicyNames(rows, key, account))) continue;
+    const { cause, date } = acknowledged.get(arn) ?? {};
+    const isIntended = cause === loss.cause && date === loss.date;
+    needed.push({ ...factsOf(key), loss, isIntended, isForeign: true, StoredData: await data.under(arn) });
+  }
   return { needed, Unreadable };
+}
+
+async function readKey(rows: Rows, arn: string): Promise<KeyRecord | undefined> {
+  const place = parseKmsArn(arn);
+  const id = place && parseKeyId(place.resource.slice('key/'.length));
+  return place && id && (await rows.get(keyTable, keyRowId(place, id)))?.value;
+}
+
+function factsOf(key: KeyRecord) {
+  const { account, region, id, created } = key;
+  return { account, region, id, created, arn: arnOf(key) };
 }
 
 /**
@@ -111,16 +155,7 @@ async function findCandidates({ rows, clock }: RiskParts, prefix: string) {
     if (key === undefined) Unreadable += 1;
     const loss = key && (await findLoss(rows, key, clock.now()));
     if (key === undefined || loss === undefined) continue;
-    const { account, region, id, created } = key;
-    candidates.push({
-      account,
-      region,
-      id,
-      created,
-      arn: arnOf(key),
-      loss,
-      isIntended: isAcknowledged(key, loss),
-    });
+    candidates.push({ ...factsOf(key), loss, isIntended: isAcknowledged(key, loss), isForeign: false });
   }
   return { candidates, Unreadable };
 }
@@ -144,17 +179,22 @@ async function recentAttempt(
 
 async function describeLoss(key: NeededKey, kms: Kms): Promise<KeyAtRisk> {
   const { id, region, loss } = key;
+  const risk = {
+    KeyArn: key.arn,
+    Aliases: [],
+    Cause: loss.cause,
+    Date: loss.date,
+    StoredData: key.StoredData,
+    IsAcknowledged: key.isIntended,
+  };
+  if (key.isForeign) return risk;
   const aliases = (await kms.aliases.allOfKey(key, id).catch(ignoreDamage)) ?? [];
   const remedy = { deletion: `enable ${id}`, expiry: `reimport ${id} FILE --expires-in 365` }[loss.cause];
   return {
-    KeyArn: key.arn,
+    ...risk,
     Aliases: aliases.map(({ value }) => value.name),
-    Cause: loss.cause,
-    Date: loss.date,
     KeyMaterialId: loss.materialId,
-    StoredData: key.StoredData,
     LastAttempt: key.LastAttempt,
     Command: `lockholm key ${remedy} --region ${region}`,
-    IsAcknowledged: key.isIntended,
   };
 }

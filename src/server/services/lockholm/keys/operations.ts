@@ -2,12 +2,13 @@
 
 import { isoTime } from '../../../../base/aws/operator-shapes.ts';
 import { validationError } from '../../../../base/errors.ts';
-import { keyArn, parseKeyId } from '../../../../base/ids.ts';
+import { type AccountRegion, keyArn, parseKeyId } from '../../../../base/ids.ts';
+import { accountTable } from '../../../platform/auth/accounts.ts';
 import { isAllowed } from '../../../platform/auth/authorizer.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
-import { arnOf, inventoryPage, putKey, targetOnKey } from '../../kms/index.ts';
+import { arnOf, inventoryPage, putKey, type StoredKey, targetOnKey } from '../../kms/index.ts';
 import { operation } from '../operation.ts';
-import { findKeysAtRisk, findLoss } from './at-risk.ts';
+import { findForeignKeys, findKeysAtRisk, findLoss, MAX_LISTED, type RiskParts } from './at-risk.ts';
 import { findStoredData } from './stored-data.ts';
 
 export const listKeyInventory = operation('ListKeyInventory', {
@@ -22,11 +23,12 @@ export const listKeyInventory = operation('ListKeyInventory', {
       const dependents = { action: 'lockholm:ListKeyDependents', resource: '*', account: call.account };
       if (!input.IncludeStoredData || !(await isAllowed(authorizer, call, dependents)))
         return { Keys: items, NextMarker };
-      const dataUnder = await findStoredData(
-        rows,
-        items.map(({ KeyArn }) => KeyArn),
-      );
-      return { Keys: items.map((key) => ({ ...key, StoredData: dataUnder(key.KeyArn) })), NextMarker };
+      const { under } = await findStoredData({ rows, kms }, call.account);
+      const Keys = await Array.fromAsync(items, async (key) => ({
+        ...key,
+        StoredData: await under(key.KeyArn),
+      }));
+      return { Keys, NextMarker };
     }),
 });
 
@@ -59,17 +61,40 @@ export const acknowledgeKeyLoss = operation('AcknowledgeKeyLoss', {
   accepts: 'all',
   readOnly: false,
   audit: ['KeyId', 'Date'],
-  async run(input, call, key, { rows }) {
-    if (key === undefined) throw validationError(`Your account has no key ${input.KeyId} in ${call.region}.`);
-    const KeyArn = arnOf(key.value);
-    const loss = await findLoss(rows, key.value, call.time);
+  async run(input, call, key, parts) {
+    const { KeyArn, loss, change } = key
+      ? await ownAcknowledgement(key, call.time, parts)
+      : await parts.keyScans.run(call.account, () => foreignAcknowledgement(input.KeyId, call, parts));
     if (loss === undefined || !isSameDate(loss.date, input.Date))
       throw validationError(`${KeyArn} has no deletion or expiry at that date. List the keys at risk again.`);
     call.record.additionalEventData = {
       cause: loss.cause,
       date: loss.date === undefined ? null : isoTime(loss.date),
     };
-    await call.commit(putKey(key, { acknowledgedLoss: loss }));
+    await call.commit(change);
     return { KeyArn };
   },
 });
+
+/** Returns the loss of one of the account's own keys, and the change that acknowledges it. */
+async function ownAcknowledgement(key: StoredKey, time: number, { rows }: RiskParts) {
+  const loss = await findLoss(rows, key.value, time);
+  return { KeyArn: arnOf(key.value), loss, change: loss ? putKey(key, { acknowledgedLoss: loss }) : {} };
+}
+
+/**
+ * Like `ownAcknowledgement`, for another account's key. The change touches only the caller's account, and
+ * drops its acknowledgements that no longer apply. The error does not reveal whether the key exists.
+ */
+async function foreignAcknowledgement(KeyArn: string, { account, region }: AccountRegion, parts: RiskParts) {
+  const stored = await parts.rows.get(accountTable, account);
+  const { needed } = await findForeignKeys(parts, account, await findStoredData(parts, account));
+  const key = needed.find(({ arn }) => arn === KeyArn);
+  if (key === undefined || stored === undefined)
+    throw validationError(`Your account has no key ${KeyArn} in ${region}, and no data at risk under it.`);
+  const acknowledgedLosses = [key, ...needed.filter((each) => each.isIntended && each !== key)]
+    .slice(0, MAX_LISTED)
+    .map(({ arn, loss: { cause, date } }) => ({ keyArn: arn, cause, date }));
+  const change = accountTable.update(stored, { ...stored.value, acknowledgedLosses });
+  return { KeyArn, loss: key.loss, change };
+}

@@ -1,21 +1,37 @@
 /**
- * Finds the data that any account stores under given KMS keys. It reads each bucket's tallies (its counts of
- * objects by key), so the cost does not grow with the number of objects.
+ * Finds the resources that depend on KMS keys. It reads each bucket's tallies (its counts of objects by key),
+ * so the cost does not grow with the number of objects. For one account, it learns of other accounts' data
+ * from that account's key tallies, so the cost does not grow with unrelated accounts either.
  */
 
 import type { KeyDependent, StoredData } from '../../../../base/aws/shapes/lockholm.ts';
-import { accountInArn, keyArn, parseArn } from '../../../../base/ids.ts';
+import {
+  type AccountId,
+  type AccountRegion,
+  accountInArn,
+  keyArn,
+  parseAliasName,
+  parseKeyId,
+  parseKmsArn,
+} from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { ignoreDamage } from '../../../platform/database/damage.ts';
+import { findKeyHolders } from '../../../platform/database/key-tallies.ts';
 import type { Rows } from '../../../platform/database/rows-contract.ts';
 import { scanAllPastDamage } from '../../../platform/database/scan-all.ts';
-import { listDisks } from '../../ec2/index.ts';
-import { bucketsByAccount, readTallies, type TalliedRows } from '../../s3/index.ts';
-import { listProxies } from '../../xks/index.ts';
+import { defaultsTable, keysOfImage, listDisks } from '../../ec2/index.ts';
+import type { Kms } from '../../kms/index.ts';
+import { bucketsByAccount, bucketTable, readTallies } from '../../s3/index.ts';
+import { proxyTable } from '../../xks/index.ts';
 
 const MAX_NAMED = 10;
 
-/** A resource of `account` that has data under the key `arn`. */
+interface Parts {
+  readonly rows: Rows;
+  readonly kms: Kms;
+}
+
+/** A resource of `account` that depends on the key `arn`. */
 interface Dependency {
   readonly arn: string;
   readonly account: string;
@@ -25,68 +41,127 @@ interface Dependency {
 /** Yields `unreadable` in the place of resources whose keys are not known. */
 type Dependencies = AsyncGenerator<Dependency | 'unreadable'>;
 
-/**
- * Returns a function that gives the data under one of the keys `arns`. The result names only resources of
- * the key's own account.
- */
-export async function findStoredData(
-  rows: Rows,
-  arns: readonly string[],
-): Promise<(arn: string) => StoredData> {
-  const found = new Map<string, Dependency[]>(arns.map((arn) => [arn, []]));
-  const regions = new Set(arns.flatMap((arn) => parseArn(arn)?.region ?? []));
-  const sources = arns.length === 0 ? [] : [inBuckets(rows, regions), onDisks(rows), behindProxies(rows)];
-  let isIncomplete = false;
-  for (const source of sources)
-    for await (const each of source)
-      if (each === 'unreadable') isIncomplete = true;
-      else found.get(each.arn)?.push(each);
-  return (arn) => {
-    const all = found.get(arn) ?? [];
-    const own = all.filter(({ account }) => account === accountInArn(arn));
-    return {
-      Dependents: own.slice(0, MAX_NAMED).map(({ dependent }) => dependent),
-      Omitted: Math.max(0, own.length - MAX_NAMED),
-      InOtherAccounts: own.length < all.length,
-      IsIncomplete: isIncomplete,
-    };
-  };
+export interface FoundData {
+  /** The ARNs of all keys that the resources depend on. */
+  readonly keys: readonly string[];
+  /** Whether the keys of some resources are not known. */
+  readonly isIncomplete: boolean;
+  /** Whether a resource got the key through KMS, as opposed to a bucket that only names it as its default. */
+  hasUsed(arn: string): boolean;
+  /** Returns the data under a key. Only the key's owner learns whether other accounts have any. */
+  under(arn: string): Promise<StoredData>;
 }
 
-async function* inBuckets(rows: Rows, regions: ReadonlySet<string>): Dependencies {
-  for await (const { id, value } of scanAllPastDamage(rows, bucketsByAccount, '')) {
-    // A bucket can use only keys of its own Region.
-    if (value !== undefined && !regions.has(value.region)) continue;
+/** Whether the resource has data under the key, as opposed to only naming the key as its default. */
+const holdsData = ({ Kind, Objects, HasUploads }: KeyDependent): boolean =>
+  Kind === 'bucket' ? Boolean(Objects || HasUploads) : Kind !== 'volume-default';
+
+/**
+ * Reads the resources of one account, or of all. `under` names the resources of that account, or else those
+ * of the key's owner.
+ */
+export async function findStoredData(parts: Parts, account?: AccountId): Promise<FoundData> {
+  const prefix = account === undefined ? '' : `${account}/`;
+  const byKey = new Map<string, Dependency[]>();
+  let isIncomplete = false;
+  for (const source of [inBuckets, onDisks, asVolumeDefault, behindProxies])
+    for await (const each of source(parts, prefix))
+      if (each === 'unreadable') isIncomplete = true;
+      else byKey.getOrInsert(each.arn, []).push(each);
+
+  let holders: ReturnType<typeof holdersByKey> | undefined;
+  let ofAllAccounts: Promise<FoundData> | undefined;
+  async function under(arn: string): Promise<StoredData> {
+    const all = byKey.get(arn) ?? [];
+    const viewer = account ?? accountInArn(arn);
+    const own = all.filter((each) => each.account === viewer).map(({ dependent }) => dependent);
+    const data = {
+      Dependents: own.slice(0, MAX_NAMED),
+      Omitted: Math.max(0, own.length - MAX_NAMED),
+      // Anybody can name a key as a bucket's default, so only data counts.
+      InOtherAccounts: all.some((each) => each.account !== viewer && holdsData(each.dependent)),
+      IsIncomplete: isIncomplete,
+    };
+    if (account !== accountInArn(arn)) return data;
+    holders ??= holdersByKey(parts.rows, viewer);
+    const known = await holders;
+    if (known === undefined) {
+      // Until a recount has rebuilt the key tallies, only a scan of all accounts can answer.
+      ofAllAccounts ??= findStoredData(parts);
+      return (await ofAllAccounts).under(arn);
+    }
+    const ownNames = new Set(own.map(({ Name }) => Name));
+    return { ...data, InOtherAccounts: (known.get(arn) ?? []).some(({ holder }) => !ownNames.has(holder)) };
+  }
+  const hasUsed = (arn: string): boolean =>
+    (byKey.get(arn) ?? []).some(({ dependent }) => dependent.Kind !== 'bucket' || holdsData(dependent));
+  return { keys: [...byKey.keys()], isIncomplete, hasUsed, under };
+}
+
+async function holdersByKey(rows: Rows, account: string) {
+  const holders = await findKeyHolders(rows, account).catch(ignoreDamage);
+  return holders && Map.groupBy(holders, (each) => each.keyArn);
+}
+
+async function* inBuckets(parts: Parts, prefix: string): Dependencies {
+  for await (const { id, value } of scanAllPastDamage(parts.rows, bucketsByAccount, prefix)) {
     await yieldIfDue();
     const [account = '', Name = ''] = id.split('/');
-    const tallies = value && (await rows.tallies(Name).catch(ignoreDamage));
-    const content = tallies && readTallies(tallies);
-    if (content === undefined) yield 'unreadable';
-    else
-      for (const [arn, counts] of countByKey(content))
-        yield { arn, account, dependent: { Kind: 'bucket', Name, ...counts } };
+    const uses = value && (await usesOfBucket(parts, Name).catch(ignoreDamage));
+    if (uses === undefined) yield 'unreadable';
+    else for (const [arn, use] of uses) yield { arn, account, dependent: { Kind: 'bucket', Name, ...use } };
   }
 }
 
-function countByKey({ versions, uploads }: TalliedRows) {
-  const counts = new Map<string, { Objects: number; HasUploads: boolean }>();
-  const countsOf = (arn: string) => counts.getOrInsert(arn, { Objects: 0, HasUploads: false });
-  for (const { wrap, count } of versions) if (wrap.by === 'kms') countsOf(wrap.keyArn).Objects += count;
-  for (const wrap of uploads) if (wrap.by === 'kms') countsOf(wrap.keyArn).HasUploads = true;
-  return counts;
+/** Returns how a bucket uses each key, or undefined if that is not known. */
+async function usesOfBucket({ rows, kms }: Parts, name: string) {
+  const tallies = await rows.tallies(name);
+  const content = tallies && readTallies(tallies);
+  if (content === undefined) return undefined;
+  const uses = new Map<string, { Objects: number; HasUploads: boolean; IsDefault: boolean }>();
+  const useOf = (arn: string) => uses.getOrInsert(arn, { Objects: 0, HasUploads: false, IsDefault: false });
+  for (const { wrap, count } of content.versions) if (wrap.by === 'kms') useOf(wrap.keyArn).Objects += count;
+  for (const wrap of content.uploads) if (wrap.by === 'kms') useOf(wrap.keyArn).HasUploads = true;
+  const bucket = (await rows.get(bucketTable, name))?.value;
+  if (bucket !== undefined && bucket.encryption.algorithm !== 'AES256') {
+    const arn = await resolveKey(kms, bucket, bucket.encryption.key ?? 'alias/aws/s3');
+    if (arn !== undefined) useOf(arn).IsDefault = true;
+  }
+  return uses;
 }
 
-async function* onDisks(rows: Rows): Dependencies {
-  const disks = await listDisks(rows).catch(ignoreDamage);
+/** Returns the ARN of the key that an ID, an alias or the ARN of either names in the Region of `home`. */
+async function resolveKey(kms: Kms, home: AccountRegion, name: string): Promise<string | undefined> {
+  const { resource, ...place } = parseKmsArn(name) ?? { ...home, resource: name };
+  if (place.region !== home.region) return undefined;
+  const alias = parseAliasName(resource);
+  const id = alias
+    ? (await kms.aliases.find(place, alias))?.value.target
+    : parseKeyId(resource.replace(/^key\//, ''));
+  return id && keyArn(place, id);
+}
+
+async function* onDisks({ rows }: Parts, prefix: string): Dependencies {
+  const disks = await listDisks(rows, prefix).catch(ignoreDamage);
   if (disks === undefined) yield 'unreadable';
-  for (const { dataKey, account, kind, id } of disks ?? [])
-    if (dataKey) yield { arn: dataKey.keyArn, account, dependent: { Kind: kind, Name: id } };
+  for (const disk of disks ?? [])
+    for (const arn of keysOfImage(disk))
+      yield { arn, account: disk.account, dependent: { Kind: disk.kind, Name: disk.id } };
 }
 
-async function* behindProxies(rows: Rows): Dependencies {
-  const proxies = await listProxies(rows).catch(ignoreDamage);
-  if (proxies === undefined) yield 'unreadable';
-  for (const proxy of proxies ?? [])
-    for (const arn of new Set(proxy.keys.map(({ keyId }) => keyArn(proxy, keyId))))
-      yield { arn, account: proxy.account, dependent: { Kind: 'xks-proxy', Name: proxy.name } };
+async function* asVolumeDefault({ rows }: Parts, prefix: string): Dependencies {
+  for await (const { id, value } of scanAllPastDamage(rows, defaultsTable, prefix)) {
+    const [account = '', region = ''] = id.split('/');
+    if (value === undefined) yield 'unreadable';
+    else if (value.keyArn !== undefined)
+      yield { arn: value.keyArn, account, dependent: { Kind: 'volume-default', Name: region } };
+  }
+}
+
+async function* behindProxies({ rows }: Parts, prefix: string): Dependencies {
+  for await (const { value: proxy } of scanAllPastDamage(rows, proxyTable, prefix))
+    if (proxy === undefined) yield 'unreadable';
+    else
+      for (const arn of new Set(proxy.keys.map(({ keyId }) => keyArn(proxy, keyId))))
+        yield { arn, account: proxy.account, dependent: { Kind: 'xks-proxy', Name: proxy.name } };
 }

@@ -11,8 +11,9 @@
 import { latestExposures } from '../../../../base/aws/exposures.ts';
 import type { Exposure } from '../../../../base/aws/migration.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
+import { accountOfKeyTallies, keyTalliesOfData } from '../../../platform/database/key-tallies.ts';
 import type { Charges, RowTally, Stored } from '../../../platform/database/rows-contract.ts';
-import { type Tally, UNREADABLE } from '../../../platform/database/tally-contract.ts';
+import { type Tally, type TallyEntry, UNREADABLE } from '../../../platform/database/tally-contract.ts';
 import type { Wrap } from '../envelope/object-keys.ts';
 import { timeOfUploadId } from './multipart/upload-ids.ts';
 
@@ -118,6 +119,8 @@ const toBucketOfId = <Row extends object>(count: (value: Row) => readonly Counte
     const bucket = bucketOf(id);
     return countSafely(count, value).map(({ name, peak }) => ({ bucket, name, peak }));
   },
+  keyTallies: ({ id, value }: { readonly id: string; readonly value: { readonly wrap?: Protection } }) =>
+    value.wrap?.by === 'kms' ? keyTalliesOfData(value.wrap.keyArn, bucketOf(id)) : [],
 });
 
 const bucketOf = (id: string): string => id.slice(0, id.indexOf('/'));
@@ -182,6 +185,19 @@ export function readTallies(tallies: readonly Tally[]): TalliedRows | undefined 
   const hasParts = uploads.length > 0;
   const exposures = latestExposures(hasParts ? [...exposed, ...exposedParts] : exposed);
   return { versions, uploads, earlier: hasParts ? [...earlier, ...ofParts] : earlier, exposures, oldest };
+}
+
+/** Returns whether the key tallies count the same rows as the buckets' own tallies, in one read snapshot. */
+export function matchesKeyTallies(all: readonly TallyEntry[]): boolean {
+  const balance = new Map<string, number>();
+  const add = (name: string, count: number) => balance.set(name, (balance.get(name) ?? 0) + count);
+  for (const { bucket, name, count } of all) {
+    const [, keyArn] = /^(?:version \S+|upload) kms (\S+)/.exec(name) ?? [];
+    for (const expected of keyTalliesOfData(keyArn, bucket)) add(expected.name, count);
+    // Unlike the id of a disk, the name of a bucket has no slash.
+    if (accountOfKeyTallies(bucket) !== undefined && / [^/]+$/.test(name)) add(name, -count);
+  }
+  return balance.values().every((count) => count === 0);
 }
 
 const earlierKeyNamed = (
