@@ -176,6 +176,7 @@ test('every view says that a key in locked HSMs is unusable, and the overview ha
   await sees(page, 'Yes, permanently');
   assert.equal(await page.getByText('This summary is incomplete').count(), 0);
   await sees(page.getByRole('table', { name: 'Recent activity' }), 'Success');
+  assert.equal(await page.getByText(/alias\/ledger .* will be deleted/).count(), 1);
   await checkPage(page, 'home');
   await submit(await openDialog(page, 'Acknowledge loss'), 'Acknowledge loss');
   await page.getByText('A key is at risk').waitFor({ state: 'detached' });

@@ -18,6 +18,7 @@ export interface DialogProps {
 interface ButtonProps {
   readonly text: string;
   readonly disabled?: boolean;
+  readonly variant?: 'normal' | 'primary';
 }
 
 /**
@@ -27,12 +28,13 @@ interface ButtonProps {
 export function DialogButton({
   text,
   disabled = false,
+  variant = 'normal',
   children,
 }: ButtonProps & { readonly children: (onClose: () => void) => ReactNode }) {
   const [isOpen, setOpen] = useState(false);
   return (
     <>
-      <Button formAction="none" disabled={disabled} onClick={() => setOpen(true)}>
+      <Button formAction="none" variant={variant} disabled={disabled} onClick={() => setOpen(true)}>
         {text}
       </Button>
       {isOpen && children(() => setOpen(false))}
@@ -60,9 +62,10 @@ export const calling = <M extends Model, N extends NameIn<M>>(
 export const ConfirmButton = ({
   text,
   disabled = false,
+  variant = 'normal',
   ...dialog
 }: ButtonProps & Change & { readonly title: string; readonly children: ReactNode }) => (
-  <DialogButton text={text} disabled={disabled}>
+  <DialogButton text={text} disabled={disabled} variant={variant}>
     {(onClose) => <ActionModal {...dialog} submitText={text} onClose={onClose} />}
   </DialogButton>
 );

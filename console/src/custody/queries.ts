@@ -40,11 +40,14 @@ export const useCustody = <N extends NameIn<Model>>(name: N, input: InputOf<Mode
  * Loads up to `limit` pages of the account's resources with their custody answers, and of the report's
  * findings.
  */
-export const useFindingPages = (limit = Number.POSITIVE_INFINITY): List<model.ListCustodyFindingsResponse> =>
+export const useFindingPages = (
+  limit = Number.POSITIVE_INFINITY,
+  OmitKeysAtRisk?: true,
+): List<model.ListCustodyFindingsResponse> =>
   useList(
-    ['custody-findings', limit],
+    ['custody-findings', limit, OmitKeysAtRisk],
     async (After, signal) => {
-      const page = await callInTurn('ListCustodyFindings', { After }, signal);
+      const page = await callInTurn('ListCustodyFindings', { After, OmitKeysAtRisk }, signal);
       return { items: [page], next: page.Next };
     },
     { gcTime, limit },

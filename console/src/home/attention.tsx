@@ -6,18 +6,17 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import { type UseQueryResult, useQueries } from '@tanstack/react-query';
 import type { ReactElement } from 'react';
-import { describeRisk } from '../../../src/base/aws/keys-at-risk.ts';
+import { UNCHECKED_RESOURCES } from '../../../src/base/aws/keys-at-risk.ts';
 import { counted } from '../../../src/base/text/counted.ts';
-import { lockholmCommand } from '../api/command.ts';
-import { type KeyAtRisk, type ListKeysAtRiskResponse, lockholm } from '../api/lockholm.ts';
+import { type ListKeysAtRiskResponse, lockholm } from '../api/lockholm.ts';
 import { useCall } from '../api/queries.ts';
 import { useRegion } from '../api/session.ts';
-import { ConfirmButton, calling } from '../components/dialogs.tsx';
 import { LinkButton } from '../components/link.tsx';
 import { Loading } from '../components/loaded.tsx';
 import { useBackends } from '../hsms/queries.ts';
 import { type Backends, clusterProblem, type Problem, storeProblem } from '../usability/problems.ts';
 import { Advice, CheckAgainButton } from '../usability/usability.tsx';
+import { RiskAlert } from './risk-alert.tsx';
 
 /** The most keys at risk that are described. */
 const MAX_RISKS = 5;
@@ -113,7 +112,12 @@ function backendAlerts(backends: Backends): readonly ReactElement[] {
   ];
 }
 
-function riskAlerts({ Keys, Omitted, Unreadable }: ListKeysAtRiskResponse): readonly ReactElement[] {
+function riskAlerts({
+  Keys,
+  Omitted,
+  Unreadable,
+  IsIncomplete,
+}: ListKeysAtRiskResponse): readonly ReactElement[] {
   const open = Keys.filter(({ IsAcknowledged }) => !IsAcknowledged);
   // Acknowledged losses are listed last. So if the list has one, all omitted losses are acknowledged too.
   const more = open.slice(MAX_RISKS).length + (open.length === Keys.length ? Omitted : 0);
@@ -129,34 +133,12 @@ function riskAlerts({ Keys, Omitted, Unreadable }: ListKeysAtRiskResponse): read
         {counted(Unreadable, 'damaged key', 'damaged keys')} could not be checked. Tell the server’s operator.
       </Alert>
     ),
+    IsIncomplete && (
+      <Alert key="incomplete" type="warning">
+        {UNCHECKED_RESOURCES}
+      </Alert>
+    ),
   ].filter((alert) => alert !== false);
-}
-
-function RiskAlert({ risk }: { readonly risk: KeyAtRisk }) {
-  const [, , , region, , , id = ''] = risk.KeyArn.split(/[:/]/);
-  const text = describeRisk(risk, Date.now());
-  const acknowledge = (
-    <ConfirmButton
-      text="Acknowledge loss"
-      title={`Acknowledge the ${risk.Cause}`}
-      {...calling(
-        lockholm,
-        'AcknowledgeKeyLoss',
-        { KeyId: risk.KeyArn, Date: risk.Date },
-        'The loss was acknowledged.',
-      )}
-      command={lockholmCommand('key acknowledge', id)}
-    >
-      {text} Nobody will be warned again that the data under this key becomes unreadable.
-    </ConfirmButton>
-  );
-  const isHere = region === useRegion();
-  const elsewhere = isHere ? '' : ` If the loss is intended, select the Region ${region} to acknowledge it.`;
-  return (
-    <Alert type="error" header="A key is at risk" action={isHere && acknowledge}>
-      <Advice advice={`${text}${elsewhere} To keep the key:`} command={risk.Command} />
-    </Alert>
-  );
 }
 
 /** Checks the backup of the server's keys, and that of each cluster which has keys. */

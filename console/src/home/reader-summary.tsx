@@ -35,7 +35,8 @@ export const ReaderSummary = () => (
 );
 
 function Parties() {
-  const pages = useFindingPages(MAX_PAGES);
+  // The keys at risk are under "Needs attention".
+  const pages = useFindingPages(MAX_PAGES, true);
   const { subjects, parties, warnings, omitted } = useAccount(pages);
   if (pages.error) return <ErrorAlert error={pages.error} onRetry={pages.refresh} />;
   if (pages.isFetching) return <Loading />;

@@ -139,7 +139,7 @@ export class Reporter {
   }
 
   /** Returns the page of the full report that starts at `cursor`, with about `limit` subjects. */
-  async page(cursor: string | undefined, limit: number): Promise<ReportPage> {
+  async page(cursor: string | undefined, limit: number, omitsKeysAtRisk = false): Promise<ReportPage> {
     const { rows, now } = this.#parts;
     const collector = await Collector.open(this.#parts, cursor !== undefined, this.#takeGraph(cursor));
     const { names, next } = await pageOfSubjects(rows, cursor, limit);
@@ -150,7 +150,7 @@ export class Reporter {
       this.#continued = { cursor: next, reach: collector.callers.reach, until: now() + NEXT_PAGE_MS };
     const lost = next === undefined ? this.#missing(collector) : [];
     const assembled = await this.#page(collector, subjects, [...missing, ...omitted, ...lost]);
-    const atRisk = cursor === undefined ? await this.#parts.keyWarnings() : [];
+    const atRisk = cursor === undefined && !omitsKeysAtRisk ? await this.#parts.keyWarnings() : [];
     const page = { ...assembled, warnings: [...atRisk, ...assembled.warnings] };
     if (next !== undefined) return { ...page, next };
     return collector.theft ? { ...page, theft: await theftReport(collector.theft) } : page;

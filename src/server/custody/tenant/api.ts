@@ -57,9 +57,9 @@ export function tenantApi(
       };
     },
 
-    async ListCustodyFindings({ After }) {
+    async ListCustodyFindings({ After, OmitKeysAtRisk }) {
       const { subjects, omitted, warnings, theft, next } = await reporter
-        .page(After, PAGE)
+        .page(After, PAGE, OmitKeysAtRisk)
         .catch(refuseUnknown);
       return {
         Subjects: subjects.map(summaryOf),

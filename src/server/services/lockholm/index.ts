@@ -180,7 +180,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     question('CompareEncryption', ['SetUp']),
     question('DescribeCustody', ['Subject', 'Stopped', 'WhatIf']),
     question('ListAccess', ['Action', 'Subject']),
-    question('ListCustodyFindings', ['After']),
+    question('ListCustodyFindings', ['After', 'OmitKeysAtRisk']),
     question('ListKeyDependents', ['KeyArn']),
     question('PreviewRekey', ['Bucket', 'KeyId', 'Prefix', 'IsExact']),
     createSignInLink,

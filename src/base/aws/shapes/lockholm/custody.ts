@@ -315,7 +315,13 @@ export const custodyOperations = declareOperations({
     documentation:
       'Returns one page of subjects, and the findings about them. ' +
       'Merge the findings of all pages by Title and Text.',
-    input: structure({ After: doc(name, 'The value of Next from the previous page.') }, ['After']),
+    input: structure(
+      {
+        After: doc(name, 'The value of Next from the previous page.'),
+        OmitKeysAtRisk: doc(flag, 'Whether to omit the warnings about what ListKeysAtRisk returns.'),
+      },
+      ['After', 'OmitKeysAtRisk'],
+    ),
     output: structure(
       {
         Subjects: doc(listOf(custodySubject), 'Those that have key material or data.'),
