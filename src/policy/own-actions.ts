@@ -65,8 +65,9 @@ const lockholmActions: Readonly<Record<LockholmActionName, ActionClass>> = {
   RevokeVolumeConnection: 'ordinary',
 
   // Keys. An acknowledgement hides a loss of data from the account's administrators and from the operator.
-  // ListKeyInventory is authorized by KMS's actions instead of its own.
+  // DescribeKeyUsability and ListKeyInventory are authorized by KMS's actions instead of their own.
   AcknowledgeKeyLoss: 'administrative',
+  DescribeKeyUsability: 'ordinary',
   ListKeyInventory: 'ordinary',
   ListKeysAtRisk: 'ordinary',
 

@@ -295,6 +295,27 @@ test('the inventory fits 100 columns, and shows whether data depends on an unuse
   assert.match(await run('key list --unused 1'), /no matching key/);
 });
 
+test('the usability of a key needs kms:DescribeKey, and reveals no key of another account', async () => {
+  const describe = (KeyId: string, as?: S3Options) => call('lockholm:DescribeKeyUsability', { KeyId }, as);
+  assert.deepEqual(JSON.parse(succeeded(await describe(shared, partner))), { Usability: { IsUsable: true } });
+  const own = await createKey();
+  await run(`key disable ${own}`);
+  const { Usability } = JSON.parse(
+    succeeded(await describe(own, await createUser('describer', allow('kms:DescribeKey')))),
+  );
+  assert.equal(Usability.Reason, 'disabled');
+  assert.match(await run('key list'), /^ {2}Unusable: disabled$/m);
+  await run(Usability.Command);
+  assert.match(
+    (await describe(own, await createUser('no-kms', allow('lockholm:*')))).text,
+    /kms:DescribeKey/,
+  );
+  const refusal = async (arn: string) =>
+    (await describe(arn, partner)).text.replace(/Encoded authorization.*/, '');
+  assert.match(await refusal(own), /AccessDenied/);
+  assert.equal(await refusal(own), await refusal(own.replace(/\w{12}$/, '0'.repeat(12))));
+});
+
 test('each part of the inventory needs the permission of the call that it replaces', async () => {
   const list = async (as: S3Options): Promise<{ KeyArn: string }[]> =>
     (await json('lockholm:ListKeyInventory', { IncludeStoredData: true }, as)).Keys;

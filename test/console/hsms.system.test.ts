@@ -165,8 +165,18 @@ test('every view says that a key in locked HSMs is unusable, and the overview ha
   await sees(page, 'lockholm key-store unlock');
 
   const restricted = await open(t, '/keys', await createUser('key-user', ['kms:List*', 'kms:Describe*']));
-  await row(restricted, 'in-hsms').getByText('Usability unknown').click();
-  await sees(restricted, 'not authorized to perform: cloudhsm:DescribeClusters');
+  await row(restricted, 'in-hsms').getByText(LOCKED).click();
+  await sees(restricted, 'Ask an administrator of the key’s custom key store.');
+  assert.doesNotMatch(await restricted.locator('body').innerText(), /hsm-\w{11}|key-store unlock/);
+
+  assert.match(await run('lockholm key list'), /alias\/in-hsms +Unusable .*\n.*\n {2}Unusable: HSMs locked/);
+  for (const command of ['key list --json', 'key enable in-hsms --json'])
+    assert.match(await run(`lockholm ${command}`), /"IsUsable": false,\s+"Reason": "HSMs locked"/);
+  assert.match(await run('lockholm key enable in-hsms'), /still unusable \(HSMs locked\).*key-store unlock/s);
+  assert.match(
+    await run(`lockholm custody report ${Arn} --data ${server.data}`),
+    /alias\/in-hsms: .*unusable: HSMs locked/,
+  );
 
   await link(page, 'Home').click();
   await sees(page, `Key store treasury. ${LOCKED}`);

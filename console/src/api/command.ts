@@ -1,6 +1,7 @@
 /** Builds the `aws` and `lockholm` commands that the console shows as the equivalent of a form. */
 
 import { isSensitive, type StructureShape } from '../../../src/base/aws/shape.ts';
+import { commandIn } from '../../../src/base/aws/usability.ts';
 import { quoteLinesForShell as quote } from '../../../src/base/text/printable.ts';
 import { membersOf, toJson } from './codecs.ts';
 import { server } from './server.ts';
@@ -36,7 +37,7 @@ export const kebabCase = (name: string): string =>
  * Returns a `lockholm` command for the selected Region, as in `lockholmCommand('key-store connect', name)`.
  */
 export const lockholmCommand = (command: string, argument: string): string =>
-  `lockholm ${command} --region ${quote(region.get())} ${argument.startsWith('-') ? '-- ' : ''}${quote(argument)}`;
+  commandIn(region.get(), command, argument);
 
 /**
  * Returns commands that are ready to paste. If the server runs from a Git clone, they are preceded by the

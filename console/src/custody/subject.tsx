@@ -21,7 +21,7 @@ import { AnswerPanel, Proof } from './answer.tsx';
 import { useCustody } from './queries.ts';
 import { allChanges, changes, inputOf, parents, type Question, useQuestion } from './question.ts';
 import { Readers } from './readers.tsx';
-import { AskForm, StoreKeyProblem } from './subjects.tsx';
+import { AskForm } from './subjects.tsx';
 import { Assumptions, capitalize, Legend, Palette, Sentences, toneOf, Warnings } from './verdict.tsx';
 
 export function SubjectPage() {
@@ -33,13 +33,7 @@ export function SubjectPage() {
   return (
     <Page
       title={`Who can read ${subject?.Label ?? question.subject} without your cooperation?`}
-      description={
-        subject && (
-          <>
-            {capitalize(subject.About)} <StoreKeyProblem subject={subject.Name} />
-          </>
-        )
-      }
+      description={subject && capitalize(subject.About)}
       parents={parents}
     >
       <Loaded query={today}>{(described) => <Explorer today={described} />}</Loaded>

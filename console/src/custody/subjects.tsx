@@ -14,12 +14,9 @@ import { useMemo, useState } from 'react';
 import { partyGroupValues } from '../../../src/base/aws/shapes/lockholm.ts';
 import type { CustodySubject, ListCustodyFindingsResponse, Reader } from '../api/lockholm.ts';
 import type { List } from '../api/queries.ts';
-import { useRegion } from '../api/session.ts';
 import { Link, LinkButton } from '../components/link.tsx';
 import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
-import { useKey, useKeyProblem } from '../keys/key.tsx';
-import { Usability } from '../usability/usability.tsx';
 import { FindingItem, FirstStep, mergeFindings } from './findings.tsx';
 import { useFindingPages } from './queries.ts';
 import { custodyPath, useQuestion } from './question.ts';
@@ -48,16 +45,6 @@ export function useAccount(pages: List<ListCustodyFindingsResponse>) {
 export const readerOf = ({ Readers }: CustodySubject, who: string) =>
   Readers.find(({ Actor }) => Actor === who);
 
-/**
- * Shows the problem of a key in one of this Region's key stores. The report states only the key's own state,
- * which is enabled even while its HSMs are locked.
- */
-export function StoreKeyProblem({ subject }: { readonly subject: string }) {
-  const query = useKey(subject, subject.startsWith(`arn:aws:kms:${useRegion()}:`));
-  const problem = useKeyProblem(query);
-  return query.data?.KeyMetadata?.CustomKeyStoreId !== undefined && <Usability problem={problem} />;
-}
-
 const columnsOf = (parties: readonly Reader[]): readonly Column<CustodySubject>[] => [
   {
     header: 'Name',
@@ -66,7 +53,6 @@ const columnsOf = (parties: readonly Reader[]): readonly Column<CustodySubject>[
       <>
         <Link to={custodyPath({ subject: Name })}>{Label}</Link>
         <span className="about small">{capitalize(About)}</span>
-        <StoreKeyProblem subject={Name} />
         <RowVerdicts all={Readers} />
       </>
     ),

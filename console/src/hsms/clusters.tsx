@@ -3,8 +3,10 @@
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useParams } from 'react-router';
 import { QUORUM_TAG } from '../../../src/base/aws/quorum-tag.ts';
+import { unlockStep } from '../../../src/base/aws/usability.ts';
 import type { Cluster, Hsm } from '../api/cloudhsm.ts';
 import { asList, usePolling } from '../api/queries.ts';
+import { region } from '../api/session.ts';
 import { CustodyButton, custodyColumn } from '../components/custody-link.tsx';
 import { Actions, Details } from '../components/details.tsx';
 import { CommandButton } from '../components/dialogs.tsx';
@@ -13,7 +15,7 @@ import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { inWords, isChanging, State } from '../components/state.tsx';
 import { Time, timeColumn } from '../components/time.tsx';
-import { type Backends, clusterProblem, unlockStep } from '../usability/problems.ts';
+import { type Backends, clusterProblem } from '../usability/problems.ts';
 import { stateDetails, UsabilityAlert, usabilityColumn } from '../usability/usability.tsx';
 import { Backups } from './backups.tsx';
 import { StoreKeys, TransferredKeys, UserKeys } from './cluster-keys.tsx';
@@ -90,7 +92,7 @@ export function ClusterPage() {
       actions={
         cluster && (
           <Actions>
-            <UnlockButton {...unlockStep(id, backends.stores.data)} />
+            <UnlockButton {...unlockStep(id, { region: region.get(), stores: backends.stores.data ?? [] })} />
             <DeleteClusterButton cluster={cluster} />
             <CustodyButton subject={id} />
           </Actions>

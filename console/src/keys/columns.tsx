@@ -54,7 +54,7 @@ function rotationOf(rotation: ListedKey['LastRotation'], none: string): string {
 export function keyColumns(backends: Backends): readonly Column<ListedKey>[] {
   const state = usabilityColumn<ListedKey>(
     ({ Details }) => Details?.KeyState,
-    ({ KeyId, Details }) => keyProblem(KeyId, Details, backends),
+    ({ Details }) => keyProblem(Details?.Usability),
   );
   return [
     {

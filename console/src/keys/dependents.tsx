@@ -37,6 +37,7 @@ const paths = {
   bucket: '/buckets',
   volume: '/volumes',
   snapshot: '/volumes/snapshots',
+  'volume-default': undefined,
   'xks-proxy': undefined,
 };
 const linkTo = ({ Kind, Name }: KeyDependent) =>

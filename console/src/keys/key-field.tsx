@@ -24,7 +24,7 @@ const TYPED = 'typed';
 
 /** Chooses the key that encrypts a bucket or a volume. */
 export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
-  const { items, error, isPending, backends } = useKeys();
+  const { items, error, isPending } = useKeys();
   const [wantsToType, setWantsToType] = useState(false);
   const choices = [
     { value: DEFAULT, label: defaultLabel },
@@ -33,7 +33,7 @@ export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
       .map(({ KeyId, KeyArn, Details, aliases: [alias] }) => ({
         value: KeyArn,
         label: alias ?? KeyId,
-        description: [alias && KeyId, keyProblem(KeyId, Details, backends)?.title].filter(Boolean).join('. '),
+        description: [alias && KeyId, keyProblem(Details?.Usability)?.title].filter(Boolean).join('. '),
       })),
     { value: TYPED, label: 'Enter a key ARN' },
   ];

@@ -37,11 +37,17 @@ export const useKey = (KeyId: string, enabled = true) => useCall(kms, 'DescribeK
 
 /** Returns the problem of the key that `useKey` loads. A query that is not enabled has none. */
 export function useKeyProblem({ data, error, isEnabled }: ReturnType<typeof useKey>): Problem | undefined {
-  const key = data?.KeyMetadata;
-  const backends = useBackends(key?.CustomKeyStoreId !== undefined);
+  const KeyId = data?.KeyMetadata?.Arn ?? '';
+  const usability = useCall(
+    lockholm,
+    'DescribeKeyUsability',
+    { KeyId },
+    { enabled: isEnabled && KeyId !== '' },
+  );
   if (!isEnabled) return undefined;
-  if (error) return undescribedKeyProblem(error);
-  return key === undefined ? LOADING : keyProblem(key.KeyId, key, backends);
+  const failure = error ?? usability.error;
+  if (failure) return undescribedKeyProblem(failure);
+  return usability.data === undefined ? LOADING : keyProblem(usability.data.Usability);
 }
 
 /** Loads the aliases of one key, or of all keys. */
@@ -66,7 +72,7 @@ export type ListedKey = InventoryEntry & {
 };
 
 /**
- * Loads the inventory of the Region's keys, and the backends that they depend on. Keys with an alias come
+ * Loads the inventory of the Region's keys, and the key stores that they are in. Keys with an alias come
  * first, in the order in which the aliases are loaded, so that table rows stay in place while more aliases
  * arrive.
  */

@@ -4,12 +4,14 @@
  */
 import { rm } from 'node:fs/promises';
 import * as kms from '../../base/aws/shapes/kms.ts';
+import * as lockholm from '../../base/aws/shapes/lockholm.ts';
 import { assertDefined } from '../../base/ids.ts';
+import { wrapText } from '../../base/text/text-layout.ts';
 import { readState, writeState } from '../installation/user-state.ts';
 import { Failure } from '../terminal/failure.ts';
 import { recordChange } from '../terminal/partial-changes.ts';
 import type { ApiClient } from './api-client.ts';
-import { commandLine } from './command-line.ts';
+import { commandLine, type Target, withTarget } from './command-line.ts';
 import { ignoreError, showStep, type TaskResult, withTaskLock } from './task.ts';
 
 export type Key = kms.KeyMetadata;
@@ -32,6 +34,24 @@ export interface KeyPlan {
 /** Returns the metadata of the key that an alias, an ID or an ARN names. */
 export const describeKey = async (api: ApiClient, KeyId: string): Promise<Key> =>
   assertDefined((await api.call(kms, 'DescribeKey', { KeyId })).KeyMetadata, 'key');
+
+export const usabilityOf = async (api: ApiClient, { Arn, KeyId }: Key): Promise<lockholm.KeyUsability> =>
+  (await api.call(lockholm, 'DescribeKeyUsability', { KeyId: Arn ?? KeyId })).Usability;
+
+/** Returns the words that complete "The key is", such as `Enabled` or `unusable (HSMs locked)`. */
+export const stateText = (
+  { KeyState = 'Enabled' }: Key,
+  { IsUsable, Reason }: lockholm.KeyUsability,
+): string => (IsUsable ? KeyState : `unusable (${Reason})`);
+
+/** Returns the lines that say what to do about an unusable key. A usable key has none. */
+export const adviceOn = (
+  { Advice, Command }: lockholm.KeyUsability,
+  { region: _, ...target }: Target,
+): readonly string[] => [
+  ...(Advice === undefined ? [] : wrapText(Advice, 100)),
+  ...(Command?.split('\n') ?? []).map((line) => `  ${withTarget(line, target)}`),
+];
 
 const findKey = async (api: ApiClient, KeyId: string): Promise<Key | undefined> =>
   (await api.call(kms, 'DescribeKey', { KeyId }).catch(ignoreError('NotFoundException')))?.KeyMetadata;
@@ -81,9 +101,10 @@ export const createNamedKey = (api: ApiClient, plan: KeyPlan): Promise<TaskResul
     const key = named ?? (await setUpKey(api, plan, progressFile));
     await rm(progressFile, { force: true });
     const done = (await findKey(api, key.KeyId)) ?? key;
+    const Usability = await usabilityOf(api, done);
     return {
-      data: { AliasName: alias, KeyMetadata: done },
-      text: `${alias} ${named === undefined ? 'was created' : 'exists'}, and is ${done.KeyState}: ${done.Arn}`,
+      data: { AliasName: alias, KeyMetadata: done, Usability },
+      text: `${alias} ${named === undefined ? 'was created' : 'exists'}, and is ${stateText(done, Usability)}: ${done.Arn}`,
       subject: done.Arn ?? done.KeyId,
     };
   });

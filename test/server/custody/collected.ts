@@ -71,6 +71,7 @@ export function sourcesOf({ rows, clock }: TestKms, given: Given = {}): Reporter
     deliveries: async () => [],
     warnings: async () => [],
     keyWarnings: async () => [],
+    unusableReason: async () => undefined,
     checksNoSignatures: () => false,
     hsm: given.hsm ?? noHsms,
     journal: { size: 0, catchUp: async () => {}, read: async function* () {} },

@@ -44,7 +44,12 @@ const NOT_FOR_AUDITORS = {
   'describes other accounts': ['kms:ListRetirableGrants', 'sts:GetAccessKeyInfo'],
   'needs no permission of this name': [
     ...['sts:GetCallerIdentity', 'sts:GetSessionToken'],
-    ...['lockholm:EndConsoleSession', 'lockholm:ExplainDenial', 'lockholm:ListKeyInventory'],
+    ...[
+      'lockholm:EndConsoleSession',
+      'lockholm:ExplainDenial',
+      'lockholm:ListKeyInventory',
+      'lockholm:DescribeKeyUsability',
+    ],
   ],
 };
 

@@ -1,4 +1,4 @@
-/** Formats the table of `lockholm key list`. Each key has two lines, so that the table fits 100 columns. */
+/** Formats the table of `lockholm key list`. A key takes two lines, to fit 100 columns. */
 
 import { hasStoredData } from '../../../base/aws/keys-at-risk.ts';
 import type { CustomKeyStoresListEntry } from '../../../base/aws/shapes/kms.ts';
@@ -50,10 +50,13 @@ function linesOf(key: ListedKey, { stores, isOfUnused, now }: TableContext): rea
       rotationOf(key.LastRotation, 'never'),
     ),
     lineOf(key.KeyId, end, details?.KeySpec ?? UNKNOWN, data, rotationOf(key.NextRotation, '-')),
+    ...(details?.Usability.IsUsable === false ? [`  Unusable: ${details.Usability.Reason}`] : []),
   ];
 }
 
-function stateOf({ KeyState, DeletionDate, ExpiryDate }: Details, now: number): [state: string, end: string] {
+function stateOf(details: Details, now: number): [state: string, end: string] {
+  const { Usability, DeletionDate, ExpiryDate } = details;
+  const KeyState = details.KeyState === 'Enabled' && !Usability.IsUsable ? 'Unusable' : details.KeyState;
   if (KeyState === 'PendingReplicaDeletion') return ['PendingDeletion', 'after its replicas'];
   if (DeletionDate !== undefined) return [KeyState, `on ${dayOf(DeletionDate)}`];
   if (ExpiryDate === undefined) return [KeyState, '-'];

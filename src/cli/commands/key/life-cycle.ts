@@ -10,7 +10,7 @@ import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';
-import { describeKey, type Key } from '../../client/named-key.ts';
+import { adviceOn, describeKey, type Key, stateText, usabilityOf } from '../../client/named-key.ts';
 import { addTaskOptions, type TaskOptions } from '../../client/task.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
@@ -39,7 +39,8 @@ export function registerLifeCycle(group: Command): void {
         // Use the ARN, because a bare id cannot name another account's key.
         const KeyId = key.Arn ?? key.KeyId;
         const text = await change(api, { ...key, KeyId }, given, options);
-        if (options.json) printJson({ KeyMetadata: await describeKey(api, KeyId) });
+        if (options.json)
+          printJson({ KeyMetadata: await describeKey(api, KeyId), Usability: await usabilityOf(api, key) });
         else print(text);
       });
   add('disable', 'Disable a key, so that it cannot be used until you enable it', disable);
@@ -54,14 +55,18 @@ const disable: Change = async (api, { KeyId }, name, options) => {
   return `${name} is disabled. To undo that: ${commandLine(options, 'key', 'enable', name)}`;
 };
 
-const enable: Change = async (api, { KeyId, KeyState }, name) => {
+const enable: Change = async (api, key, name, options) => {
+  const { KeyId, KeyState } = key;
   const isDeleting = KeyState === 'PendingDeletion' || KeyState === 'PendingReplicaDeletion';
   if (isDeleting) {
     await api.call(kms, 'CancelKeyDeletion', { KeyId });
     recordChange(`The deletion of ${name}`, 'was cancelled.');
   }
   await api.call(kms, 'EnableKey', { KeyId });
-  return `${name} is enabled${isDeleting ? ', and will not be deleted' : ''}.`;
+  const done = `${name} is enabled${isDeleting ? ', and will not be deleted' : ''}.`;
+  const usability = await usabilityOf(api, key);
+  if (usability.IsUsable) return done;
+  return [`${done} It is still ${stateText(key, usability)}.`, ...adviceOn(usability, options)].join('\n');
 };
 
 /**

@@ -5,6 +5,7 @@ import * as kms from '../../../base/aws/shapes/kms.ts';
 import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
 import { counted } from '../../../base/text/counted.ts';
 import { ApiClient } from '../../client/api-client.ts';
+import { adviceOn } from '../../client/named-key.ts';
 import { addTaskOptions, allPages, ignoreError } from '../../client/task.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson, printLines, printNotice } from '../../terminal/output.ts';
@@ -58,6 +59,11 @@ async function showInventory(api: ApiClient, options: Options): Promise<void> {
   else {
     const stores = (await listStores(api).catch(ignoreDenial)) ?? [];
     printLines(inventoryTable(keys, { stores, isOfUnused, now }));
+    // The fault of a key store affects all its keys, so its advice is printed once.
+    const advice = keys.flatMap(({ Details }) =>
+      Details?.CustomKeyStoreId === undefined ? [] : adviceOn(Details.Usability, options).join('\n') || [],
+    );
+    for (const paragraph of new Set(advice)) printNotice(`\n${paragraph}`);
     if (isOfUnused)
       printNotice('\nSTORED DATA cannot include data that applications have encrypted themselves.');
   }

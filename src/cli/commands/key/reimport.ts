@@ -5,7 +5,7 @@ import { DAY_MS } from '../../../base/clock.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';
 import { otherMaterial, prepareImport } from '../../client/key-material.ts';
-import { describeKey } from '../../client/named-key.ts';
+import { describeKey, stateText, usabilityOf } from '../../client/named-key.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { readInput } from '../../terminal/file-arguments.ts';
@@ -41,10 +41,11 @@ export function registerReimport(group: Command): void {
     if (!(await tryImport({ ImportType: 'EXISTING_KEY_MATERIAL', ValidTo })))
       throw otherMaterial(api, name, file);
     const after = await describeKey(api, key.KeyId);
-    if (options.json) return printJson({ KeyMetadata: after });
+    const Usability = await usabilityOf(api, after);
+    if (options.json) return printJson({ KeyMetadata: after, Usability });
     const expiry =
       after.ValidTo === undefined ? 'does not expire' : `expires at ${new Date(after.ValidTo).toISOString()}`;
-    print(`The material was imported again. ${name} is ${after.KeyState}, and ${expiry}.`);
+    print(`The material was imported again. ${name} is ${stateText(after, Usability)}, and ${expiry}.`);
     if (after.KeyState === 'PendingImport' || (after.ValidTo ?? Infinity) < (ValidTo ?? Infinity) - DAY_MS)
       print('Other material of the key is missing or expires earlier. Reimport that material too.');
   });

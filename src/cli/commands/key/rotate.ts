@@ -14,7 +14,7 @@ import { ApiClient } from '../../client/api-client.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';
 import { prepareImport, readSymmetricMaterial, type TryImport } from '../../client/key-material.ts';
-import { describeKey, type Key } from '../../client/named-key.ts';
+import { describeKey, type Key, usabilityOf } from '../../client/named-key.ts';
 import { addTaskOptions, ignoreError } from '../../client/task.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -61,7 +61,8 @@ export function registerRotate(group: Command): void {
     const text = await (options.material === undefined
       ? rotate(rotation)
       : rotateToFile(rotation, options.material));
-    if (options.json) printJson({ KeyMetadata: await describeKey(api, key.KeyId) });
+    if (options.json)
+      printJson({ KeyMetadata: await describeKey(api, key.KeyId), Usability: await usabilityOf(api, key) });
     else print(text);
     if (key.Origin === 'EXTERNAL') printNotice(KEEP_ALL);
   });

@@ -95,6 +95,7 @@ const subject = object({
   aliases: list(text),
   arrangements: list(Type.Enum(arrangements)),
   state: Type.Optional(text),
+  unusable: Type.Optional(text),
   notes: list(text),
   assumptions: list(text),
   group: text,

@@ -199,6 +199,8 @@ export interface Sources {
   readonly warnings: () => Promise<readonly string[]>;
   /** Returns warnings about keys that are still needed but about to be lost, of one account or of all. */
   readonly keyWarnings: (account?: AccountId) => Promise<readonly string[]>;
+  /** Returns why a KMS key cannot be used now, in a few words. Undefined if it can, or does not exist. */
+  readonly unusableReason: (keyArn: string) => Promise<string | undefined>;
   /** Whether rows that were deleted are still to be erased from the database's files. */
   readonly erasurePending: () => Promise<boolean>;
   /** Whether the API process has cached a bucket key. `wrapped` is the wrapped key in base64. */

@@ -68,6 +68,7 @@ export function remoteSources(
     suppliedIssuers: later('suppliedIssuers'),
     warnings: later('warnings'),
     keyWarnings: later('keyWarnings'),
+    unusableReason: later('unusableReason'),
     erasurePending: later('erasurePending'),
     keyOutputs: later('keyOutputs'),
     deliveries: later('deliveries'),

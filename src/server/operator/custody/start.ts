@@ -35,7 +35,7 @@ import type { ServiceHost } from '../../platform/service/host.ts';
 import type { Domain } from '../../rotation/domain-keys/domain.ts';
 import { cloudHsmService, ReportReadings, weakenQuorum } from '../../services/cloudhsm/index.ts';
 import { DESTROY, ERASE, EXPIRE, kmsService } from '../../services/kms/index.ts';
-import { findKeyWarnings, lockholmService } from '../../services/lockholm/index.ts';
+import { findKeyWarnings, findUnusableReason, lockholmService } from '../../services/lockholm/index.ts';
 import { s3Service } from '../../services/s3/index.ts';
 import { widestHost } from '../../settings/console.ts';
 import type { StartContext } from '../../settings/start-context.ts';
@@ -170,6 +170,7 @@ async function sourcesOf(
     ],
     keyWarnings: (account) =>
       findKeyWarnings(lockholm, account).then(({ warnings }) => warnings, warnOfDamage),
+    unusableReason: (arn) => findUnusableReason(lockholm, arn),
     erasurePending: () => erasurePending(rows, clock.now(), apiProcess.areDeletionsHeld),
     // On a node, assume that every bucket's key is in memory, because the caches of other nodes are not
     // known.

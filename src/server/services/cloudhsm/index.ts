@@ -66,6 +66,7 @@ export const cloudHsmService = defineService({
 
 // What other folders may use.
 export { type BackupRecord, hsmBackupTable, PENDING_DAYS, remoteCopiesOf } from './backup.ts';
+export { describeCluster } from './cluster/describe.ts';
 export { weakenQuorum } from './cluster/quorum.ts';
 export { ReportReadings } from './cluster/report-readings.ts';
 export {

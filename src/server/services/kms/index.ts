@@ -134,13 +134,14 @@ export {
 } from './export-receipts.ts';
 export { type ExternalStoreRecord, externalStoreTable } from './external-store.ts';
 export { type GrantRecord, Grants, grantTable } from './grants.ts';
-export { inventoryPage, targetOnKey } from './inventory.ts';
+export { findKeyToDescribe, inventoryPage, targetOnKey } from './inventory.ts';
 export {
   arnOf,
   currentMaterialIfAny,
   isToBeDeleted,
   type KeyLoss,
   type KeyRecord,
+  type KeyState,
   keyRowId,
   keyTable,
 } from './key.ts';
@@ -156,7 +157,7 @@ export { isPublicAddress } from './key-stores/external/addresses.ts';
 export { isProxyOutage } from './key-stores/external/failures.ts';
 export { KeyStores } from './key-stores.ts';
 export type { StoredKey } from './keys.ts';
-export { parseKeyName } from './keys.ts';
+export { parseKeyName, readKey } from './keys.ts';
 export type { Kms } from './kms.ts';
 export {
   type GivenCiphertext,
@@ -181,6 +182,7 @@ export { hasMigratedFrom, recordSource } from './migration/sources.ts';
 export type { KmsDeclaration } from './operation-declaration.ts';
 export { findNamedKey } from './operator/find-key.ts';
 export { regionsOf, relatedArns } from './related-keys.ts';
+export { describeStore } from './responses/key-store-entry.ts';
 export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';
 export { grantableOperations } from './rules/grants.ts';
 export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';

@@ -4,18 +4,18 @@
  */
 
 import type { Target } from '../../../base/aws/call.ts';
-import type { InventoryEntry } from '../../../base/aws/shapes/lockholm.ts';
+import type { InventoryEntry, KeyUsability } from '../../../base/aws/shapes/lockholm.ts';
 import { isAllowed } from '../../platform/auth/authorizer.ts';
 import { ignoreDamage } from '../../platform/database/damage.ts';
 import { scanAll } from '../../platform/database/scan-all.ts';
 import { findImportSource } from './export-receipts.ts';
 import { arnOf, currentMaterialIfAny, type KeyRecord, storeIdOf } from './key.ts';
-import type { StoredKey } from './keys.ts';
+import { parseKeyName, type StoredKey } from './keys.ts';
 import type { Kms, KmsCall } from './kms.ts';
 import { lineagePrefix, lineageTable } from './lineage.ts';
 import { listingIn, type Page, type PageRequest, page } from './responses/paging.ts';
 import { conditionValues } from './rules/condition-values.ts';
-import { keyTarget } from './rules/find-key.ts';
+import { keyNotFound, keyTarget } from './rules/find-key.ts';
 import { grantCheckFor } from './rules/grant-matching.ts';
 import { firstExpiry } from './rules/key-loss.ts';
 import type { KeyRule } from './rules/key-rule.ts';
@@ -34,11 +34,24 @@ export function targetOnKey(key: StoredKey, action: KeyRule['action'], call: Kms
   return { ...target, ...grantCheckFor(action, value, {}, {}, kms), conditions };
 }
 
+/** Finds a key by its id or ARN, with the permission check of DescribeKey. */
+export async function findKeyToDescribe(text: string, call: KmsCall, kms: Kms) {
+  const name = parseKeyName(text, call, 'id-or-arn');
+  const key = await kms.keys.find(name);
+  if (key !== undefined) return { key, target: targetOnKey(key, 'kms:DescribeKey', call, kms) };
+  if (name.accountRegion.account === call.account) throw keyNotFound(name);
+  // No policy allows the call, so it is refused as for a key that exists.
+  return { key, target: keyTarget({ name, key }, 'kms:DescribeKey', call) };
+}
+
+type UsabilityOf = (key: StoredKey) => Promise<KeyUsability>;
+
 /** Returns a page of the keys of the call's account and Region, without their stored data. */
 export async function inventoryPage(
   request: PageRequest,
   call: KmsCall,
   kms: Kms,
+  usabilityOf: UsabilityOf,
 ): Promise<Page<InventoryEntry>> {
   const { items: keys, ...rest } = await page(
     listingIn(call, 'keys'),
@@ -54,7 +67,9 @@ export async function inventoryPage(
       allowed: await allowedParts(key, call, kms),
     }));
     items.push(
-      ...(await Promise.all(batch.map(({ key, allowed }) => entryOf(key, allowed, call.time, kms)))),
+      ...(await Promise.all(
+        batch.map(({ key, allowed }) => entryOf(key, allowed, call.time, kms, usabilityOf)),
+      )),
     );
   }
   return { items, ...rest };
@@ -79,22 +94,30 @@ async function entryOf(
   allowed: AllowedParts,
   time: number,
   kms: Kms,
+  usabilityOf: UsabilityOf,
 ): Promise<InventoryEntry> {
   const key = stored.value;
   return {
     KeyId: key.id,
     KeyArn: arnOf(key),
-    ...(allowed.Details && { Details: await detailsOf(stored, time, kms).catch(ignoreDamage) }),
+    ...(allowed.Details && { Details: await detailsOf(stored, time, kms, usabilityOf).catch(ignoreDamage) }),
     ...(allowed.LastUse && { LastUse: await lastUseOf(key, kms).catch(ignoreDamage) }),
     ...(allowed.LastRotation && { LastRotation: { Date: currentMaterialIfAny(key)?.rotation?.date } }),
     ...(allowed.NextRotation && { NextRotation: { Date: rotates(key) ? key.rotation.next : undefined } }),
   };
 }
 
-async function detailsOf(stored: StoredKey, time: number, kms: Kms): Promise<InventoryEntry['Details']> {
+async function detailsOf(
+  stored: StoredKey,
+  time: number,
+  kms: Kms,
+  usabilityOf: UsabilityOf,
+): Promise<InventoryEntry['Details']> {
+  const withStore = await kms.keys.withStore(stored);
   const key = stored.value;
   return {
-    KeyState: stateOf(await kms.keys.withStore(stored), time),
+    KeyState: stateOf(withStore, time),
+    Usability: await usabilityOf(withStore),
     KeySpec: key.keySpec,
     KeyUsage: key.usage,
     KeyManager: key.manager,

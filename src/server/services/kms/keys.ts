@@ -17,6 +17,7 @@ import {
   parseAliasName,
   parseArn,
   parseKeyId,
+  parseKmsArn,
 } from '../../../base/ids.ts';
 import type { MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
 import type { Rows, Stored } from '../../platform/database/rows-contract.ts';
@@ -84,6 +85,13 @@ function parseResource(
 
 /** The phrase that replaces the ARN of another account's key in an AccessDenied message. */
 export const UNNAMED_KEY = 'this resource';
+
+/** Returns the key that an ARN names, in any account and Region. */
+export async function readKey(rows: Rows, arn: string): Promise<Stored<KeyRecord> | undefined> {
+  const place = parseKmsArn(arn);
+  const id = place && parseKeyId(place.resource.replace(/^key\//, ''));
+  return place && id && rows.get(keyTable, keyRowId(place, id));
+}
 
 /** Reads keys, synchronously if their rows are cached. */
 export class Keys {

@@ -33,7 +33,12 @@ import { getAccountUsage } from './account-usage.ts';
 import { countEvents, listEvents } from './events.ts';
 import { explainDenial } from './explain-denial.ts';
 import { findKeyWarnings, type RiskParts } from './keys/at-risk.ts';
-import { acknowledgeKeyLoss, listKeyInventory, listKeysAtRisk } from './keys/operations.ts';
+import {
+  acknowledgeKeyLoss,
+  describeKeyUsability,
+  listKeyInventory,
+  listKeysAtRisk,
+} from './keys/operations.ts';
 import { pacedCheck } from './keys/paced-check.ts';
 import { adoptCiphertext } from './migration/ciphertexts.ts';
 import { listCopyMarks } from './migration/copy-marks.ts';
@@ -51,6 +56,7 @@ import { createRecoveryKey, secureAccount } from './theft/secure-account.ts';
 export { findExternalPermissions } from './access-review/external-permissions.ts';
 export { ownSignIn } from './access-review/own-sign-in.ts';
 export { findKeyWarnings } from './keys/at-risk.ts';
+export { findUnusableReason } from './keys/usability.ts';
 export { lockholmProblems } from './problems.ts';
 export type { CustodyApi, CustodyInput, CustodyOperation, CustodyOutput } from './questions.ts';
 export { findStolenProxyCredentials } from './theft/stolen-credentials.ts';
@@ -157,6 +163,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     getAccountJurisdiction,
     putAccountJurisdiction,
     getAccountUsage,
+    describeKeyUsability,
     listKeyInventory,
     listKeysAtRisk,
     acknowledgeKeyLoss,
@@ -212,6 +219,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
     GetAccountJurisdiction: 'metadata',
     PutAccountJurisdiction: 'none',
     GetAccountUsage: 'metadata',
+    DescribeKeyUsability: 'none',
     ListKeyInventory: 'none',
     ListKeysAtRisk: 'metadata',
     AcknowledgeKeyLoss: 'none',
@@ -271,7 +279,13 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
   // yield a new sign-in link, a volume's content or the next root access key.
   inConsole: [
     ...['RedeemSignInLink', 'EndConsoleSession'],
-    ...['ListKeyInventory', 'ListKeysAtRisk', 'AcknowledgeKeyLoss', 'DescribeKeyBackup'],
+    ...[
+      'DescribeKeyUsability',
+      'ListKeyInventory',
+      'ListKeysAtRisk',
+      'AcknowledgeKeyLoss',
+      'DescribeKeyBackup',
+    ],
     ...['ListPeople', 'RemovePerson'],
     ...['GetAccountJurisdiction', 'PutAccountJurisdiction', 'GetAccountUsage'],
     ...[

@@ -63,10 +63,15 @@ const requests = [
     action: 'lockholm:StateObjectDate',
     send: (as: S3Options) => s3('PUT', '/migrated/a', { ...as, headers }),
   },
-  // EndConsoleSession needs no permission, ExplainDenial needs one of STS, and ListKeyInventory those of KMS.
+  // EndConsoleSession needs no permission, ExplainDenial needs one of STS, and the others those of KMS.
 ].filter(
   ({ action }) =>
-    !['lockholm:EndConsoleSession', 'lockholm:ExplainDenial', 'lockholm:ListKeyInventory'].includes(action),
+    ![
+      'lockholm:EndConsoleSession',
+      'lockholm:ExplainDenial',
+      'lockholm:ListKeyInventory',
+      'lockholm:DescribeKeyUsability',
+    ].includes(action),
 );
 const ALL = [...new Set(requests.map(({ action }) => action))].sort();
 

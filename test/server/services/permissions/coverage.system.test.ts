@@ -38,6 +38,8 @@ const WITH_ONE_PERMISSION: Readonly<Record<string, string>> = {
   'ec2:DescribeVolumeAttribute': ONE_VIEW,
   'ec2:ResetSnapshotAttribute': ONE_VIEW,
   'kms:PutKeyPolicy': 'The lockout check simulates the same permission under the new policy.',
+  'lockholm:DescribeKeyUsability':
+    'Its other checks only select the advice: see test/console/hsms.system.test.ts.',
   'lockholm:ListKeyInventory': 'Its other checks only select members: see test/cli/key-care.system.test.ts.',
   'lockholm:RevokeVolumeConnection': AS_SERVICE,
   's3:PutObjectAcl': 'It simulates an anonymous read, to find out whether the object is public.',

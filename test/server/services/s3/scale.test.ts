@@ -39,7 +39,7 @@ import {
 } from '../../../../src/server/services/s3/model/rows.ts';
 import { element } from '../../../support/any-service.ts';
 import { pauseAt } from '../../../support/faults.ts';
-import { ACCOUNT } from '../../../support/kms.ts';
+import { ACCOUNT, REGION } from '../../../support/kms.ts';
 import { damageRow, overwriteRow } from '../../../support/rows.ts';
 import {
   clock,
@@ -291,8 +291,8 @@ async function bucketOf(account: AccountId, name: string, arn: string) {
   const object = assertDefined(await getObject(rows, 'counted', 'first'), 'object').value;
   assert.equal(object.wrap.by, 'kms');
   return joinChanges(
-    bucketTable.insert(name, { ...bucket, account }),
-    bucketsByAccount.insert(`${account}/${name}`, { region: bucket.region, created: 0 }),
+    bucketTable.insert(name, { ...bucket, account, region: REGION }),
+    bucketsByAccount.insert(`${account}/${name}`, { region: REGION, created: 0 }),
     objectTable.insert(`${name}/a`, { ...object, wrap: { ...object.wrap, keyArn: arn } }),
   );
 }

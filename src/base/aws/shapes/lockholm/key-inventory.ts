@@ -12,9 +12,21 @@ const storedData = structure({
 });
 export type StoredData = ValueOf<typeof storedData>;
 
+const keyUsability = structure(
+  {
+    IsUsable: doc(flag, 'False if the key’s state, its key store or its HSMs prevent its use now.'),
+    Reason: doc(text, 'For an unusable key: a few words, such as "HSMs locked".'),
+    Advice: doc(text, 'For an unusable key: the cause, and what to do.'),
+    Command: doc(text, 'The command that the advice refers to.'),
+  },
+  ['Reason', 'Advice', 'Command'],
+);
+export type KeyUsability = ValueOf<typeof keyUsability>;
+
 const keyDetails = structure(
   {
     KeyState: doc(text, 'As in DescribeKey.'),
+    Usability: doc(keyUsability, 'As in DescribeKeyUsability.'),
     KeySpec: doc(text, 'As in DescribeKey.'),
     KeyUsage: doc(text, 'As in DescribeKey.'),
     KeyManager: doc(text, 'As in DescribeKey.'),
@@ -88,6 +100,14 @@ export const keyInventoryOperations = declareOperations({
       },
       ['NextMarker'],
     ),
+  },
+
+  DescribeKeyUsability: {
+    documentation:
+      'Reports whether a KMS key can be used now, and why not. Its KeyState can be Enabled although its ' +
+      'HSMs are locked. It needs the permission kms:DescribeKey on the key.',
+    input: structure({ KeyId: doc(name, 'The id or ARN of a key in your Region.') }),
+    output: structure({ Usability: keyUsability }),
   },
 
   ListKeysAtRisk: {

@@ -107,6 +107,8 @@ export interface SubjectReport {
   readonly aliases: readonly string[];
   readonly arrangements: readonly ArrangementName[];
   readonly state?: string;
+  /** For a KMS key that cannot be used now, the reason. Its `state` may still be `Enabled`. */
+  readonly unusable?: string;
   /** Caveats: why an answer is not known, what it does not cover, and what to do. */
   readonly notes: readonly string[];
   /** The notes that the answers depend on. */

@@ -32,6 +32,7 @@ export interface BuildParts {
   readonly rows: Rows;
   readonly collect: (found: FoundSubject) => Promise<Collected & Evidence>;
   readonly hsm: HsmFacts;
+  readonly unusableReason: (keyArn: string) => Promise<string | undefined>;
   readonly now: number;
   /** The number of objects under each material, or undefined if they were not counted. */
   readonly objects: ReadonlyMap<string, number> | undefined;
@@ -39,7 +40,7 @@ export interface BuildParts {
   readonly groups: Map<string, Group>;
 }
 
-type HeadingMember = 'kind' | 'name' | 'account' | 'aliases' | 'arrangements' | 'state';
+type HeadingMember = 'kind' | 'name' | 'account' | 'aliases' | 'arrangements' | 'state' | 'unusable';
 
 /** A subject's section of the report. Its notes are still to be written, from `circumstances`. */
 interface EvaluatedSubject {
@@ -63,6 +64,7 @@ export async function evaluateSubject(found: FoundSubject, parts: BuildParts): P
   parts.groups.set(id, group);
   const exposed = exposuresOf(exposuresOfSubject(collected.facts, found.subject));
   const key = found.kind === 'key' ? found.keys[0] : undefined;
+  const unusable = key || found.disk?.attachment ? await firstUnusableReason(found, parts) : undefined;
   const heading = {
     kind: found.kind,
     name: found.name,
@@ -70,8 +72,9 @@ export async function evaluateSubject(found: FoundSubject, parts: BuildParts): P
     aliases: found.aliases,
     arrangements: [...new Set(found.keys.map(arrangementOf))],
     ...(key && { state: keyStateNow(key, now, collected.holdings) }),
+    ...(key && unusable !== undefined && { unusable }),
     ...(found.cluster && { state: clusterState(found.cluster, collected.facts) }),
-    ...(found.disk && { state: diskState(found.disk, found, collected, now) }),
+    ...(found.disk && { state: diskState(found.disk, found, collected, now, unusable !== undefined) }),
   };
   const results = {
     group: id,
@@ -85,6 +88,14 @@ export async function evaluateSubject(found: FoundSubject, parts: BuildParts): P
     monthlyUsd: await monthlyCosts(found, parts),
   };
   return { heading, results, circumstances: circumstancesOf(found, collected) };
+}
+
+async function firstUnusableReason({ keys }: FoundSubject, parts: BuildParts): Promise<string | undefined> {
+  for (const { record, nameInFacts, isSupposed } of keys) {
+    const reason = record && !isSupposed ? await parts.unusableReason(nameInFacts) : undefined;
+    if (reason !== undefined) return reason;
+  }
+  return undefined;
 }
 
 function evaluatedGroup(evidence: Evidence, evaluated: Subject): Group {

@@ -10,10 +10,11 @@ export function diskState(
   { keys }: FoundSubject,
   { holdings }: Collected,
   now: number,
+  hasUnusableKey: boolean,
 ): string {
   if (kind === 'snapshot') return sharedWith.length > 0 ? diskStates.shared : 'private';
   if (attachment === undefined) return 'detached';
-  return dataKey && keys.some((key) => keyStateNow(key, now, holdings) !== 'Enabled')
+  return dataKey && (hasUnusableKey || keys.some((key) => keyStateNow(key, now, holdings) !== 'Enabled'))
     ? diskStates.outlivesKey
     : 'attached';
 }

@@ -106,8 +106,8 @@ export const labeledAssumptionNotes = (subjects: readonly SubjectReport[]): read
 
 /** Groups subjects that differ only in name and history, so that 10,000 keys need only a few sections. */
 export const groupIdentical = (subjects: readonly SubjectReport[]): readonly (readonly SubjectReport[])[] => [
-  ...Map.groupBy(subjects, ({ group, kind, arrangements, state, notes, paths }) =>
-    JSON.stringify([group, kind, arrangements, state, notes, paths]),
+  ...Map.groupBy(subjects, ({ group, kind, arrangements, state, unusable, notes, paths }) =>
+    JSON.stringify([group, kind, arrangements, state, unusable, notes, paths]),
   ).values(),
 ];
 

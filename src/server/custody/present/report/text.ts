@@ -69,15 +69,18 @@ const kindText: Readonly<Record<SubjectKind, string>> = {
 export const aboutText = (subject: SubjectReport): readonly string[] => [
   ...(subject.kind === 'key' || subject.kind === 'hsm-cluster' ? [] : [kindText[subject.kind]]),
   arrangementText(subject),
-  ...(subject.state === undefined
+  ...(subject.unusable === undefined ? stateText(subject) : [`unusable: ${subject.unusable}`]),
+];
+
+const stateText = ({ state }: SubjectReport): readonly string[] =>
+  state === undefined
     ? []
     : [
-        subject.state
+        state
           .replaceAll(/([a-z])([A-Z])/g, '$1 $2')
           .toLowerCase()
           .replaceAll('hsm', 'HSM'),
-      ]),
-];
+      ];
 
 /** Describes which HSMs imported material came from, according to the HSMs' records of their exports. */
 export const origins = ({ events }: LineageReport): readonly string[] =>

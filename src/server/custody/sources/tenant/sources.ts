@@ -74,6 +74,7 @@ export async function restrictSources(
     domainKeys: all.domainKeys,
     sessionKeysSince: all.sessionKeysSince,
     isDevFolder: all.isDevFolder,
+    unusableReason: all.unusableReason,
     erasurePending: all.erasurePending,
     isBucketKeyOpen: all.isBucketKeyOpen,
     isMaterialWithheld: all.isMaterialWithheld,

@@ -1,11 +1,7 @@
-import type { CustomKeyStoresListEntry } from '../../../../base/aws/shapes/kms.ts';
 import { storeNotFound, validationError } from '../errors.ts';
 import { onAccount } from '../handler.ts';
-import type { HsmClusters } from '../hsm-clusters.ts';
-import type { AnyKeyStore } from '../key-store.ts';
-import type { Kms } from '../kms.ts';
+import { describeStore } from '../responses/key-store-entry.ts';
 import { listingIn, pageOf } from '../responses/paging.ts';
-import { isSameCertificate } from '../rules/key-stores.ts';
 
 /**
  * Describes all custom key stores of the account and Region, or the one that the request names. Source: KMS
@@ -31,58 +27,6 @@ export const describeCustomKeyStores = onAccount('DescribeCustomKeyStores', {
       { default: 1000, max: 1000 },
       (store) => store.id,
     );
-    const present = await Promise.all(items.map((store) => withCertificates(store, kms.clusters)));
-    const entries = present.map((store) => ({ ...keyStoreListEntry(store), ...failuresOf(store, kms) }));
-    return { CustomKeyStores: entries, ...rest };
+    return { CustomKeyStores: await Promise.all(items.map((store) => describeStore(store, kms))), ...rest };
   },
-});
-
-/**
- * Returns a store's record as it is shown, according to its cluster's certificates: with the current CA, and
- * the state FAILED if a certificate has expired. That state is not stored, because renewing the certificate
- * ends it without a reconnect.
- */
-async function withCertificates(store: AnyKeyStore, clusters: HsmClusters): Promise<AnyKeyStore> {
-  if (store.type !== 'AWS_CLOUDHSM') return store;
-  const { trustAnchor, hsms = [] } = (await clusters.find(store, store.clusterId)) ?? {};
-  const hasFailed = store.state === 'CONNECTED' && hsms.some(({ isExpired }) => isExpired);
-  return {
-    ...store,
-    ...(trustAnchor !== undefined && !isSameCertificate(trustAnchor, store.trustAnchor) && { trustAnchor }),
-    ...(hasFailed && { state: 'FAILED', error: 'INSUFFICIENT_CLOUDHSM_HSMS' }),
-  };
-}
-
-/**
- * Returns Lockholm's own members, which describe the failed uses of keys that this node has seen. As on AWS,
- * a store stays CONNECTED while its proxy fails, or its HSMs lack a key.
- */
-function failuresOf({ id, state }: AnyKeyStore, { proxies, storeBackend }: Kms): CustomKeyStoresListEntry {
-  if (state !== 'CONNECTED') return {};
-  const proxyFailure = proxies.outcomes.recentFailure(id);
-  const missing = storeBackend.missingKeys(id);
-  return {
-    ...(proxyFailure !== undefined && { XksProxyFailure: proxyFailure }),
-    ...(missing.length > 0 && { MissingKeys: missing.map((KeyArn) => ({ KeyArn })) }),
-  };
-}
-
-/** A custom key store as DescribeCustomKeyStores returns it. */
-const keyStoreListEntry = (store: AnyKeyStore): CustomKeyStoresListEntry => ({
-  CustomKeyStoreId: store.id,
-  CustomKeyStoreName: store.name,
-  ...(store.type === 'AWS_CLOUDHSM'
-    ? { CloudHsmClusterId: store.clusterId, TrustAnchorCertificate: store.trustAnchor }
-    : {
-        XksProxyConfiguration: {
-          Connectivity: 'PUBLIC_ENDPOINT',
-          AccessKeyId: store.accessKeyId,
-          UriEndpoint: store.endpoint,
-          UriPath: store.path,
-        },
-      }),
-  ConnectionState: store.state,
-  ...(store.state === 'FAILED' && store.error !== undefined && { ConnectionErrorCode: store.error }),
-  CreationDate: store.created,
-  CustomKeyStoreType: store.type,
 });

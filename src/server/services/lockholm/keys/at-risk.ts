@@ -9,7 +9,7 @@
 import { describeRisk, foreignKeyAdvice, hasStoredData } from '../../../../base/aws/keys-at-risk.ts';
 import type { KeyAtRisk, ListKeysAtRiskResponse } from '../../../../base/aws/shapes/lockholm.ts';
 import { DAY_MS } from '../../../../base/clock.ts';
-import { type AccountId, accountInArn, parseKeyId, parseKmsArn } from '../../../../base/ids.ts';
+import { type AccountId, accountInArn } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { accountTable, getAccount } from '../../../platform/auth/accounts.ts';
 import { ignoreDamage } from '../../../platform/database/damage.ts';
@@ -22,9 +22,9 @@ import {
   type KeyLoss,
   type KeyRecord,
   type Kms,
-  keyRowId,
   keyTable,
   pendingLoss,
+  readKey,
 } from '../../kms/index.ts';
 import { keyPolicyNames } from '../access-review/external-permissions.ts';
 import { type FoundData, findStoredData } from './stored-data.ts';
@@ -113,7 +113,10 @@ export async function findForeignKeys({ rows, clock }: RiskParts, account: Accou
   let Unreadable = 0;
   for (const arn of data.keys.filter((each) => accountInArn(each) !== account)) {
     await yieldIfDue();
-    const key = await readKey(rows, arn).catch((error) => ignoreDamage(error) ?? ('damaged' as const));
+    const key = await readKey(rows, arn).then(
+      (row) => row?.value,
+      (error) => ignoreDamage(error) ?? ('damaged' as const),
+    );
     if (key === 'damaged') Unreadable += 1;
     if (key === undefined || key === 'damaged') continue;
     const loss = await findLoss(rows, key, clock.now());
@@ -125,12 +128,6 @@ export async function findForeignKeys({ rows, clock }: RiskParts, account: Accou
     needed.push({ ...factsOf(key), loss, isIntended, isForeign: true, StoredData: await data.under(arn) });
   }
   return { needed, Unreadable };
-}
-
-async function readKey(rows: Rows, arn: string): Promise<KeyRecord | undefined> {
-  const place = parseKmsArn(arn);
-  const id = place && parseKeyId(place.resource.slice('key/'.length));
-  return place && id && (await rows.get(keyTable, keyRowId(place, id)))?.value;
 }
 
 function factsOf(key: KeyRecord) {

@@ -1,15 +1,44 @@
-/** ListKeyInventory, ListKeysAtRisk and AcknowledgeKeyLoss. */
+/** DescribeKeyUsability, ListKeyInventory, ListKeysAtRisk and AcknowledgeKeyLoss. */
 
 import { isoTime } from '../../../../base/aws/operator-shapes.ts';
 import { validationError } from '../../../../base/errors.ts';
-import { type AccountRegion, keyArn, parseKeyId } from '../../../../base/ids.ts';
+import { type AccountRegion, assertDefined, keyArn, parseKeyId } from '../../../../base/ids.ts';
 import { accountTable } from '../../../platform/auth/accounts.ts';
 import { isAllowed } from '../../../platform/auth/authorizer.ts';
+import type { ServiceCall } from '../../../platform/service/operation.ts';
 import { noResource } from '../../../platform/service/resolvers.ts';
-import { arnOf, inventoryPage, putKey, type StoredKey, targetOnKey } from '../../kms/index.ts';
-import { operation } from '../operation.ts';
+import {
+  arnOf,
+  findKeyToDescribe,
+  inventoryPage,
+  putKey,
+  type StoredKey,
+  targetOnKey,
+} from '../../kms/index.ts';
+import { operation, type Parts } from '../operation.ts';
 import { findForeignKeys, findKeysAtRisk, findLoss, MAX_LISTED, type RiskParts } from './at-risk.ts';
 import { findStoredData } from './stored-data.ts';
+import { usabilityCheck } from './usability.ts';
+
+async function mayInspectStores(call: ServiceCall, { authorizer }: Parts): Promise<boolean> {
+  const may = (action: string) =>
+    isAllowed(authorizer, call, { action, resource: '*', account: call.account });
+  return (await may('kms:DescribeCustomKeyStores')) && may('cloudhsm:DescribeClusters');
+}
+
+export const describeKeyUsability = operation('DescribeKeyUsability', {
+  async on({ KeyId }, call, { kms }) {
+    const { key, target } = await findKeyToDescribe(KeyId, call, kms);
+    return { resolved: () => assertDefined(key, 'key'), targets: [target] };
+  },
+  accepts: 'all',
+  readOnly: true,
+  audit: ['KeyId'],
+  async run(_input, call, key, parts) {
+    const mayInspect = async () => key.value.account === call.account && mayInspectStores(call, parts);
+    return { Usability: await usabilityCheck(parts, mayInspect)(key) };
+  },
+});
 
 export const listKeyInventory = operation('ListKeyInventory', {
   // The inventory is authorized by KMS's actions, so that policies that were written for AWS apply to it.
@@ -17,13 +46,15 @@ export const listKeyInventory = operation('ListKeyInventory', {
   accepts: 'all',
   readOnly: true,
   audit: ['IncludeStoredData', 'Limit', 'Marker'],
-  run: (input, call, _, { kms, rows, authorizer, keyScans }) =>
-    keyScans.run(call.account, async () => {
-      const { items, NextMarker } = await inventoryPage(input, call, kms);
+  run: (input, call, _, parts) =>
+    parts.keyScans.run(call.account, async () => {
+      const { kms, authorizer } = parts;
+      const usabilityOf = usabilityCheck(parts, () => mayInspectStores(call, parts));
+      const { items, NextMarker } = await inventoryPage(input, call, kms, usabilityOf);
       const dependents = { action: 'lockholm:ListKeyDependents', resource: '*', account: call.account };
       if (!input.IncludeStoredData || !(await isAllowed(authorizer, call, dependents)))
         return { Keys: items, NextMarker };
-      const { under } = await findStoredData({ rows, kms }, call.account);
+      const { under } = await findStoredData(parts, call.account);
       const Keys = await Array.fromAsync(items, async (key) => ({
         ...key,
         StoredData: await under(key.KeyArn),

@@ -1,0 +1,173 @@
+/**
+ * Decides whether a key store or an HSM cluster can be used, from the API's descriptions of them.
+ *
+ * AWS's states do not answer that: a key stays Enabled, and its store stays CONNECTED, while their HSMs are
+ * locked or erased. So a store inherits the fault of its cluster, and a key inherits that of its store
+ * (server/services/lockholm/keys/usability.ts). The console applies these functions to stores and clusters.
+ */
+import { quoteLinesForShell as quote } from '../text/printable.ts';
+import type { Cluster, Hsm, HsmStateCode } from './shapes/cloudhsmv2.ts';
+import type { CustomKeyStoresListEntry as Store } from './shapes/kms.ts';
+
+export interface Fault {
+  /** A `degraded` resource still works. */
+  readonly kind: 'unusable' | 'degraded';
+  /** A few words for a table cell, such as `HSMs locked`. */
+  readonly reason: string;
+  /** Sentences that give the cause, and say what to do. */
+  readonly advice: string;
+  readonly command?: string | undefined;
+}
+
+/** The Region of a cluster, and the key stores that may use the cluster. */
+interface Surroundings {
+  readonly region: string;
+  readonly stores: readonly Store[];
+}
+
+export const unusable = (reason: string, advice: string, command?: string): Fault => ({
+  kind: 'unusable',
+  reason,
+  advice,
+  command,
+});
+
+/** Returns a `lockholm` command for a Region, as in `commandIn(region, 'key-store connect', name)`. */
+export const commandIn = (region: string, command: string, argument: string): string =>
+  `lockholm ${command} --region ${quote(region)} ${argument.startsWith('-') ? '-- ' : ''}${quote(argument)}`;
+
+const hsmCauses: Readonly<Record<HsmStateCode, string>> = {
+  LOCKED: 'HSMs locked',
+  ZEROIZED: 'HSMs zeroized',
+  HALTED: 'HSMs halted',
+  STARTING: 'HSMs starting',
+  RESTORING: 'HSMs restoring',
+  SYNCHRONIZING: 'HSMs synchronizing',
+  JOINING: 'HSMs awaiting approval',
+  PROCESS_FAILED: 'HSMs failed',
+  MACHINE_UNAVAILABLE: 'HSM machine unavailable',
+  DEVICE_UNAVAILABLE: 'hardware HSM unavailable',
+  CERTIFICATE_EXPIRED: 'certificate expired',
+  MEMBER_UNREACHABLE: 'HSMs unreachable',
+};
+
+/**
+ * Returns the command that gives a cluster's HSMs their unlock code, with a hint on running it. For a cluster
+ * with a key store, that is `key-store unlock`, because `hsm unlock` needs the cluster's addresses saved on
+ * the user's machine, and does not reconnect a failed key store.
+ */
+export const unlockStep = (clusterId: string, { region, stores }: Surroundings) =>
+  stores.some((store) => store.CloudHsmClusterId === clusterId)
+    ? {
+        command: commandIn(region, 'key-store unlock', clusterId),
+        hint: 'If the key store’s secrets file is not in ~/lockholm-secrets, add --secrets FILE.',
+      }
+    : {
+        command: `lockholm hsm unlock --cluster-id ${quote(clusterId)}`,
+        hint: 'The command needs the cluster’s saved profile on your machine.',
+      };
+
+/** Describes the faults of a cluster's HSMs, as if no other HSM were working. */
+function hsmFault({ ClusterId = '', Hsms = [] }: Cluster, around: Surroundings): Fault | undefined {
+  const having = (code: HsmStateCode) => Hsms.filter(({ StateCode }) => StateCode === code);
+  const namesOf = (hsms: readonly Hsm[]) => hsms.map(({ HsmId }) => HsmId).join(', ');
+  const locked = having('LOCKED');
+  if (locked.length > 0) {
+    const { command, hint } = unlockStep(ClusterId, around);
+    const advice = `A restart has locked ${namesOf(locked)}. The command below supplies the unlock code. ${hint}`;
+    return unusable(hsmCauses.LOCKED, advice, command);
+  }
+  // An HSM that may still have the keys comes before the advice to go back to a backup.
+  const other = Hsms.find(({ StateCode }) => StateCode !== undefined && StateCode !== 'ZEROIZED');
+  if (other?.StateCode) return unusable(hsmCauses[other.StateCode], `${other.HsmId}: ${other.StateMessage}`);
+  const erased = having('ZEROIZED');
+  if (erased.length === 0) return undefined;
+  return unusable(
+    hsmCauses.ZEROIZED,
+    `The keys in these HSMs were erased: ${namesOf(erased)}. Only keys that another HSM or a backup has can be recovered. Delete the erased HSMs, so that you can replace them.`,
+    erased
+      .map(
+        ({ HsmId }) =>
+          `aws cloudhsmv2 delete-hsm --region ${quote(around.region)} --cluster-id ${ClusterId} --hsm-id ${HsmId}`,
+      )
+      .join('\n'),
+  );
+}
+
+export function clusterFault(cluster: Cluster, around: Surroundings): Fault | undefined {
+  const { ClusterId = '', State = 'UNINITIALIZED', StateMessage = '', Hsms = [] } = cluster;
+  const fault = hsmFault(cluster, around);
+  if (State === 'DEGRADED') return fault ?? unusable('no active HSM', StateMessage);
+  if (State !== 'ACTIVE') return unusable(State.toLowerCase().replaceAll('_', ' '), inactiveAdvice(State));
+  // A cluster also stays ACTIVE without HSMs, and while its only HSMs are being created or deleted.
+  if (Hsms.length === 0)
+    return unusable(
+      'no HSMs',
+      'The cluster has no HSMs. The command below restores them from the server’s backup. If the server has none, run aws cloudhsmv2 create-hsm, which restores the cluster’s own newest backup. A backup may lack recent keys.',
+      commandIn(around.region, 'key-store restore', ClusterId),
+    );
+  if (Hsms.every((hsm) => hsm.State === 'CREATE_IN_PROGRESS' || hsm.State === 'DELETE_IN_PROGRESS'))
+    return (
+      fault ??
+      unusable(
+        'no active HSM',
+        'All HSMs are being created or deleted. The cluster’s page shows their progress.',
+      )
+    );
+  return fault && { ...fault, kind: 'degraded', reason: 'an HSM needs attention' };
+}
+
+function inactiveAdvice(state: Cluster['State']): string {
+  if (state === 'DELETED' || state === 'DELETE_IN_PROGRESS')
+    return 'To use the cluster’s keys again, create a cluster from one of its backups.';
+  return 'The cluster’s setup is not complete. If lockholm key-store create was interrupted, run it again. Otherwise see docs/kms/cloudhsm-clusters.md.';
+}
+
+function connectionFault(store: Store, region: string): Fault | undefined {
+  const command = commandIn(region, 'key-store connect', store.CustomKeyStoreName ?? '');
+  switch (store.ConnectionState ?? 'FAILED') {
+    case 'CONNECTED':
+      if (store.XksProxyFailure === undefined) return undefined;
+      return unusable(
+        'proxy failing',
+        `The latest use of one of the store’s keys failed. ${store.XksProxyFailure} The next successful use clears this state.`,
+      );
+    case 'CONNECTING':
+      return unusable('key store connecting', 'KMS is logging in to the HSMs. Wait until it has finished.');
+    case 'DISCONNECTING':
+      return unusable(
+        'key store disconnecting',
+        'KMS is logging out of the HSMs. If that does not finish, check that every HSM is running and unlocked.',
+      );
+    case 'DISCONNECTED':
+      return unusable(
+        'key store disconnected',
+        'KMS cannot use the store’s keys until you connect it.',
+        command,
+      );
+    case 'FAILED':
+      return unusable(
+        'connection failed',
+        `KMS could not connect to the key store. Look up ${store.ConnectionErrorCode ?? 'the error'} in docs/reference/hsm.md, fix the cause, and connect the store again.`,
+        command,
+      );
+  }
+}
+
+export const MISSING_KEY_ADVICE =
+  'That happens after a restore from a backup that is older than the key. Only a backup that has the key can recover it: see docs/kms/custom-key-stores.md.';
+
+const missingKeysFault = ({ MissingKeys }: Store): Fault | undefined =>
+  MissingKeys && {
+    kind: 'degraded',
+    reason: 'keys missing',
+    advice: `The HSMs lack at least one key, which the list of keys marks. ${MISSING_KEY_ADVICE}`,
+  };
+
+/** Returns the fault of a key store. Without its `cluster`, only the store itself is checked. */
+export function storeFault(store: Store, cluster: Cluster | undefined, region: string): Fault | undefined {
+  const ofCluster = cluster && clusterFault(cluster, { region, stores: [store] });
+  // A store can connect only once its HSMs work.
+  if (ofCluster?.kind === 'unusable') return ofCluster;
+  return connectionFault(store, region) ?? ofCluster ?? missingKeysFault(store);
+}
