@@ -55,7 +55,14 @@ after(async () => {
 const read = async (bucket = 'reports') =>
   (await api.s3({ method: 'GET', bucket, key: 'report.txt' })).body.toString();
 const readsAgain = (bucket?: string) => waitFor('a read', () => read(bucket).catch(() => undefined));
-const encrypt = (KeyId: string) => api.call(kms, 'Encrypt', { KeyId, Plaintext: Buffer.from('x') });
+/** Retries a throttled call, as an SDK does. A device counts as busy while its broker is slow to start. */
+const encrypt = (KeyId: string) =>
+  waitFor('a call that is not throttled', () =>
+    api.call(kms, 'Encrypt', { KeyId, Plaintext: Buffer.from('x') }).catch((error: { code?: string }) => {
+      if (error.code !== 'ThrottlingException') throw error;
+      return undefined;
+    }),
+  );
 const unusable = { code: 'KMSInvalidStateException', message: /the device \w+ cannot be used/ };
 const statusShows = (text: RegExp) =>
   waitFor(`${text}`, async () => text.test(await run('lockholm status || true')));

@@ -9,7 +9,7 @@ import pg from 'pg';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { PostgresJournalStore } from '../../../../src/server/platform/audit/journal/postgres-store.ts';
 import { parsePostgresUrl } from '../../../../src/server/platform/database/postgres/address.ts';
-import type { Prepared } from '../../../../src/server/platform/database/postgres/database.ts';
+import { Database, type Prepared } from '../../../../src/server/platform/database/postgres/database.ts';
 import { findLoneStandby } from '../../../../src/server/platform/database/postgres/standbys.ts';
 import { openPostgresStore } from '../../../../src/server/platform/database/postgres/store.ts';
 import { until } from '../../../../tools/cluster/checker.ts';
@@ -226,7 +226,10 @@ describe('outages', { concurrency: true }, () => {
     });
     await once(proxy.listen(0, '127.0.0.1').unref(), 'listening');
     const { port } = proxy.address() as AddressInfo;
-    const { database } = await open(closing, postgres.url.replace(`:${postgres.port}/`, `:${port}/`));
+    // A store has queries of its own, whose late answers would make a connection look alive.
+    const database = new Database(parsePostgresUrl(postgres.url.replace(`:${postgres.port}/`, `:${port}/`)));
+    closing.defer(() => database.close());
+    database.waitMs = 120_000;
     await Promise.all([1, 2, 3, 4].map(() => database.query('SELECT pg_sleep(0.1)')));
     let swallowed = 0;
     for (const socket of sockets)

@@ -32,6 +32,11 @@ const RETRY_MS = 100;
 const CONNECT_MS = 4000;
 /** A statement that has run for this long may be blocked by a session whose client has stopped responding. */
 const BLOCKED_MS = 1000;
+/**
+ * After an attempt has timed out, a connection counts as dead if it has not answered for this long. The time is
+ * slightly shorter than an attempt, because a timer can fire early by the clock of `performance.now`.
+ */
+const DEAD_MS = STATEMENT_MS - 50;
 
 export interface Prepared {
   readonly name: string;
@@ -267,7 +272,7 @@ export class Database implements Queryable {
    * them would waste another attempt.
    */
   #dropSilentConnections(): void {
-    const since = performance.now() - STATEMENT_MS;
+    const since = performance.now() - DEAD_MS;
     for (const [client, at] of this.#answeredAt) if (at <= since) client.connection.stream.destroy();
   }
 
