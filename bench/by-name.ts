@@ -17,6 +17,7 @@ const benchmarks: NamedPrograms = {
     about: 'the integrity check of a million objects, and what waits for it',
   },
   migrate: { file: 'bench/migrate.ts', about: 'copying buckets from another store, beside rclone' },
+  nginx: { file: 'bench/nginx.ts', about: 'large transfers when nginx ends TLS' },
   nodes: { file: 'bench/nodes.ts', about: 'the CPU time of calls on SQLite and on nodes' },
   order: { file: 'bench/order.ts', about: 'a legal order over much data' },
   organization: { file: 'bench/aws-organization.ts', about: 'reading 50 AWS accounts' },

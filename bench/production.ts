@@ -2,13 +2,14 @@
  * Measures a server as it is deployed, with TLS, SSE-KMS and an application's role, on Linux.
  *
  * Usage: npm run bench -- production [--mib N] [--rounds N]
- *          [--against COMMIT [--backup-bucket] [--objects] [--only transfers|encrypt]]
+ *          [--against COMMIT [--backup-bucket] [--objects] [--tls-store minio|seaweedfs] [--only transfers|encrypt]]
  *
  * By default, it compares the kinds of backup, with the AWS CLI and SDK as clients.
  *
  * `--against` compares large transfers with those of a commit and of MinIO, and the role's `Encrypt` with the
  * root user's. The backup and the objects are in directories, unless `--backup-bucket` and `--objects` put
- * them in SeaweedFS, whose CPU time is not counted.
+ * them in a store, whose CPU time is not counted. The store is SeaweedFS without TLS, unless `--tls-store`
+ * names another.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempDisposableSync } from 'node:fs';
@@ -19,6 +20,7 @@ import type { Storage } from './harness/deployment.ts';
 import { benchPath } from './harness/paths.ts';
 import { currentMachine } from './harness/results.ts';
 import { compareBackups } from './production/backups.ts';
+import { startTlsStore, TLS_STORES } from './production/tls-store.ts';
 import { compareVersions } from './production/versions.ts';
 import { renderMachine } from './render.ts';
 
@@ -29,6 +31,7 @@ const { values } = parseArgs({
     against: { type: 'string' },
     'backup-bucket': { type: 'boolean', default: false },
     objects: { type: 'boolean', default: false },
+    'tls-store': { type: 'string' },
     only: { type: 'string' },
   },
 });
@@ -43,9 +46,14 @@ assert.ok(
   only === undefined || only === 'transfers' || only === 'encrypt',
   '--only takes transfers or encrypt.',
 );
+const tlsStore = TLS_STORES.get(values['tls-store'] ?? '');
 assert.ok(
-  commit !== undefined || !(hasBackupBucket || hasObjectBucket || only),
-  '--backup-bucket, --objects and --only need --against.',
+  tlsStore !== undefined || values['tls-store'] === undefined,
+  '--tls-store takes minio or seaweedfs.',
+);
+assert.ok(
+  commit !== undefined || !(hasBackupBucket || hasObjectBucket || tlsStore || only),
+  '--backup-bucket, --objects, --tls-store and --only need --against.',
 );
 assert.ifError(skipWithout('weed', commit === undefined ? 'python-clients' : 'minio') || undefined);
 
@@ -65,7 +73,8 @@ const settings = { mib, rounds, interrupt: interrupt.signal };
 let report: string;
 if (commit === undefined) report = await compareBackups({ ...settings, folder, store: await startStore() });
 else {
-  const store = hasBackupBucket || hasObjectBucket ? await startStore() : undefined;
+  const start = tlsStore === undefined ? startStore : () => startTlsStore(closing, tlsStore, folder);
+  const store = hasBackupBucket || hasObjectBucket ? await start() : undefined;
   const newStorage = (): Storage => ({
     backup: store && hasBackupBucket ? store.newPrefix() : 'directory',
     ...(store && hasObjectBucket && { objects: store.newPrefix() }),

@@ -18,7 +18,7 @@ import { benchPath, projectPath } from './harness/paths.ts';
 import { currentMachine } from './harness/results.ts';
 import { logProgress } from './harness/workbench.ts';
 import { renderChart } from './speed/chart.ts';
-import { measureLoad } from './speed/measure.ts';
+import { inTurns, measureLoad } from './speed/measure.ts';
 import { isLockholm, type Results, type Sample, WITHOUT_BACKUP } from './speed/results.ts';
 import { PART_MIB } from './speed/s3-client.ts';
 import type { PreparedLoad } from './speed/send.ts';
@@ -28,7 +28,7 @@ import { renderPages, renderTables } from './speed/tables.ts';
 const { values: options } = parseArgs({
   options: {
     publish: { type: 'boolean', default: false },
-    runs: { type: 'string', default: '3' },
+    runs: { type: 'string', default: '5' },
     seconds: { type: 'string', default: '2' },
     'warm-up': { type: 'string', default: '5' },
     redraw: { type: 'boolean', default: false },
@@ -91,7 +91,7 @@ async function measure(workload: Workload, server: MeasuredServer): Promise<Samp
   return measureLoad(workload, server, () => assertDefined(workload.prepare(server, seconds), 'the load'));
 }
 
-async function measureRun(interrupt: AbortSignal): Promise<Sample[]> {
+async function measureRun(run: number, interrupt: AbortSignal): Promise<Sample[]> {
   await using closing = new AsyncDisposableStack();
   // The system's temporary folder may be in memory, where syncs would cost nothing.
   mkdirSync(benchPath('.cache'), { recursive: true });
@@ -99,7 +99,7 @@ async function measureRun(interrupt: AbortSignal): Promise<Sample[]> {
   const servers = await startServers(closing);
   const samples: Sample[] = [];
   for (const workload of workloads)
-    for (const server of servers) {
+    for (const server of inTurns(servers, run - 1)) {
       interrupt.throwIfAborted();
       const sample = await measure(workload, server);
       if (sample === undefined) continue;
@@ -118,7 +118,7 @@ if (!options.redraw) {
   const samples: Sample[] = [];
   for (let run = 1; run <= runs; run++) {
     logProgress(`Run ${run} of ${runs}`);
-    samples.push(...(await measureRun(interrupt.signal)));
+    samples.push(...(await measureRun(run, interrupt.signal)));
     const results: Results = { machine: currentMachine(), caller: 'an IAM role', runs: run, samples };
     writeFileSync(resultsFile, `${JSON.stringify(results, undefined, 2)}\n`);
   }

@@ -24,12 +24,12 @@ const certificate = issueCertificate({
 
 /** The files have the names that MinIO expects. */
 const folder = benchPath('.cache', 'tls');
-const files = { folder, cert: join(folder, 'public.crt'), key: join(folder, 'private.key') };
+export const tlsFiles = { folder, cert: join(folder, 'public.crt'), key: join(folder, 'private.key') };
 
 /** `more` returns the arguments and variables with which the contender uses the files. */
 export const withTls = (
   contender: Contender,
-  more: (paths: typeof files) => Partial<Pick<Command, 'args' | 'env'>>,
+  more: (paths: typeof tlsFiles) => Partial<Pick<Command, 'args' | 'env'>>,
 ): Contender => ({
   ...contender,
   name: `${contender.name}-tls`,
@@ -38,12 +38,12 @@ export const withTls = (
   async install() {
     await contender.install();
     mkdirSync(folder, { recursive: true });
-    writeFileSync(files.cert, certificate);
-    writeFileSync(files.key, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });
+    writeFileSync(tlsFiles.cert, certificate);
+    writeFileSync(tlsFiles.key, privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });
   },
   command(...parts) {
     const { program, args, env } = contender.command(...parts);
-    const added = more(files);
+    const added = more(tlsFiles);
     return { program, args: [...args, ...(added.args ?? [])], env: { ...env, ...added.env } };
   },
 });

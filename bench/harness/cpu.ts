@@ -14,9 +14,9 @@ interface ProcessTime {
   readonly reapedTicks: number;
 }
 
-const readProcess = (pid: number): ProcessTime | undefined => {
+const readProcess = (pid: number, file = `/proc/${pid}/stat`): ProcessTime | undefined => {
   try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+    const stat = readFileSync(file, 'latin1');
     // Fields after the command's name, which may hold spaces and parentheses: the first is field 3.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     const sum = (at: number) => Number(fields[at]) + Number(fields[at + 1]);
@@ -46,6 +46,12 @@ export const cpuSeconds = (...roots: readonly number[]): number | undefined => {
   const ticks = readTree(roots).reduce((sum, process) => sum + process.ticks + process.reapedTicks, 0);
   return ticks / TICKS_PER_SECOND;
 };
+
+/** Returns the CPU seconds used by the main thread of a process, or undefined if the process has exited. */
+export function mainThreadSeconds(pid: number): number | undefined {
+  const thread = readProcess(pid, `/proc/${pid}/task/${pid}/stat`);
+  return thread && thread.ticks / TICKS_PER_SECOND;
+}
 
 /** Returns the peak resident memory of a process since its start. */
 export function peakMibOfProcess(pid: number): number {

@@ -14,8 +14,13 @@ import type { BucketSettings } from '../../src/server/platform/bucket/settings.t
 import type { OperatorOutput } from '../../src/server/platform/service/operator/api.ts';
 import { bucketFlags } from '../../test/support/buckets.ts';
 import { freeAddress } from '../../test/support/free-address.ts';
+import { startNginx } from '../../test/support/nginx.ts';
 import { processesOf } from '../../test/support/processes.ts';
-import { sdkSettings, startProductionServer } from '../../test/support/production-server.ts';
+import {
+  type ProductionServer,
+  sdkSettings,
+  startProductionServer,
+} from '../../test/support/production-server.ts';
 import { python } from '../../test/system/clients/environment.ts';
 import { assumeApplicationRole } from './application-role.ts';
 import { peakMibOfProcess } from './cpu.ts';
@@ -31,9 +36,17 @@ export interface Storage {
   readonly objects?: BucketSettings;
 }
 
+/**
+ * The program that ends the clients' TLS connections. With `nginx-reencrypting`, which is the shipped server
+ * block, nginx opens a second TLS connection to the server. With `nginx`, it uses plain HTTP on loopback.
+ */
+export type TlsEndpoint = 'server' | 'nginx-reencrypting' | 'nginx';
+
 export interface Deployment {
   /** The supervisor, which is the ancestor of all the server's processes. */
   readonly pid: number;
+  /** The master process of nginx, if clients connect to nginx. */
+  readonly nginxPid: number | undefined;
   readonly root: Target;
   /** A session of the application's role, which `s3` and `copy` also use. */
   readonly role: Target;
@@ -63,25 +76,47 @@ async function jurisdictionFlagOf(program: string): Promise<string> {
   return /\b0\.6\.0\b/.test(stdout) ? '--law' : '--jurisdiction';
 }
 
+/** Puts nginx in front of a server, as docs/deployment/configuration.md describes. */
+async function startProxy(server: ProductionServer, publicUrl: string, listen: string, reencrypts: boolean) {
+  if (!reencrypts) {
+    const { code, stderr } = await server.run('admin set tls=off');
+    assert.equal(code, 0, stderr);
+    await server.restart();
+  }
+  // The load generator calls an IP address, but nginx can verify only a host name.
+  const edit = (text: string) =>
+    reencrypts
+      ? text.replace('proxy_ssl_name keys.example.com', 'proxy_ssl_name localhost')
+      : text.replace('proxy_pass https:', 'proxy_pass http:');
+  return startNginx({ publicUrl, listen, data: server.data, edit, hasOtherSite: false });
+}
+
 /** Starts the server whose main file is `program`, and registers its cleanup with `closing`. */
 export async function deploy(
   closing: AsyncDisposableStack,
   program: string,
   { backup, objects }: Storage,
+  tlsEndpoint: TlsEndpoint = 'server',
 ): Promise<Deployment> {
   const address = await freeAddress();
   const endpoint = `https://${address}`;
-  const flags = ['--public-url', endpoint, '--listen', address];
+  const hasNginx = tlsEndpoint !== 'server';
+  const listen = hasNginx ? await freeAddress() : address;
+  const flags = ['--public-url', endpoint, '--listen', listen];
+  if (hasNginx) flags.push('--trusted-proxies', '127.0.0.1');
   if (typeof backup === 'object') flags.push('--backup', backup.url, ...bucketFlags('backup', backup));
   if (objects !== undefined) flags.push('--objects', objects.url, ...bucketFlags('objects', objects));
   const hasBackup = backup !== 'none';
   const jurisdictionFlag = await jurisdictionFlagOf(program);
   const server = await startProductionServer(flags.join(' '), { program, hasBackup, jurisdictionFlag });
   closing.defer(server.stop);
+  const nginx = hasNginx ? await startProxy(server, endpoint, listen, tlsEndpoint !== 'nginx') : undefined;
+  if (nginx !== undefined) closing.defer(nginx.stop);
+  const { ca, caFile } = nginx ?? { ca: server.ca, caFile: authorityPath(server.data) };
   const backupStatus = async () => (await getStatus(server.data)).Backup;
   assert.equal((await backupStatus()).Repository !== undefined, hasBackup);
 
-  const settings = sdkSettings(endpoint, server.ca, server.credentials);
+  const settings = sdkSettings(endpoint, ca, server.credentials);
   const s3 = closing.adopt(new S3(settings), (client) => client.destroy());
   const kms = closing.adopt(new KMS(settings), (client) => client.destroy());
   const { KeyMetadata } = await kms.createKey({});
@@ -92,20 +127,21 @@ export async function deploy(
     ServerSideEncryptionConfiguration: { Rules: [{ ApplyServerSideEncryptionByDefault: encryption }] },
   });
   const credentials = await assumeApplicationRole(settings, BUCKET);
-  const root = { port: Number(new URL(endpoint).port), credentials: server.credentials, ca: server.ca };
+  const root = { port: Number(new URL(endpoint).port), credentials: server.credentials, ca };
   const env = {
     AWS_ACCESS_KEY_ID: credentials.accessKeyId,
     AWS_SECRET_ACCESS_KEY: credentials.secretAccessKey,
     AWS_SESSION_TOKEN: credentials.sessionToken,
     AWS_DEFAULT_REGION: settings.region,
     AWS_ENDPOINT_URL: endpoint,
-    AWS_CA_BUNDLE: authorityPath(server.data),
+    AWS_CA_BUNDLE: caFile,
     AWS_CONFIG_FILE: '/dev/null',
     AWS_SHARED_CREDENTIALS_FILE: '/dev/null',
   };
 
   return {
     pid: server.pid,
+    nginxPid: nginx?.pid,
     root,
     role: { ...root, credentials },
     s3: closing.adopt(new S3({ ...settings, credentials }), (client) => client.destroy()),

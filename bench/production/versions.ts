@@ -12,7 +12,7 @@ import type { Storage } from '../harness/deployment.ts';
 import { median, quantile } from '../harness/results.ts';
 import { logProgress } from '../harness/workbench.ts';
 import { WARM_UP_SECONDS } from '../rounds.ts';
-import { measureLoad } from '../speed/measure.ts';
+import { inTurns, measureLoad } from '../speed/measure.ts';
 import { backedUpThroughput, cpuTime, type Metric, type Sample, throughput } from '../speed/results.ts';
 import { FILE_MIB, newPath, PART_MIB } from '../speed/s3-client.ts';
 import { type LockholmServer, type ObjectStore, startLockholm, startObjectStore } from '../speed/servers.ts';
@@ -34,10 +34,6 @@ const FIRST_DOWNLOAD = 'First download';
 const REPEATED_DOWNLOAD = 'Repeated download';
 const ENCRYPT_CONNECTIONS = 64;
 const ENCRYPT_SECONDS = 2;
-
-/** Reverses the order in every other round, so that a machine that is slowing down favours no server. */
-const inTurns = <Item>(items: readonly Item[], round: number): readonly Item[] =>
-  round % 2 === 0 ? items : items.toReversed();
 
 /** Returns a row of the table. Both lists have one figure for each round. */
 function compare(

@@ -8,6 +8,10 @@ import type { MeasuredServer } from './servers.ts';
 
 const round = (value: number): number => Number(value.toFixed(3));
 
+/** Reverses the order in every other round, so that a machine that is slowing down favours no server. */
+export const inTurns = <Item>(items: readonly Item[], round: number): readonly Item[] =>
+  round % 2 === 0 ? items : items.toReversed();
+
 /** Prepares and runs a load, and waits for the server's backup. Rejects if a request or the backup fails. */
 export async function measureLoad(
   workload: { readonly title: string; readonly mibPerRequest?: number },

@@ -58,7 +58,7 @@ async function prepareKms(owner: Target, caller: Target): Promise<KeyLoad> {
 }
 
 /** The workbench only starts and stops servers here, so its options select nothing. */
-function openWorkbench(closing: AsyncDisposableStack): Workbench {
+export function openWorkbench(closing: AsyncDisposableStack): Workbench {
   const bench = new Workbench({
     seconds: 0,
     rounds: 0,

@@ -1,6 +1,8 @@
 /** Formats the results of the speed benchmark as Markdown tables. */
 import { readFileSync } from 'node:fs';
+import { assertDefined } from '../../src/base/ids.ts';
 import { projectPath } from '../harness/paths.ts';
+import { median } from '../harness/results.ts';
 import {
   backedUpThroughput,
   cpuTime,
@@ -33,6 +35,21 @@ function rangeCell(metric: Metric, series: Series): string {
 }
 
 /**
+ * Formats our CPU time divided by a peer's: the median of the runs' ratios, and their range. The two are called
+ * level if the range, as it is printed, includes 1.
+ */
+export function ratioCell(ours: Series, peer: Series): string {
+  const ratios = ours.map(
+    (sample, run) => cpuTime.measure(sample) / cpuTime.measure(assertDefined(peer[run], 'the paired sample')),
+  );
+  const lowest = formatFigure(Math.min(...ratios));
+  const highest = formatFigure(Math.max(...ratios));
+  const isLevel = Number(lowest) <= 1 && Number(highest) >= 1;
+  const verdict = isLevel ? 'level with' : `${formatFigure(median(ratios))} ×`;
+  return `${verdict} ${peer[0].server} (${lowest}–${highest})`;
+}
+
+/**
  * The README's table: the medians of the production configuration, and its CPU time relative to each peer.
  */
 function renderSummary(results: Results): string {
@@ -41,12 +58,7 @@ function renderSummary(results: Results): string {
     all
       .filter(([{ server }]) => server === PRODUCTION)
       .map((ours) => {
-        const ratios = all
-          .filter(([{ server }]) => !isLockholm(server))
-          .map(
-            (peer) =>
-              `${formatFigure(medianOf(cpuTime, ours) / medianOf(cpuTime, peer))} × ${peer[0].server}`,
-          );
+        const ratios = all.filter(([{ server }]) => !isLockholm(server)).map((peer) => ratioCell(ours, peer));
         return [workload, ...metrics.map((metric) => medianCell(metric, ours)), ratios.join(', ')];
       }),
   );

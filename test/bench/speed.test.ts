@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { projectPath } from '../../bench/harness/paths.ts';
 import { renderChart } from '../../bench/speed/chart.ts';
-import type { Results } from '../../bench/speed/results.ts';
-import { renderPages } from '../../bench/speed/tables.ts';
+import type { Results, Sample, Series } from '../../bench/speed/results.ts';
+import { ratioCell, renderPages } from '../../bench/speed/tables.ts';
 
 const read = (path: string): string => readFileSync(projectPath(path), 'utf8');
 
@@ -12,4 +12,17 @@ test('the published chart and tables show the saved results', () => {
   const results: Results = JSON.parse(read('docs/images/speed.json'));
   assert.equal(read('docs/images/speed.svg'), renderChart(results));
   for (const [path, text] of renderPages(results)) assert.equal(readFileSync(path, 'utf8'), text, path);
+});
+
+test('a ratio shows the range of its runs, and is called level if that range includes 1', () => {
+  const run = (server: string, cpuSeconds: number): Sample => ({
+    ...{ workload: 'Encrypt', server, requests: 100, cpuSeconds },
+    ...{ seconds: 1, backupSeconds: 0, p50Ms: 1, p99Ms: 1 },
+  });
+  const ours = (a: number, b: number, c: number): Series => [run('', a), run('', b), run('', c)];
+  const vault: Series = [run('Vault', 1), run('Vault', 2), run('Vault', 4)];
+  assert.equal(ratioCell(ours(0.5, 1.6, 2.4), vault), '0.60 × Vault (0.50–0.80)');
+  assert.equal(ratioCell(ours(1.3, 2.4, 8), vault), '1.3 × Vault (1.2–2.0)');
+  assert.equal(ratioCell(ours(0.87, 1.6, 7), vault), 'level with Vault (0.80–1.8)');
+  assert.equal(ratioCell(ours(1.04, 2.4, 8), vault), 'level with Vault (1.0–2.0)');
 });

@@ -166,8 +166,9 @@ async function isSpinning(pid: number | undefined): Promise<boolean> {
 }
 
 /** Returns the flags of `lockholm` for a bucket: `--NAME-endpoint` and so on, without `--NAME` itself. */
-export const bucketFlags = (name: string, { endpoint, credentials }: BucketSettings): string[] => [
+export const bucketFlags = (name: string, { endpoint, ca, credentials }: BucketSettings): string[] => [
   ...[`--${name}-endpoint`, endpoint],
+  ...(ca === null ? [] : [`--${name}-ca`, ca]),
   ...(credentials === null ? [] : [`--${name}-credentials`, credentials]),
 ];
 

@@ -10,6 +10,8 @@ import { authorityPath } from '../../src/server/operator/tls/authority-files.ts'
 import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
 
 export interface Nginx {
+  /** The master process. */
+  readonly pid: number;
   /** The authority of nginx's own certificate, in PEM, and its file. */
   readonly ca: string;
   readonly caFile: string;
@@ -25,14 +27,17 @@ export interface NginxOptions {
   readonly listen: string;
   /** The data folder of the server, which MUST have started once with `tls: auto`. */
   readonly data: string;
-  /** Changes the shipped file, to show what a mistake does. */
+  /** Changes the shipped file, for example to show what a mistake does. */
   readonly edit?: (text: string) => string;
+  /** If false, nginx has no other default site, and so also serves clients that send no host name in TLS. */
+  readonly hasOtherSite?: boolean;
 }
 
 const SHIPPED = join(import.meta.dirname, '../../packaging/nginx.conf');
 
 /** Starts nginx. Only the names, ports and paths of the shipped file are replaced. */
-export async function startNginx({ publicUrl, listen, data, edit = String }: NginxOptions): Promise<Nginx> {
+export async function startNginx(options: NginxOptions): Promise<Nginx> {
+  const { publicUrl, listen, data, edit = String, hasOtherSite = true } = options;
   const { hostname, port: given } = new URL(publicUrl);
   const port = given || '443';
   const folder = mkdtempSync(join(tmpdir(), 'lockholm-nginx-'));
@@ -53,7 +58,7 @@ export async function startNginx({ publicUrl, listen, data, edit = String }: Ngi
     'lockholm.crt': cert,
     'lockholm.key': key,
     'site.conf': site,
-    'nginx.conf': mainFile(port),
+    'nginx.conf': mainFile(hasOtherSite ? otherSite(port) : ''),
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
 
@@ -72,6 +77,7 @@ export async function startNginx({ publicUrl, listen, data, edit = String }: Ngi
   }
   const caFile = authorityPath(folder);
   return {
+    pid: nginx.pid ?? 0,
     ca: readFileSync(caFile, 'utf8'),
     caFile,
     logged: () => log,
@@ -83,8 +89,11 @@ export async function startNginx({ publicUrl, listen, data, edit = String }: Ngi
   };
 }
 
-/** Like many installations, this one compresses, sets a character set, and has another default site. */
-const mainFile = (port: string): string => `daemon off;
+const otherSite = (port: string): string =>
+  `server { listen 127.0.0.1:${port} ssl default_server; ssl_protocols TLSv1.2 TLSv1.3; ssl_reject_handshake on; }`;
+
+/** Like many installations, this one compresses, sets a character set, and can have another default site. */
+const mainFile = (defaultSite: string): string => `daemon off;
 pid nginx.pid;
 events {}
 http {
@@ -92,7 +101,7 @@ http {
   access_log off;
   gzip on;
   charset utf-8;
-  server { listen 127.0.0.1:${port} ssl default_server; ssl_protocols TLSv1.2 TLSv1.3; ssl_reject_handshake on; }
+  ${defaultSite}
   include site.conf;
 }
 `;

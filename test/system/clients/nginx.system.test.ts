@@ -149,3 +149,15 @@ test('if a proxy changes the host, the error shows the host that arrived', async
     CanonicalRequest: /\nhost:papers\.keys\.test\n/,
   });
 });
+
+test('nginx can end TLS and reach the server over plain HTTP, as the sizing guide describes', async (t) => {
+  assert.equal((await server.run('admin set tls=off s3-customer-keys=http')).code, 0);
+  await server.restart();
+  const url = `https://keys.test:${port + 2}`;
+  const edit = (text: string) => text.replace('proxy_pass https:', 'proxy_pass http:');
+  const ending = await startNginx({ publicUrl: url, listen, data: server.data, edit });
+  t.after(() => ending.stop());
+  const client = new S3(sdkSettings(url, ending.ca, server.credentials));
+  const own = { Bucket, Key: 'own', SSECustomerAlgorithm: 'AES256', SSECustomerKey: 'k'.repeat(32) };
+  assert.equal(await (await client.getObject(own)).Body?.transformToString(), 'secret');
+});
