@@ -28,7 +28,7 @@ import { renderPages, renderTables } from './speed/tables.ts';
 const { values: options } = parseArgs({
   options: {
     publish: { type: 'boolean', default: false },
-    runs: { type: 'string', default: '5' },
+    runs: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '2' },
     'warm-up': { type: 'string', default: '5' },
     redraw: { type: 'boolean', default: false },
