@@ -31,6 +31,7 @@ const rules: readonly Rule[] = [
       'keys/seal/device-main.ts',
       'keys/pkcs11/',
       'base/crypto/import-wrapping.ts',
+      'base/crypto/private-key-file.ts',
     ],
     catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],
   },
@@ -53,6 +54,8 @@ const rules: readonly Rule[] = [
       'keys/algorithms/digest-self-test.ts',
       // It builds keys from numbers whose sizes it has checked.
       'keys/hsm/objects/material.ts',
+      // It parses the file of the user who runs a command.
+      'base/crypto/private-key-file.ts',
     ],
     catches: ['createPrivateKey(pem)', 'subtle.importKey(format, bytes)', 'parseKeyPair(der)'],
   },
@@ -97,7 +100,7 @@ const rules: readonly Rule[] = [
     catches: ['createSecretKey(bytes)'],
   },
   {
-    name: 'keys are exported in keys/engine/ and keys/hsm/ only, public ones in one file of base/, those of TLS in server/operator/tls/',
+    name: 'keys are exported in keys/engine/ and keys/hsm/ only, public ones in one file of base/, those of TLS in server/operator/tls/, and a user’s own for its import',
     pattern: /\.export\(/,
     allowed: [
       'keys/engine/',
@@ -105,6 +108,7 @@ const rules: readonly Rule[] = [
       'keys/hsm/',
       'keys/algorithms/',
       'base/crypto/public-key.ts',
+      'base/crypto/private-key-file.ts',
       'server/operator/tls/',
     ],
     catches: ['key.export({ format })'],

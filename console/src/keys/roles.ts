@@ -8,7 +8,6 @@
  * beside the lists.
  */
 import { administratorActions, userActions } from '../../../src/base/aws/key-roles.ts';
-import { isKeyPair } from '../../../src/base/aws/key-specs.ts';
 import type { KeyMetadata } from '../../../src/base/aws/shapes/kms.ts';
 
 export type Role = 'administrators' | 'users';
@@ -56,7 +55,7 @@ export function statementsFor(
   arns: readonly string[],
   canDelete = true,
 ): readonly Statement[] {
-  const { KeySpec = 'SYMMETRIC_DEFAULT', KeyUsage = 'ENCRYPT_DECRYPT' } = key;
+  const { KeySpec = 'SYMMETRIC_DEFAULT' } = key;
   if (arns.length === 0) return [];
   if (role === 'administrators')
     return [
@@ -71,7 +70,7 @@ export function statementsFor(
     ];
   const forServices = { Bool: { 'kms:GrantIsForAWSResource': 'true' } };
   return [
-    allow('KeyUsers', arns, [...userActions[KeyUsage], ...(isKeyPair(KeySpec) ? ['GetPublicKey'] : [])]),
+    allow('KeyUsers', arns, userActions(key)),
     // Attaching a volume creates a grant in the user's name.
     ...(KeySpec === 'SYMMETRIC_DEFAULT'
       ? [allow('KeyUsersAttachVolumes', arns, ['CreateGrant', 'ListGrants', 'RevokeGrant'], forServices)]

@@ -1,6 +1,5 @@
 /**
- * Converts public keys between PEM, DER and JWK. Outside keys/engine/ and keys/hsm/, only this module exports
- * keys, and only public ones.
+ * Converts public keys between PEM, DER and JWK. It never exports a private key.
  */
 import { createPublicKey, type KeyObject, type webcrypto } from 'node:crypto';
 import { parsePublicKey } from './untrusted.ts';

@@ -1,11 +1,18 @@
 /** Reads key material, and imports it into KMS. */
 
+import { isKeyPair } from '../../base/aws/key-specs.ts';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { wrapMaterial } from '../../base/crypto/import-wrapping.ts';
+import {
+  importableKeyPairs,
+  type PrivateKeyProblem,
+  parsePrivateKeyFile,
+} from '../../base/crypto/private-key-file.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { crossesNetworkInPlaintext } from '../../base/net/loopback.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { readInput } from '../terminal/file-arguments.ts';
+import { quoteForShell } from '../terminal/output.ts';
 import { readableSize } from '../terminal/progress.ts';
 import type { ApiClient } from './api-client.ts';
 import { commandLine } from './command-line.ts';
@@ -15,20 +22,50 @@ import { ignoreError, showStep } from './task.ts';
 export const WRAPPING = 'RSA_AES_KEY_WRAP_SHA_256';
 const KEY_SIZE = 32;
 
+const SYMMETRIC_FORMAT = `symmetric key material is ${KEY_SIZE} raw bytes. Decode it if it is hexadecimal or base64.`;
+
 /** Reads the material of an AES-256 key. Rejects with a Failure if the file has another size. */
 export async function readSymmetricMaterial(file: string): Promise<Buffer> {
   const material = await readInput(file);
   if (material.length === KEY_SIZE) return material;
+  throw new Failure(`${file} has ${readableSize(material.length)}, but ${SYMMETRIC_FORMAT}`, EXIT_USAGE);
+}
+
+/**
+ * Converts the content of `file`, an AES-256 key or a private key, to the form that KMS imports. Throws a
+ * Failure for any other content. `fromStdin` is the current command with `-` as its file.
+ */
+export function parseMaterial(
+  content: Buffer,
+  file: string,
+  fromStdin: string,
+): { readonly material: Buffer; readonly spec: kms.KeySpec } {
+  if (content.length === KEY_SIZE) return { material: content, spec: 'SYMMETRIC_DEFAULT' };
+  const key = parsePrivateKeyFile(content);
+  content.fill(0);
+  const problems: Record<PrivateKeyProblem, string> = {
+    'not-a-key': `is not a private key in PEM. It has ${readableSize(content.length)}, and ${SYMMETRIC_FORMAT}`,
+    'no-private-key': 'has no private key. KMS cannot import a public key or a certificate.',
+    several: 'has more than one private key. Copy the one to import into a file of its own.',
+    openssh: 'is in the format of OpenSSH. Convert a copy of it with ssh-keygen -p -m PKCS8 -f COPY.',
+    encrypted: `is encrypted. To import it without writing a decrypted copy, run:\n  openssl pkey -in ${file === '-' ? 'FILE' : quoteForShell(file)} | ${fromStdin}`,
+    damaged: 'has a private key that is damaged, incomplete or of an unknown type.',
+  };
+  if (typeof key === 'string') throw new Failure(`${file} ${problems[key]}`, EXIT_USAGE);
+  if (key.spec !== undefined) return { material: key.pkcs8, spec: key.spec };
+  key.pkcs8.fill(0);
   throw new Failure(
-    `${file} has ${readableSize(material.length)}, but key material is ${KEY_SIZE} raw bytes. Decode it if it is hexadecimal or base64. For a private key, see docs/kms/importing-key-material.md#import-a-private-key.`,
+    `${file} has a key of the type ${key.algorithm}. KMS imports only these private keys: ${importableKeyPairs.join(', ')}.`,
     EXIT_USAGE,
   );
 }
 
 /** Returns the error for a reimport of material that the key never had. */
-export const otherMaterial = ({ target }: ApiClient, name: string, file: string): Failure =>
+export const otherMaterial = ({ target }: ApiClient, key: Key, name: string, file: string): Failure =>
   new Failure(
-    `${name} has other key material. Nothing was imported. If you want to rotate the key to this material, run:\n  ${commandLine(target, 'key', 'rotate', name, '--material', file)}`,
+    isKeyPair(key.KeySpec ?? 'SYMMETRIC_DEFAULT')
+      ? `${file} is not the private key of ${name}. Nothing was imported. To use this private key, import it under a new alias.`
+      : `${name} has other key material. Nothing was imported. If you want to rotate the key to this material, run:\n  ${commandLine(target, 'key', 'rotate', name, '--material', file)}`,
   );
 
 /** Throws a Failure for plain HTTP beyond loopback. Only the connection authenticates a wrapping key. */

@@ -3,6 +3,7 @@
  * applications never find a key that is half set up.
  */
 import { rm } from 'node:fs/promises';
+import { keySpecs } from '../../base/aws/key-specs.ts';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import * as lockholm from '../../base/aws/shapes/lockholm.ts';
 import { assertDefined } from '../../base/ids.ts';
@@ -22,6 +23,8 @@ export interface KeyPlan {
     kms.CreateKeyRequest,
     'Origin' | 'CustomKeyStoreId' | 'XksKeyId' | 'Description' | 'KeySpec' | 'KeyUsage'
   >;
+  /** Set if `complete` lets KMS refuse any material that an existing key has not had before. */
+  readonly onlyReimports?: true;
   /** Replaces the plain call of CreateKey, such as to add a key policy. */
   create?(request: kms.CreateKeyRequest): Promise<kms.CreateKeyResponse>;
   /**
@@ -94,8 +97,9 @@ export const createNamedKey = (api: ApiClient, plan: KeyPlan): Promise<TaskResul
     if (difference !== undefined) throw aliasTaken(alias, difference);
     // Refuse an existing key that awaits its first import. This command never leaves an alias on such a key,
     // so another user may have created it, with a policy that would give that user access to the imported
-    // material.
-    if (named?.Origin === 'EXTERNAL' && named.CurrentKeyMaterialId === undefined)
+    // material. Only a key that rotates reports whether it has had material, so KMS checks the others.
+    const kmsChecks = plan.onlyReimports && !keySpecs[request.KeySpec ?? 'SYMMETRIC_DEFAULT'].rotates;
+    if (named?.Origin === 'EXTERNAL' && named.CurrentKeyMaterialId === undefined && !kmsChecks)
       throw aliasTaken(alias, 'it is an empty key that was created in another way');
     if (named !== undefined) await plan.complete(named, false);
     const key = named ?? (await setUpKey(api, plan, progressFile));

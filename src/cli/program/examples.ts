@@ -38,6 +38,7 @@ migrate ciphertexts secrets/ --source-profile old --profile new --map-key alias/
 
 key create invoices --user billing --rotate-days 365
 key import invoices my-key.bin
+key import releases private-key.pem --user build
 key reimport invoices my-key.bin --expires-in 365
 key list
 key list --unused 90

@@ -17,8 +17,8 @@ import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 
 const roles = [
-  { option: 'admin', Sid: 'KeyAdministrators', actions: administratorActions },
-  { option: 'user', Sid: 'KeyUsers', actions: userActions.ENCRYPT_DECRYPT },
+  { option: 'admin', Sid: 'KeyAdministrators', actionsFor: () => administratorActions },
+  { option: 'user', Sid: 'KeyUsers', actionsFor: userActions },
 ] as const;
 
 const WHO = 'a user name, role/NAME or an ARN; may be repeated';
@@ -30,7 +30,11 @@ export const addAccessOptions = optionGroup((command) =>
       `a key administrator, who can manage the key, its policy and its grants: ${WHO}`,
       addPrincipal,
     )
-    .option('--user <who>', `a key user, who can encrypt and decrypt: ${WHO}`, addPrincipal),
+    .option(
+      '--user <who>',
+      `a key user, who can use the key, such as to decrypt or sign: ${WHO}`,
+      addPrincipal,
+    ),
 );
 
 export type AccessOptions = OptionsOf<typeof addAccessOptions>;
@@ -43,10 +47,10 @@ function addPrincipal(who: string, before: readonly string[] = []): readonly str
 const arnOf = (who: string, account: string): string =>
   who.startsWith('arn:') ? who : `arn:aws:iam::${account}:${who.includes('/') ? who : `user/${who}`}`;
 
-const statementsFor = (options: AccessOptions, account: string) =>
-  roles.flatMap(({ option, Sid, actions }) => {
+const statementsFor = (options: AccessOptions, account: string, key: Pick<Key, 'KeySpec' | 'KeyUsage'>) =>
+  roles.flatMap(({ option, Sid, actionsFor }) => {
     const AWS = options[option]?.map((who) => arnOf(who, account));
-    const Action = actions.map((action) => `kms:${action}`);
+    const Action = actionsFor(key).map((action) => `kms:${action}`);
     return AWS === undefined ? [] : [{ Sid, Effect: 'Allow', Principal: { AWS }, Action, Resource: '*' }];
   });
 
@@ -64,7 +68,7 @@ export async function createWithAccess(
   if (principalsIn(options).length === 0) return api.call(kms, 'CreateKey', request);
   const account = await api.fetchAccountId();
   const policy = JSON.parse(defaultKeyPolicy(account)) as { Statement: Statement[] };
-  policy.Statement.push(...statementsFor(options, account));
+  policy.Statement.push(...statementsFor(options, account, request));
   return api
     .call(kms, 'CreateKey', { ...request, Policy: JSON.stringify(policy) })
     .catch((error: unknown) => explainRefusal(api, error, options, account));
@@ -128,7 +132,7 @@ export async function applyAccess(
   options: AccessOptions,
 ): Promise<void> {
   const account = assertDefined(key.AWSAccountId, 'account');
-  const wanted = statementsFor(options, account);
+  const wanted = statementsFor(options, account, key);
   // Check a new key even if no option is given, because an interrupted run may have created it with `--admin`
   // or `--user`.
   if (wanted.length === 0 && !isNew) return;

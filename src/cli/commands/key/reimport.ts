@@ -1,10 +1,12 @@
 /** `lockholm key reimport`: imports a key's existing material again, with a new expiry. */
 
 import { type Command, InvalidArgumentError } from 'commander';
+import { isKeyPair } from '../../../base/aws/key-specs.ts';
 import { DAY_MS } from '../../../base/clock.ts';
 import { ApiClient } from '../../client/api-client.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';
-import { otherMaterial, prepareImport } from '../../client/key-material.ts';
+import { otherMaterial, parseMaterial, prepareImport } from '../../client/key-material.ts';
 import { describeKey, stateText, usabilityOf } from '../../client/named-key.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -30,16 +32,19 @@ export function registerReimport(group: Command): void {
       parseExpiry,
     );
   addTaskOptions(command).action(async (name, file, options) => {
-    const material = await readInput(file);
+    const content = await readInput(file);
     const api = await ApiClient.open(options);
     const key = await describeKey(api, name);
     if (key.Origin !== 'EXTERNAL') throw new Failure(`${name} does not use imported material.`);
     const { expiresIn } = options;
+    const fromStdin = commandLine(options, 'key', 'reimport', name, '-', '--expires-in', `${expiresIn}`);
+    const isPrivateKey = isKeyPair(key.KeySpec ?? 'SYMMETRIC_DEFAULT');
+    const material = isPrivateKey ? parseMaterial(content, file, fromStdin).material : content;
     const ValidTo =
       expiresIn === 'never' ? undefined : Date.now() + Math.min(expiresIn * DAY_MS, MAX_VALIDITY_MS);
     const tryImport = await prepareImport(api, key, material);
     if (!(await tryImport({ ImportType: 'EXISTING_KEY_MATERIAL', ValidTo })))
-      throw otherMaterial(api, name, file);
+      throw otherMaterial(api, key, name, file);
     const after = await describeKey(api, key.KeyId);
     const Usability = await usabilityOf(api, after);
     if (options.json) return printJson({ KeyMetadata: after, Usability });
