@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { createHmac, generateKeyPairSync, randomBytes } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Page } from 'playwright-core';
@@ -38,6 +38,12 @@ async function createKey(alias: string, input: object = {}): Promise<KeyMetadata
   return key;
 }
 
+const invalidPrincipals = {
+  '*': '* would allow every account on this server.',
+  'arn:aws:iam::000000000000:user/*': 'A principal cannot contain a wildcard.',
+  uma: 'uma is not the ARN of a user, a role or an account.',
+};
+
 test('the wizard creates a key that its user can use and its administrator can manage, and so does its command', async (t) => {
   const ada = await createUser('ada', []);
   const uma = await createUser('uma', []);
@@ -60,7 +66,16 @@ test('the wizard creates a key that its user can use and its administrator can m
   await choose(page, 'Key administrators', 'ada');
   await page.keyboard.press('Escape');
   await checkPage(page, 'wizard-administrators');
-  await button(page, 'Next').click();
+  for (const step of ['Key administrators', 'Key users']) {
+    for (const [typed, problem] of Object.entries(invalidPrincipals)) {
+      await field(page, 'Other principals').fill(`arn:aws:iam::000000000000:user/uma ${typed}`);
+      await button(page, 'Next').click();
+      await sees(page, problem);
+      await page.getByRole('button').and(page.getByLabel(step)).waitFor();
+    }
+    await field(page, 'Other principals').fill('');
+    if (step === 'Key administrators') await button(page, 'Next').click();
+  }
   await field(page, 'Other principals').fill('arn:aws:iam::000000000000:user/uma');
   await button(page, 'Next').click();
   await button(page, 'Equivalent aws command').click();
@@ -193,9 +208,14 @@ test('rotation, aliases, tags and grants can be changed', async (t) => {
 
   await tab(page, 'Grants');
   dialog = await openDialog(page, 'Create grant');
-  await field(dialog, 'Grantee').fill('arn:aws:iam::000000000000:user/gil');
   await choose(page, 'Operations', 'Decrypt');
   await dialog.getByRole('heading').click();
+  for (const [typed, problem] of Object.entries(invalidPrincipals)) {
+    await field(dialog, 'Grantee').fill(typed);
+    await sees(dialog, problem);
+    assert.ok(await button(dialog, 'Create grant').isDisabled());
+  }
+  await field(dialog, 'Grantee').fill('arn:aws:iam::000000000000:user/gil');
   await button(dialog, 'Add context').click();
   await field(dialog, 'Context key').fill('purpose');
   await field(dialog, 'Context value').fill(HOSTILE);
@@ -373,6 +393,44 @@ test('an imported symmetric key refuses a file of the wrong size, and rotates to
   await submit(await openDialog(page, 'Rotate now'), 'Rotate now');
   await row(page, 'Non current').waitFor();
   await checkPage(page, 'key-material');
+});
+
+test('a signing key offers its public key, and a replica with the same policy', async (t) => {
+  const { KeyId } = await createKey('releases', {
+    KeySpec: 'RSA_2048',
+    KeyUsage: 'SIGN_VERIFY',
+    MultiRegion: true,
+  });
+  const Policy = (await kms('GetKeyPolicy', { KeyId })).Policy?.replace('Enable IAM', 'Inherited');
+  await kms('PutKeyPolicy', { KeyId, Policy });
+  const page = await open(t, `/keys/${KeyId}?tab=public-key`);
+  const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'Download').click()]);
+  assert.equal(readFileSync(await download.path(), 'utf8'), await run(await commandIn(page)));
+  await checkPage(page, 'key-public-key');
+
+  await tab(page, 'Regions');
+  await button(page, 'Create replica').click();
+  await choose(page, 'Replica Region', 'eu-west-1');
+  await checkPage(page, 'key-replica');
+  await button(page, 'Create replica').click();
+  await link(page, 'eu-west-1').click();
+  await row(page, 'Replica').waitFor();
+  await button(page, 'Region: eu-west-1').waitFor();
+  await tab(page, 'Key policy');
+  await sees(page, 'Inherited User Permissions');
+});
+
+test('a path of the documentation in a message from the server is a link to that page', async (t) => {
+  const page = await open(t, '/access/groups');
+  const path = 'docs/operations/rollback-recovery.md';
+  const json = { __type: 'KMSInternalException', message: `See ${path}#refused-rows, not docs/my/file.md.` };
+  await page.route('**/', (route) => route.fulfill({ status: 500, json }));
+  await goTo(page, '/keys/any');
+  const links = page.getByRole('alert').getByRole('link');
+  const [opened] = await Promise.all([page.context().waitForEvent('page'), links.click()]);
+  assert.equal(await opened.locator('pre').textContent(), readFileSync(path, 'utf8'));
+  // Long lines wrap.
+  assert.ok(await opened.evaluate('document.documentElement.scrollWidth <= innerWidth'));
 });
 
 test('10,000 keys with aliases cost one call for each page of a listing, and none for a row', async (t) => {

@@ -75,10 +75,11 @@ for (const [name, command, hasTerminal] of [
 function cloneWithConsole(t: TestContext): Clone {
   const clone = new Clone();
   t.after(() => clone.remove());
-  for (const folder of ['console/src', 'console/node_modules', 'src/base', 'src/custody'])
+  for (const folder of ['console/src', 'console/node_modules', 'src/base', 'src/custody', 'docs'])
     mkdirSync(join(clone.path, folder), { recursive: true });
   for (const name of ['package-lock.json', 'index.html', 'vite.config.js'])
     clone.write(`console/${name}`, '');
+  clone.write('SECURITY.md', '');
   clone.write(
     'src/main.ts',
     "process.on('SIGTERM', () => process.exit(7)).on('disconnect', process.exit).send({});",

@@ -217,8 +217,17 @@ async function saveScreenshots(page: Page, name: string): Promise<void> {
   await page.emulateMedia({ colorScheme: 'light' });
 }
 
+/** Fails if the page names a guide by its path without linking to it. Commands and data are exempt. */
+async function checkGuideLinks(page: Page): Promise<void> {
+  const unlinked = await page.evaluate(`[...document.querySelectorAll('body :not(a, a *, pre *, code)')]
+    .flatMap((element) => [...element.childNodes].map((node) => node.nodeValue ?? ''))
+    .filter((text) => /[ (]docs[/][a-z-]+[/][a-z0-9-]+[.]md/.test(text))`);
+  assert.deepEqual(unlinked, []);
+}
+
 /** The checks that every page gets, once its content has loaded. */
 export async function checkPage(page: Page, name: string): Promise<void> {
+  await checkGuideLinks(page);
   await checkAccessibility(page);
   await saveScreenshots(page, name);
 }

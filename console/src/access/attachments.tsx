@@ -5,6 +5,7 @@ import { Actions } from '../components/details.tsx';
 import { ConfirmButton, calling, DialogButton, type DialogProps } from '../components/dialogs.tsx';
 import { SelectField, TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
+import { Prose } from '../components/prose.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
 import { nameColumn } from './columns.tsx';
 import { type Holder, nameInput } from './holder.ts';
@@ -84,7 +85,7 @@ function AttachPolicy({ onClose, ...holder }: Holder & DialogProps) {
       {error ? (
         <TextField
           label="Policy ARN"
-          warningText={`The policies could not be listed. ${error.message}`}
+          warningText={<Prose>{`The policies could not be listed. ${error.message}`}</Prose>}
           value={PolicyArn}
           onChange={(text) => setArn(text.trim())}
         />

@@ -20,6 +20,7 @@ import { Link } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { notify } from '../components/notifications.tsx';
 import { Page } from '../components/page.tsx';
+import { Prose } from '../components/prose.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { Time, timeColumn } from '../components/time.tsx';
 
@@ -187,7 +188,7 @@ function Effects({ Keys, Permissions, OtherAccounts, kept, onKeep }: EffectsProp
           {Permissions.map(({ Name, Why, Steps }) => (
             <div key={`${Name} ${Why}`}>
               <Box variant="p">
-                {Name}: {Why}
+                {Name}: <Prose>{Why}</Prose>
               </Box>
               {Steps.length > 0 && <CodeBlock name="command">{Steps.join('\n')}</CodeBlock>}
             </div>

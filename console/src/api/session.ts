@@ -24,6 +24,12 @@ export const region = createStore(initialRegion);
 
 export const useRegion = (): string => useStore(region);
 
+/** Opens a page, such as `/keys`, in another Region. The page is not reloaded, so the user stays signed in. */
+export function switchRegion(id: string, path: string): void {
+  history.pushState(null, '', `/${id}${path}`);
+  region.set(id);
+}
+
 /** Returns the signed-in principal. Pages are only rendered while a user is signed in. */
 export function useIdentity(): Pick<Session, 'account' | 'arn'> {
   const { account = '', arn = '' } = useStore(session) ?? {};

@@ -3,6 +3,7 @@ import Box from '@cloudscape-design/components/box';
 import Button from '@cloudscape-design/components/button';
 import { useState } from 'react';
 import { unpadded } from '../../../src/base/text/printable.ts';
+import { Prose } from '../components/prose.tsx';
 import { sizeText } from '../components/size.ts';
 import type { Entry, Item } from './listing.ts';
 
@@ -62,7 +63,9 @@ export function ItemList<Each>({ title, items, textOf }: ItemListProps<Each>) {
           .slice(0, shown)
           .map(textOf)
           .map((line) => (
-            <li key={line}>{line}</li>
+            <li key={line}>
+              <Prose>{line}</Prose>
+            </li>
           ))}
       </ul>
       {items.length > shown && (

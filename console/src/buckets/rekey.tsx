@@ -17,6 +17,7 @@ import { DialogButton, type DialogProps } from '../components/dialogs.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { Loading } from '../components/loaded.tsx';
 import { notify, warn } from '../components/notifications.tsx';
+import { Prose } from '../components/prose.tsx';
 import { useCustody } from '../custody/queries.ts';
 import { KeyField } from '../keys/key-field.tsx';
 
@@ -96,13 +97,17 @@ function Preview({ name, keyArn }: { readonly name: string; readonly keyArn: str
   if (error)
     return (
       <Alert type="warning" header="Who would lose or gain access could not be checked">
-        {error.message}
+        <Prose>{error.message}</Prose>
       </Alert>
     );
   if (data === undefined) return <Loading />;
   return (
     <>
-      {data.Advice && <Alert type="info">{data.Advice}</Alert>}
+      {data.Advice && (
+        <Alert type="info">
+          <Prose>{data.Advice}</Prose>
+        </Alert>
+      )}
       {needsConsent(data) && (
         <Alert type="warning" header="This key changes who has access">
           {previewLines(data).map((line) => (

@@ -1,6 +1,7 @@
 /** Uploads files to a bucket and downloads objects. Their content is never rendered in the page. */
 import { hasCode } from '../api/error.ts';
 import { childText, type S3Request, s3, sendToS3 } from '../api/s3.ts';
+import { saveFile } from '../components/save-file.ts';
 
 interface ObjectName {
   readonly bucket: string;
@@ -18,11 +19,6 @@ const PART_BYTES = 8 * 1024 ** 2;
 const MAX_PARTS = 10_000;
 /** The largest download. The browser buffers the whole object before it saves the file. */
 export const MAX_DOWNLOAD_BYTES = 1024 ** 3;
-/**
- * How long a download's blob URL stays valid. The browser does not report when it has started to save the
- * file.
- */
-const SAVE_MS = 60_000;
 
 /**
  * Stores a file with the bucket's default encryption. Unless `mayReplace` is set, it rejects if the object
@@ -109,8 +105,5 @@ export async function download(
   const content = await new Response(body?.pipeThrough(counter)).blob().catch((cause: unknown) => {
     throw new Error('The download was interrupted. Try again, or use the aws command.', { cause });
   });
-  // A blob URL has the console's origin, so give it a content type that no browser renders.
-  const href = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }));
-  Object.assign(document.createElement('a'), { href, download: object.key.split('/').at(-1) }).click();
-  setTimeout(() => URL.revokeObjectURL(href), SAVE_MS);
+  saveFile(object.key.split('/').at(-1) ?? '', content);
 }

@@ -1,6 +1,7 @@
 import Alert from '@cloudscape-design/components/alert';
 import Button from '@cloudscape-design/components/button';
 import { ApiError, isAccessDenied } from '../api/error.ts';
+import { Prose } from './prose.tsx';
 
 interface ErrorAlertProps {
   readonly error: Error;
@@ -24,7 +25,7 @@ export function ErrorAlert({ error, onRetry }: ErrorAlertProps) {
           )
         }
       >
-        {error.message}
+        <Prose>{error.message}</Prose>
       </Alert>
     </div>
   );

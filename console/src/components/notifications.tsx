@@ -2,6 +2,7 @@
 
 import Flashbar from '@cloudscape-design/components/flashbar';
 import { createStore, useStore } from '../api/store.ts';
+import { Prose } from './prose.tsx';
 
 const message = createStore<{ readonly type: 'success' | 'warning'; readonly content: string } | undefined>(
   undefined,
@@ -25,5 +26,13 @@ export function Notifications() {
     ariaRole: 'status',
     onDismiss: () => notify(undefined),
   } as const;
-  return <Flashbar items={shown === undefined ? [] : [{ ...common, ...shown, id: shown.content }]} />;
+  return (
+    <Flashbar
+      items={
+        shown === undefined
+          ? []
+          : [{ ...common, ...shown, content: <Prose>{shown.content}</Prose>, id: shown.content }]
+      }
+    />
+  );
 }

@@ -6,6 +6,7 @@ import { type ReactNode, useState } from 'react';
 import { hasCode } from '../api/error.ts';
 import { ActionForm, type ActionFormProps } from './form.tsx';
 import { notify } from './notifications.tsx';
+import { Prose } from './prose.tsx';
 
 /** Pretty-prints a policy, unless it already has line breaks. */
 export const indent = (policy: string): string =>
@@ -74,7 +75,7 @@ export function PolicyEditor({
         stretch
         label="Policy document"
         constraintText={constraintText}
-        errorText={syntaxErrorOf(text) ?? (rejected?.text === text && rejected.reason)}
+        errorText={syntaxErrorOf(text) ?? (rejected?.text === text && <Prose>{rejected.reason}</Prose>)}
       >
         <div className="code-input">
           <Textarea

@@ -4,6 +4,7 @@ import StatusIndicator, { type StatusIndicatorProps } from '@cloudscape-design/c
 import type { UseQueryResult } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { isAccessDenied } from '../api/error.ts';
+import { Prose } from './prose.tsx';
 
 /**
  * Formats a state for display: `PendingDeletion`, `PENDING_DELETION` and `pending-deletion` all become
@@ -63,7 +64,9 @@ export function LoadedCell<Data>({
   if (query.error)
     return (
       <div className="wide-cell">
-        <StatusIndicator type="error">{query.error.message}</StatusIndicator>
+        <StatusIndicator type="error">
+          <Prose>{query.error.message}</Prose>
+        </StatusIndicator>
       </div>
     );
   return query.data === undefined ? (

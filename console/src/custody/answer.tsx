@@ -14,6 +14,7 @@ import { parseStep } from '../../../src/base/text/next-step.ts';
 import type { AskCustodyResponse, Question } from '../api/lockholm.ts';
 import { server } from '../api/server.ts';
 import { RekeyStep } from '../buckets/rekey.tsx';
+import { Prose } from '../components/prose.tsx';
 import { PathDiagram, Steps } from './diagram.tsx';
 import { Sentences, type Tone } from './verdict.tsx';
 
@@ -55,16 +56,22 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
           <strong className={tone}>{Answer}.</strong> {Because} {Noticed}
         </p>
         {answer.Caveats.map((caveat) => (
-          <p key={caveat}>{caveat}</p>
+          <p key={caveat}>
+            <Prose>{caveat}</Prose>
+          </p>
         ))}
-        {Assumed && !onAssumption && <p>{Assumed}</p>}
+        {Assumed && !onAssumption && (
+          <p>
+            <Prose>{Assumed}</Prose>
+          </p>
+        )}
         {action}
       </div>
       {Next !== '' && (
         <div>
           <p className="small">{answer.Level === 'no' ? 'Keep in mind' : 'Next step'}</p>
           <p>
-            {Next}{' '}
+            <Prose>{Next}</Prose>{' '}
             {After && (
               <>
                 The answer then becomes <strong className={After.Level}>{After.Answer}</strong>.
@@ -127,7 +134,7 @@ export const StepList = ({ steps }: { readonly steps: readonly string[] }) => (
   <ol className="advice">
     {[...new Set(steps.flatMap(withExports))].map(parseStep).map(({ instruction, command }) => (
       <li key={instruction + command}>
-        {instruction}
+        <Prose>{instruction}</Prose>
         {instruction !== '' && command !== '' && ' '}
         {command !== '' && (
           <CopyToClipboard

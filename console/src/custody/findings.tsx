@@ -10,6 +10,7 @@ import { Fragment, useState } from 'react';
 import type { Finding, ListCustodyFindingsResponse } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';
+import { Prose } from '../components/prose.tsx';
 import { AnswerPanel } from './answer.tsx';
 import { useCustody } from './queries.ts';
 import { custodyPath } from './question.ts';
@@ -46,7 +47,7 @@ export function FindingItem({ finding: { Title, Text, Actor, Subjects }, labels 
   return (
     <li>
       <h3>{Title}</h3>
-      {capitalize(Text)}{' '}
+      <Prose>{capitalize(Text)}</Prose>{' '}
       {Subjects.slice(0, limit).map((subject, i) => (
         <Fragment key={subject}>
           {i > 0 && ', '}

@@ -15,6 +15,7 @@ import { useIdentity } from '../api/session.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
+import { Prose } from '../components/prose.tsx';
 import { Time } from '../components/time.tsx';
 import { AnswerPanel } from './answer.tsx';
 import { OptionTable } from './encryption-options.tsx';
@@ -151,7 +152,7 @@ function Report({ comparison, pages, time }: ReportProps) {
                 Finding {index + 1}: {Title}
               </h3>
               <p>
-                {capitalize(Text)} {namesOf(names)}.
+                <Prose>{capitalize(Text)}</Prose> {namesOf(names)}.
               </p>
               {isNew && index < MAX_EXPLAINED && (
                 <Explained who={Actor} subject={Subjects[0] ?? ''} label={names[0] ?? ''} />

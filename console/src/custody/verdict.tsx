@@ -8,6 +8,7 @@ import SpaceBetween from '@cloudscape-design/components/space-between';
 import type { ReactNode } from 'react';
 import { assumptions, levelStyles, levels, levelText } from '../../../src/custody/levels.ts';
 import type { Level, Rating, Reader } from '../api/lockholm.ts';
+import { Prose } from '../components/prose.tsx';
 import './custody.css';
 
 /**
@@ -93,7 +94,9 @@ export const Assumptions = ({ more }: { readonly more: readonly string[] }) => (
 export const Sentences = ({ all }: { readonly all: readonly string[] }) => (
   <ul className="sentences">
     {[...new Set(all)].map((sentence) => (
-      <li key={sentence}>{sentence}</li>
+      <li key={sentence}>
+        <Prose>{sentence}</Prose>
+      </li>
     ))}
   </ul>
 );

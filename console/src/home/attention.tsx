@@ -13,6 +13,7 @@ import { useCall } from '../api/queries.ts';
 import { useRegion } from '../api/session.ts';
 import { LinkButton } from '../components/link.tsx';
 import { Loading } from '../components/loaded.tsx';
+import { Prose } from '../components/prose.tsx';
 import { useBackends } from '../hsms/queries.ts';
 import { type Backends, clusterProblem, type Problem, storeProblem } from '../usability/problems.ts';
 import { Advice, CheckAgainButton } from '../usability/usability.tsx';
@@ -33,7 +34,13 @@ export function Attention() {
   };
   const failures = Object.entries(checks).flatMap(([name, queries]) => {
     const error = queries.find((query) => query.error)?.error;
-    return error ? <li key={name}>{`${name}: ${error.message}`}</li> : [];
+    return error ? (
+      <li key={name}>
+        <Prose>{`${name}: ${error.message}`}</Prose>
+      </li>
+    ) : (
+      []
+    );
   });
   const isLoading = Object.values(checks)
     .flat()
@@ -158,7 +165,7 @@ function useBackups({ clusters }: Backends) {
     const header = `${id === undefined ? 'Your keys' : `The keys of ${id}`} are not safely backed up`;
     return (
       <Alert key={header} type="warning" header={header}>
-        {problems[i]}
+        <Prose>{problems[i]}</Prose>
       </Alert>
     );
   });

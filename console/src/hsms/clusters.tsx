@@ -12,6 +12,7 @@ import { Actions, Details } from '../components/details.tsx';
 import { CommandButton } from '../components/dialogs.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { Page } from '../components/page.tsx';
+import { Prose } from '../components/prose.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { inWords, isChanging, State } from '../components/state.tsx';
 import { Time, timeColumn } from '../components/time.tsx';
@@ -154,7 +155,7 @@ function ClusterParts({ cluster, backends }: { readonly cluster: Cluster; readon
           stateColumn,
           { header: 'Address', value: ({ EniIp }) => EniIp },
           { header: 'Zone', value: ({ AvailabilityZone }) => AvailabilityZone },
-          { header: 'Problem', value: ({ StateMessage }) => StateMessage },
+          { header: 'Problem', cell: ({ StateMessage = '-' }) => <Prose>{StateMessage}</Prose> },
         ]}
         empty="This cluster has no HSMs."
       />

@@ -17,6 +17,7 @@ import { asList, useCall } from '../api/queries.ts';
 import { ActionModal, type ActionModalProps } from '../components/form.tsx';
 import { Link } from '../components/link.tsx';
 import { Loading } from '../components/loaded.tsx';
+import { Prose } from '../components/prose.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
 import { inWords } from '../components/state.tsx';
 import { Time } from '../components/time.tsx';
@@ -50,7 +51,7 @@ function Dependents({ metadata, query }: KeyProps & { readonly query: ReturnType
   if (error || data === undefined)
     return (
       <Alert type="warning" header="The dependent data could not be listed">
-        Assume that some data needs this key. {error?.message}
+        Assume that some data needs this key. <Prose>{error?.message}</Prose>
       </Alert>
     );
   return (

@@ -12,6 +12,7 @@ import { ActionModal } from '../components/form.tsx';
 import { filled, type Pair, PairsField } from '../components/pairs-field.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
 import { timeColumn } from '../components/time.tsx';
+import { principalError } from './create/draft.ts';
 import type { KeyProps } from './key.tsx';
 
 const granteeOf = (grant: GrantListEntry) => grant.GranteePrincipal ?? grant.GranteeServicePrincipal;
@@ -85,6 +86,7 @@ function CreateGrant({ metadata: { KeyId }, onClose }: KeyProps & DialogProps) {
     context: [] as readonly Pair[],
   });
   const required = filled(context);
+  const granteeError = principalError(grantee.trim());
   const input = {
     KeyId,
     GranteePrincipal: grantee.trim(),
@@ -96,13 +98,14 @@ function CreateGrant({ metadata: { KeyId }, onClose }: KeyProps & DialogProps) {
     <ActionModal
       title="Create a grant"
       submitText="Create grant"
-      disabled={grantee === '' || operations.length === 0}
+      disabled={granteeError !== undefined || operations.length === 0}
       onClose={onClose}
       {...calling(kms, 'CreateGrant', input, 'The grant was created.')}
     >
       <TextField
         label="Grantee"
         description="The ARN of a user, a role or an account."
+        errorText={grantee !== '' && granteeError}
         value={grantee}
         onChange={(text) => change({ grantee: text })}
       />

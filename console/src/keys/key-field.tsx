@@ -3,6 +3,7 @@
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';
 import { SelectField, TextField } from '../components/fields.tsx';
+import { Prose } from '../components/prose.tsx';
 import { keyProblem } from '../usability/problems.ts';
 import { UsabilityAlert } from '../usability/usability.tsx';
 import { useKey, useKeyProblem, useKeys } from './key.tsx';
@@ -45,7 +46,9 @@ export function KeyField({ value, onChange, defaultLabel }: KeyFieldProps) {
         label="KMS key"
         description="The key must be symmetric, and in this Region."
         constraintText={
-          isPending ? 'Loading keys' : error && `The keys could not be listed: ${error.message}`
+          isPending
+            ? 'Loading keys'
+            : error && <Prose>{`The keys could not be listed: ${error.message}`}</Prose>
         }
         warningText={!isTyped && warningText}
         choices={choices}

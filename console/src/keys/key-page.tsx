@@ -3,7 +3,7 @@
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useState } from 'react';
 import { useParams } from 'react-router';
-import { keySpecs } from '../../../src/base/aws/key-specs.ts';
+import { isKeyPair, keySpecs } from '../../../src/base/aws/key-specs.ts';
 import { type KeyMetadata, kms } from '../api/kms.ts';
 import { wasDenied } from '../api/queries.ts';
 import { Copyable } from '../components/code.tsx';
@@ -27,6 +27,8 @@ import { LifecycleButtons } from './lifecycle.tsx';
 import { ImportedMaterial } from './material.tsx';
 import { KeyMembers } from './members.tsx';
 import { KeyPolicy } from './policy.tsx';
+import { PublicKey } from './public-key.tsx';
+import { Regions } from './regions.tsx';
 import { Rotation } from './rotation.tsx';
 import { Tags } from './tags.tsx';
 
@@ -104,6 +106,16 @@ function tabsOf(metadata: KeyMetadata): readonly Tab[] {
       id: 'data',
       label: 'Dependent data',
       content: <DependentsTab metadata={metadata} />,
+    },
+    isKeyPair(KeySpec) && {
+      id: 'public-key',
+      label: 'Public key',
+      content: <PublicKey metadata={metadata} />,
+    },
+    metadata.MultiRegion === true && {
+      id: 'regions',
+      label: 'Regions',
+      content: <Regions metadata={metadata} />,
     },
     canRotate && { id: 'rotation', label: 'Rotation', content: <Rotation metadata={metadata} /> },
     { id: 'grants', label: 'Grants', content: <Grants metadata={metadata} /> },

@@ -13,7 +13,7 @@ import { ConfirmButton, DialogButton, type DialogProps } from '../components/dia
 import { ActionModal } from '../components/form.tsx';
 import { Loaded } from '../components/loaded.tsx';
 import { ResourceTable } from '../components/resource-table.tsx';
-import { arnsOf, type Principals } from './create/draft.ts';
+import { arnsOf, type Principals, principalsError } from './create/draft.ts';
 import { PrincipalsField } from './create/steps.tsx';
 import type { KeyProps } from './key.tsx';
 import { PolicyName, replacePolicy } from './policy.tsx';
@@ -145,20 +145,15 @@ function Members(props: MembersProps) {
 function AddMembers({ onClose, ...props }: MembersProps & DialogProps) {
   const [added, setAdded] = useState<Principals>({ chosen: [], typed: '' });
   const { list, metadata, of } = props;
-  const arns = arnsOf(added);
-  const isPublic = arns.includes('*');
   return (
     <ActionModal
       title={`Add key ${props.of}`}
       submitText="Add"
       onClose={onClose}
-      {...changing(props, addMembers, isPublic ? [] : arns)}
+      {...changing(props, addMembers, principalsError(added) ? [] : arnsOf(added))}
     >
       <div>{meanings[props.of]}</div>
       <PrincipalsField label="Users and roles" value={added} onChange={setAdded} />
-      {isPublic && (
-        <Alert type="error">* would allow every account on this server. Enter ARNs instead.</Alert>
-      )}
       <div>They will be allowed: {actionsOfNewMembers(list.items, metadata, of).join(', ')}.</div>
     </ActionModal>
   );

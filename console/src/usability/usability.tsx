@@ -8,6 +8,7 @@ import { useQueryClient } from '@tanstack/react-query';
 import { runnable } from '../api/command.ts';
 import { CodeBlock } from '../components/code.tsx';
 import { Loading } from '../components/loaded.tsx';
+import { Prose } from '../components/prose.tsx';
 import type { Column } from '../components/resource-table.tsx';
 import { inWords, State } from '../components/state.tsx';
 import type { Problem } from './problems.ts';
@@ -30,7 +31,9 @@ export function CheckAgainButton() {
 
 export const Advice = ({ advice, command }: Pick<Problem, 'advice' | 'command'>) => (
   <SpaceBetween size="xs">
-    <div>{advice}</div>
+    <div>
+      <Prose>{advice}</Prose>
+    </div>
     {command && <CodeBlock name="command">{runnable(command)}</CodeBlock>}
   </SpaceBetween>
 );

@@ -54,6 +54,22 @@ export const arnsOf = ({ chosen, typed }: Principals): readonly string[] => [
   ...new Set([...chosen, ...typed.split(/\s+/).filter(Boolean)]),
 ];
 
+const PRINCIPAL =
+  /^(?:\d{12}|arn:[a-z-]+:(?:iam::\d{12}:(?:root|(?:user|role)\/\S+)|sts::\d{12}:(?:assumed-role|federated-user)\/\S+))$/;
+
+/** Returns why a text does not name one principal or account. The server checks that the principal exists. */
+export function principalError(name: string): string | undefined {
+  if (name === '*') return '* would allow every account on this server. Enter ARNs instead.';
+  if (name.includes('*')) return 'A principal cannot contain a wildcard. Enter its full ARN.';
+  return PRINCIPAL.test(name) ? undefined : `${name} is not the ARN of a user, a role or an account.`;
+}
+
+/** Returns the error of the first invalid principal. A form MUST NOT be submitted while there is one. */
+export const principalsError = (principals: Principals): string | undefined =>
+  arnsOf({ ...principals, chosen: [] })
+    .map(principalError)
+    .find(Boolean);
+
 /**
  * Returns the new key's policy (KMS developer guide, "Default key policy"). `root` is the account's root ARN.
  */

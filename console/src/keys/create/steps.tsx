@@ -11,13 +11,14 @@ import { useIamList } from '../../access/iam-list.ts';
 import type { KeySpec, KeyUsageType, OriginType } from '../../api/kms.ts';
 import { type DraftProps, Fields, MANY_CHOICES, SelectField, TextField } from '../../components/fields.tsx';
 import { PairsField } from '../../components/pairs-field.tsx';
+import { Prose } from '../../components/prose.tsx';
 import { inWords } from '../../components/state.tsx';
 import { useBackends } from '../../hsms/queries.ts';
 import { storeProblem } from '../../usability/problems.ts';
 import { UsabilityAlert } from '../../usability/usability.tsx';
 import { ALIAS_RULE } from '../aliases.tsx';
 import { origins } from '../key.tsx';
-import type { KeyDraft, Principals } from './draft.ts';
+import { type KeyDraft, type Principals, principalsError } from './draft.ts';
 
 type StepProps = DraftProps<KeyDraft> & {
   /** Why the user cannot leave the step. */
@@ -106,7 +107,7 @@ function StoreField({ draft, change, problem }: StepProps) {
     return (
       <TextField
         label="Key store ID"
-        description={`The key stores could not be listed. ${error.message}`}
+        description={<Prose>{`The key stores could not be listed. ${error.message}`}</Prose>}
         errorText={problem}
         value={draft.storeId}
         onChange={(text) => change({ storeId: text.trim() })}
@@ -194,7 +195,9 @@ export function PrincipalsField({ label, value, onChange }: PrincipalsFieldProps
     <SpaceBetween size="l">
       <FormField
         label={label}
-        warningText={error && `The list is incomplete, but you can enter ARNs below. ${error.message}`}
+        warningText={
+          error && <Prose>{`The list is incomplete, but you can enter ARNs below. ${error.message}`}</Prose>
+        }
       >
         <Multiselect
           placeholder="Choose users and roles"
@@ -216,6 +219,7 @@ export function PrincipalsField({ label, value, onChange }: PrincipalsFieldProps
       <TextField
         label="Other principals"
         description="The ARNs of users, roles or other accounts, separated by spaces."
+        errorText={principalsError(value)}
         value={value.typed}
         onChange={(typed) => onChange({ ...value, typed })}
       />

@@ -18,15 +18,31 @@ import { notify, warn } from '../../components/notifications.tsx';
 import { Page } from '../../components/page.tsx';
 import { filled } from '../../components/pairs-field.tsx';
 import { fullAlias, keyPath, origins } from '../key.tsx';
-import { arnsOf, commandOf, emptyDraft, type KeyDraft, policyOf, requestOf } from './draft.ts';
+import {
+  arnsOf,
+  commandOf,
+  emptyDraft,
+  type KeyDraft,
+  policyOf,
+  principalsError,
+  requestOf,
+} from './draft.ts';
 import { AdministratorsStep, LabelsStep, TypeStep, UsersStep, usages } from './steps.tsx';
 
 /** Returns the validation error of each step, if any. */
-const problemsOf = ({ origin, storeId, alias }: KeyDraft): readonly (string | undefined)[] => [
+const problemsOf = ({
+  origin,
+  storeId,
+  alias,
+  administrators,
+  users,
+}: KeyDraft): readonly (string | undefined)[] => [
   origin === 'AWS_CLOUDHSM' && storeId === '' ? 'Choose a key store.' : undefined,
   alias === '' || /^alias\/(?!aws\/)[\w/-]{1,250}$/.test(fullAlias(alias))
     ? undefined
     : 'This is not a valid alias.',
+  principalsError(administrators),
+  principalsError(users),
 ];
 
 /**

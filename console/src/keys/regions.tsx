@@ -1,0 +1,105 @@
+/** The Regions tab of a multi-Region key's page, which lists the related keys and creates replicas. */
+
+import Button from '@cloudscape-design/components/button';
+import Link from '@cloudscape-design/components/link';
+import { useState } from 'react';
+import { kms, type MultiRegionKey } from '../api/kms.ts';
+import { asList, useCall } from '../api/queries.ts';
+import { offeredRegions } from '../api/server.ts';
+import { switchRegion } from '../api/session.ts';
+import type { DialogProps } from '../components/dialogs.tsx';
+import { Fields, SelectField } from '../components/fields.tsx';
+import { Loaded } from '../components/loaded.tsx';
+import { notify } from '../components/notifications.tsx';
+import { PolicyEditor } from '../components/policy-editor.tsx';
+import { ResourceTable } from '../components/resource-table.tsx';
+import { type KeyProps, keyPath, useKey } from './key.tsx';
+import { PolicyName } from './policy.tsx';
+
+export function Regions({ metadata }: KeyProps) {
+  const { KeyId, MultiRegionConfiguration: { PrimaryKey = {}, ReplicaKeys = [] } = {} } = metadata;
+  const related = [PrimaryKey, ...ReplicaKeys];
+  const list = asList(useKey(KeyId), () => related);
+  const [isCreating, setCreating] = useState(false);
+  if (isCreating)
+    return <CreateReplica metadata={metadata} related={related} onClose={() => setCreating(false)} />;
+  const regionLink = ({ Arn, Region = '' }: MultiRegionKey) =>
+    Arn === metadata.Arn ? (
+      Region
+    ) : (
+      <Link
+        href={`/${Region}${keyPath(KeyId)}?tab=regions`}
+        onFollow={(event) => {
+          event.preventDefault();
+          switchRegion(Region, `${keyPath(KeyId)}?tab=regions`);
+        }}
+      >
+        {Region}
+      </Link>
+    );
+  return (
+    <ResourceTable
+      title="Related keys"
+      description="These keys have the same key material. Replicas are created from the primary key."
+      list={list}
+      idOf={({ Arn = '' }) => Arn}
+      filter={false}
+      columns={[
+        { header: 'Region', cell: regionLink },
+        { header: 'Type', value: ({ Arn }) => (Arn === PrimaryKey.Arn ? 'Primary' : 'Replica') },
+        { header: 'ARN', value: ({ Arn }) => Arn },
+      ]}
+      actions={() =>
+        metadata.Arn === PrimaryKey.Arn && <Button onClick={() => setCreating(true)}>Create replica</Button>
+      }
+      empty="This key has no related keys."
+    />
+  );
+}
+
+/**
+ * The form starts with the primary key's policy. A replica can decrypt the same data, and KMS's default policy
+ * could open it to more principals.
+ */
+function CreateReplica({
+  metadata: { KeyId, Description, Origin },
+  related,
+  onClose,
+}: KeyProps & DialogProps & { readonly related: readonly MultiRegionKey[] }) {
+  const [ReplicaRegion, setRegion] = useState('');
+  const request = (Policy: string) => ({ KeyId, ReplicaRegion, Description, Policy });
+
+  async function create(Policy: string): Promise<void> {
+    await kms.call('ReplicateKey', request(Policy));
+    const next = Origin === 'EXTERNAL' ? ' Now import the same key material into it.' : '';
+    notify(`The replica was created in ${ReplicaRegion}.${next}`);
+    onClose();
+  }
+
+  return (
+    <Fields title="Create a replica">
+      <Loaded query={useCall(kms, 'GetKeyPolicy', { KeyId, PolicyName })}>
+        {({ Policy = '{}' }) => (
+          <PolicyEditor
+            initial={Policy}
+            submitText="Create replica"
+            constraintText="The replica starts with this copy of the primary key’s policy. Later changes are not copied, and neither are tags, aliases and grants."
+            disabled={ReplicaRegion === ''}
+            command={(text) => kms.command('ReplicateKey', request(text))}
+            onSubmit={create}
+            onCancel={onClose}
+          >
+            <SelectField
+              label="Replica Region"
+              choices={offeredRegions
+                .filter((each) => !related.some(({ Region }) => Region === each))
+                .map((value) => ({ value, label: value }))}
+              value={ReplicaRegion}
+              onChange={setRegion}
+            />
+          </PolicyEditor>
+        )}
+      </Loaded>
+    </Fields>
+  );
+}
