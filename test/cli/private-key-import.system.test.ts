@@ -145,10 +145,10 @@ test('a file that KMS cannot import is refused with the reason, and creates no k
 });
 
 test('a private key whose parts do not match gets no alias, and the correct file finishes its key', async () => {
-  const jwkOf = (file: string) => createPrivateKey(read(file)).export({ format: 'jwk' });
-  const key = { ...jwkOf('RSA_2048.pem'), n: jwkOf('other.pem').n ?? '' };
-  const pem = createPrivateKey({ key, format: 'jwk' }).export({ type: 'pkcs8', format: 'pem' });
-  writeFileSync(join(folder, 'mixed.pem'), pem);
-  assert.match(await run('lockholm key import mixed mixed.pem', 1), /invalid or weak/);
+  const der = createPrivateKey(read('RSA_2048.pem')).export({ type: 'pkcs8', format: 'der' });
+  const inModulus = 100;
+  der.writeUInt8(der.readUInt8(inModulus) ^ 1, inModulus);
+  writeFileSync(join(folder, 'mixed.der'), der);
+  assert.match(await run('lockholm key import mixed mixed.der', 1), /invalid or weak/);
   assert.match(await run('lockholm key import mixed RSA_2048.pem'), /Continuing with the key/);
 });
