@@ -31,7 +31,7 @@ const rules: readonly Rule[] = [
       'keys/seal/device-main.ts',
       'keys/pkcs11/',
       'base/crypto/import-wrapping.ts',
-      'base/crypto/private-key-file.ts',
+      'cli/client/private-key-file.ts',
     ],
     catches: ['createCipheriv(a)', 'createDecipheriv(a)', 'generateKeySync(x)', 'crypto.subtle'],
   },
@@ -55,7 +55,7 @@ const rules: readonly Rule[] = [
       // It builds keys from numbers whose sizes it has checked.
       'keys/hsm/objects/material.ts',
       // It parses the file of the user who runs a command.
-      'base/crypto/private-key-file.ts',
+      'cli/client/private-key-file.ts',
     ],
     catches: ['createPrivateKey(pem)', 'subtle.importKey(format, bytes)', 'parseKeyPair(der)'],
   },
@@ -108,7 +108,7 @@ const rules: readonly Rule[] = [
       'keys/hsm/',
       'keys/algorithms/',
       'base/crypto/public-key.ts',
-      'base/crypto/private-key-file.ts',
+      'cli/client/private-key-file.ts',
       'server/operator/tls/',
     ],
     catches: ['key.export({ format })'],

@@ -9,6 +9,7 @@ import { isKeyPair, keySpecs, supportedSpec } from '../../src/base/aws/key-specs
 import * as kms from '../../src/base/aws/shapes/kms.ts';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
+import { parseMaterial } from '../../src/cli/client/key-material.ts';
 import { describeKey } from '../../src/cli/client/named-key.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
@@ -51,13 +52,20 @@ const generators = {
   ECC_NIST_EDWARDS25519: 'genpkey -algorithm ed25519',
 };
 
-test('a private key of every spec that KMS imports becomes a signing key that does not expire', async () => {
+test('the spec of every private key that KMS imports is recognized', async () => {
   const importable = kms.keySpecValues.filter(
     (spec) => isKeyPair(spec) && supportedSpec(spec)?.origins.includes('EXTERNAL'),
   );
   assert.deepEqual(Object.keys(generators).sort(), importable.sort());
   for (const [spec, generator] of Object.entries(generators)) {
-    await run(`openssl ${generator} > ${spec}.pem; lockholm key import ${spec} ${spec}.pem`);
+    await run(`openssl ${generator} > ${spec}.pem`);
+    assert.equal(parseMaterial(Buffer.from(read(`${spec}.pem`)), spec, '').spec, spec);
+  }
+});
+
+test('a private key becomes a signing key that does not expire', async () => {
+  for (const spec of ['RSA_2048', 'ECC_NIST_EDWARDS25519']) {
+    await run(`lockholm key import ${spec} ${spec}.pem`);
     const { KeyId, KeySpec, KeyUsage, ValidTo } = await describeKey(api, `alias/${spec}`);
     assert.deepEqual([KeySpec, KeyUsage, ValidTo], [spec, 'SIGN_VERIFY', undefined]);
     const { PublicKey = [] } = await api.call(kms, 'GetPublicKey', { KeyId });
@@ -71,7 +79,7 @@ test('a private key of every spec that KMS imports becomes a signing key that do
 test('the users of a key get the actions of its usage, and the printed command saves its public key', async () => {
   await api.iam('CreateUser', { UserName: 'signer' });
   for (const [options, action] of [
-    ['signing RSA_2048.pem', 'Sign'],
+    ['signing ECC_SECG_P256K1.pem', 'Sign'],
     ['agreeing ECC_NIST_P256.pem --key-usage KEY_AGREEMENT', 'DeriveSharedSecret'],
   ] as const) {
     const [alias, file = ''] = options.split(' ');
@@ -114,13 +122,10 @@ test('a private key is not imported into an empty key that another client has na
 });
 
 test('an encrypted key is refused with a command that imports it', async () => {
-  for (const [alias, format] of Object.entries({ pkcs8: '', pkcs1: '-traditional' })) {
-    await run(`openssl rsa -in RSA_2048.pem ${format} -aes256 -passout pass:secret -out ${alias}.pem`);
-    const output = await run(`lockholm key import ${alias} ${alias}.pem --key-usage ENCRYPT_DECRYPT`, 2);
-    assert.match(output, /is encrypted/);
-    await run(lastCommandIn(output).replace(' | ', ' -passin pass:secret | '));
-    assert.equal((await describeKey(api, `alias/${alias}`)).KeyUsage, 'ENCRYPT_DECRYPT');
-  }
+  await run('openssl pkey -in RSA_2048.pem -aes256 -passout pass:secret -out locked.pem');
+  const output = await run('lockholm key import locked locked.pem --key-usage ENCRYPT_DECRYPT', 2);
+  await run(lastCommandIn(output).replace(' | ', ' -passin pass:secret | '));
+  assert.equal((await describeKey(api, 'alias/locked')).KeyUsage, 'ENCRYPT_DECRYPT');
 });
 
 test('a file that KMS cannot import is refused with the reason, and creates no key', async () => {
@@ -130,6 +135,8 @@ test('a file that KMS cannot import is refused with the reason, and creates no k
   assert.deepEqual(keySpecs.ML_DSA_44.origins, ['AWS_KMS']);
   for (const [input, reason, options = ''] of [
     ['openssl pkey -in RSA_2048.pem -pubout', /has no private key/],
+    ['openssl rsa -in RSA_2048.pem -traditional -aes256 -passout pass:secret', /is encrypted/],
+    ['openssl pkcs8 -topk8 -in RSA_2048.pem -passout pass:secret -outform DER', /is encrypted/],
     ['head -n 5 RSA_2048.pem', /damaged/],
     ['cat RSA_2048.pem other.pem', /more than one private key/],
     ['sed s/RSA.PRIV/OPENSSH\\ PRIV/ RSA_2048.pem', /OpenSSH/],

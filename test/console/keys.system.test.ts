@@ -420,19 +420,6 @@ test('a signing key offers its public key, and a replica with the same policy', 
   await sees(page, 'Inherited User Permissions');
 });
 
-test('a path of the documentation in a message from the server is a link to that page', async (t) => {
-  const page = await open(t, '/access/groups');
-  const path = 'docs/operations/rollback-recovery.md';
-  const json = { __type: 'KMSInternalException', message: `See ${path}#refused-rows, not docs/my/file.md.` };
-  await page.route('**/', (route) => route.fulfill({ status: 500, json }));
-  await goTo(page, '/keys/any');
-  const links = page.getByRole('alert').getByRole('link');
-  const [opened] = await Promise.all([page.context().waitForEvent('page'), links.click()]);
-  assert.equal(await opened.locator('pre').textContent(), readFileSync(path, 'utf8'));
-  // Long lines wrap.
-  assert.ok(await opened.evaluate('document.documentElement.scrollWidth <= innerWidth'));
-});
-
 test('10,000 keys with aliases cost one call for each page of a listing, and none for a row', async (t) => {
   const page = await open(t, '/access/groups');
   const calls: string[] = [];

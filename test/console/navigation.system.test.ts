@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { IAM } from '@aws-sdk/client-iam';
 import type { Locator, Page } from 'playwright-core';
@@ -207,4 +208,17 @@ test('every page names the permission that is missing, and its other parts work'
   const iam = new IAM({ endpoint: server.endpoint, region: REGION, credentials: { ...root } });
   const { AttachedPolicies } = await iam.listAttachedUserPolicies({ UserName: 'nora' });
   assert.equal(AttachedPolicies?.[0]?.PolicyArn, PolicyArn);
+});
+
+test('a path of the documentation in a message from the server is a link to that page', async (t) => {
+  const page = await open(t, '/access/groups');
+  const path = 'docs/operations/rollback-recovery.md';
+  const json = { __type: 'KMSInternalException', message: `See ${path}#refused-rows, not docs/my/file.md.` };
+  await page.route('**/', (route) => route.fulfill({ status: 500, json }));
+  await goTo(page, '/keys/any');
+  const links = page.getByRole('alert').getByRole('link');
+  const [opened] = await Promise.all([page.context().waitForEvent('page'), links.click()]);
+  assert.equal(await opened.locator('pre').textContent(), readFileSync(path, 'utf8'));
+  // Long lines wrap.
+  assert.ok(await opened.evaluate('document.documentElement.scrollWidth <= innerWidth'));
 });

@@ -30,6 +30,8 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'cli/commands/migrate/objects/selection.ts',
     'cli/client/id-arguments.ts',
     'cli/client/key-alias.ts',
+    'cli/client/key-material.ts',
+    'cli/client/private-key-file.ts',
     'cli/hsm-client/',
     'cli/setup/administrators.ts',
     'cli/terminal/secrets-file.ts',

@@ -24,7 +24,7 @@ export const region = createStore(initialRegion);
 
 export const useRegion = (): string => useStore(region);
 
-/** Opens a page, such as `/keys`, in another Region. The page is not reloaded, so the user stays signed in. */
+/** Opens a page, such as `/keys`, in another Region without a reload, so that the user stays signed in. */
 export function switchRegion(id: string, path: string): void {
   history.pushState(null, '', `/${id}${path}`);
   region.set(id);

@@ -58,8 +58,8 @@ export function Regions({ metadata }: KeyProps) {
 }
 
 /**
- * The form starts with the primary key's policy. A replica can decrypt the same data, and KMS's default policy
- * could open it to more principals.
+ * The form starts with the primary key's policy. A replica can decrypt the same data, and KMS's default
+ * policy could open it to more principals.
  */
 function CreateReplica({
   metadata: { KeyId, Description, Origin },

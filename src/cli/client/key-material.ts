@@ -3,11 +3,6 @@
 import { isKeyPair } from '../../base/aws/key-specs.ts';
 import * as kms from '../../base/aws/shapes/kms.ts';
 import { wrapMaterial } from '../../base/crypto/import-wrapping.ts';
-import {
-  importableKeyPairs,
-  type PrivateKeyProblem,
-  parsePrivateKeyFile,
-} from '../../base/crypto/private-key-file.ts';
 import { assertDefined } from '../../base/ids.ts';
 import { crossesNetworkInPlaintext } from '../../base/net/loopback.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
@@ -17,6 +12,7 @@ import { readableSize } from '../terminal/progress.ts';
 import type { ApiClient } from './api-client.ts';
 import { commandLine } from './command-line.ts';
 import type { Key } from './named-key.ts';
+import { importableKeyPairs, type PrivateKeyProblem, parsePrivateKeyFile } from './private-key-file.ts';
 import { ignoreError, showStep } from './task.ts';
 
 export const WRAPPING = 'RSA_AES_KEY_WRAP_SHA_256';

@@ -1,7 +1,7 @@
-/** Parses the file of a private key that a user imports into KMS, on the client's side. */
+/** Parses the file of a private key that a user imports into KMS. */
 import { createPrivateKey, type KeyObject } from 'node:crypto';
-import { type KeySpecProperties, keySpecs } from '../aws/key-specs.ts';
-import type { KeySpec } from '../aws/shapes/kms.ts';
+import { type KeySpecProperties, keySpecs } from '../../base/aws/key-specs.ts';
+import type { KeySpec } from '../../base/aws/shapes/kms.ts';
 
 export interface PrivateKeyFile {
   /** The key in unencrypted PKCS #8 and DER. The caller erases it. */
