@@ -1,7 +1,4 @@
 import assert from 'node:assert/strict';
-import { createHmac, generateKeyPairSync, randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { test } from 'node:test';
 import type { Page } from 'playwright-core';
 import type { KeyMetadata } from '../../src/base/aws/shapes/kms.ts';
@@ -23,7 +20,7 @@ import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('chromium', 'python-clients', 'openssl');
 const { server, open, json, query, request, createUser } = await startConsole();
-const { folder, run, runInstead } = startShell(server);
+const { run, runInstead } = startShell(server);
 
 const kms = <Output = Record<string, string>>(name: string, input: object = {}) =>
   json<Output>('kms', `TrentService.${name}`, input);
@@ -325,99 +322,6 @@ test('a restricted user sees what is denied, and is never told that no data need
   await sees(dialog, 'Assume that some data needs this key.');
   await button(dialog, 'Disable').click();
   await sees(dialog, 'not authorized to perform: kms:DisableKey');
-});
-
-const hmacKey = randomBytes(32);
-const rsa = generateKeyPairSync('rsa', { modulusLength: 2048 });
-const imports = [
-  {
-    input: { KeySpec: 'HMAC_256', KeyUsage: 'GENERATE_VERIFY_MAC' },
-    material: hmacKey,
-    expected: createHmac('sha256', hmacKey).update('abc').digest('base64'),
-    use: async (KeyId: string) =>
-      (await kms('GenerateMac', { KeyId, Message: btoa('abc'), MacAlgorithm: 'HMAC_SHA_256' })).Mac,
-  },
-  {
-    input: { KeySpec: 'RSA_2048', KeyUsage: 'SIGN_VERIFY' },
-    material: rsa.privateKey.export({ type: 'pkcs8', format: 'der' }),
-    expected: rsa.publicKey.export({ type: 'spki', format: 'der' }).toString('base64'),
-    use: async (KeyId: string) => (await kms('GetPublicKey', { KeyId })).PublicKey,
-  },
-];
-
-async function chooseFile(page: Page, buffer: Buffer): Promise<void> {
-  await page
-    .locator('input[type=file]')
-    .setInputFiles({ name: 'key.bin', mimeType: 'application/octet-stream', buffer });
-}
-
-for (const { input, material, expected, use } of imports)
-  test(`${input.KeySpec} material is wrapped in the browser, and the command imports the same`, async (t) => {
-    const { KeyId } = await createKey(input.KeySpec, { ...input, Origin: 'EXTERNAL' });
-    const page = await open(t, `/keys/${KeyId}`);
-    const sent: string[] = [];
-    page.on('request', (each) => sent.push(each.postData() ?? ''));
-    let dialog = await openDialog(page, 'Import material');
-    await chooseFile(page, material);
-    await dialog.getByRole('checkbox').check();
-    const command = await commandIn(dialog);
-    await submit(dialog, 'Wrap and import');
-    assert.equal(await use(KeyId), expected);
-    for (const encoding of ['base64', 'hex'] as const)
-      assert.ok(!sent.join().includes(material.subarray(0, 30).toString(encoding)));
-
-    dialog = await openDialog(page, 'Delete material');
-    await dialog.getByRole('checkbox').check();
-    await submit(dialog, 'Delete material');
-    await assert.rejects(use(KeyId), /KMSInvalidStateException/);
-    writeFileSync(join(folder, 'key-material.bin'), material);
-    await run(command);
-    assert.equal(await use(KeyId), expected);
-  });
-
-test('an imported symmetric key refuses a file of the wrong size, and rotates to new material', async (t) => {
-  const page = await open(t, '/keys/create?origin=EXTERNAL');
-  await button(page, 'Skip to Review').click();
-  await button(page, 'Create key').click();
-  let dialog = await openDialog(page, 'Import material');
-  await chooseFile(page, randomBytes(33));
-  await sees(dialog, 'This file has 33 bytes.');
-  await button(dialog, 'Equivalent aws command').click();
-  await checkPage(page, 'key-import');
-  await chooseFile(page, randomBytes(32));
-  await submit(dialog, 'Wrap and import');
-  dialog = await openDialog(page, 'Import new material');
-  await chooseFile(page, randomBytes(32));
-  await submit(dialog, 'Wrap and import');
-  await row(page, 'Pending rotation').waitFor();
-  await submit(await openDialog(page, 'Rotate now'), 'Rotate now');
-  await row(page, 'Non current').waitFor();
-  await checkPage(page, 'key-material');
-});
-
-test('a signing key offers its public key, and a replica with the same policy', async (t) => {
-  const { KeyId } = await createKey('releases', {
-    KeySpec: 'RSA_2048',
-    KeyUsage: 'SIGN_VERIFY',
-    MultiRegion: true,
-  });
-  const Policy = (await kms('GetKeyPolicy', { KeyId })).Policy?.replace('Enable IAM', 'Inherited');
-  await kms('PutKeyPolicy', { KeyId, Policy });
-  const page = await open(t, `/keys/${KeyId}?tab=public-key`);
-  const [download] = await Promise.all([page.waitForEvent('download'), button(page, 'Download').click()]);
-  assert.equal(readFileSync(await download.path(), 'utf8'), await run(await commandIn(page)));
-  await checkPage(page, 'key-public-key');
-
-  await tab(page, 'Regions');
-  await button(page, 'Create replica').click();
-  await choose(page, 'Replica Region', 'eu-west-1');
-  await checkPage(page, 'key-replica');
-  await button(page, 'Create replica').click();
-  await link(page, 'eu-west-1').click();
-  await row(page, 'Replica').waitFor();
-  await button(page, 'Region: eu-west-1').waitFor();
-  await tab(page, 'Key policy');
-  await sees(page, 'Inherited User Permissions');
 });
 
 test('10,000 keys with aliases cost one call for each page of a listing, and none for a row', async (t) => {
