@@ -18,7 +18,7 @@ export const areas: readonly Area[] = [
     path: '/custody/*',
     component: lazy(() => import('./custody/routes.tsx')),
     links: [
-      { text: 'Your keys and data', path: '/custody' },
+      { text: 'Custody report', path: '/custody' },
       { text: 'Encryption options', path: '/custody/options' },
     ],
   },

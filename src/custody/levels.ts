@@ -4,10 +4,12 @@
  */
 
 import type {
+  Ability,
   CompareEncryptionResponse,
   EncryptionOption,
   Level,
   OptionId,
+  Rating,
 } from '../base/aws/shapes/lockholm.ts';
 
 export type { Level };
@@ -128,12 +130,31 @@ export function parseLevel(text: string): Level | undefined {
 export const failsLimit = (level: Level, limit: Level): boolean =>
   level === 'not-known' || compareLevels(level, limit) <= 0;
 
-/** Every answer rests on these assumptions. They are shown once, and not with each answer. */
-export const assumptions: readonly string[] = [
-  'The answers assume that the software you install is not malicious, and that the declared facts are true.',
-  'Data that has been read cannot be taken back. No answer covers copies that a client made, or that you gave to others.',
-  'The answers about a government cover legal orders, and the seizure of backups and of machines that are switched off. A government that breaks in, or seizes a running server, counts as an attacker with root.',
-  'The answers say what is technically possible, not what is lawful.',
+const abilityWords: Readonly<Record<Ability, string>> = {
+  yes: 'Yes',
+  'not-known': 'Not known',
+  'with-help': 'With help',
+  no: 'No',
+};
+
+/**
+ * Returns the words for whether a party can obtain the key, and whether it can use the key. A party can read
+ * the data without either, for example if it terminates TLS.
+ */
+export function abilityTexts({ Level, Obtain, Use }: Rating): readonly [obtain: string, use: string] {
+  if (Obtain === undefined || Use === undefined) return ['-', '-'];
+  const seesData = isYes(Level) && Use !== 'yes' ? ', but sees the data' : '';
+  return [abilityWords[Obtain], abilityWords[Use] + seesData];
+}
+
+/** Groups the rows of a table that have the same answers, in the order of their first occurrence. */
+export const groupByAnswers = <Row>(
+  rows: readonly Row[],
+  ratingsOf: (row: Row) => readonly (Rating | undefined)[],
+): readonly (readonly Row[])[] => [
+  ...Map.groupBy(rows, (row) =>
+    JSON.stringify(ratingsOf(row).map((each) => each && [each.Answer, each.Obtain, each.Use])),
+  ).values(),
 ];
 
 /**
@@ -216,7 +237,7 @@ export const optionGroups: Readonly<Partial<Record<OptionId, OptionGroup>>> = {
  * different reasons.
  */
 export function rowSpanOf(ways: readonly EncryptionOption[], row: number, column: number): number {
-  const texts = ways.map(({ Ratings }) => `${Ratings[column]?.Answer}: ${Ratings[column]?.How}`);
+  const texts = ways.map(({ Ratings }) => JSON.stringify(Ratings[column]));
   const startsBlock = ways.map(({ Id }, index) => Id in optionGroups || texts[index] !== texts[index - 1]);
   if (!startsBlock[row]) return 0;
   const end = startsBlock.indexOf(true, row + 1);

@@ -1,4 +1,4 @@
-/** Home and "Your keys and data". The tests run in order. */
+/** Home and "Custody report". The tests run in order. */
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -144,6 +144,12 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
     'Seal stored with the data',
     'Access key stored with the data',
   ]);
+  assert.match(
+    await page.locator('main').innerText(),
+    /Findings.*Before you start: Everyone whom.*Answers.*All limits/s,
+  );
+  const row = page.getByRole('row', { name: /alias\/payroll.*s3:\/\/invoices/ });
+  await row.getByText('Obtain the key: Yes').first().waitFor();
   await checkPage(page, 'custody-subjects');
   await checkVerdictsOnPhone(page);
   await page.getByRole('link', { name: 'See the path' }).click();
@@ -165,6 +171,10 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await page.keyboard.type('Switz');
   await page.getByRole('option', { name: 'Switzerland' }).click();
   await answer(page, /^No\. The Swiss government can order no one/);
+  await answer(page, /^Not considered: .*requests to other governments/);
+  await page.locator('.panel').getByRole('button', { name: 'All limits' }).click();
+  await page.getByRole('dialog').getByText('Users’ computers are not considered').waitFor();
+  await page.keyboard.press('Escape');
   await checkLayout(page);
 
   await party(page, 'US government').press('Enter');
@@ -198,7 +208,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   const printed = await page.locator('.custody-report').innerText();
   assert.match(
     printed,
-    /You run this server on a machine rented from Example Cloud.*Default encryption.*alias\/payroll.*Finding 1: Public/s,
+    /You run this server on a machine rented from Example Cloud.*Finding 1: Public.*Your keys and data.*alias\/payroll.*do not consider/s,
   );
   assert.doesNotMatch(
     printed,

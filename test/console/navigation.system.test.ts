@@ -150,7 +150,7 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   await sees(page, 'This is a simulation. Nothing has been changed.');
   await checkAccessibility(page);
   await page.evaluate('scrollTo(0, 200)');
-  await link(page, 'Your keys and data').first().dispatchEvent('click');
+  await link(page, 'Custody report').first().dispatchEvent('click');
   await sees(page, 'What to do first');
   assert.equal(await page.evaluate('scrollY'), 0);
   await link(page, 'Printable report').click();

@@ -38,7 +38,7 @@ test('npm run tour -- --keep leaves its server to be explored, until Ctrl-C', as
   const page = await browser.newPage({ reducedMotion: 'reduce' });
   page.setDefaultTimeout(60_000);
   await page.goto((await lockholm(['console', '--data', data])).stdout.trim());
-  await page.getByRole('link', { name: 'Your keys and data' }).click();
+  await page.getByRole('link', { name: 'Custody report', exact: true }).click();
   await page.getByRole('heading', { name: 'Exported from an HSM' }).waitFor();
   // The first finding is the disclosure, which cannot be undone, so the advice is for a later one.
   await page.getByText(/The answer then becomes/).waitFor();

@@ -40,8 +40,14 @@ export async function demonstrateSeizure(folder: string, file: TourFile): Promis
 /** Asks the report, stops the server, and tries to read the file from a copy of its data folder. */
 async function seize(server: Server, { subject, object }: Arrangement, file: TourFile, copyTo: string) {
   const question = { Who: 'German government', Subject: subject };
-  const { Level, Answer, Because, Caveats } = await callOperator(server.data, 'AskCustody', question);
-  step([`the report answers: ${Answer}.`, Because, ...Caveats].join(' '));
+  const {
+    Level,
+    Answer,
+    Because,
+    Caveats,
+    Limit = '',
+  } = await callOperator(server.data, 'AskCustody', question);
+  step([`the report answers: ${Answer}.`, Because, ...Caveats, Limit].join(' ').trim());
   await server.stop();
   await copyFolder(server.data, copyTo);
   const isRead = await readFromCopy(copyTo, object, file);

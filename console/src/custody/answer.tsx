@@ -11,12 +11,13 @@ import SegmentedControl from '@cloudscape-design/components/segmented-control';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
 import { parseStep } from '../../../src/base/text/next-step.ts';
+import { ALL_LIMITS } from '../../../src/custody/limits.ts';
 import type { AskCustodyResponse, Question } from '../api/lockholm.ts';
 import { server } from '../api/server.ts';
 import { RekeyStep } from '../buckets/rekey.tsx';
 import { Prose } from '../components/prose.tsx';
 import { PathDiagram, Steps } from './diagram.tsx';
-import { Sentences, type Tone } from './verdict.tsx';
+import { Limit, Sentences, type Tone } from './verdict.tsx';
 
 /** The labels for the three kinds of access, by their letters in the API. */
 const questions: Readonly<Record<Question, string>> = {
@@ -60,6 +61,7 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
             <Prose>{caveat}</Prose>
           </p>
         ))}
+        {answer.Limit && <Limit text={answer.Limit.replace(ALL_LIMITS, '')} />}
         {Assumed && !onAssumption && (
           <p>
             <Prose>{Assumed}</Prose>
@@ -69,7 +71,7 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
       </div>
       {Next !== '' && (
         <div>
-          <p className="small">{answer.Level === 'no' ? 'Keep in mind' : 'Next step'}</p>
+          <p className="small">Next step</p>
           <p>
             <Prose>{Next}</Prose>{' '}
             {After && (
@@ -78,6 +80,11 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
               </>
             )}
           </p>
+          {After && answer.Impact.length > 0 && (
+            <p>
+              <strong>Before you start:</strong> <Prose>{answer.Impact.join(' ')}</Prose>
+            </p>
+          )}
           {After && (
             <Button variant="primary" ariaExpanded={hasSteps} onClick={() => showSteps(!hasSteps)}>
               {hasSteps ? 'Hide the steps' : 'Show the steps'}
@@ -111,7 +118,7 @@ export function Proof({ answer: { Diagrams = [], Notes }, tone }: AnswerProps) {
       {diagram.Nodes.length > 2 && (
         <div>
           <Box variant="h3" tagOverride="h2">
-            {diagram.Level === 'no' ? 'What it would take' : 'Step by step'}
+            Step by step
           </Box>
           <Steps diagram={diagram} withBasis={false} />
           <ExpandableSection headerText="Evidence for each step">

@@ -16,7 +16,7 @@ import { useCustody } from './queries.ts';
 import { custodyPath } from './question.ts';
 import { SaveAnswers } from './save-answers.tsx';
 import { SetUpQuestions } from './set-up.tsx';
-import { Assumptions, Legend, Warnings } from './verdict.tsx';
+import { Assumptions, Legend, Limit, Warnings } from './verdict.tsx';
 import './comparison.css';
 
 export function ComparisonPage() {
@@ -91,7 +91,8 @@ function Comparison({
           onChange={({ detail }) => setChosen({ row: 0, column: Number(detail.selectedOption.value) })}
         />
       </div>
-      <OptionTable comparison={comparison} choice={{ chosen, choose }} />
+      <OptionTable comparison={comparison} chosen={chosen} choose={choose} />
+      <Limit />
       <div ref={panel} className="chosen" aria-live="polite">
         <Loaded query={asked}>
           {(answer) => (

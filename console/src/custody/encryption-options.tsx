@@ -9,7 +9,7 @@ import { optionGroups, rowSpanOf } from '../../../src/custody/levels.ts';
 import type { CompareEncryptionResponse, EncryptionOption, OptionId } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
 import { StepList } from './answer.tsx';
-import { RowVerdicts, Verdict } from './verdict.tsx';
+import { Abilities, Verdict } from './verdict.tsx';
 import './encryption-options.css';
 
 const dollars = new Intl.NumberFormat('en', {
@@ -43,13 +43,13 @@ export interface Cell {
 
 interface OptionTableProps {
   readonly comparison: CompareEncryptionResponse;
-  /** The selected cell and its handler. If absent, the table is for printing and has no controls. */
-  readonly choice?: { readonly chosen: Cell; readonly choose: (cell: Cell) => void };
+  readonly chosen: Cell;
+  readonly choose: (cell: Cell) => void;
 }
 
-export function OptionTable({ comparison: { Parties, Options }, choice }: OptionTableProps) {
+export function OptionTable({ comparison: { Parties, Options }, chosen, choose }: OptionTableProps) {
   // A narrow window shows only the chosen party's column.
-  const look = (column: number) => (choice && column !== choice.chosen.column ? 'other' : '');
+  const look = (column: number) => (column !== chosen.column ? 'other' : '');
   return (
     <table className="options" aria-label="Encryption options">
       <thead>
@@ -72,23 +72,14 @@ export function OptionTable({ comparison: { Parties, Options }, choice }: Option
             <GroupHeading before={option.Id} columns={Parties.length} />
             <tr>
               <th scope="row">
-                <strong>{choice ? <OptionSetupLink option={option} /> : option.Name}</strong>
+                <strong>
+                  <OptionSetupLink option={option} />
+                </strong>
                 <Line text={option.About} price={priceOf(option)} />
-                {!choice && (
-                  <RowVerdicts
-                    all={option.Ratings.map((rating, i) => ({ ...rating, Name: Parties[i]?.Name ?? '' }))}
-                  />
-                )}
               </th>
               {option.Ratings.map((rating, column) => {
                 const span = rowSpanOf(Options, row, column);
-                const content = (
-                  <>
-                    <Verdict rating={rating} />
-                    <span className="small">{rating.How}</span>
-                  </>
-                );
-                const isChosen = choice?.chosen.row === row && choice.chosen.column === column;
+                const isChosen = chosen.row === row && chosen.column === column;
                 return (
                   span > 0 && (
                     <td
@@ -96,17 +87,10 @@ export function OptionTable({ comparison: { Parties, Options }, choice }: Option
                       rowSpan={span}
                       className={`${rating.Level} ${look(column)}`}
                     >
-                      {choice ? (
-                        <button
-                          type="button"
-                          aria-pressed={isChosen}
-                          onClick={() => choice.choose({ row, column })}
-                        >
-                          {content}
-                        </button>
-                      ) : (
-                        content
-                      )}
+                      <button type="button" aria-pressed={isChosen} onClick={() => choose({ row, column })}>
+                        <Verdict rating={rating} />
+                        <Abilities rating={rating} />
+                      </button>
                     </td>
                   )
                 );

@@ -5,7 +5,7 @@
 import { useSearchParams } from 'react-router';
 import type { WhatIf } from '../api/lockholm.ts';
 
-export const parents = [{ text: 'Your keys and data', path: '/custody' }];
+export const parents = [{ text: 'Custody report', path: '/custody' }];
 
 /** The changes that can be simulated, with their labels. */
 export const changes = {

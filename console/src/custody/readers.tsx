@@ -7,7 +7,7 @@ import Select from '@cloudscape-design/components/select';
 import { useState } from 'react';
 import { allJurisdictions, jurisdictionName } from '../../../src/custody/jurisdictions.ts';
 import type { Reader } from '../api/lockholm.ts';
-import { toneOf, Verdict } from './verdict.tsx';
+import { Abilities, toneOf, Verdict } from './verdict.tsx';
 
 const governments = allJurisdictions
   .map((jurisdiction) => ({ label: jurisdictionName(jurisdiction), value: `authority:${jurisdiction}` }))
@@ -36,7 +36,7 @@ export function Readers({ readers, today, isStale, who, onChoose }: ReadersProps
     <>
       <div className="readers" aria-busy={isStale}>
         {shown.map((reader) => {
-          const { Actor, Name, Answer, How } = reader;
+          const { Actor, Name, Answer } = reader;
           const before = today[positionOf(reader)]?.Answer ?? Answer;
           return (
             <button
@@ -52,7 +52,8 @@ export function Readers({ readers, today, isStale, who, onChoose }: ReadersProps
               ) : (
                 <Verdict rating={reader} tone={toneOf(reader)} />
               )}
-              <span className="small">{isStale ? '…' : before === Answer ? How : `Today: ${before}`}</span>
+              {isStale ? <span className="small">…</span> : <Abilities rating={reader} />}
+              {!isStale && before !== Answer && <span className="small">Today: {before}</span>}
             </button>
           );
         })}

@@ -5,11 +5,7 @@ import Button from '@cloudscape-design/components/button';
 import { useIsFetching } from '@tanstack/react-query';
 import { terms } from '../../../src/custody/levels.ts';
 import { setUpText } from '../../../src/custody/set-up-text.ts';
-import type {
-  CompareEncryptionResponse,
-  CustodySubject,
-  ListCustodyFindingsResponse,
-} from '../api/lockholm.ts';
+import type { CompareEncryptionResponse, ListCustodyFindingsResponse } from '../api/lockholm.ts';
 import type { List } from '../api/queries.ts';
 import { useIdentity } from '../api/session.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';
@@ -18,20 +14,20 @@ import { Page } from '../components/page.tsx';
 import { Prose } from '../components/prose.tsx';
 import { Time } from '../components/time.tsx';
 import { AnswerPanel } from './answer.tsx';
-import { OptionTable } from './encryption-options.tsx';
 import { useCustody, useFindingPages } from './queries.ts';
 import { parents } from './question.ts';
-import { readerOf, useAccount } from './subjects.tsx';
+import { AnswerCell, groupAlike, readerOf, useAccount } from './subjects.tsx';
 import {
   Assumptions,
   capitalize,
   Legend,
+  Limit,
   Palette,
   RowVerdicts,
   Sentences,
-  Verdict,
   Warnings,
 } from './verdict.tsx';
+import './encryption-options.css';
 import './report.css';
 
 /** The most resources that are named in one row or finding. */
@@ -76,30 +72,28 @@ interface ReportProps {
 function Report({ comparison, pages, time }: ReportProps) {
   const { account } = useIdentity();
   const { subjects, parties, labels, findings, warnings, omitted } = useAccount(pages);
-  // Group the resources that have the same answers. Leave out S3's own root key (`s3-root`), whose answers
-  // only repeat those of its buckets.
-  const alike = Map.groupBy(
+  // Leave out S3's own root key (`s3-root`), whose answers only repeat those of its buckets.
+  const rows = groupAlike(
     subjects.filter(({ Kind }) => Kind !== 's3-root'),
-    ({ About, Readers }) => JSON.stringify([About, Readers]),
-  );
-  const row = ([key, same]: readonly [string, readonly CustodySubject[]]) =>
-    same.slice(0, 1).map((first) => (
-      <tr key={key}>
-        <th scope="row">
-          <strong>{namesOf(same.map(({ Label }) => Label))}</strong>
-          <span className="small">{capitalize(first.About)}</span>
-          <RowVerdicts all={first.Readers} />
-        </th>
-        {parties.map(({ Actor }) => {
-          const reader = readerOf(first, Actor);
-          return (
-            <td key={Actor} className={reader?.Level}>
-              {reader ? <Verdict rating={reader} /> : '-'}
-            </td>
-          );
-        })}
-      </tr>
-    ));
+    parties,
+  ).map((alike) => (
+    <tr key={alike[0]?.Name}>
+      <th scope="row">
+        {[...Map.groupBy(alike, ({ About }) => About)].map(([about, same]) => (
+          <div key={about}>
+            <strong>{namesOf(same.map(({ Label }) => Label))}</strong>
+            <span className="small">{capitalize(about)}</span>
+          </div>
+        ))}
+        <RowVerdicts all={alike[0]?.Readers ?? []} />
+      </th>
+      {parties.map(({ Actor }) => (
+        <td key={Actor} className={alike[0] && readerOf(alike[0], Actor)?.Level}>
+          <AnswerCell alike={alike} who={Actor} />
+        </td>
+      ))}
+    </tr>
+  ));
   return (
     <article className="custody-report by-party">
       <Palette>
@@ -111,36 +105,6 @@ function Report({ comparison, pages, time }: ReportProps) {
           <p>{setUpText(comparison.SetUp)}</p>
         </header>
         {warnings.length > 0 && <Warnings all={warnings} />}
-        <section>
-          <OptionTable comparison={comparison} />
-          <strong>{comparison.Conclusion}</strong>
-        </section>
-        {subjects.length > 0 && (
-          <div>
-            <h3>Your keys and data</h3>
-            <table className="options">
-              <thead>
-                <tr>
-                  <th scope="col">
-                    <strong>Name</strong>
-                  </th>
-                  {parties.map(({ Actor, Name }) => (
-                    <th key={Actor} scope="col">
-                      <strong>{Name}</strong>
-                    </th>
-                  ))}
-                </tr>
-              </thead>
-              <tbody>{[...alike].flatMap(row)}</tbody>
-            </table>
-          </div>
-        )}
-        {omitted.length > 0 && (
-          <section>
-            <h3>Not evaluated</h3>
-            <Sentences all={omitted} />
-          </section>
-        )}
         {findings.map(({ Title, Text, Actor, Subjects }, index) => {
           const names = Subjects.map((name) => labels.get(name) ?? name);
           // Explain each combination of reader and resource only once.
@@ -160,11 +124,38 @@ function Report({ comparison, pages, time }: ReportProps) {
             </section>
           );
         })}
+        {subjects.length > 0 && (
+          <div>
+            <h3>Your keys and data</h3>
+            <table className="options">
+              <thead>
+                <tr>
+                  <th scope="col">
+                    <strong>Name</strong>
+                  </th>
+                  {parties.map(({ Actor, Name }) => (
+                    <th key={Actor} scope="col">
+                      <strong>{Name}</strong>
+                    </th>
+                  ))}
+                </tr>
+              </thead>
+              <tbody>{rows}</tbody>
+            </table>
+            <Limit />
+          </div>
+        )}
+        {omitted.length > 0 && (
+          <section>
+            <h3>Not evaluated</h3>
+            <Sentences all={omitted} />
+          </section>
+        )}
         <section>
           <h3>What the answers mean and assume</h3>
           <Legend />
           <Sentences all={terms.map(([term, meaning]) => `${term}: ${meaning}`)} />
-          <Assumptions more={comparison.Supposed} />
+          <Assumptions more={[]} />
         </section>
       </Palette>
     </article>

@@ -22,7 +22,7 @@ import { useCustody } from './queries.ts';
 import { allChanges, changes, inputOf, parents, type Question, useQuestion } from './question.ts';
 import { Readers } from './readers.tsx';
 import { AskForm } from './subjects.tsx';
-import { Assumptions, capitalize, Legend, Palette, Sentences, toneOf, Warnings } from './verdict.tsx';
+import { Assumptions, capitalize, Legend, Limit, Palette, Sentences, toneOf, Warnings } from './verdict.tsx';
 
 export function SubjectPage() {
   const [question] = useQuestion();
@@ -88,6 +88,7 @@ function Explorer({ today }: { readonly today: DescribeCustodyResponse }) {
             who={who}
             onChoose={choose}
           />
+          <Limit />
           <fieldset className="what-if">
             <legend>What if</legend>
             {allChanges.map((name) => (

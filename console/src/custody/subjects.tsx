@@ -1,7 +1,6 @@
 /**
- * The page "Your keys and data". It lists the account's keys and data with the custody report's answer for
- * each of the main *parties* (potential readers, such as the operator or a government), and the report's
- * findings.
+ * The page "Custody report". It lists the report's findings, and then the account's keys and data with the
+ * answer for each of the main *parties* (potential readers, such as the operator or a government).
  */
 import Alert from '@cloudscape-design/components/alert';
 import Button from '@cloudscape-design/components/button';
@@ -10,8 +9,10 @@ import FormField from '@cloudscape-design/components/form-field';
 import Header from '@cloudscape-design/components/header';
 import Input from '@cloudscape-design/components/input';
 import StatusIndicator from '@cloudscape-design/components/status-indicator';
+import TextFilter from '@cloudscape-design/components/text-filter';
 import { useMemo, useState } from 'react';
 import { partyGroupValues } from '../../../src/base/aws/shapes/lockholm.ts';
+import { groupByAnswers } from '../../../src/custody/levels.ts';
 import type { CustodySubject, ListCustodyFindingsResponse, Reader } from '../api/lockholm.ts';
 import type { List } from '../api/queries.ts';
 import { Link, LinkButton } from '../components/link.tsx';
@@ -20,10 +21,13 @@ import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { FindingItem, FirstStep, mergeFindings } from './findings.tsx';
 import { useFindingPages } from './queries.ts';
 import { custodyPath, useQuestion } from './question.ts';
-import { capitalize, Palette, RowVerdicts, Sentences, Verdict, Warnings } from './verdict.tsx';
+import { Abilities, Limit, Palette, RowVerdicts, Sentences, Verdict, Warnings } from './verdict.tsx';
 
 /** The most resources that are listed as not evaluated. */
 const MAX_OMITTED = 20;
+/** How many resources a row lists at first, and how many more each click adds. */
+const FIRST_NAMES = 10;
+const MORE_NAMES = 100;
 
 /** Joins the pages of the account's resources (*subjects*) and findings. */
 export function useAccount(pages: List<ListCustodyFindingsResponse>) {
@@ -45,26 +49,53 @@ export function useAccount(pages: List<ListCustodyFindingsResponse>) {
 export const readerOf = ({ Readers }: CustodySubject, who: string) =>
   Readers.find(({ Actor }) => Actor === who);
 
-const columnsOf = (parties: readonly Reader[]): readonly Column<CustodySubject>[] => [
-  {
-    header: 'Name',
-    value: ({ Label, Name, About }) => `${Label} ${Name} ${About}`,
-    cell: ({ Label, Name, About, Readers }) => (
-      <>
-        <Link to={custodyPath({ subject: Name })}>{Label}</Link>
-        <span className="about small">{capitalize(About)}</span>
-        <RowVerdicts all={Readers} />
-      </>
-    ),
-  },
+/** Resources with the same answers, which share a row. */
+type Alike = readonly CustodySubject[];
+
+export const groupAlike = (
+  subjects: readonly CustodySubject[],
+  parties: readonly Reader[],
+): readonly Alike[] =>
+  groupByAnswers(subjects, (subject) => parties.map(({ Actor }) => readerOf(subject, Actor)));
+
+/** Shows one party's answer in a row. */
+export function AnswerCell({ alike: [first], who }: { readonly alike: Alike; readonly who: string }) {
+  const reader = first && readerOf(first, who);
+  if (reader === undefined) return '-';
+  return (
+    <>
+      <Verdict rating={reader} />
+      <Abilities rating={reader} />
+    </>
+  );
+}
+
+function Names({ alike }: { readonly alike: Alike }) {
+  const [limit, setLimit] = useState(FIRST_NAMES);
+  const hidden = alike.length - limit;
+  return (
+    <>
+      {alike.slice(0, limit).map(({ Name, Label, About }) => (
+        <div key={Name} className="about">
+          <Link to={custodyPath({ subject: Name })}>{Label}</Link> <span className="small">{About}</span>
+        </div>
+      ))}
+      {hidden > 0 && (
+        <Button variant="inline-link" onClick={() => setLimit(limit + MORE_NAMES)}>
+          Show more of these {alike.length.toLocaleString('en')}
+        </Button>
+      )}
+      <RowVerdicts all={alike[0]?.Readers ?? []} />
+    </>
+  );
+}
+
+const columnsOf = (parties: readonly Reader[]): readonly Column<Alike>[] => [
+  { header: 'Keys and data', cell: (alike) => <Names alike={alike} /> },
   ...parties.map(
-    ({ Actor, Name }): Column<CustodySubject> => ({
+    ({ Actor, Name }): Column<Alike> => ({
       header: Name,
-      value: (subject) => readerOf(subject, Actor)?.Answer ?? '',
-      cell(subject) {
-        const reader = readerOf(subject, Actor);
-        return reader ? <Verdict rating={reader} /> : '-';
-      },
+      cell: (alike) => <AnswerCell alike={alike} who={Actor} />,
     }),
   ),
 ];
@@ -93,13 +124,20 @@ export function AskForm() {
 export function SubjectsPage() {
   const pages = useFindingPages();
   const { subjects, parties, labels, findings, warnings, omitted } = useAccount(pages);
-  const columns = useMemo(() => columnsOf(parties), [parties]);
+  const [search, setSearch] = useState('');
+  const rows = useMemo(() => {
+    const wanted = search.trim().toLowerCase();
+    const found = subjects.filter(({ Label, Name, About }) =>
+      `${Label} ${Name} ${About}`.toLowerCase().includes(wanted),
+    );
+    return groupAlike(found, parties);
+  }, [subjects, parties, search]);
   const isComplete = !pages.isPending && pages.loadMore === undefined;
   const [first, ...others] = findings;
   return (
     <Page
-      title="Your keys and data"
-      description="Who can read each key, bucket and volume without your cooperation. Choose a row to see the access path and the recommended next step."
+      title="Custody report"
+      description="Who can read each key, bucket and volume without your cooperation. Choose a name to see the access path and the recommended next step."
       actions={
         <LinkButton to="/custody/report" iconName="file">
           Printable report
@@ -118,17 +156,6 @@ export function SubjectsPage() {
             <Sentences all={omitted.slice(0, MAX_OMITTED)} />
           </Alert>
         )}
-        {first && isComplete && <FirstStep finding={first} labels={labels} others={others} />}
-        <div className="by-party">
-          <ResourceTable
-            title="Keys and data"
-            description="From all Regions."
-            list={{ ...pages, items: subjects, isPending: subjects.length === 0 && pages.isFetching }}
-            idOf={({ Name }) => Name}
-            columns={columns}
-            empty="This account has no keys, and no stored data."
-          />
-        </div>
         {first && (
           <Container
             header={
@@ -144,6 +171,30 @@ export function SubjectsPage() {
             </ol>
           </Container>
         )}
+        {first && isComplete && <FirstStep finding={first} labels={labels} others={others} />}
+        <div className="by-party">
+          <ResourceTable
+            title="Answers"
+            description="Keys and data with the same answers share a row. They are from all Regions."
+            list={{ ...pages, items: rows, isPending: subjects.length === 0 && pages.isFetching }}
+            idOf={(alike) => alike[0]?.Name ?? ''}
+            columns={columnsOf(parties)}
+            filter={
+              <TextFilter
+                filteringText={search}
+                filteringPlaceholder="Find keys and data"
+                filteringAriaLabel="Find keys and data"
+                onChange={({ detail }) => setSearch(detail.filteringText)}
+              />
+            }
+            empty={
+              subjects.length > 0
+                ? 'Nothing matches the search.'
+                : 'This account has no keys, and no stored data.'
+            }
+          />
+        </div>
+        <Limit />
         <AskForm />
       </Palette>
     </Page>

@@ -4,9 +4,11 @@
  */
 import Alert from '@cloudscape-design/components/alert';
 import Icon, { type IconProps } from '@cloudscape-design/components/icon';
+import Popover from '@cloudscape-design/components/popover';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import type { ReactNode } from 'react';
-import { assumptions, levelStyles, levels, levelText } from '../../../src/custody/levels.ts';
+import { abilityTexts, isSafe, levelStyles, levels, levelText } from '../../../src/custody/levels.ts';
+import { limits, TABLE_OMISSIONS } from '../../../src/custody/limits.ts';
 import type { Level, Rating, Reader } from '../api/lockholm.ts';
 import { Prose } from '../components/prose.tsx';
 import './custody.css';
@@ -51,6 +53,34 @@ export const Verdict = ({ rating: { Level, Answer }, tone = Level }: VerdictProp
   </span>
 );
 
+/** The lines below an answer: whether the party can obtain the key and use it, or else why it cannot. */
+export function Abilities({ rating }: { readonly rating: Rating }) {
+  if (isSafe(rating.Level)) return <span className="small abilities">{rating.How}</span>;
+  const [obtain, use] = abilityTexts(rating);
+  return (
+    <span className="small abilities">
+      Obtain the key: <strong>{obtain}</strong>
+      <br />
+      Use the key: <strong>{use}</strong>
+    </span>
+  );
+}
+
+/** States what "No" and "Only through" do not consider, with a button that shows all limits. */
+export const Limit = ({ text = TABLE_OMISSIONS }: { readonly text?: string }) => (
+  <div className="small limit">
+    {text}{' '}
+    <Popover
+      header="Limits of the report"
+      size="large"
+      dismissAriaLabel="Close"
+      content={<Sentences all={limits} />}
+    >
+      All limits
+    </Popover>
+  </div>
+);
+
 /**
  * Lists the answers of one table row, one for each potential reader. On a narrow screen, this list replaces
  * the readers' columns in a table with the class `by-party`.
@@ -86,9 +116,9 @@ export const Legend = () => (
   </dl>
 );
 
-/** Lists what all answers assume. */
+/** Lists the limits of all answers, and further assumptions. */
 export const Assumptions = ({ more }: { readonly more: readonly string[] }) => (
-  <Sentences all={[...assumptions, ...more]} />
+  <Sentences all={[...limits, ...more]} />
 );
 
 export const Sentences = ({ all }: { readonly all: readonly string[] }) => (

@@ -11,7 +11,7 @@ import { LinkButton } from '../components/link.tsx';
 import { Loading } from '../components/loaded.tsx';
 import { useFindingPages } from '../custody/queries.ts';
 import { readerOf, useAccount } from '../custody/subjects.tsx';
-import { Palette, Verdict, Warnings } from '../custody/verdict.tsx';
+import { Limit, Palette, Verdict, Warnings } from '../custody/verdict.tsx';
 
 /**
  * The most pages of the report that the home page has the server evaluate. Each kind of resource starts a new
@@ -61,6 +61,7 @@ function Parties() {
           }))}
         />
       )}
+      {subjects.length > 0 && <Limit />}
     </Palette>
   );
 }

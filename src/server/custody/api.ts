@@ -54,6 +54,7 @@ export function custodyApi(sources: ReporterParts, reporter: Reporter): SharedAp
         Next: found.next,
         After: found.after && toApiRating(found.after),
         Option: found.option,
+        Impact: found.impact ?? [],
         Steps: found.steps,
         Proof: found.proof,
         Notes: found.notes,

@@ -3,17 +3,17 @@
  * the conditions of `--fail-if`, and the HTML page with its access paths.
  */
 
+import type { AskCustodyResponse } from '../../base/aws/shapes/lockholm.ts';
 import type { Report } from './evaluate/results.ts';
 import { findMainPaths } from './evaluate/saved-report.ts';
-import { type PageExtras, picturedSubjects, renderPage } from './present/html/page.ts';
+import { picturedSubjects, renderPage } from './present/html/page.ts';
 
 export { breachesOf, type Condition, ConditionError, parseCondition } from './evaluate/saved-report.ts';
-export type { PageExtras } from './present/html/page.ts';
 
-/** Renders the report as a self-contained HTML document, which begins with the extras. */
-export function reportPage(report: Report, extras: PageExtras = {}): string {
+/** Renders the report as a self-contained HTML document, with `answer` and its next step if given. */
+export function reportPage(report: Report, answer?: AskCustodyResponse): string {
   const paths = new Map(
     picturedSubjects(report).map((subject) => [subject, findMainPaths(subject, report.validAt.time)]),
   );
-  return renderPage(report, paths, extras);
+  return renderPage(report, paths, answer);
 }

@@ -6,12 +6,14 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { dirname } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
+import { parseStep } from '../../../src/base/text/next-step.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { registerCustody } from '../../../src/cli/commands/custody/index.ts';
 import { credentialsIn, parseSection } from '../../../src/server/platform/bucket/aws-files.ts';
-import { inThisProcess } from '../../support/command-line.ts';
+import { inThisProcess, lockholm } from '../../support/command-line.ts';
 import { establishCustodians, runApproved, testRules } from '../../support/custodians.ts';
 import { freeAddress } from '../../support/free-address.ts';
 import { startOidcIssuer } from '../../support/oidc-issuer.ts';
@@ -19,11 +21,13 @@ import { sdkSettings, startProductionServer } from '../../support/production-ser
 
 const provider = await startOidcIssuer();
 after(() => provider.stop());
+const rented = await startOidcIssuer();
+after(() => rented.stop());
 const issuer = `${provider.url}/honest`;
 const endpoint = `https://${await freeAddress()}`;
 // Only the setting `sign-in` allows this issuer.
 const server = await startProductionServer(
-  `--public-url ${endpoint} --sign-in-account 111122223333 --sign-in ${issuer} --sign-in-client lockholm ` +
+  `--public-url ${endpoint} --sign-in-account 111122223333 --sign-in ${rented.url}/honest --sign-in-client lockholm ` +
     '--sign-in-operator us --administrators ana@example.com,ben@example.com',
 );
 after(() => server.stop());
@@ -43,6 +47,27 @@ const custody = async (...args: readonly string[]) => {
   assert.equal(code, 0, stderr);
   return stdout;
 };
+
+test('the steps against a US identity provider replace it, and people can still sign in', async () => {
+  const url = `${rented.url}/honest`;
+  await custody('declare', '--issuer', `${url}=Rented ID`, '--jurisdiction', `${url}=US`);
+  const { Next, After, Impact, Steps } = await ask('US government');
+  assert.equal(Next, 'Run your own identity provider.');
+  assert.match(Impact.join(), /lock them out\. Run your own identity provider, or accept this access/);
+  assert.doesNotMatch(Steps.join(), /remove-statement/);
+  const values: Record<string, string> = {
+    ISSUER_URL: issuer,
+    CLIENT_ID: 'lockholm',
+    ADMINISTRATORS: 'ana@example.com',
+  };
+  for (const { command } of Steps.map(parseStep).filter((step) => step.command !== '')) {
+    const line = command.replaceAll(/[A-Z_]{9,}/g, (word) => values[word] ?? word);
+    const { code, stderr } = await lockholm(line.split(' ').slice(1), { cwd: dirname(config) });
+    assert.equal(code, 0, `${line}: ${stderr}`);
+  }
+  assert.equal((await ask('US government')).Level, After?.Level);
+  assert.match((await server.run('doctor')).stdout, /^ok +sign-in/m);
+});
 
 test("the company's root key counts as in the recovery folder, whatever sign-in-account names", async () => {
   const settings = readFileSync(config, 'utf8');
@@ -75,9 +100,9 @@ test('a thief of the backup has the seal, which is on the same disk here', async
 
 test('with an identity provider or a machine from the US, that government gets "Yes"', async () => {
   await custody('declare', '--issuer', `${issuer}=Acme ID`, '--jurisdiction', `${issuer}=US`);
-  const rented = await ask('US government');
-  assert.equal(rented.Answer, 'Yes, until revoked');
-  assert.match(rented.Because, /can order Acme ID to/);
+  const { Answer, Because } = await ask('US government');
+  assert.equal(Answer, 'Yes, until revoked');
+  assert.match(Because, /can order Acme ID to act as .* in account \d+, and /);
   assert.equal((await ask('external-principals')).Answer, 'No');
   await custody('declare', '--provider', 'Acme Hosting', '--provider-jurisdiction', 'US');
   assert.equal((await ask('US government')).Answer, 'Yes, permanently');

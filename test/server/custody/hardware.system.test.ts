@@ -1,7 +1,8 @@
 /** The answers credit a device only if it is declared to be hardware, and on the machine that is named. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import type { Level, OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
+import type { OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
+import { abilityTexts } from '../../../src/custody/levels.ts';
 import { HARDWARE_ASSUMPTION } from '../../../src/custody/server-vocabulary.ts';
 import { compareEncryption } from '../../../src/server/custody/reporter/compare.ts';
 import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
@@ -187,22 +188,23 @@ test('the README’s tables have the answers and prices of the report', async ()
     const [, ...ids] = options.find(([pattern]) => pattern.test(option)) ?? assert.fail(option);
     return Options.filter(({ Id }) => ids.includes(Id));
   }
-  const canObtainAndUse: Partial<Record<Level, readonly string[]>> = {
-    permanently: ['Yes', 'Yes'],
-    'until-revoked': ['**No**', 'Yes'],
-    no: ['**No**', '**No**'],
-  };
 
   for (const [option = '', ...shown] of tableRows('README.md', 'Encryption option in Lockholm')) {
     const report = option.includes('hardware HSM') ? withHardware : software;
     for (const who of ['provider', 'authority:US']) {
       const column = report.Parties.findIndex(({ Actor }) => Actor === who);
       for (const { Ratings } of waysOf(option, report)) {
-        const { Level, How } = Ratings[column] ?? assert.fail(who);
+        const rating = Ratings[column] ?? assert.fail(who);
+        const { Level, How } = rating;
         // The README states this exception above its table.
         if (report === withHardware && who !== 'provider')
           assert.deepEqual([Level, How], ['permanently', 'can seize the server']);
-        else assert.deepEqual(shown, canObtainAndUse[Level], `${option}: ${who} gets ${Level}`);
+        else
+          assert.deepEqual(
+            shown.map((cell) => cell.replaceAll('*', '')),
+            abilityTexts(rating),
+            `${option}: ${who} gets ${Level}`,
+          );
       }
     }
   }

@@ -95,12 +95,10 @@ test('a report has a finding on migrated data, and concludes that only new data 
   assert.match(Conclusion, /^No provider can read new data/);
 });
 
-test('the paths behind a "No" say whose help they need, and none is repeated', async () => {
+test('a "No" lists no access paths, which would be those of other parties', async () => {
   const { stdout } = await server.custody('ask', 'US government', 's3://moved/new', '--why');
-  const paths = stdout.split('\n\n').filter((block) => block.includes('\n1. '));
-  assert.notEqual(paths.length, 0);
-  for (const path of paths) assert.match(path, /^Only with help from /);
-  assert.deepEqual(paths, [...new Set(paths)]);
+  assert.match(stdout, /^No\. /);
+  assert.doesNotMatch(stdout, /They can |Only with help/);
 });
 
 test('copies, copied parts and rekeys keep the exposure, and pass it to no other object', async () => {

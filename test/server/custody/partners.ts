@@ -112,4 +112,4 @@ export async function startPartners() {
  * condition.
  */
 export const verdictOf = ({ Answer, Because }: AskCustodyResponse): string =>
-  / possibly /.test(Because) ? 'Possibly' : Answer.replace(/,.*/, '');
+  /, if the (?:conditions|permissions) /.test(Because) ? 'Possibly' : Answer.replace(/,.*/, '');

@@ -41,7 +41,7 @@ test('a chain of roles counts as access, and after its removal so do its session
   assert.match(Answer, /^Yes/);
   assert.match(
     Because,
-    /^The US government can order partner to act as \S+role\/second, and read it through/,
+    /^The US government can order partner to act as role\/second in account \d+, and read it through/,
   );
   assert.match(
     JSON.stringify(Proof),

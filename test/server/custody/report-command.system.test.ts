@@ -10,10 +10,14 @@ import {
   EncryptCommand,
   GenerateDataKeyCommand,
 } from '@aws-sdk/client-kms';
+import type { CompareEncryptionResponse } from '../../../src/base/aws/shapes/lockholm.ts';
 import { schemaProblems } from '../../../src/base/text/schema.ts';
 import { reportText } from '../../../src/cli/commands/custody/text.ts';
 import { evaluateFacts } from '../../../src/custody/evaluate-facts.ts';
 import { factsSchema, parseFacts } from '../../../src/custody/facts-file.ts';
+import { isSafe } from '../../../src/custody/levels.ts';
+import { limits } from '../../../src/custody/limits.ts';
+import { toApiRating } from '../../../src/server/custody/evaluate/results.ts';
 import { packReport, unpackReport } from '../../../src/server/custody/format/packed.ts';
 import { reportSchema } from '../../../src/server/custody/format/schema.ts';
 import { reportPage } from '../../../src/server/custody/report-analysis.ts';
@@ -85,11 +89,11 @@ test('the text report of one subject fits one screen of 80 columns, apart from i
   for (const shown of [stdout, text])
     for (const wanted of [
       /^alias\/payroll: customer managed key, enabled$/m,
-      /^ {2}WHO +CAN READ IT +HOW$/m,
-      /^ {2}The provider +Yes, permanently +can obtain the key undetected$/m,
+      /^ {2}WHO +CAN READ IT +OBTAIN THE KEY +USE THE KEY$/m,
+      /^ {2}The provider +Yes, permanently +Yes +Yes$/m,
       /^ {2}A government in the EU /m,
-      /^ {2}External principals +No /m,
-      /^ {2}1\. Seal stored with the data: /m,
+      /^ {2}External principals +No +No +No\n\n {2}"No" and "Only through" do not consider .*#limitations$/ms,
+      /^FINDINGS\n {2}1\. Seal stored with the data: .*CAN READ IT/s,
       /^The report makes assumptions about: .*^To declare more: lockholm custody declare --jurisdiction COUNTRY --provider NAME$/ms,
       /^COUNTRY is the operator’s country, such as DE\. NAME is the hosting provider\.$/m,
     ])
@@ -102,9 +106,7 @@ test('on request the report shows the details behind its verdicts', async () => 
   const { stdout, code } = await server.custody('report', 'alias/payroll', '--details');
   assert.equal(code, 0);
   for (const wanted of [
-    /^ {2}Whoever runs this server +Yes, permanently +Yes +Yes +Yes$/m,
     /^ {2}could have taken a copy: .* since\s+20/m,
-    /^ {2}Release .* Yes, permanently /m,
     /Seal stored with the data/,
     /arn:aws:iam::000000000000:root: 1 plaintext data key, 0 plaintexts/,
     /By <b>A<\/b>, 2026-11-24: .*staff\s+is\s+under\s/s,
@@ -112,6 +114,7 @@ test('on request the report shows the details behind its verdicts', async () => 
     /^As of 20/m,
   ])
     assert.match(stdout, wanted);
+  assert.equal(stdout.match(/CAN READ IT/g)?.length, 1);
   const lines = stdout.split('\n');
   assert.ok(lines.length <= 70 && lines.every((line) => line.length <= 120), stdout);
   // Whoever keeps the seal gets "No", so no answer depends on who that is.
@@ -136,11 +139,15 @@ test('the HTML page is complete, escapes every name, and loads no external resou
     '<details><summary>',
     '@page { size: A4',
     'prefers-color-scheme: dark',
-    'Common claims',
-    'not legal advice',
-    'Lockholm on your own machine',
+    'Whoever runs this server',
+    'Obtain the key: Yes<br>Use the key: Yes',
+    'secrets that people keep. <a href="#limits">',
+    '<h2 id="limits">',
+    ...limits,
   ])
     assert.ok(page.includes(wanted), wanted);
+  assert.match(page, /<main>\s*<h2>Findings/);
+  assert.doesNotMatch(page, /Encryption option/);
 });
 
 test('the HTML page of one key has the next step, and no internal names', async () => {
@@ -273,12 +280,11 @@ test('an answer has the level, the path, who would notice, and one next step', a
     'This assumes that a provider runs the server. If you run it yourself, declare that with lockholm custody declare.',
     '',
     'If the assumption is correct, run Lockholm on your own machine, and move the data there. The answer then becomes "No". For the commands, add --steps.',
+    '',
+    'Before you start: The move deletes the data here, with its older versions. Everyone who uses it needs access to the new server.',
   ]);
   const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
-  assert.match(
-    full,
-    /\d\. On your own machine, .*They can control the machine.*what is technically possible/s,
-  );
+  assert.match(full, /Before you start: .*\d\. On your own machine, .*They can control the machine/s);
   for (const [who, start] of [
     [
       'stolen-server',
@@ -300,6 +306,36 @@ test('an answer has the level, the path, who would notice, and one next step', a
     assumed,
     /^Yes, permanently\. The US government can order .* \(jurisdiction not declared\) to /,
   );
+});
+
+test('exactly the safe answers state their limits, and the guide lists all limits', async () => {
+  const { Options }: CompareEncryptionResponse = JSON.parse(
+    (await server.custody('compare', '--json')).stdout,
+  );
+  const [subject] = (await server.report('payroll')).subjects;
+  const ratings = [
+    ...Options.flatMap(({ Ratings }) => Ratings),
+    ...(subject?.answers ?? []).map(toApiRating),
+  ];
+  assert.ok(ratings.some(({ Level }) => Level === 'only-through'));
+  for (const { Level, Limit } of ratings) assert.equal(Limit !== undefined, isSafe(Level), Level);
+  const { lines } = await ask('external-principals');
+  assert.match(
+    lines[2] ?? '',
+    /^Not considered: leaked access keys.* docs\/audit\/custody-report\.md#limitations$/,
+  );
+  const guide = readFileSync(join(import.meta.dirname, '../../../docs/audit/custody-report.md'), 'utf8');
+  assert.deepEqual(guide.split('## Limitations')[1]?.match(/(?<=^- ).*/gm), limits);
+});
+
+test('the comparison prints equal answers once, with the key’s material and its use apart', async () => {
+  const { stdout } = await server.custody('compare');
+  assert.match(stdout, /^Default encryption .*\nCustomer managed key .*\nImported key .*\nExported /m);
+  assert.match(
+    stdout,
+    /\[option:own-hsms\]\n +WHO .*OBTAIN THE KEY +USE THE KEY\n +The provider.* Yes, until revoked +No +Yes$/m,
+  );
+  assert.equal(stdout.match(/do not consider/g)?.length, 1);
 });
 
 test('a question that cannot be answered is never answered with No', async () => {

@@ -128,7 +128,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
   const old = await shareOf('cho', await sealWhen(data, () => true));
   await site.shell(blocks('Rotate the seal and the root key', 'sh'));
   const isOpenOnDisk = async () =>
-    /Stolen server +Yes, permanently/.test(await site.shell('lockholm custody report'));
+    /Stolen server(?:, [^,]+?)* +Yes, permanently/.test(await site.shell('lockholm custody report'));
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
   assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file can still decrypt/);
   assert.match(
@@ -150,7 +150,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
   assert.ok(!(await isOpenOnDisk()));
   const asTenant =
     'AWS_SHARED_CREDENTIALS_FILE=data/credentials AWS_CONFIG_FILE=data/config lockholm custody report';
-  assert.match(await site.shell(asTenant), /act\s+together:\s+quorum-1/);
+  assert.match(await site.shell(asTenant), /share\s+of\s+the\s+seal\s+could\s+act\s+together/);
 
   const admin = await freeAddress();
   const unseal = async () => {

@@ -1,6 +1,7 @@
 /** Prints what the orders obtained, the comparison of the options, and the conclusion. */
 
 import { type CompareEncryptionResponse, optionIdValues } from '../../../src/base/aws/shapes/lockholm.ts';
+import { TABLE_LIMIT } from '../../../src/custody/limits.ts';
 import { optionNames } from '../../../src/server/custody/evaluate/simulate/encryption-option-text.ts';
 import { options } from '../../../src/server/custody/evaluate/simulate/encryption-options.ts';
 import { line, paragraph, table } from '../common/screen.ts';
@@ -60,6 +61,7 @@ export function showComparison({ Parties, Options }: CompareEncryptionResponse):
     ],
     2,
   );
+  paragraph(TABLE_LIMIT);
   const price = options['custom-key-store'].usd.toLocaleString('en');
   paragraph(
     `Options 1 to 5 all leave the key with the provider, although option 5 costs $${price} a month on AWS.`,

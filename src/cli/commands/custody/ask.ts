@@ -11,7 +11,7 @@ import {
 } from '../../../base/aws/shapes/lockholm.ts';
 import { printable } from '../../../base/text/printable.ts';
 import { paragraph } from '../../../base/text/text-layout.ts';
-import { answerParagraphs, assumptions, levelStyles } from '../../../custody/levels.ts';
+import { answerParagraphs, levelStyles } from '../../../custody/levels.ts';
 import { pathBlocks, questionLine, stepLines } from '../../../server/custody/present/terminal.ts';
 import { withTarget } from '../../client/command-line.ts';
 import { addCustodyOptions, callCustody } from '../../client/custody-connection.ts';
@@ -100,7 +100,7 @@ function linesOf(
     options.steps ? Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`) : [],
     paths && options.question ? wrap(questionLine(paths, `${who}, ${options.question}`)) : [],
     ...(paths ? pathBlocks(paths) : [options.why ? stepLines(Proof) : []]),
-    options.why ? [...Notes, ...assumptions].flatMap(wrap) : [],
+    options.why ? Notes.flatMap(wrap) : [],
   ];
   return blocks
     .filter((lines) => lines.length > 0)
@@ -112,10 +112,20 @@ function linesOf(
  * `--steps`.
  */
 function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions): readonly string[] {
-  const { Answer, Because, Noticed, Supposed, Caveats } = found;
+  const { Answer, Because, Noticed, Supposed, Caveats, Limit, Impact } = found;
   const supposed = Supposed.length > 0 ? [`What if: ${Supposed.join(' ')}`] : [];
-  const next = whatIf && !steps ? [] : nextParagraphs(found, steps ? '' : 'For the commands, add --steps.');
-  return [`${Answer}. ${Because} ${Noticed}`.trim(), ...supposed, ...Caveats, ...next];
+  const warning = Impact.length > 0 ? [`Before you start: ${Impact.join(' ')}`] : [];
+  const next =
+    whatIf && !steps
+      ? []
+      : [...nextParagraphs(found, steps ? '' : 'For the commands, add --steps.'), ...warning];
+  return [
+    `${Answer}. ${Because} ${Noticed}`.trim(),
+    ...supposed,
+    ...Caveats,
+    ...(Limit ? [Limit] : []),
+    ...next,
+  ];
 }
 
 /**

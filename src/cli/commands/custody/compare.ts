@@ -1,16 +1,16 @@
 /**
- * `lockholm custody compare`: prints a table of the encryption options, and of who could read the data with
- * each option.
+ * `lockholm custody compare`: prints who could read the data with each encryption option.
  *
- * In the server's response, `Options` are the encryption options (the table's rows), and `Parties` are the
- * people and organizations (its columns).
+ * In the server's response, `Options` are the encryption options, and `Parties` are the people and
+ * organizations.
  */
 
 import type { Command } from 'commander';
 import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
-import { paragraph, splitTable, textTable } from '../../../base/text/text-layout.ts';
-import { firstConcern, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
+import { paragraph } from '../../../base/text/text-layout.ts';
+import { firstConcern, groupByAnswers, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
 import { isUndeclared, setUpText } from '../../../custody/set-up-text.ts';
+import { limitLines, mergedAnswerTable } from '../../../server/custody/present/terminal.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { withTarget } from '../../client/command-line.ts';
 import { type CustodyOptions, callCustody, isTenant } from '../../client/custody-connection.ts';
@@ -32,7 +32,6 @@ export function registerCompare(custody: Command): void {
     const found = await callCustody(options, 'CompareEncryption', {});
     if (options.json) return printJson(found);
     const width = process.stdout.columns ?? PIPE_WIDTH;
-    const names = found.Options.map(({ Subject }) => Subject).join(', ');
     const lines = [
       ...found.Warnings.flatMap((warning) => [...paragraph(`WARNING: ${warning}`, width), '']),
       `Who can read the data of account ${found.Account} without your cooperation?`,
@@ -41,17 +40,14 @@ export function registerCompare(custody: Command): void {
         : ['This account was created with the server. For another account, use its --profile.']),
       ...(isUndeclared(found.SetUp) ? [] : paragraph(setUpText(found.SetUp), width)),
       '',
-      ...splitTable(comparisonRows(found), 2, width).flatMap((table) => [...textTable(table, width), '']),
+      ...comparisonLines(found, width),
       ...paragraph(found.Conclusion, width),
       '',
       ...(await nextStepLines(found, options, width)),
       ...paragraph(WHY_HSMS_DO_NOT_HELP, width),
       '',
       ...paragraph(found.Supposed.join(' '), width),
-      ...paragraph(
-        `To explain another answer: lockholm custody ask WHO OPTION. The options are ${names}.`,
-        width,
-      ),
+      'To explain another answer: lockholm custody ask WHO option:NAME',
     ];
     print(lines.join('\n'));
   });
@@ -68,19 +64,26 @@ async function nextStepLines(found: CompareEncryptionResponse, options: CustodyO
   if (answer.After === undefined) return [];
   const who = quoteForShell(Who.startsWith('authority:') ? Name : Who);
   return [
-    `About the column “${Name}”:`,
+    `About “${Name}”:`,
     ...nextParagraphs(answer, 'For the commands:').flatMap((text) => paragraph(text, width)),
     `  ${withTarget(`lockholm custody ask ${who} ${quoteForShell(Subject)} --steps`, options)}`,
     '',
   ];
 }
 
-/** Returns the cells of the comparison, with the header first. */
-const comparisonRows = ({ Parties, Options }: CompareEncryptionResponse): readonly (readonly string[])[] => [
-  ['', 'Encryption option', ...Parties.map(({ Name }) => Name)],
-  ...Options.map(({ Name, Ratings }, index) => [
-    String(index + 1),
-    Name,
-    ...Ratings.map(({ Answer }) => Answer),
-  ]),
-];
+/** Returns a table of answers for each set of options with the same answers. */
+function comparisonLines({ Parties, Options }: CompareEncryptionResponse, width: number): readonly string[] {
+  const tables = groupByAnswers(Options, ({ Ratings }) => Ratings).flatMap((same) => {
+    const parties = (same[0]?.Ratings ?? []).map((rating, i) => ({
+      ...rating,
+      Name: Parties[i]?.Name ?? '',
+    }));
+    return [
+      ...same.map(({ Name, Subject }) => `${Name} [${Subject}]`),
+      ...mergedAnswerTable(parties, width),
+      '',
+    ];
+  });
+  const levels = Options.flatMap(({ Ratings }) => Ratings.map(({ Level }) => Level));
+  return [...tables, ...limitLines(levels, width), ''];
+}

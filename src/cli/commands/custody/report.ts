@@ -7,6 +7,8 @@ import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import { replaceFileDurably } from '../../../base/files/durable-file.ts';
 import { printable } from '../../../base/text/printable.ts';
+import { isSafe } from '../../../custody/levels.ts';
+import { TABLE_LIMIT } from '../../../custody/limits.ts';
 import {
   assumptionNotes,
   summaryText,
@@ -17,7 +19,6 @@ import {
   breachesOf,
   type Condition,
   ConditionError,
-  type PageExtras,
   parseCondition,
   reportPage,
 } from '../../../server/custody/report-analysis.ts';
@@ -42,10 +43,7 @@ const defineCommand = (custody: Command) =>
         'a key (ID, ARN or alias/NAME), bucket, object (s3://BUCKET/KEY), volume, snapshot or HSM cluster ID (default: everything)',
       )
       .description('Report whether the hosting provider, governments and others can read your data')
-      .option(
-        '--details',
-        'also show all other people and organizations, each question separately, history, declarations and assumptions',
-      )
+      .option('--details', 'also show the history, declarations and assumptions')
       .option('--html <file>', 'write the report as a self-contained HTML page')
       .option('--signed <file>', 'write the report with the server’s signature, for lockholm custody verify')
       .option(
@@ -67,7 +65,7 @@ export function registerReport(custody: Command): void {
     else
       print(reportText(withDistinctAliases(report), process.stdout.columns ?? PIPE_WIDTH, details, options));
     if (html !== undefined) {
-      const page = reportPage(withDistinctAliases(report), await fetchExtras(options, subject, report));
+      const page = reportPage(withDistinctAliases(report), await fetchWorstAnswer(options, subject, report));
       // The report is confidential, so only the file's owner may read it.
       await replaceFileDurably(resolve(html), page, 0o600);
       if (!json) print(`The report was written to ${resolve(html)}.`);
@@ -98,6 +96,9 @@ export async function printSummary(options: CustodyOptions, subject: string, tar
   // of others. The summary omits the parties that have no access, so their answers need no caveat.
   if (found.answers.some(({ isMain, level }) => isMain && level === 'only-through'))
     for (const caveat of assumptionNotes([found])) print(printable(caveat));
+  // The summary shows a safe answer if a party has "Only through", or if all parties have "No".
+  const main = found.answers.filter(({ isMain }) => isMain).map(({ level }) => level);
+  if (main.includes('only-through') || main.every(isSafe)) print(TABLE_LIMIT);
 }
 
 function parseFailIf(text: string): Condition {
@@ -108,21 +109,10 @@ function parseFailIf(text: string): Condition {
   }
 }
 
-/**
- * Fetches the extra content of the HTML page: the comparison of encryption options for a full report, or the
- * recommended next step for a single resource.
- */
-async function fetchExtras(
-  options: Options,
-  subject: string | undefined,
-  report: Report,
-): Promise<PageExtras> {
-  if (subject === undefined)
-    return options.stopped ? {} : { encryptionOptions: await callCustody(options, 'CompareEncryption', {}) };
+/** Fetches the worst answer about a single resource, with its next step, for the HTML page. */
+async function fetchWorstAnswer(options: Options, Subject: string | undefined, report: Report) {
   const Who = report.subjects[0] && worstParty(report.subjects[0]);
-  return Who === undefined
-    ? {}
-    : { answer: await callCustody(options, 'AskCustody', { Who, Subject: subject }) };
+  return Subject && Who ? callCustody(options, 'AskCustody', { Who, Subject }) : undefined;
 }
 
 /**

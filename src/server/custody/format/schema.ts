@@ -4,7 +4,7 @@
  * document the members.
  */
 import Type from 'typebox';
-import { partyGroupValues, theftItemKindValues } from '../../../base/aws/shapes/lockholm.ts';
+import { abilityValues, partyGroupValues, theftItemKindValues } from '../../../base/aws/shapes/lockholm.ts';
 import { factDefinitions, strictObject as object } from '../../../custody/facts-file.ts';
 import { levels } from '../../../custody/levels.ts';
 import { subjectKinds } from '../../../custody/server-vocabulary.ts';
@@ -51,6 +51,9 @@ const answer = object({
   level: Type.Enum(levels),
   answer: text,
   how: text,
+  limit: Type.Optional(text),
+  obtain: Type.Optional(Type.Enum(abilityValues)),
+  use: Type.Optional(Type.Enum(abilityValues)),
 });
 /** The history of one key material. */
 const lineage = object({

@@ -179,7 +179,7 @@ describe('a customer-provided key (SSE-C)', () => {
       assert.ok(!stored.includes(first.toString('base64')) && !stored.includes(first.toString('latin1')));
       const report = await lockholm(['custody', 'report', 's3://bucket/key', '--data', server.data]);
       assert.match(report.stdout, /object, customer-provided key \(SSE-C\)/);
-      assert.match(report.stdout, /^\s*The provider +Yes, permanently +can obtain the key undetected$/m);
+      assert.match(report.stdout, /^\s*The provider +Yes, permanently +Yes +Yes$/m);
     },
   );
 });

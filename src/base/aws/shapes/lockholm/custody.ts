@@ -44,7 +44,22 @@ const levelForPrograms = doc(level, 'The answer for programs. Treat not-known as
 const levelInWords = doc(text, 'The level in words, such as "Only through 2 custodians".');
 const how = doc(text, 'A second line, such as "can use the key".');
 
-export const rating = structure({ Level: levelForPrograms, Answer: levelInWords, How: how });
+const limit = doc(text, 'What a No or an Only through does not consider. Always show it with the answer.');
+
+export const abilityValues = ['yes', 'not-known', 'with-help', 'no'] as const;
+const ability = oneOf(...abilityValues);
+export type Ability = ValueOf<typeof ability>;
+
+const ratingMembers = {
+  Level: levelForPrograms,
+  Answer: levelInWords,
+  How: how,
+  Limit: limit,
+  Obtain: doc(ability, 'Whether the party can obtain the key without you. Set in tables of parties.'),
+  Use: doc(ability, 'Whether the party can use the key without you. Set in tables of parties.'),
+};
+
+export const rating = structure(ratingMembers, ['Limit', 'Obtain', 'Use']);
 export type Rating = ValueOf<typeof rating>;
 
 export const optionIdValues = [
@@ -127,16 +142,17 @@ export const partyGroupValues = [
 const partyGroup = oneOf(...partyGroupValues);
 export type PartyGroup = ValueOf<typeof partyGroup>;
 
-const reader = structure({
-  Actor: doc(text, 'The value for Who in AskCustody.'),
-  Name: doc(text, 'The name to show.'),
-  Role: doc(text, 'A second line, such as "can order the provider". Only the main parties have one.'),
-  Group: doc(partyGroup, 'The kind of party.'),
-  IsMain: doc(flag, 'Whether it is shown by default. The main parties cover all others except yours.'),
-  Level: levelForPrograms,
-  Answer: levelInWords,
-  How: how,
-});
+const reader = structure(
+  {
+    Actor: doc(text, 'The value for Who in AskCustody.'),
+    Name: doc(text, 'The name to show.'),
+    Role: doc(text, 'A second line, such as "can order the provider". Only the main parties have one.'),
+    Group: doc(partyGroup, 'The kind of party.'),
+    IsMain: doc(flag, 'Whether it is shown by default. The main parties cover all others except yours.'),
+    ...ratingMembers,
+  },
+  ['Limit', 'Obtain', 'Use'],
+);
 export type Reader = ValueOf<typeof reader>;
 
 const custodySubject = structure({
@@ -211,6 +227,7 @@ export const custodyOperations = declareOperations({
         Level: levelForPrograms,
         Answer: levelInWords,
         How: how,
+        Limit: limit,
         Because: doc(text, 'The path, in one sentence.'),
         Noticed: doc(text, 'Who would notice. Empty if there is nothing to notice.'),
         Assumed: doc(
@@ -220,6 +237,10 @@ export const custodyOperations = declareOperations({
         Next: doc(text, 'The next step, or why there is none. It may be empty for a No.'),
         After: doc(rating, 'The answer after the next step, if one was found that raises the level.'),
         Option: doc(optionId, 'The encryption option that the next step leads to, if it needs a new key.'),
+        Impact: doc(
+          listOf(text),
+          'The access or data that the next step takes from others. Show it before Steps.',
+        ),
         Steps: doc(listOf(text), 'The commands and the work by hand that make up the next step, in order.'),
         Proof: doc(listOf(step), 'The steps of the path, with the facts that allow each.'),
         Notes: doc(listOf(text), 'Details that belong with the proof.'),
@@ -231,7 +252,7 @@ export const custodyOperations = declareOperations({
         ),
         Diagrams: doc(listOf(diagram), 'Only with WithDiagrams. The first one decides the answer.'),
       },
-      ['Assumed', 'After', 'Option', 'Diagrams'],
+      ['Limit', 'Assumed', 'After', 'Option', 'Diagrams'],
     ),
   },
 
@@ -259,7 +280,7 @@ export const custodyOperations = declareOperations({
         Cell: doc(text, 'The verdict as it appears in the JSON report.'),
         Answer: doc(text, 'The verdict in plain words.'),
         InFull: doc(listOf(text), 'Each way in words.'),
-        Paths: doc(listOf(path), 'One path for each smallest set of helpers.'),
+        Paths: doc(listOf(path), 'One path for each smallest set of helpers. Empty for a No.'),
         FromNextStart: doc(
           listOf(path),
           'The paths after the next start, if other software would change them.',

@@ -38,6 +38,8 @@ export interface Advice {
   readonly change: string;
   /** The answer after the change. */
   readonly after: Rating;
+  /** The access or data that the steps take from others. */
+  readonly impact: readonly string[];
   /** The steps, in order. A command starts in lower case, and a manual step is a sentence. */
   readonly steps: readonly string[];
   /** The encryption option that the change leads to, if it needs a new key. */
@@ -135,6 +137,7 @@ function adviceOf(
   return {
     change: changeText(remediations),
     after,
+    impact: [...new Set(remediations.flatMap(({ impact }) => impact))],
     steps: isProvidersDataLeft ? [...steps, MOVE_PROVIDERS_DATA] : steps,
     option,
     changes: () =>

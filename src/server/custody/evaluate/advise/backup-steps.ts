@@ -15,6 +15,8 @@ import type { Collected } from '../../collect/index.ts';
 import type { KnownBackup } from '../../collect/state.ts';
 
 export interface BackupSteps {
+  /** The loss that the steps cause, if they delete a backup or a seal. */
+  readonly impact: readonly string[];
   readonly steps: readonly string[];
   /** The day, as YYYY-MM-DD in UTC, by whose start the data has expired. Set if waiting is the only step. */
   readonly onlyWaitUntil: string | undefined;
@@ -22,6 +24,9 @@ export interface BackupSteps {
 
 /** A safety margin, because the daily snapshot and the pruning may each start late. */
 const DELAY_MS = 3_600_000;
+
+export const LOSES_BACKUPS =
+  'The steps remove backups. No account can then restore the keys or data that only those backups have.';
 
 const ERASE_BUCKET = [
   'lockholm seal rotate',
@@ -72,7 +77,13 @@ export function backupSteps({ backups: groups, facts }: Collected, lastStored?: 
     ...(date === undefined ? [] : [waitingStep(date, lastStored !== undefined)]),
     ...(backups.some(({ where }) => where === 'bucket') ? ERASE_BUCKET : []),
   ];
-  return { steps, onlyWaitUntil: steps.length === 1 ? date : undefined };
+  const isRemoving =
+    lasting.length > 0 || all.some(({ id, where }) => id === REPLACED_DATA || where === 'bucket');
+  return {
+    impact: isRemoving ? [LOSES_BACKUPS] : [],
+    steps,
+    onlyWaitUntil: steps.length === 1 ? date : undefined,
+  };
 }
 
 /**

@@ -12,6 +12,9 @@ import { isDeclared, isOnServer, type Machine, machinesOf, presentKeyHosts } fro
 const CONSIDER_COST =
   'Consider the cost first. Someone who steals the server can then use the keys until you revoke its access, even if the server must be unsealed manually. They keep any data or data keys that they have decrypted.';
 
+const NEEDS_KEY_HOST =
+  'No account can use its keys during the move, or later while the key host is unreachable.';
+
 const MOVE_SEAL = [
   'Install Lockholm on a second machine of yours, and copy the seal there as SEAL_COPY. KEY_HOST is its address.',
   'On the key host: lockholm init --as key-host --existing-seal SEAL_COPY --server SERVER_ADDRESS --address KEY_HOST --recovery-folder RECOVERY_FOLDER',
@@ -58,5 +61,5 @@ export function keyHostRemediation(machine: Machine, people: People) {
     ...(needsRotation ? ROTATE : []),
   ];
   const what = isMoved && !isLocal ? 'finish setting up the key host' : 'move the seal to a key host';
-  return { what, steps: [...new Set(steps)] };
+  return { what, impact: isMoved && !isLocal ? [] : [NEEDS_KEY_HOST], steps: [...new Set(steps)] };
 }

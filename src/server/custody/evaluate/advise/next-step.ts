@@ -21,10 +21,10 @@ import type { AdviceRequest } from './simulator.ts';
 
 /** What the owner of the data can do about an answer. */
 export type NextStep =
-  | ({ readonly kind: 'change' } & Pick<Advice, 'change' | 'steps' | 'after'>)
+  | ({ readonly kind: 'change' } & Pick<Advice, 'change' | 'impact' | 'steps' | 'after'>)
   | { readonly kind: 'declare'; readonly missing: MissingDeclaration }
   | { readonly kind: 'declare-issuer'; readonly command: string; readonly needsOperator: boolean }
-  | { readonly kind: 'recover-from-theft'; readonly steps: readonly string[]; readonly isDisk: boolean }
+  | ({ readonly kind: 'recover-from-theft'; readonly isDisk: boolean } & Pick<Advice, 'impact' | 'steps'>)
   | { readonly kind: 'settle-doubt'; readonly instruction: string }
   | { readonly kind: 'no-advice'; readonly reason: NoAdviceReason };
 
@@ -32,7 +32,6 @@ export type NextStep =
 export type NoAdviceReason =
   | 'acts-for-you'
   | 'no-access'
-  | 'government-without-access'
   | 'disclosed'
   | 'own-jurisdiction-undeclared'
   | 'attached-volume'
@@ -67,7 +66,13 @@ export async function recommend(
 
   const advice = await advise(request);
   const nextStep: NextStep | undefined = advice
-    ? { kind: 'change', change: advice.change, steps: advice.steps, after: advice.after }
+    ? {
+        kind: 'change',
+        change: advice.change,
+        impact: advice.impact,
+        steps: advice.steps,
+        after: advice.after,
+      }
     : withoutAdvice(standing);
   if (nextStep === undefined) {
     const missing = await findOpenQuestion(request, false);
@@ -110,8 +115,7 @@ function askAboutIssuer(request: AdviceRequest): NextStep | undefined {
 export function withoutAdvice(standing: Standing): NextStep | undefined {
   const { level, through, evaluation, actor } = standing;
   if (groupOfActor(evaluation, actor) === 'yours') return noAdvice('acts-for-you');
-  if (level === 'no')
-    return actor.kind === 'authority' ? noAdvice('government-without-access') : noAdvice('no-access');
+  if (level === 'no') return noAdvice('no-access');
   if (evaluation.world.each('disclosed').some(({ party }) => actor.parties.includes(party)))
     return noAdvice('disclosed');
   const isYou = (party: string) => evaluation.parties.kind(party) === TENANT;

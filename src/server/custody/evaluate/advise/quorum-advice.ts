@@ -10,7 +10,10 @@ import { REPLACED_DATA } from '../../../../custody/names.ts';
 import { joinWords } from '../../../../custody/party-names.ts';
 import type { Collected } from '../../collect/index.ts';
 import type { EarlierBackup, FamilyQuorum, KnownBackup, QuorumGap } from '../../collect/state.ts';
-import { dayAfter, deletionSteps, ERASE_REPLACED, endOfCopies } from './backup-steps.ts';
+import { dayAfter, deletionSteps, ERASE_REPLACED, endOfCopies, LOSES_BACKUPS } from './backup-steps.ts';
+
+const LOSES_SOLE_CONTROL =
+  'No one can then export a key or manage HSM users alone. After a restart, the keys cannot be used until the holder of the unlock code unlocks the HSMs.';
 
 /** Returns the steps that close a gap, or undefined if none can. */
 const closingSteps = ({ kind, cluster, region }: QuorumGap): readonly string[] | undefined =>
@@ -114,9 +117,7 @@ export const uncountedQuorums = (collected: Collected): readonly UncountedQuorum
  * Returns the change after which every quorum counts. Returns undefined if all quorums already count as
  * protection, or if no steps can make one of them count.
  */
-export function quorumAdvice(
-  collected: Collected,
-): { readonly what: string; readonly steps: readonly string[] } | undefined {
+export function quorumAdvice(collected: Collected) {
   const open = quorumsOf(collected).filter(canBeBypassed);
   const gaps = open.flatMap((quorum) => quorum.gaps);
   const copies = open.flatMap((quorum) => copiesOf(quorum, collected));
@@ -140,7 +141,12 @@ export function quorumAdvice(
     : work.length + lasting.length > 0
       ? 'close the ways around the quorum'
       : `wait until ${day}, when the backups without the quorum have expired`;
-  return { what, steps };
+  const isRemoving = lasting.length + shortcut.length + open.flatMap(removalSteps).length > 0;
+  return {
+    what,
+    impact: [...(gaps.length > 0 ? [LOSES_SOLE_CONTROL] : []), ...(isRemoving ? [LOSES_BACKUPS] : [])],
+    steps,
+  };
 }
 
 const deleteCommand = ({ id, region }: EarlierBackup): string =>

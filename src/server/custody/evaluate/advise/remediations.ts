@@ -8,8 +8,8 @@
  * simulator.ts applies that model and evaluates the custody rules again. The steps of a remediation MUST
  * achieve everything that its model assumes.
  *
- * There are three groups. `cutRemediation` removes permissions, `remediationsInPlace` keeps the current keys,
- * and `moveTo` re-encrypts the data under a new key.
+ * There are three groups. cuts.ts removes permissions, `remediationsInPlace` keeps the current keys, and
+ * `moveTo` re-encrypts the data under a new key.
  */
 
 import { parseStep } from '../../../../base/text/next-step.ts';
@@ -26,9 +26,9 @@ import {
   SLOT_HOLDERS,
 } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
-import { MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../../../../custody/seal-steps.ts';
+import { COST_OF_QUORUM, MOVE_CREDENTIALS, TAKE_RECOVERY_FOLDER } from '../../../../custody/seal-steps.ts';
 import { isOnYourMachine } from '../../../../custody/set-up-text.ts';
-import type { Permit, RemovedPermits } from '../../collect/access.ts';
+import type { RemovedPermits } from '../../collect/access.ts';
 import type { Collected } from '../../collect/index.ts';
 import { type Credentials, isInHardware, type Machine, trackedSecrets } from '../../collect/state.ts';
 import type { FoundSubject, KeyHistory } from '../../collect/subjects.ts';
@@ -48,6 +48,11 @@ import {
 
 export interface Remediation {
   readonly what: string;
+  /**
+   * Sentences about the access or data that the steps take from others, including the owner's own people.
+   * They are shown before the steps. The list MUST be empty only if the steps take nothing away.
+   */
+  readonly impact: readonly string[];
   /** The steps to print. Words in capitals are placeholders for the user to fill in. */
   readonly steps: readonly string[];
   readonly cuts?: RemovedPermits;
@@ -65,57 +70,22 @@ export interface Situation {
   readonly audience: Audience;
 }
 
-const REVOKE_SESSIONS = 'lockholm admin domain revoke-sessions --yes';
+export const revokeSessions: Remediation = {
+  what: trackedSecrets['session-key'].endedBy,
+  impact: ['The sessions of all accounts end, and URLs that were presigned with a session stop working.'],
+  steps: ['lockholm admin domain revoke-sessions --yes'],
+};
+
+export const deactivateAccessKeys = (ids: readonly string[]): Remediation => ({
+  what: 'deactivate its access key',
+  impact: [
+    'Everyone who uses a deactivated access key loses access, including your own profile. Give them new access keys first.',
+  ],
+  steps: ids.map((id) => sh`lockholm account access-key deactivate ${id}`),
+});
 
 const without = (isGone: (fact: Fact) => boolean) => (facts: readonly Fact[]) =>
   facts.filter((fact) => !isGone(fact));
-
-/**
- * Whether the account's owner can remove the permission. The ARNs of buckets and snapshots name no account,
- * so their owner is not checked.
- */
-export const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
-  kind !== 'identity policy' &&
-  (kind === 'bucket policy' || kind === 'sharing' || on.split(':')[4] === account);
-
-/** Returns the remediation that removes permissions of one kind from one resource. */
-export function cutRemediation(cuts: RemovedPermits): readonly Remediation[] {
-  if (cuts[0] === undefined) return [];
-  const { kind, on } = cuts[0];
-  const ids = cuts.map(({ id }) => id);
-  const region = on.split(':')[3] ?? '';
-  if (kind === 'session')
-    return [{ what: trackedSecrets['session-key'].endedBy, steps: [REVOKE_SESSIONS], cuts }];
-  if (kind === 'access key') return [{ what: 'deactivate its access key', steps: ids.map(deactivate), cuts }];
-  if (kind === 'sharing') {
-    const change = sh`--snapshot-id ${on.slice(on.indexOf('/') + 1)} --attribute createVolumePermission --operation-type remove --user-ids ${ids}`;
-    return [
-      {
-        what: 'stop sharing the snapshot',
-        steps: [`${sh`aws ec2 modify-snapshot-attribute --region ${region}`} ${change}`],
-        cuts,
-      },
-    ];
-  }
-  if (kind === 'grant')
-    return [
-      {
-        what: 'revoke the grant',
-        steps: ids.map((id) => sh`aws kms revoke-grant --region ${region} --key-id ${on} --grant-id ${id}`),
-        cuts,
-      },
-    ];
-  const names = ids.some((id) => id.startsWith('-')) ? ['--', ...ids] : ids;
-  return [
-    {
-      what: `remove statement ${ids.join(', ')} from the ${kind}`,
-      steps: [sh`lockholm policy remove-statement ${on} ${names}`],
-      cuts,
-    },
-  ];
-}
-
-const deactivate = (id: string): string => sh`lockholm account access-key deactivate ${id}`;
 
 /**
  * Returns the remediations that keep the present keys. The costliest comes first, because advice.ts tries to
@@ -124,9 +94,9 @@ const deactivate = (id: string): string => sh`lockholm account access-key deacti
 export function remediationsInPlace(situation: Situation, isAgainstSeizure: boolean): readonly Remediation[] {
   const { found, collected, credentials, machine, people } = situation;
   const { facts } = collected.facts;
-  const ifExposed = (secret: string, what: string, steps: readonly string[]): readonly Remediation[] => {
+  const ifExposed = (secret: string, remediation: Remediation): readonly Remediation[] => {
     const isExposure = (fact: Fact) => fact.fact === 'ever' && fact.material === secret;
-    return facts.some(isExposure) ? [{ what, steps, changeFacts: without(isExposure) }] : [];
+    return facts.some(isExposure) ? [{ ...remediation, changeFacts: without(isExposure) }] : [];
   };
   // No change to how the server is unsealed stops an attacker who has stolen the pre-shared key of a key
   // host. But a government can seize the key host too.
@@ -140,22 +110,27 @@ export function remediationsInPlace(situation: Situation, isAgainstSeizure: bool
         }),
       ];
   const byOperator = [moveCredentials(situation), ...seal, ...separateFiles(facts), ...turnOnTls(facts)];
+  const deactivation = deactivateAccessKeys(credentials.map(({ accessKeyId }) => accessKeyId));
   return [
     ...removeCopies(situation),
     ...(situation.audience.needsOperator ? byOperator.map(leaveToOperator) : byOperator),
     ...moveSavedSecrets(situation),
     ...declareSoleHolder(facts),
-    ...ifExposed(credentialName(found.account), trackedSecrets['access-key-secret'].endedBy, [
-      sh`lockholm account create-access-key ${found.account} --profile-file CREDENTIALS_FILE`,
-      'Give every application a new access key.',
-      ...credentials.map(({ accessKeyId }) => deactivate(accessKeyId)),
-    ]),
-    ...ifExposed(SESSION_KEY, trackedSecrets['session-key'].endedBy, [REVOKE_SESSIONS]),
+    ...ifExposed(credentialName(found.account), {
+      ...deactivation,
+      what: trackedSecrets['access-key-secret'].endedBy,
+      steps: [
+        sh`lockholm account create-access-key ${found.account} --profile-file CREDENTIALS_FILE`,
+        'Give every application a new access key.',
+        ...deactivation.steps,
+      ],
+    }),
+    ...ifExposed(SESSION_KEY, revokeSessions),
   ];
 }
 
 /** Rewords the steps for a tenant, who must ask the operator to perform them. */
-const leaveToOperator = (remedy: Remediation): Remediation => ({
+export const leaveToOperator = (remedy: Remediation): Remediation => ({
   ...remedy,
   steps: remedy.steps.map((step) =>
     parseStep(step).instruction !== ''
@@ -170,6 +145,7 @@ const withoutStoredCredentials = without(
 
 const moveCredentials = ({ machine }: Situation): Remediation => ({
   what: 'move the credentials file off the machine',
+  impact: ['Commands and applications that read the moved credentials file lose their access.'],
   steps: [
     ...(machine.accessKeysInFolder.length > 0 ? MOVE_CREDENTIALS : []),
     ...(machine.hasRecoveryKey ? [TAKE_RECOVERY_FOLDER] : []),
@@ -180,6 +156,7 @@ const moveCredentials = ({ machine }: Situation): Remediation => ({
 /** The remediation that follows a move to the owner's own server, which a government could seize. */
 export const protectNewServer: Remediation = {
   what: 'protect that server against seizure',
+  impact: [COST_OF_QUORUM],
   steps: [
     'Set up the new server with lockholm init --seal-needs people, follow the steps that it prints, and keep no access key on that machine.',
   ],
@@ -195,6 +172,7 @@ function turnOnTls(facts: readonly Fact[]): readonly Remediation[] {
   return [
     {
       what: 'turn on HTTPS',
+      impact: ['The clients of all accounts cannot connect until they have the new address and the CA.'],
       steps: ['Restart the server with --tls auto, and give its clients the new address and its CA.'],
       changeFacts: (all) => [
         ...all,
@@ -236,6 +214,9 @@ function moveSavedSecrets({ collected: { holdings } }: Situation): readonly Reme
   return [
     {
       what: 'move the secrets of the HSMs off the machine',
+      impact: [
+        'If every copy of those secrets is lost, the keys in the HSMs are lost at their next restart.',
+      ],
       steps: [
         'Keep two copies of the unlock code and the password elsewhere, then erase their file (by default in ~/lockholm-secrets).',
         ...new Set(commands),
@@ -277,6 +258,10 @@ function removeCopies({ found, collected }: Situation): readonly Remediation[] {
   return [
     {
       what: date ? `wait until ${date}, when the last old backup has expired` : 'remove the earlier copies',
+      impact: [
+        ...(isOnServer && earlier.some(({ servedBy }) => servedBy) ? [LOSES_KEY] : []),
+        ...inBackups.impact,
+      ],
       steps: [...(isOnServer ? eraseEarlierRows(found) : []), ...inBackups.steps],
       changeSubject: (subject) => ({
         ...subject,
@@ -289,6 +274,8 @@ function removeCopies({ found, collected }: Situation): readonly Remediation[] {
     },
   ];
 }
+
+const LOSES_KEY = 'Everyone who may use only the old key loses access to the data.';
 
 const ERASE_ROWS = [
   'The next command erases what the database still has of objects that were deleted or replaced, in all accounts. It changes no existing object, but all writes wait while it runs.',
@@ -324,6 +311,7 @@ function declareSoleHolder(facts: readonly Fact[]): readonly Remediation[] {
   return [
     {
       what: 'make sure that you have the only copy of the key',
+      impact: [],
       steps: materials.map((material) => soleHolderAdvice(material, tenantsIn(facts)[0])),
       changeFacts: heldByTenant(materials),
     },
@@ -415,6 +403,14 @@ const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
 /** The encryption options to which advice can move the data. */
 export type MoveOption = keyof ReturnType<typeof movesFor>;
 
+const impactOfMove = (id: MoveOption, { found, collected }: Situation): readonly string[] => [
+  id === 'own-server'
+    ? 'The move deletes the data here, with its older versions. Everyone who uses it needs access to the new server.'
+    : LOSES_KEY,
+  ...(found.disk ? ['The earlier volumes and snapshots are deleted, also for those who share them.'] : []),
+  ...backupSteps(collected).impact,
+];
+
 /** Returns the remediation that re-encrypts the data with another encryption option. */
 export function moveTo(id: MoveOption, situation: Situation): Remediation {
   const isNew = optionNamed(situation.found.name) !== undefined;
@@ -423,6 +419,7 @@ export function moveTo(id: MoveOption, situation: Situation): Remediation {
   const hasGuest = id === 'own-server' && situation.found.disk?.kind === 'volume';
   return {
     what: hasGuest ? 'encrypt in the guest, or move the data to your own server' : what,
+    impact: isNew ? [] : impactOfMove(id, situation),
     steps: [
       ...describeOption(id, situation.audience).steps,
       ...(isNew ? [] : [...avoidDevices(situation), ...copying]),

@@ -25,7 +25,8 @@ import { type Machine, machinesOf } from '../../collect/state.ts';
 const ON_EVERY_NODE =
   'On several nodes, each change of the seal is a new file for every node: docs/deployment/high-availability.md#change-the-seal.';
 const TAKE_DISK = 'Copy the new seal to that disk too, and take the disk out of the machine.';
-const CONSIDER_COST = `Consider the cost first. ${COST_OF_QUORUM}`;
+const LOSES_SLOTS =
+  'The removed ways to unseal the server stop working, so check first that another one works.';
 const OR_ANOTHER_MACHINE =
   'To need another machine instead: docs/deployment/seal-and-auto-unseal.md#auto-unseal-with-aws-kms-or-another-kms.';
 
@@ -35,6 +36,7 @@ export const withoutStoredSeal = (facts: readonly Fact[]): readonly Fact[] =>
 /** The remediation after which no key host can unseal by itself. */
 export const keyHostSealRemediation = {
   what: 'require two people to unseal the key host',
+  impact: ['After every reboot of the key host, no account can use its keys until two people unseal it.'],
   steps: [
     'Make a quorum the only slot of the seal on every key host, rotate the seal, and take the earlier seal off those machines: docs/deployment/key-host.md#change-the-seal.',
   ],
@@ -68,9 +70,7 @@ export function sealRemediation(
   const retired = `${inDataFolder ? 'DATA_FOLDER' : folder}/${quoteForShell(basename(path))}.generation-*`;
   const isRotating = open.length > 0 || earlier.includes(ROTATE_SEAL);
   const steps = [
-    ...(isAdding
-      ? [isAgainstSeizure ? CONSIDER_COST : `${CONSIDER_COST} ${OR_ANOTHER_MACHINE}`, ...ADD_QUORUM]
-      : []),
+    ...(isAdding ? ADD_QUORUM : []),
     ...open.map((slot) => `lockholm seal remove ${slot}`),
     ...new Set([...earlier, ...(isRotating ? [ROTATE_SEAL, moveOffMachine(retired), TAKE_DISK] : [])]),
     ...(isAdding ? declareHolders(people) : []),
@@ -80,6 +80,11 @@ export function sealRemediation(
     what: isAdding
       ? 'require two people to unseal the server'
       : 'remove everything from the machine that can unseal the server',
+    impact: isAdding
+      ? [isAgainstSeizure ? COST_OF_QUORUM : `${COST_OF_QUORUM} ${OR_ANOTHER_MACHINE}`]
+      : open.length > 0
+        ? [LOSES_SLOTS]
+        : [],
     steps,
     changeFacts: (before: readonly Fact[]) =>
       withNewParties(withoutStoredSeal(before), shareHolderFacts(before)),
@@ -120,6 +125,9 @@ export function separateFiles(facts: readonly Fact[]) {
         hasSeal && isOnlyBackups
           ? 'keep the seal apart from the backup'
           : 'keep secrets apart from the data and the backup',
+      impact: [
+        'The steps erase files that all accounts depend on. First check that the server starts, and backs up, from the new paths.',
+      ],
       steps: [
         'Give the backup a disk or a provider of its own, with no data folder, seal, recovery folder, key or password. Keep those out of the data folder too, and change the settings that name them.',
         'Erase what is left at the old paths. Whoever has a copy from before keeps it.',

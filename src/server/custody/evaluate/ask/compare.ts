@@ -6,7 +6,7 @@
 import { type OptionId, optionIdValues, partyGroupValues } from '../../../../base/aws/shapes/lockholm.ts';
 import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import type { Actor } from '../../../../custody/actors.ts';
-import { isSafe, isYes, type Level } from '../../../../custody/levels.ts';
+import { isSafe, type Level } from '../../../../custody/levels.ts';
 import type { Collector } from '../../collect/index.ts';
 import { collectEvidence } from '../evidence/evidence.ts';
 import { nameOfActor } from '../model/actor-names.ts';
@@ -14,7 +14,7 @@ import type { RatedParty, Rating } from '../model/report.ts';
 import type { ReporterParts } from '../parts.ts';
 import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties, sameActorIn } from '../rate/main-parties.ts';
-import { rateParty, ratingOf } from '../rate/rating.ts';
+import { rateActor, rateParty } from '../rate/rating.ts';
 import { findSeizable } from '../rate/seizure.ts';
 import {
   type Audience,
@@ -105,18 +105,9 @@ function columnsOf(raters: readonly LevelRater[]): readonly Column[] {
   for (const levelRater of raters)
     for (const actor of mainParties(levelRater.evaluation)) {
       if (columns.has(actor.id)) continue;
-      const ratings = raters.map((each, row) => {
-        const rating = ratingOf(each.place(sameActorIn(each.evaluation, actor)));
-        // Running your own server does not remove the risk of an attack, but moves it to your machine.
-        const isMoved =
-          optionIdValues[row] === 'own-server' && ['root-attacker', 'stolen-server'].includes(actor.kind);
-        const how =
-          rating.level === 'until-revoked' ? `on your own machine, ${rating.how}` : 'on your own machine';
-        return isMoved && isYes(rating.level) ? { ...rating, how } : rating;
-      });
       columns.set(actor.id, {
         ...rateParty(levelRater, actor, true),
-        ratings,
+        ratings: raters.map((each) => rateActor(each, sameActorIn(each.evaluation, actor))),
         called: nameOfActor(levelRater.evaluation, actor),
         levelsWithoutSeizure: raters.map((each) =>
           levelWithoutSeizure(each, sameActorIn(each.evaluation, actor)),

@@ -22,7 +22,7 @@ export interface AnnotatedProof {
   readonly rating: Rating;
   readonly actor: Actor;
   readonly evaluation: EvaluatedFacts;
-  /** The proof's last step. For "No", it is the proof for other parties, and there may be none. */
+  /** The proof's last step. Undefined for "No" and "Not known". */
   readonly proof: Step | undefined;
   /** The steps whose conclusions the actor can reach without help. */
   readonly reached: ReadonlySet<Step>;
@@ -68,8 +68,9 @@ const isSeizure = ({ because }: Step): boolean =>
 function annotate({ levelRater, actor, standing, calls, changes }: ProofRequest): AnnotatedProof {
   const { evaluation } = isBySeizure(standing) ? standing : levelRater;
   const proveAlone = prove(evaluation[standing.from].clauses, actor.parties);
-  // "Not known" gets no proof, because another party's path would not explain that answer.
-  const proof = standing.level === 'not-known' ? undefined : pathOf(standing)?.step;
+  // "No" and "Not known" get no proof, because another party's path would not explain those answers.
+  const proof =
+    standing.level === 'no' || standing.level === 'not-known' ? undefined : pathOf(standing)?.step;
   const steps = proof ? distinctSteps(proof) : [];
   const callSteps = calls.flatMap((path) => path.steps);
   // A change that removes permissions blocks API calls. Any other change blocks steps of the proof.

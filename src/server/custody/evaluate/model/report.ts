@@ -7,7 +7,7 @@
  * group of parties such as a government and all that it can compel.
  */
 
-import type { PartyGroup, TheftItemKind } from '../../../../base/aws/shapes/lockholm.ts';
+import type { Ability, PartyGroup, TheftItemKind } from '../../../../base/aws/shapes/lockholm.ts';
 import type { CellReport } from '../../../../custody/cell.ts';
 import type { Subject } from '../../../../custody/evaluate-facts.ts';
 import type { Fact } from '../../../../custody/facts.ts';
@@ -47,6 +47,14 @@ export interface Rating {
   readonly answer: string;
   /** Such as `can use the key`. */
   readonly how: string;
+  /** What a "No" or an "Only through" does not consider. Absent for other answers. */
+  readonly limit?: string;
+  /**
+   * Whether the party can obtain the key, and use it, without the owner. They are set in tables of parties,
+   * but a saved report may lack them.
+   */
+  readonly obtain?: Ability;
+  readonly use?: Ability;
 }
 
 export interface RatedParty extends Rating {

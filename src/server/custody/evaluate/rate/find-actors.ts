@@ -252,6 +252,6 @@ function unknownActor(who: string, all: readonly Actor[]): SubjectError {
       `nobody here is called ${JSON.stringify(who)}. Did you mean ${JSON.stringify(best)}?`,
     );
   return new SubjectError(
-    `nobody here is called ${JSON.stringify(who)}. Ask about ${jointGroups.join(', ')}, or a government such as "US government". For all other names, run lockholm custody report --details`,
+    `nobody here is called ${JSON.stringify(who)}. Ask about ${jointGroups.join(', ')}, or a government such as "US government". The report lists all other names under "All parties": lockholm custody report --html FILE`,
   );
 }

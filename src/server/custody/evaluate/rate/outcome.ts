@@ -30,6 +30,8 @@ export interface Outcome extends Omit<Standing, 'evaluation' | 'seized'> {
   readonly isUnseen: boolean;
   /** What a government seizes, such as `the server`. Undefined if legal orders give it as much access. */
   readonly seized: string | undefined;
+  /** Whether only the data's owner holds what the government seizes. */
+  readonly isSeizedFromYou: boolean;
   /** Whether the actor is a government that can seize a machine that the data's owner holds. */
   readonly canSeizeYourMachine: boolean;
 }
@@ -47,6 +49,7 @@ export function outcomeOf(standing: Standing, asked: Actor): Outcome {
     isThroughKeyHost: isThroughKeyHost(standing),
     isUnseen: isUnseen(standing),
     seized: standing.seized && seizedText(standing.seized),
+    isSeizedFromYou: standing.seized?.every(({ isYours }) => isYours) ?? false,
     canSeizeYourMachine: findSeizable(evaluation, asked).some(
       ({ isMachine, isYours }) => isMachine && isYours,
     ),

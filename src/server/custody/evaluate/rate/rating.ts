@@ -4,10 +4,12 @@
  * level-rater.ts: the evaluated access of one actor (a person, company or group).
  */
 
+import type { Ability } from '../../../../base/aws/shapes/lockholm.ts';
 import { type Actor, actorsOf } from '../../../../custody/actors.ts';
 import type { Way } from '../../../../custody/answers.ts';
 import { canObtain } from '../../../../custody/evaluate-facts.ts';
-import { compareLevels, levelText } from '../../../../custody/levels.ts';
+import { compareLevels, isSafe, isYes, levelText } from '../../../../custody/levels.ts';
+import { limitOf } from '../../../../custody/limits.ts';
 import { isApprovable, KEY_HOST_KEY, OBJECT_BUCKET, UNENCRYPTED } from '../../../../custody/names.ts';
 import { capitalize, joinWords, namesOf, partyText } from '../../../../custody/party-names.ts';
 import { questions } from '../../../../custody/questions.ts';
@@ -22,7 +24,23 @@ export const ratingOf = (standing: Standing): Rating => ({
   level: standing.level,
   answer: levelText(standing.level, whomText(standing)),
   how: howText(standing),
+  ...(isSafe(standing.level) && { limit: limitOf(groupOfActor(standing.evaluation, standing.actor)) }),
 });
+
+/** Returns an actor's rating, and separately whether it can obtain the key (M) and use the key (U). */
+export function rateActor(levelRater: LevelRater, actor: Actor): Rating {
+  const standing = levelRater.place(actor);
+  // A doubt about the answer may be a copy of the key, which also allows its use.
+  const abilityTo = (question: 'M' | 'U') =>
+    standing.level === 'not-known' ? 'not-known' : abilityOf(levelRater.place(actor, question));
+  return { ...ratingOf(standing), obtain: abilityTo('M'), use: abilityTo('U') };
+}
+
+function abilityOf(standing: Standing): Ability {
+  if (isYes(standing.level)) return 'yes';
+  if (standing.level === 'not-known') return 'not-known';
+  return whomText(standing) === 'you' ? 'no' : 'with-help';
+}
 
 export const rateParty = (levelRater: LevelRater, actor: Actor, isMain: boolean): RatedParty => ({
   actor: actor.id,
@@ -30,7 +48,7 @@ export const rateParty = (levelRater: LevelRater, actor: Actor, isMain: boolean)
   role: isMain ? roleOfActor(levelRater.evaluation, actor) : '',
   group: groupOfActor(levelRater.evaluation, actor),
   isMain,
-  ...ratingOf(levelRater.place(actor)),
+  ...rateActor(levelRater, actor),
 });
 
 /**

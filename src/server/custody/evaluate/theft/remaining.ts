@@ -7,7 +7,6 @@
  * bucket can move to new material only after its key has been rotated.
  */
 
-import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
 import type { AccountId } from '../../../../base/ids.ts';
 import { yieldIfDue } from '../../../../base/scheduling/time-slice.ts';
 import { shellCommand as sh } from '../../../../base/text/printable.ts';
@@ -45,7 +44,7 @@ import {
   s3RootHistory,
   transferredKeys,
 } from '../../collect/subjects.ts';
-import { securingSteps } from './securing.ts';
+import { type ChecklistItem, securingSteps } from './securing.ts';
 
 /** The account whose checklist is built, with the data about the theft. */
 export interface Scope extends TheftParts {
@@ -67,52 +66,69 @@ const finders = [
   hsmKeys,
 ];
 
-export async function findRemaining(scope: Scope): Promise<readonly TheftItem[]> {
-  const items: TheftItem[] = [];
+export async function findRemaining(scope: Scope): Promise<readonly ChecklistItem[]> {
+  const items: ChecklistItem[] = [];
   for (const find of finders) for await (const item of find(scope)) items.push(item);
   return items;
 }
 
 const isAsked = ({ only }: Scope, name: string): boolean => only?.includes(name) ?? true;
 
-async function* credentialsFile({ rows, machine, account }: Scope): AsyncGenerator<TheftItem> {
+async function* credentialsFile({ rows, machine, account }: Scope): AsyncGenerator<ChecklistItem> {
   const keys = await Array.fromAsync(machine.accessKeysInFolder, (id) => rows.get(accessKeyTable, id));
   if (keys.some((key) => key?.value.account === account && key.value.status === 'Active'))
     yield {
       Kind: 'access-key',
       Name: 'credentials file',
       Why: 'It is in the server’s data folder, so a thief who gets the files can act in the account.',
+      Impact: ['Commands and applications that read the file there lose their access.'],
       Steps: MOVE_CREDENTIALS,
     };
 }
 
 /** Lists an account that is not secured, and the credentials that securing it deletes. */
-async function* credentials(scope: Scope): AsyncGenerator<TheftItem> {
+async function* credentials(scope: Scope): AsyncGenerator<ChecklistItem> {
   const { rows, stolen, account } = scope;
   if (stolen.isSecured(account)) return;
   const Steps = await securingSteps(scope, account);
-  yield { Kind: 'account', Name: account, Why: 'The thief can act in it.', Steps };
+  const Impact = [
+    'Securing the account deletes its access keys and ends its sessions, so its applications need new credentials.',
+  ];
+  yield { Kind: 'account', Name: account, Why: 'The thief can act in it.', Impact, Steps };
+  // The credentials have the steps of the account, whose item states their impact.
   for (const { id, value } of stolen.accessKeys) {
     if (value.account !== account) continue;
     const how = value.created < stolen.before ? 'The thief has' : 'The thief may have added';
     const what = value.status === 'Active' ? 'key' : 'inactive key';
-    yield { Kind: 'access-key', Name: id, Why: `${how} this ${what} of ${value.principal}.`, Steps };
+    yield {
+      Kind: 'access-key',
+      Name: id,
+      Why: `${how} this ${what} of ${value.principal}.`,
+      Impact: [],
+      Steps,
+    };
   }
   for (const { id, value } of await findStolenProxyCredentials(rows, stolen.theft, account)) {
     const Why = `The thief may have this credential of ${proxyArn(value)}.`;
-    yield { Kind: 'access-key', Name: id, Why, Steps };
+    yield { Kind: 'access-key', Name: id, Why, Impact: [], Steps };
   }
 }
 
 /** Lists the permissions for external principals, which the attacker may have added. */
-async function* permissions({ rows, stolen, account, machine }: Scope): AsyncGenerator<TheftItem> {
+async function* permissions({ rows, stolen, account, machine }: Scope): AsyncGenerator<ChecklistItem> {
   if (stolen.isSecured(account)) return;
   const signIn = machine.signIn && ownSignIn(machine.signIn, account);
   for (const { Name, Why, Steps } of await findExternalPermissions(rows, account, signIn))
-    yield { Kind: 'permission', Name, Why: `${Why} If that is not your doing, remove it.`, Steps };
+    yield {
+      Kind: 'permission',
+      Name,
+      Why: `${Why} If that is not your doing, remove it.`,
+      Impact: Steps.length > 0 ? ['Everyone who relies on it loses that access.'] : [],
+      Steps,
+    };
 }
 
-async function* keyStores({ rows, stolen, account }: Scope): AsyncGenerator<TheftItem> {
+async function* keyStores({ rows, stolen, account }: Scope): AsyncGenerator<ChecklistItem> {
   for await (const { value: store } of scanAll(rows, keyStoreTable, `${account}/`)) {
     if (!holdsCredential(store) || store.credential.since >= stolen.before) continue;
     const quorum = (await rows.get(clusterTable, `${account}/${store.region}/${store.clusterId}`))?.value
@@ -123,7 +139,8 @@ async function* keyStores({ rows, stolen, account }: Scope): AsyncGenerator<Thef
     yield {
       Kind: 'key-store',
       Name: store.id,
-      Why: `The thief has the password with which the server logs in to its HSMs. Its keys cannot be used until it is connected again${approval}.`,
+      Why: 'The thief has the password with which the server logs in to its HSMs.',
+      Impact: [`The keys of the key store cannot be used until it is connected again${approval}.`],
       Steps: ['disconnect', 'connect'].map(
         (verb) => sh`lockholm key-store ${verb} ${store.name} --region ${store.region}`,
       ),
@@ -135,7 +152,7 @@ async function* keyStores({ rows, stolen, account }: Scope): AsyncGenerator<Thef
  * Lists the enabled keys that use stolen material. Other keys encrypt nothing new, and return to the list if
  * they are enabled again.
  */
-async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
+async function* kmsKeys(scope: Scope): AsyncGenerator<ChecklistItem> {
   const { rows, stolen, account } = scope;
   for await (const { value: key } of scanAll(rows, keyTable, `${account}/`)) {
     await yieldIfDue();
@@ -149,6 +166,7 @@ async function* kmsKeys(scope: Scope): AsyncGenerator<TheftItem> {
         Kind: 'key',
         Name,
         Why: 'It uses stolen material until the backup has its new material.',
+        Impact: [],
         Steps: ['Wait for the backup. The operator can see what delays it with lockholm status.'],
       };
   }
@@ -172,17 +190,19 @@ async function hasStolenCurrentMaterial(stolen: Stolen, key: KeyHistory | undefi
   return current !== undefined && stolen.hasMaterialOf(key, current.id);
 }
 
-function keyRemediation({ theft }: Stolen, key: KeyRecord): Pick<TheftItem, 'Why' | 'Steps'> {
+function keyRemediation({ theft }: Stolen, key: KeyRecord): Pick<ChecklistItem, 'Why' | 'Impact' | 'Steps'> {
   if (key.manager === 'AWS')
-    return { Why: 'The server has not renewed it yet.', Steps: ['lockholm status --check'] };
+    return { Why: 'The server has not renewed it yet.', Impact: [], Steps: ['lockholm status --check'] };
   const { primary } = regionsOf(key);
   if (canRotateStolenMaterial(theft, key))
     return {
       Why: 'The thief has its current material.',
+      Impact: [],
       Steps: [sh`lockholm key rotate ${key.id} --region ${primary}`],
     };
   return {
     Why: 'The thief may have its material, and a rotation cannot replace that.',
+    Impact: ['No one can read the data that is still under the key once it is disabled.'],
     Steps: [
       'Create a new key, and move its data and its users there. Withdraw any public key of this one.',
       sh`lockholm key disable ${key.id} --region ${key.region}`,
@@ -190,7 +210,12 @@ function keyRemediation({ theft }: Stolen, key: KeyRecord): Pick<TheftItem, 'Why
   };
 }
 
-async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
+const TO_NEW_KEY = {
+  flags: ['--key', 'NEW_KEY'],
+  Impact: ['Everyone who may use only the old key loses access to the objects.'],
+};
+
+async function* buckets(scope: Scope): AsyncGenerator<ChecklistItem> {
   const { rows, stolen, account } = scope;
   for (const { bucket } of await bucketKeysOf(rows, account)) {
     const Name = bucketName(bucket.id);
@@ -198,7 +223,7 @@ async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
     const under = await materialsIn(rows, bucket, '', false).catch(ignoreUnknownContent);
     if (under === undefined) {
       const Why = 'It is not known yet which keys protect its objects.';
-      yield { Kind: 'bucket', Name, Why, Steps: ['Ask again in a few minutes.'] };
+      yield { Kind: 'bucket', Name, Why, Impact: [], Steps: ['Ask again in a few minutes.'] };
       continue;
     }
     const keys: KeyHistory[] = [];
@@ -208,11 +233,12 @@ async function* buckets(scope: Scope): AsyncGenerator<TheftItem> {
     }
     if (keys.length === 0 && !(await hasStolenUpload(scope, bucket.id))) continue;
     const needs = await Array.fromAsync(keys, (key) => needsOtherKey(stolen, key));
-    const flags = needs.includes(true) ? ['--key', 'NEW_KEY'] : [];
+    const { flags, Impact } = needs.includes(true) ? TO_NEW_KEY : { flags: [], Impact: [] };
     yield {
       Kind: 'bucket',
       Name,
       Why: 'It has objects or unfinished uploads whose keys the thief may have.',
+      Impact,
       Steps: [sh`lockholm key rekey ${[Name, ...flags]} --region ${bucket.value.region}`],
     };
   }
@@ -231,7 +257,7 @@ const needsOtherKey = async (stolen: Stolen, key: KeyHistory): Promise<boolean> 
   (await hasStolenCurrentMaterial(stolen, key)) &&
   !canRotateStolenMaterial(stolen.theft, key.record);
 
-async function* volumes(scope: Scope): AsyncGenerator<TheftItem> {
+async function* volumes(scope: Scope): AsyncGenerator<ChecklistItem> {
   const { rows, disks, stolen, account } = scope;
   for (const disk of await listDisks(rows, `${account}/`)) {
     await yieldIfDue();
@@ -242,7 +268,8 @@ async function* volumes(scope: Scope): AsyncGenerator<TheftItem> {
     const Why = disk.dataKey
       ? 'The thief may have its data key, which a copy under the same KMS key keeps.'
       : 'It is not encrypted.';
-    yield { Kind: disk.kind, Name: disk.id, Why, Steps: copyThroughSnapshot(disk) };
+    const Impact = [`The steps replace the ${disk.kind} with a copy, so everyone who uses it loses it.`];
+    yield { Kind: disk.kind, Name: disk.id, Why, Impact, Steps: copyThroughSnapshot(disk) };
   }
 }
 
@@ -270,7 +297,7 @@ function copyThroughSnapshot({ kind, id, region, attachment, zone = '' }: Disk):
   ];
 }
 
-async function* clusters(scope: Scope): AsyncGenerator<TheftItem> {
+async function* clusters(scope: Scope): AsyncGenerator<ChecklistItem> {
   for (const { id, account, region, state, created } of scope.stolen.clusters)
     if (account === scope.account && state !== 'DELETED' && isAsked(scope, id))
       yield {
@@ -280,6 +307,9 @@ async function* clusters(scope: Scope): AsyncGenerator<TheftItem> {
           created < scope.stolen.before
             ? 'The stolen seal opens its files, with the keys that are created later.'
             : 'The thief may have created it, or can open the cluster that it was restored from.',
+        Impact: [
+          'Deleting the cluster takes its keys from all their users, with any data that was not moved.',
+        ],
         Steps: [
           'Create a new cluster, not from a backup. Move the data to new keys there, and delete the HSMs of this one.',
           sh`aws cloudhsmv2 delete-cluster --region ${region} --cluster-id ${id}`,
@@ -291,7 +321,7 @@ async function* clusters(scope: Scope): AsyncGenerator<TheftItem> {
  * Lists the originals of keys that were exported to KMS, in clusters that are not listed as a whole. HSMs do
  * not report the deletion of a user's key, so these stay on the list until their cluster is deleted.
  */
-async function* hsmKeys(scope: Scope): AsyncGenerator<TheftItem> {
+async function* hsmKeys(scope: Scope): AsyncGenerator<ChecklistItem> {
   const { rows, stolen, account } = scope;
   for await (const { value: cluster } of scanAll(rows, clusterTable, `${account}/`)) {
     if (cluster.state === 'DELETED' || stolen.clusters.some(({ id }) => id === cluster.id)) continue;
@@ -304,6 +334,7 @@ async function* hsmKeys(scope: Scope): AsyncGenerator<TheftItem> {
         Kind: 'hsm-key',
         Name: key.nameInFacts,
         Why: 'The thief has its material, because it was exported to KMS. It stays listed after its deletion, which the server cannot see.',
+        Impact: ['Deleting the key takes it from all its users, with any data that was not moved.'],
         Steps: [
           'Generate a new key in the HSMs, and move the data and users of this one and its copies there. Withdraw any public key of this one.',
           sh`lockholm hsm key delete --cluster-id ${cluster.id} --filter ${filter} --user OWNER`,

@@ -4,7 +4,6 @@
  * account, and this file adds those for the server.
  */
 
-import type { TheftItem } from '../../../../base/aws/shapes/lockholm.ts';
 import { toIsoTime } from '../../../../custody/basis.ts';
 import { isYes } from '../../../../custody/levels.ts';
 import { bucketName, PAST_ATTACKER } from '../../../../custody/names.ts';
@@ -17,7 +16,7 @@ import type { NextStep } from '../advise/next-step.ts';
 import type { TheftReport } from '../model/report.ts';
 import type { Standing } from '../rate/level-rater.ts';
 import { findRemaining } from './remaining.ts';
-import { findOwnerToContact } from './securing.ts';
+import { type ChecklistItem, findOwnerToContact } from './securing.ts';
 
 /**
  * The steps that replace a stolen CA. The item disappears from the checklist once the server has restarted,
@@ -33,11 +32,11 @@ const REPLACE_AUTHORITY = [
 ];
 
 /** Converts a checklist item from the API's form to the report's, whose members are in lower case. */
-const lowerItem = (account: string, { Kind, Name, Why, Steps }: TheftItem) => ({
+const lowerItem = (account: string, { Kind, Name, Why, Impact, Steps }: ChecklistItem) => ({
   account,
   kind: Kind,
   name: Name,
-  why: Why,
+  why: [Why, ...Impact].join(' '),
   steps: Steps,
 });
 
@@ -60,27 +59,34 @@ export async function theftReport(parts: TheftParts): Promise<TheftReport> {
 /**
  * Returns the items that only the operator can fix. Tenants see them too, because their data depends on them.
  */
-async function findOnServer({ rows, machine, stolen }: TheftParts): Promise<readonly TheftItem[]> {
+async function findOnServer({ rows, machine, stolen }: TheftParts): Promise<readonly ChecklistItem[]> {
   const { theft } = stolen;
-  const items: TheftItem[] = [];
-  const add = (Name: string, Why: string, ...Steps: readonly string[]) =>
-    items.push({ Kind: 'server', Name, Why, Steps });
+  const items: ChecklistItem[] = [];
+  const add = (Name: string, Why: string, Impact: readonly string[], ...Steps: readonly string[]) =>
+    items.push({ Kind: 'server', Name, Why, Impact, Steps });
   for (const { host, why, steps } of stolenPresharedKeys(machine, stolen.before))
-    add(`pre-shared key of ${host}`, why, ...steps);
+    add(
+      `pre-shared key of ${host}`,
+      why,
+      ['That machine serves no account until it has the new key.'],
+      ...steps,
+    );
   if (theft.rotated === undefined)
     add(
       'seal',
       'The stolen seal is still in use, so the thief can open every new secret.',
+      [],
       'lockholm seal show',
     );
   else if (theft.authority !== undefined && theft.authority === (await getAuthorityKeyHash(rows)))
     add(
       'certificate authority',
       'The thief has the key of the authority of --tls auto, and can pose as the server.',
+      ['The clients of all accounts cannot connect until they have the new CA.'],
       ...REPLACE_AUTHORITY,
     );
   if (theft.rotated !== undefined && (await findPendingRenewal(rows)) !== undefined)
-    add('renewal', 'The server still uses some of its stolen secrets for new data.', 'lockholm status');
+    add('renewal', 'The server still uses some of its stolen secrets for new data.', [], 'lockholm status');
   return items;
 }
 
@@ -101,12 +107,12 @@ export async function withTheftAdvice(
   if (parts === undefined || !isYes(level) || !hasSecret || !isReason) return nextStep;
   return {
     kind: 'recover-from-theft',
-    steps: await stepsFor(parts, found),
+    ...(await stepsFor(parts, found)),
     isDisk: found.disk !== undefined,
   };
 }
 
-async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<readonly string[]> {
+async function stepsFor(parts: TheftParts, found: FoundSubject) {
   const { name, account, keys, bucketKeys = [] } = found;
   const only = [
     name,
@@ -119,5 +125,9 @@ async function stepsFor(parts: TheftParts, found: FoundSubject): Promise<readonl
     ...(await findRemaining({ ...parts, account, only })),
   ];
   // Skip suspicious permissions, because securing the account shows them and asks which of them to keep.
-  return [...new Set(items.flatMap(({ Kind, Steps }) => (Kind === 'permission' ? [] : Steps)))];
+  const listed = items.filter(({ Kind }) => Kind !== 'permission');
+  return {
+    impact: [...new Set(listed.flatMap(({ Impact }) => Impact))],
+    steps: [...new Set(listed.flatMap(({ Steps }) => Steps))],
+  };
 }

@@ -15,6 +15,12 @@ import {
 import { getRules } from '../../../platform/service/custodians/rules.ts';
 import type { TheftParts } from '../../collect/index.ts';
 
+/** An item of the checklist after a theft. */
+export interface ChecklistItem extends TheftItem {
+  /** Sentences about the access or data that the steps take from others. They are shown before the steps. */
+  readonly Impact: readonly string[];
+}
+
 type Parts = Pick<TheftParts, 'rows' | 'stolen'>;
 
 /**
@@ -42,7 +48,7 @@ export async function securingSteps(parts: Parts, account: string): Promise<read
 }
 
 /** Returns what the operator must do before a tenant can follow its steps, if anything. */
-export async function findOwnerToContact(parts: Parts, account: string): Promise<readonly TheftItem[]> {
+export async function findOwnerToContact(parts: Parts, account: string): Promise<readonly ChecklistItem[]> {
   if (account === FIRST_ACCOUNT || parts.stolen.isSecured(account)) return [];
   const Steps = (await needsIssuedKey(parts, account))
     ? [
@@ -55,6 +61,7 @@ export async function findOwnerToContact(parts: Parts, account: string): Promise
       Kind: 'server',
       Name: `owner of ${account}`,
       Why: 'It may not know of the theft, because the server sends no messages. This stays listed until the account is secured.',
+      Impact: [],
       Steps,
     },
   ];

@@ -9,10 +9,12 @@ import { toIsoTime } from '../../../../custody/basis.ts';
 import { ruleNumbers } from '../../../../custody/clause.ts';
 import { isSafe, isYes, WHY_HSMS_DO_NOT_HELP } from '../../../../custody/levels.ts';
 import { API_PROCESS } from '../../../../custody/names.ts';
-import { capitalize } from '../../../../custody/party-names.ts';
+import { capitalize, joinWords } from '../../../../custody/party-names.ts';
 import {
   type Circumstances,
   type EvaluatedAnswer,
+  groupOfParty,
+  memberName,
   nameOfActor,
   type Outcome,
   type QuestionOptions,
@@ -108,8 +110,8 @@ function accessNotes(answer: EvaluatedAnswer, safeguards: Safeguards | undefined
 }
 
 /**
- * Returns a note on when the actor could last read the server's memory, if it ever could and its answer is
- * now "No" or "Only through".
+ * Returns a note on the actor's members who have had access to the server's memory, if the answer is "No" or
+ * "Only through". The owner's own people are left out, although a government can order them.
  */
 function inUseNotes({
   actor,
@@ -117,9 +119,14 @@ function inUseNotes({
   lastAccess,
 }: EvaluatedAnswer): readonly string[] {
   if (lastAccess === undefined || !isSafe(level)) return [];
-  const until = lastAccess.to === undefined ? 'now' : toIsoTime(lastAccess.to);
+  const names = lastAccess.partiesWithAccess
+    .filter((party) => actor.parties.includes(party) && groupOfParty(evaluation, party) !== 'yours')
+    .map((party) => memberName(evaluation, party));
+  if (names.length === 0) return [];
+  const when =
+    lastAccess.to === undefined ? 'while the server was running' : `until ${toIsoTime(lastAccess.to)}`;
   return [
-    `Until ${until}, ${nameOfActor(evaluation, actor)} could see any data that was in use on the server.`,
+    `${capitalize(joinWords([...new Set(names)]))} had access to the server’s memory ${when}. The report cannot tell whether any data was copied from there.`,
   ];
 }
 

@@ -31,9 +31,10 @@ export interface ExplainedPath {
 /** Describes the paths. `actor` is the name that the question used. */
 export function explanationOf(evaluated: EvaluatedPaths, actor: string): Explanation {
   const { found, circumstances, custodians, cell, fromNextStart } = evaluated;
-  const { answer, how, level } = evaluated.rating;
+  const { answer, how, level, limit } = evaluated.rating;
   const describePath = ({ others, step }: Path): ExplainedPath => ({
-    others,
+    // The path of a government that must serve an order on the owner (the tenant) names no helper.
+    others: level === 'only-through' && others.length === 0 ? ['tenant'] : others,
     steps: pathSteps(step, circumstances.paths),
   });
   return {
@@ -46,9 +47,11 @@ export function explanationOf(evaluated: EvaluatedPaths, actor: string): Explana
       ...keyHostCaveats(evaluated.isThroughKeyHost),
       ...caveatsOf(level, found, circumstances, custodians),
       ...(isSafe(level) ? unsavedSecretsNotes(circumstances) : []),
+      ...(limit ? [limit] : []),
     ].join(' '),
     inFull: cell.inFull,
-    paths: evaluated.paths.map(describePath),
-    ...(fromNextStart && { fromNextStart: fromNextStart.map(describePath) }),
+    // The paths behind a "No" are those of other parties.
+    paths: level === 'no' ? [] : evaluated.paths.map(describePath),
+    ...(fromNextStart && level !== 'no' && { fromNextStart: fromNextStart.map(describePath) }),
   };
 }

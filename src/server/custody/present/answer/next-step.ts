@@ -8,6 +8,8 @@ import { ASSUMES } from '../report/text.ts';
 export interface NextStepText {
   /** The next step as a sentence, or the reason why there is none. Empty for most answers of "No". */
   readonly next: string;
+  /** The access or data that the steps take from others. Absent if there are no steps that change anything. */
+  readonly impact?: readonly string[];
   /** The commands and manual actions that make up the next step. */
   readonly steps: readonly string[];
 }
@@ -15,8 +17,6 @@ export interface NextStepText {
 const noAdviceTexts: Readonly<Record<NoAdviceReason, string>> = {
   'no-access': '',
   'acts-for-you': 'They act for you, so your own policies decide.',
-  'government-without-access':
-    'It could still order an undeclared administrator or a client in its jurisdiction, or ask another government to order you.',
   disclosed: 'A disclosure cannot be undone.',
   'own-jurisdiction-undeclared':
     'Your own jurisdiction is not declared, so every jurisdiction is assumed to apply. Declare it with lockholm custody declare --jurisdiction COUNTRY.',
@@ -30,13 +30,13 @@ const noAdviceTexts: Readonly<Record<NoAdviceReason, string>> = {
 export function describeNextStep(step: NextStep): NextStepText {
   switch (step.kind) {
     case 'change':
-      return { next: `${capitalize(step.change)}.`, steps: step.steps };
+      return { next: `${capitalize(step.change)}.`, impact: step.impact, steps: step.steps };
     case 'declare':
       return { next: describeMissing(step.missing), steps: [] };
     case 'declare-issuer':
       return describeIssuerStep(step.command, step.needsOperator);
     case 'recover-from-theft':
-      return describeTheftSteps(step.steps, step.isDisk);
+      return { ...describeTheftSteps(step.steps, step.isDisk), impact: step.impact };
     case 'settle-doubt':
       return { next: step.instruction, steps: [] };
     case 'no-advice':

@@ -166,8 +166,17 @@ function callPhrase({ steps, isCertain }: AccessPath): string {
   };
   const role = steps.findLast(({ effect }) => effect === 'becomes' || effect === 'account');
   const read = last.effect === 'resource' ? 'give itself access' : 'read it';
-  const phrase = `${role && role !== last ? `act as ${role.to}, and ` : ''}${read}${through(last)}`;
-  return isCertain ? phrase : `possibly ${phrase}`;
+  const phrase = `${role && role !== last ? `act as ${principalText(role.to)}, and ` : ''}${read}${through(last)}`;
+  if (isCertain) return phrase;
+  const hasConditions = steps.some(({ conditions }) => conditions.length > 0);
+  return `${phrase}, if ${hasConditions ? 'the conditions of that access are met' : 'the permissions allow every step'}`;
+}
+
+/** Names a principal in words, such as `role/reader in account 111122223333`. */
+function principalText(arn: string): string {
+  const [, account, name] = /^arn:[^:]+:iam::(\d+):(.+)$/.exec(arn) ?? [];
+  if (name === undefined) return arn;
+  return name === 'root' ? `an administrator of account ${account}` : `${name} in account ${account}`;
 }
 
 /** Whether only the tenant is root on the host or provides it. */

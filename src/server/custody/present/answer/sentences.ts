@@ -150,6 +150,12 @@ export interface Notice {
   readonly isOnlyInLog?: boolean;
 }
 
+const noticeOfSeizure = ({ isSeizedFromYou }: Outcome): Notice => ({
+  noticed: isSeizedFromYou
+    ? 'You would notice the seizure.'
+    : 'It would be seized from someone else, so you may not notice.',
+});
+
 /**
  * Returns whether and how the owner would notice. The sentence is empty if the actor cannot read the data
  * without the owner, or is one of the owner's own parties.
@@ -172,7 +178,7 @@ export function noticeOf(outcome: Outcome, calls: readonly AccessPath[]): Notice
     return {
       noticed: `${disclosed.party} has already had content that was disclosed under order ${disclosed.order}.`,
     };
-  if (outcome.seized) return { noticed: 'You would notice only if you hold the machine yourself.' };
+  if (outcome.seized) return noticeOfSeizure(outcome);
   // Use of a key host counts as unnoticed, because its logs are read only once an intrusion is suspected.
   if (outcome.isThroughKeyHost && outcome.isUnseen) return { noticed: 'You would not notice.' };
   // A log shows the credential that was used, and not who used it.

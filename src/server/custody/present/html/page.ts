@@ -3,18 +3,17 @@
  * page.
  */
 
-import type { AskCustodyResponse, CompareEncryptionResponse } from '../../../../base/aws/shapes/lockholm.ts';
+import type { AskCustodyResponse } from '../../../../base/aws/shapes/lockholm.ts';
 import { parseStep } from '../../../../base/text/next-step.ts';
 import { type Html, html } from '../../../../custody/html.ts';
 import { answerParagraphs } from '../../../../custody/levels.ts';
+import { limits } from '../../../../custody/limits.ts';
 import type { Report, SubjectReport } from '../../evaluate/results.ts';
 import { topicText } from '../report/assumptions.ts';
-import { crosswalk } from '../report/common-claims.ts';
 import { findingsOf } from '../report/findings.ts';
-import { legend, notices, receivers, validity } from '../report/footer.ts';
+import { legend, receivers, validity } from '../report/footer.ts';
 import { groupIdentical } from '../report/overview.ts';
 import {
-  arrangementLabel,
   assumedText,
   formerDeclarationLines,
   HOW_TO_DECLARE,
@@ -24,18 +23,10 @@ import {
 } from '../report/text.ts';
 import { theftSummary } from '../report/theft.ts';
 import { declarationText, nameText } from '../words/declarations.ts';
-import { comparison, overview } from './overview.ts';
+import { findingList, overview } from './overview.ts';
 import { type PathsBySubject, pathPictures } from './picture.ts';
 import { style } from './style.ts';
 import { folded, list, subjectSection } from './subject.ts';
-
-/** The parts of a page that are not in the report itself. */
-export interface PageExtras {
-  /** The comparison of encryption options. */
-  readonly encryptionOptions?: CompareEncryptionResponse;
-  /** The worst answer about the subject that was asked for. */
-  readonly answer?: AskCustodyResponse;
-}
 
 /** Returns the subjects whose access paths `renderPage` needs. */
 export function picturedSubjects({ subjects }: Report): readonly SubjectReport[] {
@@ -47,16 +38,13 @@ const featuredSubject = (subjects: readonly SubjectReport[]): SubjectReport | un
   subjects.length < 2 ? undefined : (findingsOf(subjects)[0]?.subjects[0] ?? subjects[0]);
 
 /**
- * Renders a self-contained document, without scripts or external fonts and images. It begins with the extras.
+ * Renders a self-contained document, without scripts or external fonts and images. `answer` is the worst
+ * answer about the subject that was asked for.
  */
-export function renderPage(
-  report: Report,
-  paths: PathsBySubject,
-  { encryptionOptions, answer }: PageExtras,
-): string {
+export function renderPage(report: Report, paths: PathsBySubject, answer?: AskCustodyResponse): string {
   const { subjects, omitted, declared, host, validAt } = report;
   const [only, ...others] = subjects;
-  const what = only === undefined || others.length > 0 || encryptionOptions ? 'your data' : shortName(only);
+  const what = only === undefined || others.length > 0 ? 'your data' : shortName(only);
   const title = `Who can read ${what} without your cooperation${report.stopped ? ', once the server is stopped' : ''}?`;
   const sections = groupIdentical(subjects);
   const idOf = (subject: (typeof subjects)[number]) =>
@@ -68,7 +56,7 @@ export function renderPage(
 <body><header><h1>${title}</h1><p class="soft">${host}, ${dateOf(validAt.time)}. Confidential.</p>
 ${[...report.warnings, ...(report.theft ? [theftSummary(report.theft)] : [])].map((warning) => html`<p class="warning">${warning}</p>\n`)}${simulation(report).map((line) => html`<p>${line}</p>`)}</header>
 <main>
-${encryptionOptions ? comparison(encryptionOptions) : ''}
+${findingList(subjects, idOf)}
 ${answer ? answerSection(answer) : ''}
 ${overview(subjects, idOf)}
 ${easiestPath(report, paths)}
@@ -81,8 +69,8 @@ ${list(
 )}
 <h2>Definitions</h2>
 <table class="legend"><tbody>${legend.map(([word, meaning]) => html`<tr><th scope="row">${word}</th><td>${meaning}</td></tr>\n`)}</tbody></table>
+<h2 id="limits">Limits</h2><ul>${limits.map((limit) => html`<li>${limit}</li>\n`)}</ul>
 <section class="rest">
-${folded('Common claims, and what applies here', crosswalkTable(report))}
 ${folded(
   'Declared facts and assumptions',
   html`${list(
@@ -93,14 +81,14 @@ ${folded(
 ${receivers(report).length === 0 ? html`` : folded('Who received plaintext or data keys', list('Principals', receivers(report)))}
 </section></main><footer>
 ${assumedText(report).map((line) => html`<p>${line}</p>`)}
-${notices.map((notice) => html`<p class="soft">${notice}</p>\n`)}
+<p class="soft">This report is confidential, because it names people and describes the easiest attacks.</p>
 <p class="soft">${validity(report)}</p></footer></body></html>
 `;
   return page.toString();
 }
 
 function answerSection(found: AskCustodyResponse): Html {
-  const { Answer, Because, Noticed, Caveats, Assumed, Next, After, Steps } = found;
+  const { Answer, Because, Noticed, Caveats, Assumed, Next, After, Impact, Steps } = found;
   const [first = '', ...next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer);
   const assumptions = [...Caveats, ...(Assumed ? [Assumed] : [])].map((text) => html`<p>${text}</p>\n`);
   const bold = (text: string) => html`<p><b>${text}</b></p>\n`;
@@ -108,7 +96,7 @@ function answerSection(found: AskCustodyResponse): Html {
     ({ instruction, command }) =>
       html`<li>${instruction}${instruction && command && ' '}${command && html`<code>${command}</code>`}</li>\n`,
   );
-  return html`<section>${bold(first)}${assumptions}${next.map(bold)}${steps.length === 0 ? '' : html`<ol>${steps}</ol>`}</section>`;
+  return html`<section>${bold(first)}${assumptions}${next.map(bold)}${Impact.map((text) => html`<p class="warning">${text}</p>\n`)}${steps.length === 0 ? '' : html`<ol>${steps}</ol>`}</section>`;
 }
 
 /**
@@ -128,20 +116,5 @@ function undeclaredTable({ unknown }: Report): Html {
   if (unknown.length === 0) return html``;
   return html`<h3>${UNDECLARED}</h3><p class="soft">${HOW_TO_DECLARE}</p><table class="stacked"><thead><tr><th scope="col">Not declared</th><th scope="col">Assumed</th><th scope="col">Declare</th></tr></thead><tbody>
 ${unknown.map(({ about, assumed, names, declare }) => html`<tr><th scope="row">${topicText(about)}<br><span class="soft">${names.map(nameText).join(', ')}</span></th><td data-label="assumed">${assumed}</td><td data-label="declare"><code>${declare}</code></td></tr>\n`)}
-</tbody></table>`;
-}
-
-/**
- * Renders a table that compares common claims about each encryption option with what is true in Lockholm.
- * Each row also shows how many subjects use the option.
- */
-function crosswalkTable({ subjects }: Report): Html {
-  return html`<table class="stacked"><thead><tr><th scope="col">Encryption option</th><th scope="col">Common claim</th><th scope="col">AWS states</th><th scope="col">In Lockholm</th><th scope="col">Why it differs</th></tr></thead><tbody>
-${crosswalk.map((row) => {
-  const own = subjects
-    .filter(({ arrangements }) => arrangements.includes(row.arrangement))
-    .map(({ name }) => name);
-  return html`<tr><th scope="row">${arrangementLabel(row.arrangement)}${own.length === 0 ? '' : html`<br><span class="soft">${own.length} in this report</span>`}</th><td data-label="common claim">${row.commonlySaid}</td><td data-label="AWS states">${row.awsStates}</td><td data-label="in Lockholm">${row.here}</td><td data-label="why">${row.why}</td></tr>\n`;
-})}
 </tbody></table>`;
 }

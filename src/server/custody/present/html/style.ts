@@ -39,7 +39,7 @@ summary { cursor: pointer; padding: .5rem 0; } details { border-bottom: 1px soli
 .path .end { display: block; border-color: currentColor; } .path .note { grid-column: 2; font-size: .85rem; }
 .legend th { width: 12rem; }
 footer { margin-top: 1.5rem; }
-@media (min-width: 40.01rem), print { .answers th:first-child { width: 40%; } .questions th:first-child { width: 40%; } }
+@media (min-width: 40.01rem), print { .answers th:first-child { width: 40%; } }
 @media (max-width: 40rem) {
   body { padding: 1.25rem 1rem; } h1 { font-size: 1.5rem; }
   .path li, .path .note { display: block; }

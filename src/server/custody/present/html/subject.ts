@@ -4,21 +4,19 @@
  */
 
 import { type Html, html } from '../../../../custody/html.ts';
-import { levelOfVerdict } from '../../../../custody/levels.ts';
-import { actorText, capitalize, namesOf } from '../../../../custody/party-names.ts';
-import { questions } from '../../../../custody/questions.ts';
-import type { LineageReport, RatedParty, Rating, RowReport, SubjectReport } from '../../evaluate/results.ts';
+import { abilityTexts } from '../../../../custody/levels.ts';
+import { TABLE_OMISSIONS } from '../../../../custody/limits.ts';
+import { capitalize, namesOf } from '../../../../custody/party-names.ts';
+import {
+  type LineageReport,
+  type RatedParty,
+  type Rating,
+  type SubjectReport,
+  toApiRating,
+} from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
 import { askHint, shownAnswers } from '../report/overview.ts';
-import {
-  aboutText,
-  exposureLines,
-  materialText,
-  origins,
-  received,
-  shortName,
-  verdictText,
-} from '../report/text.ts';
+import { aboutText, exposureLines, materialText, origins, received, shortName } from '../report/text.ts';
 import { type PathsBySubject, pathPictures } from './picture.ts';
 
 interface SectionOptions {
@@ -49,42 +47,30 @@ export function subjectSection(
       .slice(0, 1)
       .map(({ title }) => title),
   ]);
-  const body = html`${answersTable(shownAnswers(subject))}
+  const body = html`${answersTable(shownAnswers(subject))}${limitNote}
 ${picture}
 ${more.map((line) => html`<p>${line}</p>\n`)}
 ${folded('All parties', answersTable(subject.answers.filter(({ isMain, group }) => !isMain && group !== 'yours')))}
 ${pictures.length === 0 ? '' : folded('The other paths', html`${pictures}`)}
-${folded('Each question separately', questionsTable(subject))}
 ${alike.map((each) => folded(`History of ${shortName(each)}`, history(each)))}`;
   return isOnly
     ? html`<section id="${id}">${about}${body}</section>`
     : html`<details class="subject"><summary><b>${names}</b> <span class="soft">${[...tags].join(' · ')}</span></summary><div id="${id}">${body}</div></details>\n`;
 }
 
-export const ratingCell = ({ level, answer, how }: Rating, label: string, span = 1): Html =>
-  html`<td class="verdict ${level}" rowspan="${span}" data-label="${label}">${answer}<br><span class="note">${how}</span></td>`;
+/** Renders an answer, and below it whether the party can obtain the key and use the key. */
+export function ratingCell(rating: Rating, label: string): Html {
+  const [obtain, use] = abilityTexts(toApiRating(rating));
+  return html`<td class="verdict ${rating.level}" data-label="${label}">${rating.answer}<br><span class="note">Obtain the key: ${obtain}<br>Use the key: ${use}</span></td>`;
+}
+
+/** The sentence that follows a table of answers. It links to the page's own list of limits. */
+export const limitNote = html`<p class="soft">${TABLE_OMISSIONS} <a href="#limits">All limits</a></p>`;
 
 const answersTable = (answers: readonly RatedParty[]): Html =>
-  html`<table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it without your cooperation</th></tr></thead><tbody>
-${answers.map((each) => html`<tr><th scope="row">${each.name}<br><span class="note">${each.role}</span></th>${ratingCell(each, 'can read it')}</tr>\n`)}
+  html`<table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it without your cooperation</th><th scope="col">How</th></tr></thead><tbody>
+${answers.map((each) => html`<tr><th scope="row">${each.name}<br><span class="note">${each.role}</span></th>${ratingCell(each, 'can read it')}<td data-label="how">${each.how}</td></tr>\n`)}
 </tbody></table>`;
-
-/** The column headings for the three questions: key material (M), use (U) and plaintext (P). */
-const HEADS = { M: 'Can obtain the key', U: 'Can use the key', P: 'Sees data in transit' } as const;
-
-const questionsTable = ({ rows }: SubjectReport): Html =>
-  html`<table class="stacked questions"><thead><tr><th scope="col">Who</th>${questions.map((each) => html`<th scope="col">${HEADS[each]}</th>`)}</tr></thead><tbody>
-${rows.map(questionsRow)}
-</tbody></table>`;
-
-function questionsRow({ actor, cells }: RowReport): Html {
-  const verdicts = questions.map(
-    (each) =>
-      html`<td class="verdict ${levelOfVerdict(each, cells[each])}" data-label="${HEADS[each]}">${verdictText(each, cells)}</td>`,
-  );
-  const yours = actor.kind === 'authority' ? ', including legal orders to you' : '';
-  return html`<tr><th scope="row">${capitalize(actorText(actor))}${yours}</th>${verdicts}</tr>\n`;
-}
 
 function history(subject: SubjectReport): Html {
   const { name, account, aliases, lineage, handedOut } = subject;

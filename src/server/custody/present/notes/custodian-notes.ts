@@ -5,6 +5,7 @@
 
 import { toIsoTime } from '../../../../custody/basis.ts';
 import { joinWords, partyText } from '../../../../custody/party-names.ts';
+import { isQuorum } from '../../../../custody/server-vocabulary.ts';
 import { quorumText, type Rules } from '../../../../verify/approvals/rules.ts';
 import { REVIEW_DAYS } from '../../../platform/service/custodians/actions.ts';
 import type { ApprovalReview, Safeguards } from '../../evaluate/results.ts';
@@ -43,10 +44,17 @@ export function custodianNotes(safeguards: Safeguards): readonly string[] {
 }
 
 function sealNotes({ sealRotated: rotated, heldSlots, hasTheft }: Safeguards): readonly string[] {
-  const slots = listing(
-    'Keys in use are in the server’s memory. The answers are based on the weakest way to unseal the server. For the following ways, they assume that all who ever held a share or credential could act together',
-    heldSlots,
+  const holders = new Set(
+    heldSlots.map((slot) =>
+      isQuorum(slot) ? 'a share of the seal' : 'a credential that unseals the server',
+    ),
   );
+  const slots =
+    holders.size === 0
+      ? []
+      : [
+          `Keys in use are in the server’s memory. The answers are based on the weakest way to unseal the server. They assume that all who ever held ${[...holders].join(' or ')} could act together.`,
+        ];
   if (rotated === undefined) return slots;
   const oldKeys = hasTheft
     ? 'For the reported theft, the report lists each stolen key that is still in use.'

@@ -1,5 +1,5 @@
-/** The legend and closing notices of the custody report. */
-import { assumptions, levelStyles, levels, levelText, terms } from '../../../../custody/levels.ts';
+/** The legend and closing lines of the custody report. */
+import { levelStyles, levels, levelText, terms } from '../../../../custody/levels.ts';
 import type { Report } from '../../evaluate/results.ts';
 import { received } from './text.ts';
 import { witnessSentence } from './witnesses.ts';
@@ -7,14 +7,6 @@ import { witnessSentence } from './witnesses.ts';
 export const legend = [
   ...levels.map((level) => [levelText(level), levelStyles[level].meaning] as const),
   ...terms,
-];
-
-export const notices: readonly string[] = [
-  ...assumptions,
-  'This report is not legal advice, and is not a finding that a supplementary measure is effective.',
-  'The answers assume that there are no unrecorded copies, such as snapshots of the server’s disk.',
-  'Moving the server does not protect existing keys. Create new keys, and re-encrypt the data.',
-  'This report is confidential, because it names people and describes the easiest attacks.',
 ];
 
 /**

@@ -6,15 +6,15 @@
 
 import { partyGroupValues } from '../../../../base/aws/shapes/lockholm.ts';
 import { quoteForShell } from '../../../../base/text/printable.ts';
-import { compareLevels, isSafe, worstLevel } from '../../../../custody/levels.ts';
-import { namesOf } from '../../../../custody/party-names.ts';
-import type { RatedParty, Report, SubjectReport } from '../../evaluate/results.ts';
+import { compareLevels, groupByAnswers, isSafe, worstLevel } from '../../../../custody/levels.ts';
+import { capitalize, namesOf } from '../../../../custody/party-names.ts';
+import { type RatedParty, type Report, type SubjectReport, toApiRating } from '../../evaluate/results.ts';
 import { arrangementText, shortName } from './text.ts';
 
 export interface OverviewRow {
-  readonly subjects: readonly SubjectReport[];
-  /** The name of the encryption option. */
-  readonly arrangement: string;
+  readonly first: SubjectReport;
+  /** A line for each encryption option, which names the subjects that use it. */
+  readonly arrangements: readonly string[];
   /** The answers in the order of the columns. An item is undefined if the subject has no such party. */
   readonly answers: readonly (RatedParty | undefined)[];
 }
@@ -25,20 +25,26 @@ export interface Overview {
   readonly rows: readonly OverviewRow[];
 }
 
-/** Returns one row for each set of subjects with the same encryption option and answers. */
+/** Returns one row for each set of subjects with the same answers. */
 export function overviewOf(subjects: readonly SubjectReport[]): Overview {
   const groups = [...new Map(subjects.map((subject) => [subject.group, subject])).values()];
   const main = groups
     .flatMap(({ answers }) => answers.filter(({ isMain }) => isMain))
     .sort((a, b) => partyGroupValues.indexOf(a.group) - partyGroupValues.indexOf(b.group));
   const columns = new Map(main.map(({ actor, name }) => [actor, name]));
-  const shared = (subject: SubjectReport) => ({
-    arrangement: arrangementText(subject),
-    answers: [...columns.keys()].map((id) => subject.answers.find(({ actor }) => actor === id)),
-  });
-  const alike = Map.groupBy(subjects, (subject) => JSON.stringify(shared(subject)));
-  const rows = [...alike.values()].flatMap((same) =>
-    same.slice(0, 1).map((first) => ({ subjects: same, ...shared(first) })),
+  const answersOf = (subject: SubjectReport) =>
+    [...columns.keys()].map((id) => subject.answers.find(({ actor }) => actor === id));
+  const alike = groupByAnswers(subjects, (subject) =>
+    answersOf(subject).map((each) => each && toApiRating(each)),
+  );
+  const rows = alike.flatMap((same) =>
+    same.slice(0, 1).map((first) => ({
+      first,
+      arrangements: [...Map.groupBy(same, arrangementText)].map(
+        ([arrangement, those]) => `${capitalize(arrangement)}: ${namesOf(those.map(shortName))}`,
+      ),
+      answers: answersOf(first),
+    })),
   );
   return { columns: [...columns.values()], rows };
 }

@@ -4,28 +4,18 @@
  */
 
 import { counted } from '../../../../base/text/counted.ts';
-import { levelOfVerdict, levelText } from '../../../../custody/levels.ts';
 import { namesOf, partyText } from '../../../../custody/party-names.ts';
-import type { Question } from '../../../../custody/questions.ts';
 import type { SubjectKind } from '../../../../custody/server-vocabulary.ts';
 import {
   type ArrangementName,
   exposedText,
   type LineageReport,
   type Report,
-  type RowReport,
   type SubjectReport,
 } from '../../evaluate/results.ts';
 import { declarationText } from '../words/declarations.ts';
 import { thingText } from '../words/proof-steps.ts';
 import { type DeclareOption, missingOptions, topicText } from './assumptions.ts';
-
-/**
- * Returns, in words, whether an actor can obtain the key material (M), use the key (U) or see plaintext (P).
- * Unlike in the main answers, a government is assumed to be able to compel the data's owner too.
- */
-export const verdictText = (question: Question, cells: RowReport['cells']): string =>
-  levelText(levelOfVerdict(question, cells[question]), 'others');
 
 const SHORT_ID_LENGTH = 8;
 
@@ -45,7 +35,7 @@ export function shortName({ aliases: [alias], name }: Pick<SubjectReport, 'alias
 }
 
 /** Returns an encryption option's display name. Its value in JSON is part of the report's format. */
-export const arrangementLabel = (name: ArrangementName): string => arrangementLabels[name] ?? name;
+const arrangementLabel = (name: ArrangementName): string => arrangementLabels[name] ?? name;
 
 /** Names the subject's arrangement, or counts them if it has several. */
 export const arrangementText = ({ arrangements }: Pick<SubjectReport, 'arrangements'>): string =>

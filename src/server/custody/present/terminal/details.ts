@@ -1,11 +1,9 @@
 /**
- * Formats what `lockholm custody report --details` adds: each party's answers, the history of the key
+ * Formats what `lockholm custody report --details` adds: each subject's notes, the history of the key
  * material (its lineage), and the declarations and assumptions behind the answers.
  */
-import { paragraph, section, textTable, wrapText } from '../../../../base/text/text-layout.ts';
-import { type Level, levelOfVerdict } from '../../../../custody/levels.ts';
+import { section, wrapText } from '../../../../base/text/text-layout.ts';
 import { capitalize, namesOf } from '../../../../custody/party-names.ts';
-import { questions } from '../../../../custody/questions.ts';
 import type { LineageReport, Report, SubjectReport } from '../../evaluate/results.ts';
 import { relevantAssumptions, topicText } from '../report/assumptions.ts';
 import { receivers } from '../report/footer.ts';
@@ -14,27 +12,6 @@ import { exposureLines, materialText, origins, shortName } from '../report/text.
 import { declarationText, nameText } from '../words/declarations.ts';
 import type { Client } from './client.ts';
 import { subjectText } from './subject.ts';
-
-const HEAD = ['WHO, IN DETAIL', 'CAN READ IT', 'OBTAIN THE KEY', 'USE THE KEY', 'SEE DATA IN TRANSIT'];
-
-const abilities: Readonly<Record<Level, string>> = {
-  permanently: 'Yes',
-  'until-revoked': 'Yes',
-  'not-known': 'Not known',
-  'only-through': 'With help',
-  no: 'No',
-};
-
-const ALWAYS_ASSUMED =
-  'All answers assume that the software is not malicious, declarations are true, and there are no unrecorded copies.';
-
-const NO_ATTACK_BY_GOVERNMENT =
-  'A government that breaks in, or seizes a running server, has the access of an attacker with root.';
-
-const isAnyGovernmentLimited = ({ subjects }: Report): boolean =>
-  subjects.some(({ answers }) =>
-    answers.some(({ group, level }) => group === 'government' && level !== 'permanently'),
-  );
 
 /** Returns the lines that follow the answers of a report. */
 export const detailsText = (report: Report, width: number, client: Client): readonly string[] => [
@@ -46,31 +23,13 @@ export const detailsText = (report: Report, width: number, client: Client): read
     const names = namesOf(same.map(shortName));
     return [
       ...(report.subjects.length > 1 ? subjectText({ ...first, notes }, width, client, names) : []),
-      ...partiesText(first, width),
       ...same.flatMap((each) => historyText(each, width)),
     ];
   }),
   ...section('Received plaintext or data keys', receivers(report), width),
   ...section('Declarations', [...declarationLines(report), ...withdrawnLines(report)], width),
   ...section('Assumptions, and the operator’s commands that replace them', assumptionLines(report), width),
-  ...paragraph(ALWAYS_ASSUMED, width),
-  ...(isAnyGovernmentLimited(report) ? paragraph(NO_ATTACK_BY_GOVERNMENT, width) : []),
 ];
-
-/** Returns a table of the parties that the short report groups or omits, with a column for each question. */
-function partiesText({ rows, answers }: SubjectReport, width: number): readonly string[] {
-  const body = answers
-    .filter(({ isMain }) => !isMain)
-    .map(({ actor, name, answer }) => {
-      const cells = rows.find((row) => row.actor.id === actor)?.cells;
-      return [
-        name,
-        answer,
-        ...questions.map((each) => (cells ? abilities[levelOfVerdict(each, cells[each])] : '-')),
-      ];
-    });
-  return [...textTable([HEAD, ...body], width), ''];
-}
 
 /** Returns the lines that show a subject's names and lineage. */
 function historyText(subject: SubjectReport, width: number): readonly string[] {

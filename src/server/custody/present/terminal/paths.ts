@@ -22,9 +22,7 @@ export function pathBlocks({ Paths, FromNextStart = [] }: ExplainCustodyResponse
 type Block = readonly string[];
 
 const blocksOf = (paths: readonly Path[]): readonly Block[] =>
-  paths.length === 0
-    ? [['Nobody on record can do this.']]
-    : paths.map(({ Others, Steps }) => [
-        Others.length === 0 ? 'Alone:' : `Only with help from ${joinWords(Others.map(partyText))}:`,
-        ...stepLines(Steps),
-      ]);
+  paths.map(({ Others, Steps }) => [
+    Others.length === 0 ? 'Alone:' : `Only with help from ${joinWords(Others.map(partyText))}:`,
+    ...stepLines(Steps),
+  ]);

@@ -1,13 +1,13 @@
 /** Formats the custody report for a terminal. */
 
 import { paragraph, section } from '../../../../base/text/text-layout.ts';
-import type { Report } from '../../evaluate/results.ts';
+import type { Report, SubjectReport } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
 import { assumedText, simulation } from '../report/text.ts';
 import { witnessSentence } from '../report/witnesses.ts';
 import type { Client } from './client.ts';
 import { detailsText } from './details.ts';
-import { findingsText, overviewText } from './overview.ts';
+import { overviewText } from './overview.ts';
 import { subjectText } from './subject.ts';
 
 const MIN_WIDTH = 40;
@@ -29,7 +29,7 @@ export function formatReport(report: Report, columns: number, withDetails: boole
   ].join('\n');
 }
 
-/** Returns the first part of a report: its warnings, its answers, and what could not be evaluated. */
+/** Returns the first part of a report: its warnings, findings and answers, and what could not be evaluated. */
 function answerLines(report: Report, width: number, client: Client): readonly string[] {
   const { subjects, omitted } = report;
   const [only, ...others] = subjects;
@@ -40,10 +40,9 @@ function answerLines(report: Report, width: number, client: Client): readonly st
     ]),
     ...(report.theft ? client.formatTheft(report.theft, width) : []),
     ...(only === undefined ? ['There is no key, no bucket and no HSM cluster yet.', ''] : []),
+    ...findingLines(subjects, width),
     ...(others.length > 0 ? overviewText(subjects, width) : []),
-    ...(only !== undefined && others.length === 0
-      ? [...subjectText(only, width, client), ...findingsText(findingsOf([only]), width)]
-      : []),
+    ...(only !== undefined && others.length === 0 ? subjectText(only, width, client) : []),
     ...section(
       'Not evaluated',
       omitted.map(({ name, reason }) => `${name}: ${reason}`),
@@ -52,9 +51,16 @@ function answerLines(report: Report, width: number, client: Client): readonly st
   ];
 }
 
+const findingLines = (subjects: readonly SubjectReport[], width: number): readonly string[] =>
+  section(
+    'FINDINGS',
+    findingsOf(subjects).map(({ title, text }, i) => `${i + 1}. ${title}: ${text}`),
+    width,
+  );
+
 const validityLines = ({ validAt }: Report): readonly string[] => [
   ...(validAt.checkpoint?.witnesses.length ? [witnessSentence(validAt)] : []),
-  `As of ${validAt.time}. Shows what is technically possible; not legal advice. Confidential.`,
+  `As of ${validAt.time}. Not legal advice. Confidential.`,
 ];
 
 const detailsHint = ({ subjects }: Report): string =>

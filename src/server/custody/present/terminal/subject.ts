@@ -4,17 +4,12 @@
  */
 import { parseInstruction } from '../../../../base/text/next-step.ts';
 import { printable } from '../../../../base/text/printable.ts';
-import { paragraph, textTable, wrapText } from '../../../../base/text/text-layout.ts';
-import type { RatedParty, SubjectReport } from '../../evaluate/results.ts';
+import { paragraph, wrapText } from '../../../../base/text/text-layout.ts';
+import { type SubjectReport, toReader } from '../../evaluate/results.ts';
 import { askHint, shownAnswers } from '../report/overview.ts';
 import { aboutText, shortName } from '../report/text.ts';
+import { answerTable, limitLines } from './answers.ts';
 import type { Client } from './client.ts';
-
-const answersText = (answers: readonly RatedParty[], width: number): readonly string[] =>
-  textTable(
-    [['WHO', 'CAN READ IT', 'HOW'], ...answers.map(({ name, answer, how }) => [name, answer, how])],
-    width,
-  );
 
 /**
  * Returns the lines for a subject. `names` lists the subjects that share the answers.
@@ -27,9 +22,13 @@ export const subjectText = (
 ): readonly string[] => [
   ...wrapText(`${printable(names)}: ${aboutText(subject).join(', ')}`, width),
   ...wrapText('Who can read it without your cooperation?', width),
+  ...answerTable(shownAnswers(subject).map(toReader), width),
   '',
-  ...answersText(shownAnswers(subject), width),
-  '',
+  ...limitLines(
+    shownAnswers(subject).map(({ level }) => level),
+    width,
+    '  ',
+  ),
   ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, client)),
   '',
 ];

@@ -8,7 +8,7 @@ import { parseJurisdiction } from '../../../../custody/jurisdictions.ts';
 import { OWNER, THIS } from '../../../../custody/names.ts';
 import { capitalize, partyText } from '../../../../custody/party-names.ts';
 import { jurisdictionListText } from '../../../../custody/set-up-text.ts';
-import { thingText } from './proof-steps.ts';
+import { machineText, thingText } from './proof-steps.ts';
 
 const groups = new Map([
   [OPERATOR, 'the operator'],
@@ -31,8 +31,11 @@ const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[])
     `${party} is under ${jurisdictionListText([parseJurisdiction(jurisdiction) ?? []].flat())}`,
   selfhosted: (account) => `account ${account} runs this server itself`,
   hosted: () => 'the operator runs this server only for customers',
-  root: (party, host) => `${party} administers ${host}`,
-  provider: (party, host) => `${party} provides ${host}`,
+  root: (party, host) =>
+    party === partyText('root')
+      ? `${host} has administrators who are not named`
+      : `${party} has root access to ${host}`,
+  provider: (party, host) => `${party} hosts ${host}`,
   issuer: (party, issuer) => `${party} runs the identity provider ${issuer}`,
   account: (party, user) => `${party} can act as ${user}`,
   confined: (party) => `${party} can run only the lockholm command`,
@@ -43,8 +46,7 @@ const sentences: Readonly<Partial<Record<FactName, (...names: readonly string[])
   sole: (party, material) => `${party} has the only outside copy of ${material}`,
   chooses: (party, process, mode) =>
     `${party} chooses the program of ${process}${mode === 'auto' ? '' : ', with your consent'}`,
-  place: (place, _, host, until) =>
-    `${place} is on ${host === '-' ? 'a machine' : host}${until === '-' ? '' : ` until ${until}`}`,
+  place: (place, _, host, until) => `${place} is on ${host}${until === '-' ? '' : ` until ${until}`}`,
   reader: (party, place) => `${party} can read ${place}`,
   retention: (place, days) => `${place} keeps deleted rows for at most ${days} days`,
   pruned: (place, until) => `${place} has nothing from before ${until}`,
@@ -63,7 +65,10 @@ export function declarationText(text: string): string {
   const [, name = '', list = ''] = /^([a-z]+)\((.*)\)$/s.exec(text) ?? [];
   if (!Object.hasOwn(sentences, name)) return text;
   const fact = name as FactName;
-  const names = list.split(', ').map(nameText);
-  const isComplete = names.length === Object.keys(vocabulary[fact]).length;
+  const fields = Object.keys(vocabulary[fact]);
+  const names = (list === '' ? [] : list.split(', ')).map((each, i) =>
+    fields[i] === 'host' ? machineText(each) : nameText(each),
+  );
+  const isComplete = names.length === fields.length;
   return isComplete ? capitalize(sentences[fact]?.(...names) ?? text) : text;
 }

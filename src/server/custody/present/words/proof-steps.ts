@@ -18,6 +18,7 @@ import {
   isApprovable,
   OWN_CLUSTER,
   OWN_MACHINE,
+  THIS,
 } from '../../../../custody/names.ts';
 import { capitalize, partyText } from '../../../../custody/party-names.ts';
 import type { AccessPath, AccessStep, Permit } from '../../evaluate/results.ts';
@@ -46,7 +47,7 @@ export const reasonsOf = (facts: readonly Fact[]): PathStep['Because'] =>
   facts.map((fact) => ({ Text: `${capitalize(factDescription(fact))}.`, Basis: basisText(fact.basis) }));
 
 export const callStep = (call: AccessStep, Rule: number): PathStep => ({
-  Gain: `${call.isCertain ? '' : 'possibly '}${call.action === '' ? 'use these credentials' : `call ${call.action}`}`,
+  Gain: `${call.action === '' ? 'use these credentials' : `call ${call.action}`}${call.conditions.length > 0 ? ', under a condition' : ''}`,
   Rule,
   Because: [{ Text: stepSentence(call), Basis: 'recorded in the store' }],
 });
@@ -60,7 +61,6 @@ export const stepLines = (steps: readonly PathStep[]): readonly string[] =>
 
 /** The verb for each kind of conclusion, such as `has` in `has(seal)`. */
 const verbs = new Map([
-  ['at', 'control the machine'],
   ['inside', 'read the memory of'],
   ['reach', 'connect to'],
   ['reads', 'read'],
@@ -72,7 +72,7 @@ const verbs = new Map([
 
 /** Describes what a conclusion lets the actor do, such as "get the seal" for `has(seal)`. */
 export function gainText(atom: string): string {
-  if (atom === `at(${OWN_MACHINE})`) return `control ${OWN_MACHINE}`;
+  if (atom.startsWith('at(')) return `control ${machineText(atom.slice('at('.length, -1))}`;
   const open = atom.indexOf('(');
   const verb = verbs.get(atom.slice(0, open));
   return verb === undefined ? 'read the data' : `${verb} ${thingText(atom.slice(open + 1, -1))}`;
@@ -142,6 +142,13 @@ export function thingText(name: string): string {
   return wholeNames.get(name) ?? words;
 }
 
+/** Returns the words for a machine. A bare host name, such as `vm`, would not read as a name. */
+export function machineText(host = '-'): string {
+  if (host === THIS) return 'this server’s machine';
+  if (host === OWN_MACHINE) return host;
+  return host === '-' ? 'a machine' : `the machine “${host}”`;
+}
+
 const states = { run: 'runs', locked: 'is locked', stop: 'is stopped' } as const;
 
 function factDescription(fact: Fact): string {
@@ -151,9 +158,9 @@ function factDescription(fact: Fact): string {
     case 'party':
       return `${who} takes part`;
     case 'root':
-      return `${who} is root on ${fact.host}`;
+      return `${who} has root access to ${machineText(fact.host)}`;
     case 'provider':
-      return `${who} hosts the machine named ${fact.host}`;
+      return `${who} hosts ${machineText(fact.host)}`;
     case 'account':
       return `${who} can act as the user ${fact.user}`;
     case 'net':
@@ -173,7 +180,7 @@ function factDescription(fact: Fact): string {
     case 'sole':
       return `${who} has the only outside copy`;
     case 'proc':
-      return `${process} ${states[fact.state]} on ${fact.host} as the user ${fact.user}`;
+      return `${process} ${states[fact.state]} on ${machineText(fact.host)} as the user ${fact.user}`;
     case 'unlocks':
       return `${thingText(fact.secret)} unlocks ${process}`;
     case 'mem':
@@ -187,7 +194,7 @@ function factDescription(fact: Fact): string {
     case 'chooses':
       return `${who} chooses the program of ${process}${fact.mode === 'auto' ? '' : ', with the tenant’s consent'}`;
     case 'place':
-      return `the machine ${fact.host} holds ${thingText(fact.place)}`;
+      return `${machineText(fact.host)} holds ${thingText(fact.place)}`;
     case 'reader':
       return `${who} can read ${thingText(fact.place)}`;
     case 'opens':
