@@ -49,7 +49,8 @@ test('a key in CloudHSM and an exported key differ in whether AWS can obtain the
   const summary = awsSummary(demo, 120).join('\n');
   assert.match(summary, /alias\/payroll +Possibly exported from CloudHSM +Yes +Yes$/m);
   assert.match(summary, /alias\/ledger +CloudHSM key store +No +Yes$/m);
-  assert.match(summary, /restore\s+a\s+backup/);
+  assert.match(summary, /restore\s+a\s+backup.*Not considered: .*#limitations/s);
+  assert.ok(awsPage(demo).includes(demo.limit));
   const rows = awsPage(demo).split('<tr>');
   const answersFor = (name: string) => {
     const row = rows.find((each) => each.startsWith(`<th scope="row">${name}<`)) ?? assert.fail(name);

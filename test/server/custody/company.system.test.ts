@@ -62,7 +62,10 @@ test('the steps against a US identity provider replace it, and people can still 
   };
   for (const { command } of Steps.map(parseStep).filter((step) => step.command !== '')) {
     const line = command.replaceAll(/[A-Z_]{9,}/g, (word) => values[word] ?? word);
-    const { code, stderr } = await lockholm(line.split(' ').slice(1), { cwd: dirname(config) });
+    const folder = line.startsWith('lockholm init') ? ['--folder', '.'] : [];
+    const { code, stderr } = await lockholm([...line.split(' ').slice(1), ...folder], {
+      cwd: dirname(config),
+    });
     assert.equal(code, 0, `${line}: ${stderr}`);
   }
   assert.equal((await ask('US government')).Level, After?.Level);

@@ -132,6 +132,6 @@ test('a "No" says until when the actor could see data in use', async () => {
   const reporter = reporterOf(kms, { declared, sources: { declarations, sessionKeysSince: () => 2000 } });
   const arn = await newKey();
   const notes = async (who: string) => (await reporter.ask(who, arn)).notes.join();
-  assert.match(await notes('oldhost'), /Until 1970-01-01T00:00:01.*in use/);
+  assert.match(await notes('oldhost'), /Oldhost had access to the server’s memory until 1970-01-01T00:00:01/);
   assert.doesNotMatch(await notes('anybody'), /Until/);
 });

@@ -356,7 +356,7 @@ test('the answer is available as JSON, including for a machine assumed to be off
 test('an unknown actor or subject is refused with the valid choices', async () => {
   for (const [who, what, said] of [
     ['hostng provider', 'payroll', /called "hostng provider"\. Did you mean "hosting provider"\?/],
-    ['Zoe', 'payroll', /called "Zoe"\. Ask about provider, .* such as "US government"\. .* --details/],
+    ['Zoe', 'payroll', /called "Zoe"\. Ask about provider, .* such as "US government"\. .* --html/],
     ['staff', 'payrol', /no key and no bucket payrol\. Did you mean alias\/payroll\?/],
     ['staff', 'salaries', /no key and no bucket salaries\. There is alias\/payroll\./],
   ] as const) {

@@ -68,7 +68,7 @@ export const findingRows: Readonly<Record<FindingKind, FindingRow>> = {
   'key-at-risk': {
     title: 'Data at risk of loss',
     why: 'Data cannot be read while its key is unusable. If the key is deleted, the data is lost permanently.',
-    next: 'Restore the keys that are disabled, expiring or about to be deleted, or re-encrypt their data under another key. Delete data whose key no longer exists.',
+    next: 'Restore the keys that are disabled, expiring or about to be deleted, or re-encrypt their data under another key. Data whose key no longer exists is unreadable, unless someone has a copy of the key.',
     needs: ['keys', 'expiry', 'data'],
   },
 };

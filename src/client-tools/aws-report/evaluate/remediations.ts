@@ -9,6 +9,8 @@ import { offersKeyStore } from './sources.ts';
 
 export interface AwsRemediation {
   readonly title: string;
+  /** The access or data that it takes from others. It is shown first. */
+  readonly impact: string;
   readonly what: string;
   /** The answer to "can AWS read it?" for data that is re-encrypted in this way. */
   readonly becomes?: Level;
@@ -55,9 +57,12 @@ export const remedies = (partitions: readonly string[]): readonly AwsRemediation
 
 export const MIGRATE_COMMAND = 'lockholm migrate';
 
+const LOSES_KEY = 'Everyone who may use only the old key loses access to the data that you re-encrypt.';
+
 const allRemediations = (): readonly AwsRemediation[] => [
   {
     title: 'Migrate buckets and application keys to Lockholm',
+    impact: 'Everyone who uses the data needs new permissions on your server.',
     what: `Create the identities, keys and buckets on your own server. ${MIGRATE_COMMAND} objects then copies the data, and ${MIGRATE_COMMAND} ciphertexts lets that server decrypt the ciphertexts that your applications have stored. Neither command copies permissions. AWS cannot read data that is written there afterwards.`,
     price: 'Data transfer, plus your own server, on which all that data depends',
     doesNotStop:
@@ -66,6 +71,7 @@ const allRemediations = (): readonly AwsRemediation[] => [
   },
   {
     title: 'Prevent the import of key material',
+    impact: 'No account under the policy can create a key for imported material any more.',
     what: 'Attach this service control policy, so that no one can create a KMS key for material that was exported from CloudHSM or generated elsewhere.',
     price: 'Free',
     doesNotStop:
@@ -74,6 +80,7 @@ const allRemediations = (): readonly AwsRemediation[] => [
   },
   {
     title: 'Keep keys in a CloudHSM key store',
+    impact: LOSES_KEY,
     what: 'The key material stays in HSMs that AWS hosts for you.',
     store: 'cloudhsm',
     becomes: evaluateEncryptionSetup('cloudhsm').possible,
@@ -83,6 +90,7 @@ const allRemediations = (): readonly AwsRemediation[] => [
   },
   {
     title: 'Use Lockholm as an external key store (XKS)',
+    impact: `${LOSES_KEY} If the keys on your server are lost, the data is lost.`,
     what: 'The key material stays on your machine, where you see each call and can refuse it.',
     store: 'external',
     becomes: evaluateEncryptionSetup('external').possible,
@@ -93,6 +101,7 @@ const allRemediations = (): readonly AwsRemediation[] => [
   },
   {
     title: 'Encrypt objects with Lockholm before they reach S3',
+    impact: 'Everyone who reads the objects directly from S3 loses access to them.',
     what: 'Objects are encrypted on your machine, and AWS stores only ciphertext.',
     becomes: evaluateEncryptionSetup('in-front').possible,
     price: 'Data transfer, plus your own server, on which all these objects depend',

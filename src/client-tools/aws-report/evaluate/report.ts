@@ -7,7 +7,9 @@
  * A "level" is one of the report's answers. From the worst, they are `permanently` ("Yes, permanently"),
  * `until-revoked` ("Yes, until revoked"), `not-known`, `only-through` and `no`.
  */
+
 import { failsLimit, isYes, type Level, levelStyles, levels, parseLevel } from '../../../custody/levels.ts';
+import { limitOf } from '../../../custody/limits.ts';
 import type { Topic } from '../collect/calls.ts';
 import type { Protection } from '../collect/keys.ts';
 import type { RecordingHeader } from '../collect/recording.ts';
@@ -49,6 +51,8 @@ export interface AwsReport extends AwsInventory {
   readonly dataKeys: readonly DatedFact[];
   readonly law: readonly DatedFact[];
   readonly neverExamined: readonly string[];
+  /** The sentence on what a "No" or an "Only through" does not consider. */
+  readonly limit: string;
 }
 
 export interface ReportOptions {
@@ -104,6 +108,7 @@ function evaluateAccounts(
     dataKeys: dataKeyFacts,
     law: legalFacts,
     neverExamined,
+    limit: limitOf('provider'),
   };
 }
 

@@ -73,7 +73,7 @@ ${report.resources.length > 0 ? picture(report) : ''}
 <h2>Findings, most important first</h2>
 ${[...new Set([...report.findings.map(({ kind }) => kind), ...findingKinds])].map((kind) => findingsOfKind(report, kind))}
 <h2 id="remedies">What you can do</h2>${migrationNote(report)}<div class="two">${report.remedies.map(remediationCard)}</div>
-<p class="soft">${priceNote} No change can take back data that AWS could read before the change.</p>
+<p class="soft">${priceNote} No change can take back data that AWS could read before the change. ${report.limit}</p>
 ${gapsSection(report)}
 <h2>What AWS states</h2><p class="soft">This report cannot verify these statements.</p>${datedFacts(report.statements)}
 <h2 id="data-keys">How long AWS holds a data key</h2><p class="soft">AWS services encrypt data with a data key, which is in turn encrypted under your KMS key. If one data key decrypts a whole resource and stays in memory, AWS can copy that data key, whichever KMS key you choose.</p>${datedFacts(report.dataKeys)}
@@ -180,7 +180,7 @@ function comparison(report: AwsReport): Html {
   return html`<h2 id="options">The six encryption options on AWS</h2>
 <p>With all six options, AWS's software uses the key and sees the plaintext. Only an external key store lets you revoke that access without AWS's cooperation. Even that does not apply to volumes and databases, <a href="#data-keys">whose data keys AWS holds</a>.</p>
 ${table(head, rows)}${others.length > 0 ? html`<p>The table does not include these resources. ${others.join(' ')}</p>` : ''}
-<p>${keyCaveats(['cloudhsm'])}</p>
+<p>${keyCaveats(['cloudhsm'])} ${report.limit}</p>
 <p class="soft">For imported and exported keys, it is not known whether AWS staff can use the key. KMS protects them like any other key, but their key material has also been outside KMS, and this report cannot tell who has a copy.</p>
 <p class="soft">The data is often less protected than its key. AWS's statement about its operators names KMS, Lambda, EKS and Nitro instances,
 so even if the statement is true, the answer for data in S3 is "${levelText('until-revoked')}" at best, and for RDS "${levelText('permanently')}".
@@ -224,8 +224,17 @@ function unencryptedByKind({ resources }: AwsReport): Html {
   return html`<p>${[...byKind].map(([kind, all]) => `${kind}: ${all.length}.`).join(' ')}</p>`;
 }
 
-const remediationCard = ({ title, what, becomes, price, doesNotStop, page, policy }: AwsRemediation): Html =>
-  html`<div class="card"><h3>${title}</h3><p>${what}</p>
+const remediationCard = ({
+  title,
+  impact,
+  what,
+  becomes,
+  price,
+  doesNotStop,
+  page,
+  policy,
+}: AwsRemediation): Html =>
+  html`<div class="card"><h3>${title}</h3><p><b>Before you start:</b> ${impact}</p><p>${what}</p>
 ${becomes ? html`<p>${becomes === 'permanently' ? 'This does not improve the answer. Even for new data, it is' : 'For new data, the answer becomes'} ${chip(becomes)}</p>` : ''}
 <p><b>Price:</b> ${price}.</p><p><b>Limitations:</b> ${doesNotStop}</p>
 ${page ? html`<p class="soft">For instructions, see ${page} in Lockholm's documentation.</p>` : ''}${policy ? html`<code>${JSON.stringify(policy)}</code>` : ''}</div>`;
@@ -288,6 +297,7 @@ function keyList(report: AwsReport): Html {
   const note = [
     'These answers are about the key alone. A service that uses it still sees the plaintext.',
     ...keyCaveats(report.keys.map(({ protection }) => protection)),
+    report.limit,
   ].join(' ');
   const head = ['Name', 'Encryption', OBTAIN, USE, STATED, 'External access'];
   return foldedTable({ noun: 'key', note, head }, describeKeys(report), (each) => [

@@ -64,7 +64,7 @@ function keySections(report: AwsReport): readonly SummarySection[] {
   return [
     { paragraphs: ['What can AWS technically do with each key?'] },
     { table: [['KEY', 'TYPE', 'OBTAIN IT', 'USE IT'], ...rows] },
-    ...(caveats.length > 0 ? [{ paragraphs: caveats }] : []),
+    ...(caveats.length > 0 ? [{ paragraphs: [...caveats, report.limit] }] : []),
   ];
 }
 

@@ -66,7 +66,7 @@ function replaceIdentityProvider(cuts: RemovedPermits, { audience }: AdviceReque
       'Set up an identity provider on a machine of yours, with all your users and groups: docs/identity/single-sign-on.md.',
       'Connect the recovery folder, whose root access key works even if no one can sign in.',
       'Run on the server: lockholm admin set sign-in=ISSUER_URL sign-in-client=CLIENT_ID',
-      'Run on the server: lockholm init --sign-in ISSUER_URL --sign-in-operator us --administrators ADMINISTRATORS --replace-trust yes',
+      'Run on the server, with --folder if you set it up with that option: lockholm init --sign-in ISSUER_URL --sign-in-client CLIENT_ID --sign-in-operator us --administrators ADMINISTRATORS --replace-trust yes',
       'Check that an administrator can sign in. Only then replace the old identity provider in the trust policy of every other role that names it, and take the recovery folder out again.',
     ],
     cuts,
