@@ -107,13 +107,13 @@ test('a thief opens a seal on another disk or in a TPM, but not one that needs p
   };
   const remote = [declare('remote', { secret: 'seal' })];
   for (const kind of ['file', 'command', 'pkcs11'] as const) {
-    const { level: now, next, after, steps } = await thief(withSlots(seal, kind));
+    const { level: now, next, after, impact, steps } = await thief(withSlots(seal, kind));
     assert.deepEqual(
       [now, next, after?.level],
       ['permanently', 'Require two people to unseal the server.', 'only-through'],
     );
     assert.ok(steps.includes(`lockholm seal remove ${kind}`), steps.join('\n'));
-    assert.match(steps.join(), /After every reboot, the server serves nothing until/);
+    assert.match(String(impact), /After every reboot, the server serves nothing until/);
   }
   assert.equal((await thief(withSlots(seal, 'quorum'))).level, 'only-through');
   // The declaration names no slot, so a second one could be a TPM.

@@ -58,7 +58,7 @@ test('the steps against a thief give the promised levels, and let no government 
   const seizure = await ask('German government');
   assert.deepEqual([seizure.Level, seizure.After?.Answer], ['permanently', 'Only through you']);
   assert.match(seizure.Because, /^The German government can seize the server\./);
-  assert.match(seizure.Noticed, /only if you hold the machine yourself/);
+  assert.match(seizure.Noticed, /^You would notice the seizure\.$/);
   const commandsIn = (steps: readonly string[]) => steps.filter((step) => /^[a-z]/.test(step));
   const followed = [];
   const seen = [];

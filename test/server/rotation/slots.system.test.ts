@@ -128,7 +128,7 @@ test('two of three share holders unseal a server, which is alive and not ready u
   const old = await shareOf('cho', await sealWhen(data, () => true));
   await site.shell(blocks('Rotate the seal and the root key', 'sh'));
   const isOpenOnDisk = async () =>
-    /Stolen server(?:, [^,]+?)* +Yes, permanently/.test(await site.shell('lockholm custody report'));
+    /Stolen server +Yes, permanently/.test(await site.shell(`lockholm custody report ${site.keyId}`));
   assert.ok(await isOpenOnDisk(), 'the earlier seal has a removed file slot');
   assert.match(await site.shell('lockholm status'), /an earlier seal with the slot file can still decrypt/);
   assert.match(
