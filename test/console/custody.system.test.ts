@@ -287,5 +287,7 @@ test('a tenant records its own jurisdiction', async (t) => {
   await page.getByRole('button', { name: 'Save jurisdiction' }).click();
   await page.getByText('This is a preview').waitFor({ state: 'detached' });
   await page.getByRole('columnheader', { name: 'French government' }).waitFor();
-  assert.deepEqual(await json('lockholm', 'Lockholm.GetAccountJurisdiction'), { Jurisdictions: ['FR'] });
+  assert.deepEqual(await json('lockholm', 'Lockholm.GetAccountJurisdiction'), {
+    Jurisdictions: ['DE', 'FR'],
+  });
 });

@@ -50,12 +50,13 @@ await page.goto(`${await consoleUrlOf(server)}/custody/options`);
 await signIn(page, rootCredentials(server));
 await page.getByText('The US government can order Example Cloud').waitFor();
 await page.evaluate('document.fonts.ready');
-// The picture has only the question and its table, so that it is legible in the README.
+// The picture has only the question, its table and its limits, so that it is legible in the README.
 const title = (await page.getByRole('heading', { level: 1 }).boundingBox()) ?? assert.fail('no heading');
 const table = (await page.locator('.options').boundingBox()) ?? assert.fail('no table');
+const limit = (await page.locator('.options + .limit').boundingBox()) ?? assert.fail('no limits');
 const x = table.x - MARGIN;
 const y = title.y - MARGIN / 2;
-const clip = { x, y, width: table.width + 2 * MARGIN, height: table.y + table.height + MARGIN / 2 - y };
+const clip = { x, y, width: table.width + 2 * MARGIN, height: limit.y + limit.height + MARGIN / 2 - y };
 await page.screenshot({ path: join(images, 'who-could-read-it.png'), clip });
 
 await writeFile(join(folder, 'key.bin'), randomBytes(32), { mode: 0o600 });

@@ -108,7 +108,7 @@ const JurisdictionChoice = ({ label, value = [], onChange }: ChoiceProps<readonl
   <FormField label={label}>
     <Multiselect
       placeholder="Choose"
-      inlineTokens
+      deselectAriaLabel={({ label: law }) => `Remove ${law}`}
       keepOpen={false}
       filteringType="auto"
       filteringAriaLabel="Find a country"
