@@ -18,7 +18,7 @@ export const limits: readonly string[] = [
   'The answers say what is technically possible, not what is lawful or likely. They are not legal advice, and not a finding that a supplementary measure is effective.',
 ];
 
-/** The link that ends each sentence in plain text. A page replaces it with a link to its own copy of the list. */
+/** The link that follows each sentence in plain text. A page links to its own copy of the list instead. */
 export const ALL_LIMITS = 'All limits: docs/audit/custody-report.md#limitations';
 
 const CLIENTS = 'users’ computers, applications and their access keys';

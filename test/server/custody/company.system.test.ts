@@ -69,7 +69,7 @@ test('the steps against a US identity provider replace it, and people can still 
     assert.equal(code, 0, `${line}: ${stderr}`);
   }
   assert.equal((await ask('US government')).Level, After?.Level);
-  assert.match((await server.run('doctor')).stdout, /^ok +sign-in/m);
+  assert.match((await server.run('doctor')).stdout, /^Passed: .*sign-in/m);
 });
 
 test("the company's root key counts as in the recovery folder, whatever sign-in-account names", async () => {
@@ -105,7 +105,7 @@ test('with an identity provider or a machine from the US, that government gets "
   await custody('declare', '--issuer', `${issuer}=Acme ID`, '--jurisdiction', `${issuer}=US`);
   const { Answer, Because } = await ask('US government');
   assert.equal(Answer, 'Yes, until revoked');
-  assert.match(Because, /can order Acme ID to act as .* in account \d+, and /);
+  assert.match(Because, /can order Acme ID to act as an administrator of account \d+, and /);
   assert.equal((await ask('external-principals')).Answer, 'No');
   await custody('declare', '--provider', 'Acme Hosting', '--provider-jurisdiction', 'US');
   assert.equal((await ask('US government')).Answer, 'Yes, permanently');

@@ -8,7 +8,7 @@ import { ASSUMES } from '../report/text.ts';
 export interface NextStepText {
   /** The next step as a sentence, or the reason why there is none. Empty for most answers of "No". */
   readonly next: string;
-  /** The access or data that the steps take from others. Absent if there are no steps that change anything. */
+  /** The access or data that the steps take from others. Absent if no change is recommended. */
   readonly impact?: readonly string[];
   /** The commands and manual actions that make up the next step. */
   readonly steps: readonly string[];

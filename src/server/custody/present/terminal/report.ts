@@ -29,7 +29,7 @@ export function formatReport(report: Report, columns: number, withDetails: boole
   ].join('\n');
 }
 
-/** Returns the first part of a report: its warnings, findings and answers, and what could not be evaluated. */
+/** Returns a report's warnings, findings and answers, and what could not be evaluated. */
 function answerLines(report: Report, width: number, client: Client): readonly string[] {
   const { subjects, omitted } = report;
   const [only, ...others] = subjects;
