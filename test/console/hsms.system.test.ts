@@ -264,3 +264,19 @@ test('an unused key store, its cluster and a backup are deleted', async (t) => {
   await submit(await openDialog(page, 'Delete'), 'Delete');
   assert.match((await cluster())?.State ?? 'DELETED', /^DELETE/);
 });
+
+test('the home page keeps a key at risk in another Region, and leaves it usable', async (t) => {
+  const region = 'eu-west-1';
+  const aws = `aws --region ${region} --output text`;
+  const KeyId = (await run(`${aws} kms create-key --query KeyMetadata.KeyId`)).trim();
+  await run(`${aws} ec2 modify-ebs-default-kms-key-id --kms-key-id ${KeyId}`);
+  await run(`${aws} kms schedule-key-deletion --key-id ${KeyId}`);
+  const page = await open(t, '/');
+  await submit(await openDialog(page, 'Keep key'), 'Keep key');
+  await page.waitForURL(`**/${region}/keys/${KeyId}`);
+  await button(page, 'Schedule deletion').waitFor();
+  assert.match(
+    await run(`${aws} kms describe-key --key-id ${KeyId} --query KeyMetadata.KeyState`),
+    /^Enabled/,
+  );
+});

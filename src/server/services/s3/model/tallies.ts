@@ -195,7 +195,8 @@ export function matchesKeyTallies(all: readonly TallyEntry[]): boolean {
     const [, keyArn] = /^(?:version \S+|upload) kms (\S+)/.exec(name) ?? [];
     for (const expected of keyTalliesOfData(keyArn, bucket)) add(expected.name, count);
     // Unlike the id of a disk, the name of a bucket has no slash.
-    if (accountOfKeyTallies(bucket) !== undefined && / [^/]+$/.test(name)) add(name, -count);
+    const isOfBucket = name.split(' ')[1]?.includes('/') === false;
+    if (accountOfKeyTallies(bucket) !== undefined && isOfBucket) add(name, -count);
   }
   return balance.values().every((count) => count === 0);
 }
