@@ -118,21 +118,41 @@ test('a new HSM needs a source of keys, and must be within the limit of its acco
     await assert.rejects(add(createHsm, { cluster: { hsms } }), { code, message });
 });
 
-test('only an unreachable host can be marked as lost, and a cluster with another keeps its keys', async () => {
+/** Returns MarkHsmHostLost for a server on which each of the accounts has HSMs on a lost and a live host. */
+function hostLossFor(...accounts: readonly string[]) {
   const ids = ['lost', 'alive'];
-  const value = {
-    ...cluster,
-    elsewhere: 'lost',
-    machines: ids.map((id) => ({ id, names: [id] })),
-    hsms: ids.map((machine) => ({ machine })),
-  };
-  const operation = markHsmHostLost({
-    clusters: { everywhere: () => [{ value }] },
-    host: { remote: [{ machineId: 'alive' }] },
+  const clusters = accounts.map((account) => ({
+    value: {
+      ...cluster,
+      account,
+      elsewhere: 'lost',
+      machines: ids.map((id) => ({ id, names: [id] })),
+      hsms: ids.map((machine) => ({ id: `hsm-${machine}`, machine, address: machine })),
+    },
+  }));
+  return markHsmHostLost({
+    clusters: { everywhere: () => clusters },
+    host: { remote: [{ machineId: 'alive' }], markedLost: new Set() },
     images: { newestOf: () => undefined },
+    machines: { load: async () => undefined },
   } as never);
+}
+
+test('only an unreachable host can be marked as lost, and a cluster with another keeps its keys', async () => {
+  const operation = hostLossFor('000000000000');
   const markLost = async (Host: string) => operation.run({ Host, DryRun: true }, newCall(), null);
   for (const name of ['alive', 'unknown'])
     await assert.rejects(markLost(name), { code: 'NotFoundException' });
   assert.match(JSON.stringify(await markLost('lost')), /keeps its keys on other machines/);
+});
+
+test('the tenants of a lost host get its event and its approval, which name none of them', async () => {
+  const accounts = ['111111111111', '222222222222'];
+  const operation = hostLossFor(...accounts);
+  const described = await operation.approval?.describe({ Host: 'lost' });
+  const call = newCall({ commit: async () => undefined });
+  await operation.run({ Host: 'lost' }, call, null);
+  assert.doesNotMatch(JSON.stringify([described?.effects, call.record.resources]), /\d{12}|cluster-/);
+  assert.match(String(described?.effects), /keeps its keys on other machines.*2/);
+  assert.deepEqual([described?.accounts, call.record.owners], [accounts, accounts]);
 });

@@ -2,7 +2,6 @@
 
 import { flag, listOf, structure, text } from '../../../../base/aws/operator-shapes.ts';
 import { ServiceError } from '../../../../base/errors.ts';
-import { rootArn } from '../../../../base/ids.ts';
 import { joinChanges } from '../../../platform/database/table.ts';
 import { operatorOperation } from '../../../platform/service/operator/operation.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
@@ -31,15 +30,16 @@ export const markHsmHostLost = (parts: Parts) =>
     approval: {
       isExempt: ({ DryRun }) => DryRun === true,
       async describe({ Host }) {
-        const { effects, accounts } = await findLoss(Host, parts);
-        return { effects, accounts, boundTo: [] };
+        const { summary, accounts } = await findLoss(Host, parts);
+        return { effects: summary, accounts, boundTo: [] };
       },
     },
     audit: ['Host', 'DryRun'],
     async run({ Host, DryRun }, call) {
       const { machines, clusters, isThere, accounts, effects } = await findLoss(Host, parts);
       if (DryRun) return { Effects: effects };
-      call.record.resources.push(...accounts.map(rootArn));
+      // Each account gets a copy of the event. As its resources, the accounts would learn of each other.
+      call.record.owners = accounts;
       // The machines that are not yet marked as lost.
       const refusals = machines.filter((id) => !parts.host.markedLost.has(id));
       await call.commit(
@@ -77,16 +77,26 @@ async function findLoss(name: string, { clusters: rows, host, images }: Parts) {
       ? 'loses every key that is in no copy of the folder hsm-backups'
       : "keeps the keys in the server's backup, which its tenant can restore";
   };
-  const effects = [
+  const forHost = [
     `Give up the HSM host ${name}. If it returns it is refused, and its files are not erased.`,
     'The custody report counts its HSMs as still having their keys, and their last exports as unknown.',
+  ];
+  const effects = [
+    ...forHost,
     ...clusters.map(({ value }) => `${value.id} of account ${value.account} ${outcomeOf(value)}.`),
+  ];
+  // Every affected tenant receives the description that is approved, so it only counts the clusters.
+  const byOutcome = Map.groupBy(clusters, ({ value }) => outcomeOf(value));
+  const summary = [
+    ...forHost,
+    ...Array.from(byOutcome, ([outcome, { length }]) => `Cases in which a cluster ${outcome}: ${length}.`),
   ];
   return {
     machines,
     clusters,
     isThere,
     effects,
+    summary,
     accounts: [...new Set(clusters.map(({ value }) => value.account))],
   };
 }
