@@ -4,6 +4,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import * as kms from '../../../base/aws/shapes/kms.ts';
 import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
 import { counted } from '../../../base/text/counted.ts';
+import { AUDIT_POLICY_NAME } from '../../../policy/own-actions.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { adviceOn } from '../../client/named-key.ts';
 import { addTaskOptions, allPages, ignoreError } from '../../client/task.ts';
@@ -84,7 +85,9 @@ async function showKeysAtRisk(api: ApiClient, options: Options): Promise<void> {
 async function warnOfKeysAtRisk(api: ApiClient, options: Options): Promise<void> {
   const found = await api.call(lockholm, 'ListKeysAtRisk', {}).catch(ignoreDenial);
   if (found === undefined)
-    return printNotice('To be warned of keys at risk, you need the permission lockholm:ListKeysAtRisk.');
+    return printNotice(
+      `To be warned of keys at risk, you need the permission lockholm:ListKeysAtRisk, which the managed policy ${AUDIT_POLICY_NAME} allows.`,
+    );
   const Keys = found.Keys.filter(({ IsAcknowledged }) => !IsAcknowledged);
   for (const paragraph of riskParagraphs({ ...found, Keys }, options)) printNotice(`\n${paragraph}`);
 }
