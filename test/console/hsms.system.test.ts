@@ -18,11 +18,13 @@ import {
   startShell,
   submit,
 } from '../support/console-forms.ts';
+import { blockWith } from '../support/documents.ts';
 import { killProcesses } from '../support/processes.ts';
 import { requirePrograms } from '../support/programs.ts';
+import { findDenials, preparePages } from './every-page.ts';
 
 await requirePrograms('chromium', 'python-clients');
-const { server, root, open, json, query, createUser } = await startConsole();
+const { server, root, newPage, open, json, query, createUser } = await startConsole();
 const { run, runInstead } = startShell(server);
 const settings = { endpoint: server.endpoint, region: REGION, credentials: { ...root }, maxAttempts: 1 };
 const kms = new KMS(settings);
@@ -195,6 +197,20 @@ test('every view says that a key in locked HSMs is unusable, and the overview ha
   await encrypt();
   await button(page, 'Check again').click();
   await page.getByText(LOCKED).waitFor({ state: 'detached' });
+});
+
+test('an auditor with only LockholmAuditAccess is denied nothing on any page, except objects', async (t) => {
+  const created = await run(blockWith('docs/getting-started/web-console.md', 'LockholmAuditAccess'));
+  const [, accessKeyId = '', secretAccessKey = ''] =
+    /"AccessKeyId": "(.*?)".*"SecretAccessKey": "(.*?)"/s.exec(created) ?? [];
+  const asAuditor = `AWS_ACCESS_KEY_ID=${accessKeyId} AWS_SECRET_ACCESS_KEY=${secretAccessKey}`;
+  await run(`${asAuditor} lockholm hsm info --key-store treasury`);
+  await s3.putObject({ Bucket: 'payroll', Key: 'salaries', Body: 'text' });
+  const page = await newPage(t);
+  await page.goto((await run(`${asAuditor} lockholm console`)).trim());
+  assert.deepEqual(await findDenials(page, await preparePages({ json, query })), ['HEAD /payroll/salaries']);
+  await goTo(page, '/buckets/payroll');
+  await sees(row(page, 'salaries'), 'Not shown: needs permission to read the object');
 });
 
 test('a key store is unusable once its HSMs are zeroized or deleted, and a key that the backup lacks stays so', async (t) => {

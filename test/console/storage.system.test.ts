@@ -204,7 +204,7 @@ test('the form never changes a bucket that exists, and says so if a new one lack
   await sees(other, 'The bucket was created, but it does not use your KMS key.');
   await put('/partial/secret.txt');
   await button(other, 'Refresh objects').click();
-  await sees(row(other, 'secret.txt'), 'Access denied');
+  await sees(row(other, 'secret.txt'), 'Not shown: needs permission to read the object');
   await checkPage(other, 'bucket-restricted');
   await goTo(other, '/volumes');
   await sees(other.getByRole('alert'), 'Access denied');

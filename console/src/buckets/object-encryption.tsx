@@ -1,6 +1,6 @@
 /** Reads and shows how an object is encrypted. A listing does not say, so it takes a call of HeadObject. */
 import { useQuery } from '@tanstack/react-query';
-import { ApiError } from '../api/error.ts';
+import { ApiError, isAccessDenied } from '../api/error.ts';
 import { s3, UnaddressableKeyError } from '../api/s3.ts';
 import { LoadedCell } from '../components/state.tsx';
 import { EncryptionKey } from './encryption.tsx';
@@ -37,6 +37,7 @@ export function ObjectEncryption({
     queryFn: ({ signal }) => headObject(bucket, object, signal),
   });
   if (query.error instanceof UnaddressableKeyError) return 'Not shown: a browser cannot address this key';
+  if (isAccessDenied(query.error)) return 'Not shown: needs permission to read the object';
   return (
     <LoadedCell query={query}>
       {(head) =>
