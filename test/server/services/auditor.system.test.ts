@@ -126,6 +126,7 @@ test('every reading command works for the auditor, and names no other account', 
   for (const command of [
     ...['key list', 'key list --at-risk', 'key-store list', 'xks list', 'machine list'],
     ...['account recipient', 'console'],
+    ...['policy who-can kms:Decrypt alias/sample', 'policy who-can s3:GetObject sample', 'policy explain'],
     ...['custody compare', 'custody ask operator alias/sample --why', 'custody report --details'],
     ...['audit tail --since 1h', `audit show ${EventId}`, 'audit who alias/sample', 'audit operator'],
     ...['audit verify', 'audit export log.jsonl'],
@@ -134,7 +135,7 @@ test('every reading command works for the auditor, and names no other account', 
     const { code, stdout, stderr } = await lockholm(args, { env, cwd: folder.path });
     // `custody ask` exits with 3 for the answer Yes.
     assert.equal(code, command.startsWith('custody ask') ? 3 : 0, `${command}: ${stderr}`);
-    assert.doesNotMatch(stderr, /the permission|not authorized/, command);
+    assert.doesNotMatch(stderr, /the permission|not authorized|could not be read/, command);
     assertRevealsNothing(stdout + stderr, command);
   }
   assertRevealsNothing(await readFile(join(folder.path, 'log.jsonl'), 'utf8'), 'the exported log');
@@ -144,6 +145,7 @@ test('the auditor cannot inspect another account, even if that account trusts th
   const reader = await createUser('reader', 'arn:aws:iam::aws:policy/ReadOnlyAccess');
   const requests: readonly ((as: S3Options) => Promise<S3Reply>)[] = [
     (as) => call('kms:DescribeKey', { KeyId: neighbour.keyArn }, as),
+    (as) => call('lockholm:DescribeKeyUsability', { KeyId: neighbour.keyArn }, as),
     (as) => call('kms:ListGrants', { KeyId: neighbour.keyArn }, as),
     (as) => call('kms:ListRetirableGrants', { RetiringPrincipal: `${IAM}:root` }, as),
     (as) => s3('GET', '/neighbour', as),
