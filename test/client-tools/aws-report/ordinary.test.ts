@@ -72,8 +72,10 @@ test('CloudHSM has nothing in a Region where AWS does not offer it, unless it an
     ['aws-eusc', 'eusc-de-east-1'],
     ['aws', 'ap-east-2'],
   ] as const) {
-    for (const error of ['ENOTFOUND', 'EAI_AGAIN', 'EPROXY'])
-      assert.deepEqual(await gapsIn(partition, region, error), [], region);
+    assert.deepEqual(await gapsIn(partition, region, 'ENOTFOUND'), [], region);
+    // A resolver's outage or a proxy's refusal does not show that a Region still lacks the service.
+    for (const error of ['EAI_AGAIN', 'EPROXY'])
+      assert.equal((await gapsIn(partition, region, error)).length, partition === 'aws' ? 1 : 0, region);
     for (const error of FAILURES) assert.equal((await gapsIn(partition, region, error)).length, 1, error);
   }
   assert.equal((await gapsIn('aws', REGION, 'ENOTFOUND')).length, 1);
@@ -85,21 +87,49 @@ test('CloudHSM has nothing in a Region where AWS does not offer it, unless it an
   assert.ok(reasons(otherService).includes('eks:ListClusters failed with ENOTFOUND'));
 });
 
+const allow = (Condition?: object, AWS = '*') => ({
+  Effect: 'Allow',
+  Principal: { AWS },
+  Action: 'sqs:*',
+  Resource: '*',
+  Condition,
+});
+const deny = (Condition: object) => ({ ...allow(Condition), Effect: 'Deny' });
+
+async function isExternal(Statement: readonly object[], account: Partial<AwsAccount> = {}): Promise<boolean> {
+  const Attributes = { Policy: JSON.stringify({ Version: '2012-10-17', Statement }) };
+  const report = await examine({ 'sqs:GetQueueAttributes': { Attributes } }, account);
+  return runAwsCheck(report, { finding: 'other-accounts' }) === 3;
+}
+
+test("a policy admits no external principal if it is limited to the resource's account", async () => {
+  const owner = `\${aws:ResourceAccount}`;
+  const same = { 'aws:PrincipalAccount': owner };
+  const reversed = { 'aws:ResourceAccount': `\${aws:PrincipalAccount}` };
+  for (const statements of [
+    [allow({ StringEquals: same })],
+    [allow({ StringEquals: reversed })],
+    [allow({ StringEquals: { 'aws:SourceAccount': owner } })],
+    [allow(), deny({ StringNotEquals: same })],
+    [allow(), deny({ StringNotEquals: reversed })],
+  ])
+    assert.equal(await isExternal(statements), false, JSON.stringify(statements));
+  for (const statements of [
+    [allow({ StringEquals: { 'aws:PrincipalAccount': [owner, OTHER] } })],
+    [allow({ StringEquals: { 'aws:ResourceAccount': owner } })],
+    [allow({ StringEquals: { 'aws:ResourceAccount': [`\${aws:PrincipalAccount}`, OWN] } })],
+    [allow({ StringEquals: { 'aws:PrincipalAccount': `\${aws:PrincipalAccount}` } })],
+    [allow({ StringEquals: { 'aws:PrincipalTag/account': owner } })],
+    [allow({ StringNotEquals: same })],
+    [allow({ StringNotEquals: reversed })],
+    [allow(), deny({ StringEquals: same })],
+    [allow(), deny({ StringEquals: reversed })],
+  ])
+    assert.equal(await isExternal(statements), true, JSON.stringify(statements));
+});
+
 test('a policy admits no external principal if it is limited to the examined organization', async () => {
   const organization = 'o-own0000000';
-  const allow = (Condition?: object, AWS = '*') => ({
-    Effect: 'Allow',
-    Principal: { AWS },
-    Action: 'sqs:*',
-    Resource: '*',
-    Condition,
-  });
-  const deny = (Condition: object) => ({ ...allow(Condition), Effect: 'Deny' });
-  const isExternal = async (Statement: readonly object[], account: Partial<AwsAccount>) => {
-    const Attributes = { Policy: JSON.stringify({ Version: '2012-10-17', Statement }) };
-    const report = await examine({ 'sqs:GetQueueAttributes': { Attributes } }, account);
-    return runAwsCheck(report, { finding: 'other-accounts' }) === 3;
-  };
   const own = { 'aws:PrincipalOrgID': organization };
   const paths = { 'aws:PrincipalOrgPaths': `${organization}/r-ab12/*` };
   for (const statements of [
@@ -108,6 +138,7 @@ test('a policy admits no external principal if it is limited to the examined org
     [allow({ 'ForAnyValue:StringLike': paths })],
     [allow({ StringEquals: { 'aws:SourceOrgID': organization } })],
     [allow({ StringEquals: { 'aws:PrincipalOrgID': `\${aws:ResourceOrgID}` } })],
+    [allow({ StringEquals: { 'aws:ResourceOrgID': `\${aws:PrincipalOrgID}` } })],
     [allow(), deny({ StringNotEqualsIfExists: own })],
   ]) {
     assert.equal(await isExternal(statements, { organization }), false, JSON.stringify(statements));
@@ -173,6 +204,14 @@ test('a bucket without a default encryption rule has SSE-S3', async () => {
     assert.deepEqual(await protectionWith(answer), ['unknown', 1]);
 });
 
+test("a gateway's page in place of a bucket's settings is a gap", async () => {
+  // The SDK reads any XML or HTML body with status 200 as an empty configuration.
+  const encryption = await examine({ 's3:GetBucketEncryption': { ServerSideEncryptionConfiguration: {} } });
+  assert.equal(runAwsCheck(encryption, { finding: 'unencrypted' }), 4);
+  const replication = await examine({ 's3:GetBucketReplication': { ReplicationConfiguration: {} } });
+  assert.deepEqual(accessTo(replication, 'S3 bucket'), ['not known']);
+});
+
 test('an imported key that cannot be rotated has only the material that DescribeKey shows', async () => {
   const gapsWith = async (error: string) =>
     (await examine({ 'kms:ListKeyRotations': () => refuse(error) })).gaps.length;
@@ -194,16 +233,18 @@ test('a stream that is being created or deleted has no records, but one that is 
   }
 });
 
-test('an archived table stays in the report, and is not a gap', async () => {
-  const archived = (error: string) =>
-    examine({
-      'dynamodb:DescribeTable': { Table: { TableStatus: 'ARCHIVED' } },
-      'dynamodb:GetResourcePolicy': () => refuse(error),
-    });
-  const report = await archived('ResourceNotFoundException');
-  assert.deepEqual([reasons(report), accessTo(report, 'DynamoDB table')], [[], ['not examined']]);
-  for (const error of FAILURES)
-    assert.deepEqual(accessTo(await archived(error), 'DynamoDB table'), ['not known']);
+test('a table that has lost its key or is archived stays in the report, and is not a gap', async () => {
+  for (const TableStatus of ['ARCHIVED', 'INACCESSIBLE_ENCRYPTION_CREDENTIALS']) {
+    const refusing = (error: string) =>
+      examine({
+        'dynamodb:DescribeTable': { Table: { TableStatus } },
+        'dynamodb:GetResourcePolicy': () => refuse(error),
+      });
+    const report = await refusing('ResourceNotFoundException');
+    assert.deepEqual([reasons(report), accessTo(report, 'DynamoDB table')], [[], ['not examined']]);
+    for (const error of FAILURES)
+      assert.deepEqual(accessTo(await refusing(error), 'DynamoDB table'), ['not known']);
+  }
 });
 
 test('if a gap hides the HSMs, it is not known whether an imported key was exported', async () => {

@@ -2,9 +2,14 @@
  * Recognises calls to a service that AWS does not offer in a Region. The service has no resources there, so
  * the failed call is not a gap.
  *
- * Neither sign is enough alone. AWS may have added the service since the table below was written, and a name
- * can fail to resolve because of an outage. So the call is always made, and counts as empty only if the table
- * lists the Region and the service's host was not found. Any answer from the service counts as usual.
+ * AWS may have added the service since the table below was written. So the call is always made, and any
+ * answer from the service counts as usual. A failed call counts as empty in two cases:
+ *
+ * - The table lists the Region, and the resolver says that the service's host does not exist.
+ * - The table lists the whole partition, and the host cannot be looked up or the proxy does not connect to
+ *   it. Behind a proxy, a host that does not exist looks the same as an outage, so this case rests on the
+ *   table alone, and the report says so (../evaluate/sources.ts). It does not apply to single Regions, to
+ *   which AWS adds services much more often.
  */
 
 /** The partitions and Regions that lack a service. Source: `endpoints.json` in botocore 1.45.11. */
@@ -16,14 +21,13 @@ const notOfferedIn: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** The codes with which a resolver, or an HTTP proxy in its place, reports a host that does not exist. */
-const HOST_NOT_FOUND = ['ENOTFOUND', 'EAI_AGAIN', 'EPROXY'];
-
 /** Whether the error shows that the service, named by its IAM prefix, does not exist in the Region. */
-export const meansNotOffered = (
+export function meansNotOffered(
   { service, error }: { readonly service: string; readonly error: string },
   partition: string,
   region: string,
-): boolean =>
-  HOST_NOT_FOUND.includes(error) &&
-  (notOfferedIn[service] ?? []).some((place) => place === partition || place === region);
+): boolean {
+  const places = notOfferedIn[service] ?? [];
+  if (places.includes(partition)) return ['ENOTFOUND', 'EAI_AGAIN', 'EPROXY'].includes(error);
+  return places.includes(region) && error === 'ENOTFOUND';
+}

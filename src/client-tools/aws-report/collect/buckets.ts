@@ -69,7 +69,10 @@ const bucketKind = (buckets: readonly { Name: string | undefined }[], own: OwnBu
     async key(_, { name, scope }) {
       const answer = await scope.call('s3:GetBucketEncryption', { Bucket: name });
       if (answer === undefined) return undefined;
-      const rules = answer.ServerSideEncryptionConfiguration?.Rules ?? [];
+      const { ServerSideEncryptionConfiguration: configuration } = answer;
+      const rules = configuration?.Rules ?? [];
+      // A configuration always has a rule. The SDK reads any other page, such as a gateway's, as one without.
+      if (configuration && rules.length === 0) return 'unknown';
       const [rule] = rules.flatMap((each) => each.ApplyServerSideEncryptionByDefault ?? []);
       // S3 applies SSE-S3 to every bucket that has no other default.
       if (rule === undefined) return 'aws-owned';
@@ -120,15 +123,15 @@ async function isBlocked(
 
 async function byReplication({ name, scope }: NamedResource, own: OwnBuckets): Promise<readonly Opening[]> {
   const answer = await scope.call('s3:GetBucketReplication', { Bucket: name });
-  return (answer?.ReplicationConfiguration?.Rules ?? []).flatMap(
-    ({ Destination: { Bucket = '', Account } = {} }) => {
-      const target = Bucket.split(':').at(-1);
-      if (!scope.examines(own.get(target) ?? scope.region))
-        scope.about(undefined).addGap('data', 'A bucket is replicated to a Region that was not examined');
-      if (Account) return toAccounts(scope, [Account], 'replication');
-      return own.has(target)
-        ? []
-        : toParty(`the owner of the bucket ${target}`, 'replication', 'unless it is yours');
-    },
-  );
+  const configuration = answer?.ReplicationConfiguration;
+  if (configuration) scope.require(configuration.Rules, "A bucket's list of replication rules");
+  return (configuration?.Rules ?? []).flatMap(({ Destination: { Bucket = '', Account } = {} }) => {
+    const target = Bucket.split(':').at(-1);
+    if (!scope.examines(own.get(target) ?? scope.region))
+      scope.about(undefined).addGap('data', 'A bucket is replicated to a Region that was not examined');
+    if (Account) return toAccounts(scope, [Account], 'replication');
+    return own.has(target)
+      ? []
+      : toParty(`the owner of the bucket ${target}`, 'replication', 'unless it is yours');
+  });
 }

@@ -129,10 +129,12 @@ export function policyOpenings(
   );
   const ignoredDeny = isUnderstood && read.includes(undefined) && { doubt: 'depending on a Deny' };
   return [
-    ...callerOpenings(scope, forOutsiders(scope, statements), guarded).map((opening) => ({
-      ...ignoredDeny,
-      ...opening,
-    })),
+    ...callerOpenings(scope, forOutsiders(scope, resolveOwner(scope, statements)), guarded).map(
+      (opening) => ({
+        ...ignoredDeny,
+        ...opening,
+      }),
+    ),
     ...statements
       .filter(({ effect }) => effect === 'Allow')
       .flatMap((each) => delegatedOpenings(scope, each)),
@@ -190,7 +192,34 @@ function coversAny({ action }: Statement, actions: readonly string[]): boolean {
 }
 
 const NAMES_ORGANIZATION = /^aws:(?:principal|source)org(?:id|paths)$/i;
-const ORGANIZATION_OF_RESOURCE = /^\$\{aws:ResourceOrgID\}/i;
+
+/**
+ * Rewrites each condition that compares the caller's account or organization with the resource's, so that it
+ * names that account or organization. A policy can have either of the two as the key, and the other as a
+ * variable.
+ */
+function resolveOwner({ account }: Scope, statements: readonly Statement[]): readonly Statement[] {
+  const owners = [
+    { suffix: 'account', id: account.id, callerKeys: NAMES_ACCOUNT },
+    { suffix: 'orgid', id: account.organization, callerKeys: NAMES_ORGANIZATION },
+  ];
+  const resolve = (condition: Condition): Condition => {
+    const { key, values } = condition;
+    for (const { suffix, id, callerKeys } of owners) {
+      if (id === undefined) continue;
+      const [ofCaller, ofResource] = [`aws:principal${suffix}`, `aws:resource${suffix}`];
+      if (key.toLowerCase() === ofResource && values.join().toLowerCase() === `\${${ofCaller}}`)
+        return { ...condition, key: ofCaller, values: [id] };
+      if (!callerKeys.test(key)) continue;
+      const variable = `\${${ofResource}}`;
+      const substitute = (value: string) =>
+        value.toLowerCase().startsWith(variable) ? id + value.slice(variable.length) : value;
+      return { ...condition, values: values.map(substitute) };
+    }
+    return condition;
+  };
+  return statements.map((each) => ({ ...each, conditions: each.conditions.map(resolve) }));
+}
 
 /**
  * Returns the statements as they apply to callers outside the report, if the report covers a whole
@@ -202,14 +231,10 @@ function forOutsiders(
   statements: readonly Statement[],
 ): readonly Statement[] {
   if (organization === undefined) return statements;
-  const isOnlyMembers = (test: (condition: Condition) => boolean) => (condition: Condition) => {
-    const values = condition.values.map((value) => value.replace(ORGANIZATION_OF_RESOURCE, organization));
-    return (
-      NAMES_ORGANIZATION.test(condition.key) &&
-      values.every((value) => value === organization || value.startsWith(`${organization}/`)) &&
-      test({ ...condition, values })
-    );
-  };
+  const isOnlyMembers = (test: (condition: Condition) => boolean) => (condition: Condition) =>
+    NAMES_ORGANIZATION.test(condition.key) &&
+    condition.values.every((value) => value === organization || value.startsWith(`${organization}/`)) &&
+    test(condition);
   const admitsOnlyMembers = isOnlyMembers(admitsOnlyFixed);
   const exemptsOnlyMembers = isOnlyMembers(exemptsOnlyFixed);
   return statements

@@ -44,6 +44,9 @@ const TABLE_READS = [
   'DeleteItem',
 ].map((action) => `dynamodb:${action}`);
 
+/** The states of a table whose KMS key is unusable. No one can read such a table. */
+const UNREADABLE_TABLE = ['INACCESSIBLE_ENCRYPTION_CREDENTIALS', 'ARCHIVING', 'ARCHIVED'];
+
 /**
  * Returns the external access to a DynamoDB table. DynamoDB also reports "not found" for the policy of a
  * table that is not active, which must not be mistaken for a deletion.
@@ -54,8 +57,7 @@ async function tableOpenings(table: NamedResource): Promise<readonly Opening[] |
   const { TableStatus = 'ACTIVE' } = output?.Table ?? {};
   const { error } = await scope.tryCall('dynamodb:GetResourcePolicy', { ResourceArn: arn });
   if (error === 'ResourceNotFoundException' && !['ACTIVE', 'DELETING'].includes(TableStatus)) {
-    // An archived table allows no operations.
-    if (['ARCHIVING', 'ARCHIVED'].includes(TableStatus)) return undefined;
+    if (UNREADABLE_TABLE.includes(TableStatus)) return undefined;
     scope.addGap('access', 'A table is not active, so its policy could not be read');
     return [];
   }

@@ -11,7 +11,7 @@ type Secret = NonNullable<CallResult<'secretsmanager:ListSecrets'>['SecretList']
 
 /**
  * Whether Secrets Manager withholds the policy because the secret is scheduled for deletion. No one can read
- * such a secret through the API. It stays in the report, because AWS still has it and can restore it.
+ * such a secret through the API until it is restored. It stays in the report, because AWS still has it.
  */
 async function isPolicyWithheld({ DeletedDate }: Secret, { arn, scope }: NamedResource): Promise<boolean> {
   const { error } = await scope.tryCall('secretsmanager:GetResourcePolicy', { SecretId: arn });
