@@ -19,6 +19,7 @@ import {
   OPERATOR,
   TENANT,
 } from './facts.ts';
+import { customerKeysName } from './names.ts';
 
 /** The default host of processes and storage places. */
 export const OPERATORS_HOST = "operator's host";
@@ -172,6 +173,20 @@ function assumeWeakPassphrases(facts: readonly Fact[]): readonly Fact[] {
   ];
 }
 
+/**
+ * Returns the facts about what passes through `relay` on its way to the process: the plaintext, and the keys
+ * that clients send with their requests (SSE-C).
+ */
+export const inTransitFacts = (
+  facts: readonly Fact[],
+  process: string,
+  relay: string,
+): readonly FactWithoutBasis[] =>
+  [
+    ...factsOfKind(facts, 'passes'),
+    ...factsOfKind(facts, 'mem').filter(({ secret }) => secret.startsWith(customerKeysName(''))),
+  ].flatMap((fact) => (fact.process === process ? { ...fact, process: relay } : []));
+
 /** Without a `tls` fact, an eavesdropper on the network sees all data that passes through an API process. */
 function assumeOpenNetwork(facts: readonly Fact[]): readonly Fact[] {
   const protectedOnes = new Set(factsOfKind(facts, 'tls').map(({ process }) => process));
@@ -186,9 +201,7 @@ function assumeOpenNetwork(facts: readonly Fact[]): readonly Fact[] {
         'nobody declared that calls are encrypted',
         { fact: 'proc', process: wire, role: 'network', host, user: wire, state },
         { fact: 'account', party: NETWORK, user: wire },
-        ...factsOfKind(facts, 'passes')
-          .filter((passes) => passes.process === process)
-          .map(({ key }): FactWithoutBasis => ({ fact: 'passes', process: wire, key })),
+        ...inTransitFacts(facts, process, wire),
       );
     }),
     ...(open.length > 0

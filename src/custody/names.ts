@@ -8,6 +8,10 @@ import { OPERATOR, partyKinds } from './facts.ts';
 
 /** The API process. */
 export const API_PROCESS = 'api-process';
+/** A proxy that terminates TLS in front of the server. It is also that process's role and user. */
+export const TLS_PROXY = 'tls-proxy';
+/** The kind of party that runs such a proxy. */
+export const TLS_ENDPOINT = 'tls-endpoint';
 export const ENGINE = 'engine';
 /** The process that stores and encrypts EBS volumes. */
 export const VOLUME_HOST = 'volume-host';
@@ -35,6 +39,8 @@ export const OWN_CLUSTER = 'your cluster';
  * machine.
  */
 export const RECOVERY_FOLDER = 'recovery-folder';
+/** The same folder in the hands of those who keep the seal, whether or not it is on the machine. */
+export const KEPT_RECOVERY_FOLDER = `${RECOVERY_FOLDER}:kept`;
 export const SEAL_FILE = 'seal-file';
 /** The remote machine that supplies the key for a slot of the seal. A slot is one way to unseal. */
 export const SEAL_SERVICE = 'seal-service';

@@ -29,6 +29,7 @@ import {
   SEAL,
   SEAL_FILE,
   THIS,
+  TLS_ENDPOINT,
 } from '../../custody/names.ts';
 import {
   DeclarationsFile,
@@ -278,7 +279,11 @@ const roles = partyKinds.filter((kind) => !isAttacker(kind) && kind !== 'former-
 const role: Topic = (answer) => {
   const [name, kind] = pairOf(answer, 'NAME=ROLE');
   if (!roles.some((each) => each === kind)) throw usage(`A role is one of ${roles.join(', ')}.`);
-  const isExternalPrincipal = kind.endsWith('-provider') || ['other-account', 'network'].includes(kind);
+  // The operator's own proxy is recorded under the name of its role, because `us` would read as a country.
+  if (kind === TLS_ENDPOINT && name === OURSELVES)
+    return { instead: [], facts: [party(kind, kind, OPERATOR)] };
+  const isExternalPrincipal =
+    kind.endsWith('-provider') || ['other-account', 'network', TLS_ENDPOINT].includes(kind);
   const owner = tenantRoles.includes(kind) ? TENANT : isExternalPrincipal ? name : OPERATOR;
   return { instead: [{ fact: 'party', party: name }], facts: [party(name, kind, owner)] };
 };

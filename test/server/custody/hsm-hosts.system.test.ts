@@ -37,7 +37,7 @@ const hsm = new Clusters({
   rows: kms.rows,
   now: () => 100,
   otherMachine: 'own',
-  moreMachines: ['own-too', 'partners', 'undeclared'],
+  hsmHosts: ['own-too', 'partners', 'undeclared'].map((host) => ({ host })),
   isOtherHere: () => false,
   stateOf: () => 'active',
   isAutoUnlock: () => false,

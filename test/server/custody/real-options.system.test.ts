@@ -1,127 +1,182 @@
 /**
- * Each simulated encryption option gets the answers of a real key that is set up with the commands of its
- * guide. The option `own-server` needs a second server, and is in encryption-options.system.test.ts.
+ * Each simulated encryption option gets the answers of a real key, on a provider's server and on a company's
+ * production server. real-options-hosts.system.test.ts covers deployments with several machines, and
+ * hardware.system.test.ts covers hardware HSMs.
  */
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { SECRETS_TAG } from '../../../src/base/aws/secrets-tag.ts';
-import type { CompareEncryptionResponse, OptionId } from '../../../src/base/aws/shapes/lockholm.ts';
-import { anyCaller, succeeded } from '../../support/any-service.ts';
-import { waitFor } from '../../support/cloudhsm.ts';
-import { lockholm } from '../../support/command-line.ts';
-import { startHsmMachine } from '../../support/hsm-machine.ts';
-import { s3Caller } from '../services/s3/s3-raw.ts';
+import { IAM } from '@aws-sdk/client-iam';
+import { KMS } from '@aws-sdk/client-kms';
+import { S3 } from '@aws-sdk/client-s3';
+import { STS } from '@aws-sdk/client-sts';
+import { parse, stringify } from 'yaml';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
+import { credentialsIn, parseSection } from '../../../src/server/platform/bucket/aws-files.ts';
+import { establishCustodians } from '../../support/custodians.ts';
+import { freeAddress } from '../../support/free-address.ts';
+import { startOidcIssuer } from '../../support/oidc-issuer.ts';
+import { sdkSettings, startProductionServer } from '../../support/production-server.ts';
+import { readCredentials } from '../../system/clients/environment.ts';
+import { shareHolders } from '../rotation/commands.ts';
+import {
+  ALLOW_OWN_HOST,
+  company,
+  compareWithRealKeys,
+  levelsOf,
+  ownHostFacts,
+  signed,
+} from './real-options.ts';
 import { startRunning } from './running.ts';
 
-const OWN_HOST = '127.0.0.2';
-const declared = [
-  { fact: 'jurisdiction', party: 'operator', jurisdiction: 'US' },
-  { fact: 'jurisdiction', party: 'owner', jurisdiction: 'DE' },
-  { fact: 'provider', party: 'root', host: 'this' },
-  // The report does not accept a tenant's claim to a loopback address, so the operator declares that machine.
-  { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant' },
-  { fact: 'root', party: 'Example', host: OWN_HOST },
-  { fact: 'provider', party: 'Example', host: OWN_HOST },
-].map((fact) => ({ ...fact, 'declared-by': 'A', 'declared-at': '2026-11-24' }));
+const provider = await startOidcIssuer();
+after(() => provider.stop());
+const issuer = `${provider.url}/honest`;
+const issuerName = issuer.replace(/^https?:\/\//, '');
 
-const closing = new AsyncDisposableStack();
-after(() => closing.disposeAsync());
-const server = await startRunning(declared, () => ['--hsm-allow-list', '127.0.0.0/8']);
-closing.defer(() => server.stop());
-const env = {
-  HOME: server.folder,
-  AWS_CONFIG_FILE: server.configFile,
-  AWS_SHARED_CREDENTIALS_FILE: server.credentialsFile,
-};
+test('a provider’s server with custodians, Shamir shares and workload identity', async (t) => {
+  const declared = [
+    { fact: 'jurisdiction', party: 'operator', jurisdiction: 'US' },
+    { fact: 'jurisdiction', party: 'owner', jurisdiction: 'DE' },
+    { fact: 'provider', party: 'root', host: 'this' },
+    ...ownHostFacts,
+    ...company('Builder', 'identity-provider', 'CA'),
+    { fact: 'issuer', party: 'Builder', issuer: issuerName },
+  ];
+  const server = await startRunning(signed(declared), () => [
+    ...ALLOW_OWN_HOST,
+    '--web-identity-issuers',
+    issuer,
+  ]);
+  t.after(() => server.stop());
+  const operate = async (...words: readonly string[]) => {
+    const { code, stderr } = await server.command(...words);
+    assert.equal(code, 0, stderr);
+  };
+  const holders = shareHolders.map(({ Recipient }, index) => `person${index}=${Recipient}`);
+  await operate('seal', 'add', 'quorum', '--threshold', '2', ...holders);
+  for (const { identity } of shareHolders.slice(0, 2)) {
+    await writeFile(join(server.folder, 'identity'), identity, { mode: 0o600 });
+    await operate('seal', 'unseal', '--identity', join(server.folder, 'identity'));
+  }
+  await establishCustodians(server.data);
 
-const call = async (action: string, input = {}) =>
-  JSON.parse(succeeded(await anyCaller(server)(action, input)));
+  const credentials = readCredentials(server.credentialsFile);
+  const sdk = sdkSettings(server.endpoint, '', credentials);
+  const [iam, kms] = [new IAM(sdk), new KMS({ ...sdk, region: 'eu-central-1' })];
+  t.after(() => [iam, kms].map((client) => client.destroy()));
+  const created = await iam.createOpenIDConnectProvider({ Url: issuer, ClientIDList: ['lockholm'] });
+  const policy = (statement: object) =>
+    JSON.stringify({ Version: '2012-10-17', Statement: [{ Effect: 'Allow', ...statement }] });
+  const trust = policy({
+    Principal: { Federated: created.OpenIDConnectProviderArn },
+    Action: 'sts:AssumeRoleWithWebIdentity',
+    Condition: { StringEquals: { [`${issuerName}:sub`]: 'job' } },
+  });
+  await iam.createRole({ RoleName: 'job', AssumeRolePolicyDocument: trust });
+  const allow = (statement: object) =>
+    iam.putRolePolicy({ RoleName: 'job', PolicyName: 'own', PolicyDocument: policy(statement) });
+  const ask = (Who: string, Subject: string) => callOperator(server.data, 'AskCustody', { Who, Subject });
 
-async function run(command: string, variables = {}): Promise<string> {
-  const options = { env: { ...env, ...variables }, cwd: server.folder };
-  const { code, stdout, stderr } = await lockholm(command.split(' '), options);
-  assert.equal(code, 0, `${command}: ${stderr}`);
-  return stdout;
-}
-
-/** The function that sets up each option, and returns its subject. Later options build on earlier ones. */
-const guides: Readonly<Record<Exclude<OptionId, 'own-server'>, () => Promise<string>>> = {
-  async 'default-key'() {
-    succeeded(await s3Caller(server)('PUT', '/papers'));
-    succeeded(await s3Caller(server)('PUT', '/papers/plan', { body: 'x' }));
-    return 's3://papers';
-  },
-  async 'customer-managed-key'() {
-    await run('key create managed');
-    return 'alias/managed';
-  },
-  async 'imported-key'() {
-    await writeFile(join(server.folder, 'key.bin'), randomBytes(32), { mode: 0o600 });
-    await run('key import imported key.bin');
-    return 'alias/imported';
-  },
-  async 'custom-key-store'() {
-    await run('key-store create vault');
-    await run('key create stored --key-store vault');
-    return 'alias/stored';
-  },
-  async 'exported-key'() {
-    const alice = { LOCKHOLM_HSM_USER: 'alice', LOCKHOLM_HSM_PASSWORD: randomBytes(12).toString('hex') };
-    await writeFile(join(server.folder, 'alice.txt'), alice.LOCKHOLM_HSM_PASSWORD, { mode: 0o600 });
-    await run(
-      'hsm user create --username alice --role crypto-user --new-password-file alice.txt --key-store vault --user admin',
-    );
-    await run('hsm key generate-symmetric aes --label archive --extractable --key-store vault', alice);
-    await run('hsm key export-to-kms archive --filter attr.label=archive --yes --key-store vault', alice);
-    return 'alias/archive';
-  },
-  async 'own-hsms'() {
-    const machine = await startHsmMachine(join(server.folder, 'own'), `${OWN_HOST}:0`, {
-      profile: 'default',
-      env,
-    });
-    closing.defer(async () => void (await machine.stop()));
-    await waitFor(
-      'the machine',
-      async () => (await call('lockholm:ListHsmMachines')).Machines[0]?.Connected || undefined,
-    );
-    // The guide runs this command on the machine of the HSMs, and then moves the secrets off that machine.
-    const [ResourceId] = /cluster-\w+/.exec(await run('key-store create own --secrets-on hsms')) ?? [];
-    await call('cloudhsm:TagResource', { ResourceId, TagList: [{ Key: SECRETS_TAG, Value: 'elsewhere' }] });
-    await run('key create own --key-store own');
-    return 'alias/own';
-  },
-  async 'own-hsms-disconnected'() {
-    await run('key-store disconnect own');
-    return 'alias/own';
-  },
-};
-
-for (const [id, setUp] of Object.entries(guides))
-  test(`the option ${id} has the answers of a real key`, async () => {
-    const { answers } = (await server.report(await setUp())).subjects[0] ?? assert.fail();
-    // Compare after the setup: until OWN_HOST exists, its declarations apply to the server's machine.
-    const { Parties, Options }: CompareEncryptionResponse = await call('lockholm:CompareEncryption');
-    const { Ratings } = Options.find(({ Id }) => Id === id) ?? assert.fail();
-    assert.deepEqual(
-      Parties.map(({ Actor }, column) => [Actor, Ratings[column]?.Answer]),
-      Parties.map(({ Actor }) => [Actor, answers.find(({ actor }) => actor === Actor)?.answer]),
-    );
+  await t.test('a role reaches a simulated key if it reaches a new key in any Region', async () => {
+    const newKey = async () => (await kms.createKey({})).KeyMetadata?.Arn ?? assert.fail();
+    const [earlier, real] = [await newKey(), await newKey()];
+    for (const [statement, level] of [
+      [{ Action: 'kms:Decrypt', Resource: 'arn:aws:kms:eu-central-1:000000000000:key/*' }, 'until-revoked'],
+      [{ Action: 'kms:PutKeyPolicy', Resource: 'arn:aws:kms:eu-*:*:key/*' }, 'until-revoked'],
+      [{ Action: 'kms:Decrypt', Resource: earlier }, 'no'],
+      [{ Action: 's3:GetObject', Resource: '*' }, 'no'],
+    ] as const) {
+      await allow(statement);
+      for (const subject of [real, 'option:customer-managed-key'])
+        assert.equal((await ask('Builder', subject)).Level, level, `${JSON.stringify(statement)} ${subject}`);
+    }
   });
 
-test('a simulated key store and a real one have the same explanation and advice', async () => {
-  const explain = async (Subject: string) => {
-    const { Because, Next, After } = await call('lockholm:AskCustody', { Who: 'stolen-server', Subject });
-    return { Because, Next, After };
-  };
-  assert.deepEqual(await explain('option:custom-key-store'), await explain('alias/stored'));
+  // This role can read a bucket with default encryption, and use imported keys, but no other key.
+  await iam.putRolePolicy({
+    RoleName: 'job',
+    PolicyName: 'imported',
+    PolicyDocument: policy({
+      Action: 'kms:Decrypt',
+      Resource: '*',
+      Condition: { StringEquals: { 'kms:KeyOrigin': 'EXTERNAL' } },
+    }),
+  });
+  const comparison = await compareWithRealKeys(t, { ...server, credentials, hasOwnHost: true });
+  assert.match(levelsOf(comparison, 'authority:CA'), /^until-revoked no until-revoked until-revoked no /);
+
+  await t.test('a simulated key store and a real one have the same explanation and advice', async () => {
+    const explain = async (subject: string) => {
+      const { Because, Next, After } = await ask('stolen-server', subject);
+      return { Because, Next, After };
+    };
+    assert.deepEqual(await explain('option:custom-key-store'), await explain('alias/stored'));
+  });
+
+  await t.test('a thief can use a stolen access key only once a server runs again', async () => {
+    const { stdout } = await server.custody('ask', 'stolen-server', 'option:own-hsms');
+    assert.match(stdout, /^Yes, until revoked\. .* once the server or its replacement is running\./);
+    assert.match(stdout, /the machine is off when it is taken/);
+  });
 });
 
-test('a thief can use a stolen access key only once a server runs again', async () => {
-  const { stdout } = await server.custody('ask', 'stolen-server', 'option:own-hsms');
-  assert.match(stdout, /^Yes, until revoked\. .* once the server or its replacement is running\./);
-  assert.match(stdout, /the machine is off when it is taken/);
+test('the production guide, with SSO, a reverse proxy, an off-site backup and a keeper of the seal', async (t) => {
+  const endpoint = `https://${await freeAddress()}`;
+  const server = await startProductionServer(
+    `--public-url ${endpoint} --account 111122223333 --sign-in ${issuer} --sign-in-client lockholm ` +
+      '--sign-in-operator Acme --sign-in-jurisdiction US --administrators ana@example.com',
+  );
+  t.after(() => server.stop());
+  const settings = parse(await readFile(server.config, 'utf8'));
+  const more = [
+    ...ownHostFacts,
+    ...company('Edge', 'tls-endpoint', 'JP'),
+    ...company('Vault', 'seal-holder', 'CH'),
+    { fact: 'holder', party: 'Vault', secret: 'seal' },
+    ...company('Archive', 'backup-provider', 'BR'),
+    { fact: 'reader', party: 'Archive', place: 'backup:off-site' },
+  ];
+  const facts = [...settings.facts, ...signed(more)];
+  const changes = { 'trusted-proxies': '192.0.2.1', 'hsm-allow-list': ALLOW_OWN_HOST[1], facts };
+  await writeFile(server.config, stringify({ ...settings, ...changes }));
+  await server.restart();
+  const profile = parseSection(await readFile(server.credentialsFile, 'utf8'), 'company');
+  const credentials = credentialsIn(profile) ?? assert.fail();
+
+  const site = { endpoint, data: server.data, ca: server.ca, credentials, hasOwnHost: true };
+  const comparison = await compareWithRealKeys(t, site);
+
+  await t.test(
+    'the identity provider reads an object, and gets "Yes" under every connected option',
+    async () => {
+      const sdk = sdkSettings(endpoint, server.ca, credentials);
+      const [sts, owner] = [new STS(sdk), new S3({ ...sdk, forcePathStyle: true })];
+      const object = { Bucket: 'papers', Key: 'salaries' };
+      await owner.putObject({
+        ...object,
+        Body: 'secret',
+        ServerSideEncryption: 'aws:kms',
+        SSEKMSKeyId: 'alias/managed',
+      });
+      const claims = { aud: 'lockholm', sub: 'ana', email: 'ana@example.com', email_verified: true };
+      const { Credentials: session } = await sts.assumeRoleWithWebIdentity({
+        RoleArn: 'arn:aws:iam::111122223333:role/administrators',
+        RoleSessionName: claims.email,
+        WebIdentityToken: await provider.token(claims, { issuer }),
+      });
+      const {
+        AccessKeyId: accessKeyId = '',
+        SecretAccessKey: secretAccessKey = '',
+        SessionToken = '',
+      } = session ?? {};
+      const forged = { accessKeyId, secretAccessKey, sessionToken: SessionToken };
+      const acme = new S3({ ...sdk, credentials: forged, forcePathStyle: true });
+      assert.equal(await (await acme.getObject(object)).Body?.transformToString(), 'secret');
+      for (const client of [sts, owner, acme]) client.destroy();
+      const expected = `${'until-revoked '.repeat(6)}only-through until-revoked`;
+      assert.equal(levelsOf(comparison, 'authority:US'), expected);
+    },
+  );
 });

@@ -2,17 +2,29 @@
  * Runs the printed steps against a thief of the whole machine: those of `custody ask`, and those of `init`.
  */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { S3 } from '@aws-sdk/client-s3';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
 import { lockholmFunction, runShell } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { freeAddress } from '../../support/free-address.ts';
+import { sdkSettings } from '../../support/production-server.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startProcess } from '../../support/server.ts';
+import { readCredentials } from '../../system/clients/environment.ts';
 import { shareHolders } from '../rotation/commands.ts';
 
 await requirePrograms('bash');
@@ -105,7 +117,8 @@ test('init declares like the command, and offers a seal that needs people', asyn
     [(await ask('stolen-server')).Level, (await ask('US government')).Level],
     ['permanently', 'no'],
   );
-  assert.equal((await ask('German government')).After?.Answer, 'Only through you');
+  const seizure = await ask('German government');
+  assert.equal(seizure.After?.Answer, 'Only through you');
   const commands = printed
     .split('\n')
     .filter((line) => /^ {2}(?:lockholm (?:seal|backup|custody) |mv )/.test(line));
@@ -116,9 +129,28 @@ test('init declares like the command, and offers a seal that needs people', asyn
     1,
   );
   renameSync(join(home, 'safe'), join(home, 'stick/safe'));
-  assert.equal((await ask('German government')).Answer, 'Only through you');
   assert.deepEqual(
     [(await ask('stolen-server')).Level, (await ask('US government')).Level],
     ['only-through', 'no'],
   );
+
+  // A search finds the recovery folder in the safe, and reads the running server with its access key.
+  const safe = join(home, 'stick/safe');
+  const ca = readFileSync(join(safe, 'ca.pem'), 'utf8');
+  const found = readCredentials(join(safe, 'credentials'));
+  const s3 = new S3({ ...sdkSettings(`https://${listen}`, ca, found), forcePathStyle: true });
+  closing.defer(() => s3.destroy());
+  const object = { Bucket: 'papers', Key: 'salaries' };
+  await s3.createBucket({ Bucket: object.Bucket });
+  await s3.putObject({ ...object, Body: 'secret' });
+  assert.equal(await (await s3.getObject(object)).Body?.transformToString(), 'secret');
+  const question = { Who: 'German government', Subject: 's3://papers' };
+  const { Answer, Caveats, Steps } = await callOperator(data, 'AskCustody', question);
+  assert.equal(Answer, 'Only through you');
+  assert.match(Caveats.join(), /assumes that a search finds none of .*: the recovery folder, an access key/);
+  assert.deepEqual(seizure.Steps.slice(-3), Steps);
+  const [, deactivation = ''] =
+    /emergency access.* To deactivate them: (.*)/.exec(Steps.join('\n')) ?? assert.fail();
+  await shell(`export LOCKHOLM_CONFIG=${config}`, deactivation);
+  await assert.rejects(s3.getObject(object), { name: 'InvalidAccessKeyId' });
 });

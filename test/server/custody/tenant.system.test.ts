@@ -354,10 +354,7 @@ test('a tenant who asks about a partner’s role is shown the statement, and tol
   const Policy = policyOf(allow(ids.acme, 'kms:*'));
   await call('acme', 'kms:PutKeyPolicy', { KeyId: key, PolicyName: 'default', Policy });
   assert.equal((await remote('ask', role, 'for-role')).code, 0);
-  assert.match(
-    (await remote('report', 'for-role')).stdout,
-    /^Declare your own jurisdiction with .*ask the operator/ms,
-  );
+  assert.match((await remote('report', 'for-role')).stdout, /^Ask the operator to declare these facts/m);
 });
 
 test('a tenant is told which steps are the operator’s', async () => {

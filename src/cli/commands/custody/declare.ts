@@ -92,7 +92,11 @@ const defineCommand = (custody: Command) =>
           '--seal-service <yes|no>',
           'whether the seal command depends on another machine that would refuse a stolen server',
         )
-        .option('--role <name=role>', 'assign a role to a person or company, such as Ann=staff', repeated)
+        .option(
+          '--role <name=role>',
+          `assign a role to a person or company, such as Ann=staff; for who runs a proxy that terminates TLS, NAME=tls-endpoint or ${OURSELVES}=tls-endpoint`,
+          repeated,
+        )
         .option('--confined <names>', `the staff who can run only the lockholm command, or ${OWN_HARDWARE}`)
         .option('--holder <secret=names>', 'who holds a secret, such as seal=Ann', repeated)
         .option('--releases <names>', 'who chooses the releases that you install')

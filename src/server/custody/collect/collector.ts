@@ -184,7 +184,7 @@ async function applyDeclaredDeployment(
   const { related, tenants, callers } = context;
   const withCopies = withNewParties(facts, (await ofCopies?.(related)) ?? []);
   const applied = applyDeployment(withCopies, context, { tenants, accounts: accountsOf(context) });
-  return distinctFacts([...applied, ...callers.untiedFacts(applied)]);
+  return distinctFacts([...applied, ...callers.untiedFacts(applied, context.accessPeriods)]);
 }
 
 /** Returns the accounts of the subject and of its keys, with their jurisdictions. */

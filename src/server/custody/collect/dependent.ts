@@ -13,7 +13,9 @@ import { withMigrationSources } from './copies/migrated.ts';
 import { objectKeyFacts } from './copies/object-keys.ts';
 import { dependentFactsOfMachines, stolenPresharedKeys } from './machine-kinds.ts';
 import { stolenPlaceFacts } from './machines/stolen-machine.ts';
+import { tlsProxyFacts } from './machines/tls-proxy.ts';
 import { formerFacts } from './parties/former-parties.ts';
+import { recoveryFolderFacts } from './secrets/recovery-folder.ts';
 import { sessionKeyFacts } from './secrets/secrets.ts';
 import { settingFileFacts } from './secrets/setting-files.ts';
 import { theftFacts } from './secrets/theft.ts';
@@ -35,6 +37,7 @@ export async function withDependentFacts(
   ];
   const stolenFacts = stolenPlaceFacts([...facts, ...inFiles]);
   const together = filesTogetherFacts(context, [...facts, ...inFiles]);
+  const inRecovery = recoveryFolderFacts(context, [...facts, ...inFiles]);
   const accounts = [...owners, ...outsiders];
   const presharedKeys = stolen ? stolenPresharedKeys(machine, stolen.before) : [];
   const objectKeys = objectKeyFacts(question, context, [...facts, ...stolenFacts, ...together]);
@@ -43,6 +46,8 @@ export async function withDependentFacts(
     ...inFiles,
     ...stolenFacts,
     ...together,
+    ...inRecovery,
+    ...tlsProxyFacts(context, facts),
     ...sessionKeyFacts(machine, facts),
     ...objectKeys,
     ...formerFacts(context.accessPeriods, [...facts, ...objectKeys], callers.undeclaredSuppliers),

@@ -14,11 +14,14 @@ export {
   type HsmCluster,
   type HsmHours,
   type HsmSharing,
+  hsmHostUser,
   type KnownBackup,
   type Machine,
   type QuorumGap,
   trackedSecrets,
 } from '../sources/index.ts';
+
+export { accessKeysInRecoveryFolder } from './secrets/recovery-folder.ts';
 
 // Nodes and key hosts.
 

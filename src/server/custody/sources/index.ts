@@ -3,7 +3,7 @@
 // The server, with its machines, backups and access keys.
 
 export { encryptedTypes } from './encrypted-types.ts';
-export { hostsWithRootKey, machineTraits, namesOfMachines } from './machines/kinds.ts';
+export { hostsWithRootKey, hsmHostUser, machineTraits, namesOfMachines } from './machines/kinds.ts';
 export { hostsOf, registerOf } from './machines/register.ts';
 export {
   backupExists,

@@ -60,12 +60,18 @@ export interface Machine {
   };
   /** Ids of the access keys whose secrets are in the data folder's credentials file. */
   readonly accessKeysInFolder: readonly string[];
+  /** Whether the server has a recovery folder, wherever that is now. */
+  readonly hasRecoveryFolder?: boolean;
   /** Whether the recovery folder, with the first account's root access key, may still be on the machine. */
   readonly hasRecoveryKey?: boolean;
   /** The other accounts whose root access keys `lockholm init` may have put in that folder. */
   readonly companyAccounts?: readonly string[];
   /** The company's own single sign-on settings. The steps after a theft must not remove them. */
   readonly signIn?: Pick<SignInSettings, 'signIn' | 'signInClient' | 'signInClaim'>;
+  /** The company's own account. It may not exist. */
+  readonly signInAccount?: AccountId;
+  /** Whether the setting `trusted-proxies` has an address that may belong to another machine. */
+  readonly hasRemoteProxy?: boolean;
   /** The secrets that the current configuration uses. */
   readonly settingSecrets?: readonly FileSecret[];
   /** The registered machines that every tenant's report may name. Read them with `registerOf`. */
@@ -160,6 +166,8 @@ export interface FilesTogether {
 export interface Credentials {
   readonly account: AccountId;
   readonly accessKeyId: string;
+  /** The ARN of the key's user, or of the account's root. Absent for the credential of an XKS proxy. */
+  readonly principal?: string;
   readonly created: number;
 }
 

@@ -93,11 +93,11 @@ export class CustodyThread {
     const { all, clusters } = this.#sources;
     const { port1, port2 } = new MessageChannel();
     const signal = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-    const { otherMachine, moreMachines } = clusters;
+    const { otherMachine, hsmHosts } = clusters;
     const workerData: ThreadOptions = {
       isNode: all.isNode,
       otherMachine,
-      moreMachines,
+      hsmHosts,
       blockingPort: port2,
       signal,
     };

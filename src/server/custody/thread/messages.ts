@@ -56,9 +56,8 @@ export type Calls = {
 /** The operations of the thread. Some are only for tenants. */
 export type Operations = CustodyApi;
 
-export interface ThreadOptions extends Pick<ClusterParts, 'otherMachine'> {
+export interface ThreadOptions extends Pick<ClusterParts, 'otherMachine' | 'hsmHosts'> {
   readonly isNode: boolean | undefined;
-  readonly moreMachines: readonly string[];
   /** The reply to a blocking call arrives on this port, and then the first integer of `signal` becomes 1. */
   readonly blockingPort: MessagePort;
   readonly signal: Int32Array<SharedArrayBuffer>;

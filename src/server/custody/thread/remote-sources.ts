@@ -27,7 +27,7 @@ export interface ApiProcessCalls {
 
 export function remoteSources(
   apiProcess: ApiProcessCalls,
-  { isNode, otherMachine, moreMachines }: ThreadOptions,
+  { isNode, otherMachine, hsmHosts }: ThreadOptions,
 ): ServerSources {
   const { reading, later, blocking } = apiProcess;
   const now = reading('now');
@@ -36,7 +36,7 @@ export function remoteSources(
     rows,
     now,
     otherMachine,
-    moreMachines,
+    hsmHosts,
     stateOf: blocking('stateOf'),
     isAutoUnlock: blocking('isAutoUnlock'),
     weakenQuorum: blocking('weakenQuorum'),

@@ -4,6 +4,7 @@
  */
 
 import type { ListAccessRequest } from '../../../base/aws/shapes/lockholm.ts';
+import { isLoopbackNetwork } from '../../../base/net/loopback.ts';
 import { modes } from '../../../keys/hsm/protocol/values.ts';
 import { type ApiProcessSources, CustodyThread, type SharedApi } from '../../custody/index.ts';
 import {
@@ -38,6 +39,7 @@ import { DESTROY, ERASE, EXPIRE, kmsService } from '../../services/kms/index.ts'
 import { findKeyWarnings, findUnusableReason, lockholmService } from '../../services/lockholm/index.ts';
 import { s3Service } from '../../services/s3/index.ts';
 import { widestHost } from '../../settings/console.ts';
+import { remoteHsmHosts } from '../../settings/hsm-hosts.ts';
 import type { StartContext } from '../../settings/start-context.ts';
 import { type RegisterParts, readers } from '../machines/register.ts';
 import type { ServerFacts } from '../parts.ts';
@@ -120,7 +122,7 @@ async function sourcesOf(
     copied: () => copiedHsmBackups(rows, data),
     serverBackups: backups,
     otherMachine: settings.hsmHost?.host,
-    moreMachines: settings.hsmHosts.map(({ address }) => address.host),
+    hsmHosts: remoteHsmHosts(settings).map(({ address: { host }, account }) => ({ host, account })),
     isOtherHere: (id) =>
       cloudHsm.host.remote.some(({ machineId, isAtOwnAddress }) => machineId === id && isAtOwnAddress),
     stateOf: (id) => cloudHsm.host.state(id),
@@ -133,12 +135,16 @@ async function sourcesOf(
     now,
     async machine() {
       const own = await machine();
-      const companyAccounts = own.hasRecoveryKey ? await findCompanyAccounts(rows) : [];
-      const { signIn, signInClient, signInClaim } = server.access?.() ?? settings;
+      const hasRecoveryFolder = settings.recoveryFolder !== null;
+      const companyAccounts = hasRecoveryFolder ? await findCompanyAccounts(rows) : [];
+      const { signIn, signInClient, signInClaim, signInAccount } = server.access?.() ?? settings;
       return {
         ...own,
         settingSecrets: settingSecrets(settings),
+        hasRecoveryFolder,
         companyAccounts,
+        signInAccount,
+        hasRemoteProxy: !settings.trustedProxies.every(isLoopbackNetwork),
         signIn: { signIn, signInClient, signInClaim },
       };
     },

@@ -362,7 +362,7 @@ export const custodyOperations = declareOperations({
     output: structure({
       Account: doc(
         text,
-        'The account whose new keys were evaluated. For the operator it is the first account.',
+        'The account whose new keys were evaluated. For the operator it is the account in the setting sign-in-account.',
       ),
       SetUp: doc(setUp, 'The set-up that was evaluated: that of the request, or else the declared one.'),
       Parties: doc(listOf(comparedParty), 'The columns of the comparison.'),

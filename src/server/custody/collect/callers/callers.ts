@@ -14,6 +14,7 @@
 
 import { parseAccountId } from '../../../../base/ids.ts';
 import { assumed, recorded, withBasis } from '../../../../custody/basis.ts';
+import { partiesIn } from '../../../../custody/defaults.ts';
 import { ASK_OPERATOR, type Doubt } from '../../../../custody/doubts.ts';
 import type { Fact, FactWithoutBasis, PartyKind } from '../../../../custody/facts.ts';
 import {
@@ -31,12 +32,13 @@ import {
 } from '../../../../custody/names.ts';
 import { bucketArn } from '../../../services/s3/index.ts';
 import { disksUnder } from '../shared/disks.ts';
+import type { AccessPeriod } from '../shared/exposures.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
 import type { Note } from '../shared/notes.ts';
 import type { Question } from '../shared/question.ts';
 import type { RelatedPlaces } from '../shared/related.ts';
 import type { RemovedPermits } from './access-path.ts';
-import { bucketGate, type Gate, keyGate, relativeGates } from './gates.ts';
+import { bucketGate, type Gate, keyGate, newKeyGate, relativeGates } from './gates.ts';
 import type { AccountsWithAccess } from './key-use.ts';
 import { pastReadNotes, type ReadResource } from './past-reads.ts';
 import { isCertain, type Path, type Reach } from './reach.ts';
@@ -47,15 +49,12 @@ interface CallersParts extends RecipientParts {
 }
 
 /**
- * The kinds of party whose access the server can determine by itself. If no fact mentions such a party, it
- * has no access.
+ * The kinds of party whose access follows from their role alone. If no fact mentions such a party, it has no
+ * access. Other roles, such as `root`, give access only until a declaration names who has it.
  */
 const kindsWithOwnFacts: readonly string[] = [
   'staff',
   'service-account',
-  'root',
-  'seal-holder',
-  'build',
   'hsm-administrator',
   'crypto-user',
   'root-credential',
@@ -118,7 +117,8 @@ export class Callers {
     const { reach, sources, people, accountNames, proxies } = this.#parts;
     const { caller } = question;
     const graph = reach.without(cuts);
-    const gates = await this.#gates(key, question);
+    const isNew = key.isSupposed && key.record === undefined;
+    const gates = [...(await this.#gates(key, question)), ...(isNew ? [newKeyGate(key)] : [])];
     const found = new Map<string, Path>(await graph.originsOf(gates, parseAccountId(caller?.origin ?? '')));
     for (const gate of caller?.holder ? gates : []) {
       const path = (await graph.whoCan(gate)).get(caller?.origin ?? '');
@@ -325,8 +325,10 @@ export class Callers {
    * Returns a doubt for each declared party that no other fact mentions. Such a name may be a misspelled
    * account, so the party must not get a "No". An unmatched identity provider gets a doubt only if some
    * issuer is undeclared, because it may have been meant for that issuer.
+   *
+   * @param periods The history of declarations. A former administrator keeps the role, and needs no doubt.
    */
-  untiedFacts(facts: readonly Fact[]): readonly Fact[] {
+  untiedFacts(facts: readonly Fact[], periods: readonly AccessPeriod[]): readonly Fact[] {
     const hasUndeclaredIssuer = this.reach.registered.some(
       (origin) => issuerOfParty(origin) !== undefined && !this.#declared.includes(origin),
     );
@@ -339,6 +341,7 @@ export class Callers {
     const tied = new Set([
       ...this.#declared.flatMap((origin) => this.#declaredAs(origin)),
       ...this.reach.issuers.namedSuppliers,
+      ...periods.flatMap(({ people }) => partiesIn([...people.each('root'), ...people.each('chooses')])),
       ...facts.flatMap((fact) =>
         'party' in fact && !['party', 'jurisdiction', 'confined', 'net', 'issuer'].includes(fact.fact)
           ? fact.party
@@ -347,7 +350,7 @@ export class Callers {
     ]);
     const because = 'is declared, but is tied to no account, machine, place or secret';
     const settle =
-      'Have the operator correct the name, or name its machine with lockholm custody declare --provider.';
+      'Have the operator correct the name, or declare what it has with lockholm custody declare, such as --provider or --root.';
     return candidates.flatMap(({ party }) =>
       tied.has(party)
         ? []

@@ -5,8 +5,9 @@
  * change the permissions. A caller passes a gate if one of those calls is allowed.
  */
 
+import { defaultKeyPolicy } from '../../../../base/aws/default-key-policy.ts';
 import type { KeyUsageType } from '../../../../base/aws/shapes/kms.ts';
-import { type AccountId, rootArn } from '../../../../base/ids.ts';
+import { type AccountId, HOME_REGION, rootArn } from '../../../../base/ids.ts';
 import type { FixedKeys } from '../../../../policy/bounds.ts';
 import { userOrRoleArn } from '../../../platform/auth/caller-sets.ts';
 import type { Role, User } from '../../../platform/auth/directory/entity.ts';
@@ -30,6 +31,7 @@ import {
   policyReach,
   type StoredBucket,
 } from '../../../services/s3/index.ts';
+import type { KeyHistory } from '../shared/key-history.ts';
 import type { Attempt } from './access-path.ts';
 import { indirectAttempts } from './indirect-attempts.ts';
 
@@ -39,6 +41,11 @@ export interface Gate {
   readonly account: AccountId;
   /** The calls that read data or assume an identity come first, and those with a `condition` come last. */
   readonly attempts: readonly Attempt[];
+  /**
+   * Set for a key that does not exist yet, and may be created in any Region. Returns its ARN in a Region.
+   * The attempts then name only the prefix of these ARNs.
+   */
+  readonly arnIn?: (region: string) => string;
   readonly policy?: string | undefined;
   /** The grants, keyed by the grantee's account ID or unique ID. */
   readonly grants?: ReadonlyMap<string, readonly GrantRecord[]>;
@@ -76,27 +83,76 @@ const usages: Readonly<Record<string, KeyUsageType>> = {
 /** Returns the gate of a KMS key. If `action` is given, only that action counts as reading the data. */
 export async function keyGate(rows: Rows, key: KeyRecord, action?: string): Promise<Gate> {
   const resource = arnOf(key);
-  const reads = actionsWith('reads', 'kms:').filter((each) => (usages[each] ?? key.usage) === key.usage);
   const grants = key.grants
     ? await new Grants(rows).list(key, undefined, Number.MAX_SAFE_INTEGER, () => true)
     : [];
-  const applies: Readonly<Record<string, boolean>> = {
-    'kms:CreateGrant':
-      action === undefined || grantableOperations(key).some((name) => `kms:${name}` === action),
-    'kms:ReplicateKey': key.multiRegion,
-    'kms:UpdatePrimaryRegion': key.multiRegion,
-  };
-  const changes = actionsWith('resource', 'kms:').filter((each) => applies[each] ?? true);
+  const isGrantable =
+    action === undefined || grantableOperations(key).some((name) => `kms:${name}` === action);
   return {
     kind: 'key',
     arn: resource,
     account: key.account,
-    attempts: [
-      ...(action ? [action] : reads).map((action) => ({ action, effect: 'reads', resource }) as const),
-      ...indirectAttempts(changes.map((action) => ({ action, effect: 'resource', resource }))),
-    ],
+    attempts: keyAttempts(resource, key, action, isGrantable),
     policy: key.policy,
     grants: Map.groupBy(grants, ({ grantee }) => grantee.split(':', 1)[0] ?? ''),
+    keys: fixedKeyValues(key),
+  };
+}
+
+function keyAttempts(
+  resource: string,
+  { usage, multiRegion }: Pick<KeyRecord, 'usage' | 'multiRegion'>,
+  action?: string,
+  isGrantable = true,
+): readonly Attempt[] {
+  const reads = actionsWith('reads', 'kms:').filter((each) => (usages[each] ?? usage) === usage);
+  const applies: Readonly<Record<string, boolean>> = {
+    'kms:CreateGrant': isGrantable,
+    'kms:ReplicateKey': multiRegion,
+    'kms:UpdatePrimaryRegion': multiRegion,
+  };
+  const changes = actionsWith('resource', 'kms:').filter((each) => applies[each] ?? true);
+  return [
+    ...(action ? [action] : reads).map((action) => ({ action, effect: 'reads', resource }) as const),
+    ...indirectAttempts(changes.map((action) => ({ action, effect: 'resource', resource }))),
+  ];
+}
+
+/** The ID of a simulated key, and the name of a simulated bucket. No real resource can have it. */
+const NEW_RESOURCE = 'NEW';
+
+/**
+ * Returns the gate that a simulated key would have once it is created: the default key policy, and no tags
+ * or grants. With default encryption, the gate is a new bucket without a policy.
+ */
+export function newKeyGate({ account, materials, isDefault }: KeyHistory): Gate {
+  if (isDefault)
+    return {
+      kind: 'bucket',
+      arn: bucketArn(NEW_RESOURCE),
+      account,
+      attempts: bucketAttempts(NEW_RESOURCE, { hasDeny: false, isPrivate: false }),
+      admitsOwner: true,
+    };
+  const isImported = materials.some(({ wasOutside, sourceHsms }) => wasOutside || sourceHsms.length > 0);
+  const isInHsms = materials.some(({ inHsm }) => inHsm !== undefined);
+  const key = {
+    account,
+    region: HOME_REGION,
+    origin: isInHsms ? 'AWS_CLOUDHSM' : isImported ? 'EXTERNAL' : 'AWS_KMS',
+    keySpec: 'SYMMETRIC_DEFAULT',
+    usage: 'ENCRYPT_DECRYPT',
+    multiRegion: false,
+    tags: [],
+  } as const;
+  const arnIn = (region: string) => `arn:aws:kms:${region}:${account}:key/${NEW_RESOURCE}`;
+  return {
+    kind: 'key',
+    arn: arnIn('*'),
+    account,
+    attempts: keyAttempts('arn:aws:kms:', key).map((attempt) => ({ ...attempt, isPrefix: true })),
+    arnIn,
+    policy: defaultKeyPolicy(account),
     keys: fixedKeyValues(key),
   };
 }
@@ -111,35 +167,43 @@ export async function bucketGate(
   object?: string,
   action?: string,
 ): Promise<Gate> {
-  const arn = bucketArn(id);
-  const resourceOf = (name: string) => {
-    if (name.includes('Account')) return { resource: '*' };
-    if (/Bucket|Configuration|Resource/.test(name)) return { resource: arn };
-    return { resource: objectArn(id, object ?? ''), isPrefix: object === undefined };
-  };
-  const attempts = (effect: Attempt['effect'], actions = actionsWith(effect, 's3:')) =>
-    actions.map((action) => ({ action, effect, ...resourceOf(action) }));
   const isPrivate = policyReach(value).isPublic && (await isBlocked('RestrictPublicBuckets', value, rows));
-  const applies: Readonly<Record<string, boolean>> = {
-    's3:DeleteBucketPolicy':
-      value.policy !== undefined && compileStored(value.policy, 'resource').deny.length > 0,
-    's3:PutAccountPublicAccessBlock': isPrivate,
-    's3:PutBucketPublicAccessBlock': isPrivate,
-  };
-  const changes = actionsWith('resource', 's3:').filter((each) => applies[each] ?? true);
+  const hasDeny = value.policy !== undefined && compileStored(value.policy, 'resource').deny.length > 0;
   return {
     kind: 'bucket',
-    arn,
+    arn: bucketArn(id),
     account: value.account,
-    attempts: [
-      ...attempts('reads', action ? [action] : undefined),
-      ...indirectAttempts(attempts('resource', changes)),
-    ],
+    attempts: bucketAttempts(id, { hasDeny, isPrivate }, object, action),
     policy: value.policy,
     isPrivate,
     // The root user can always replace the policy.
     admitsOwner: true,
   };
+}
+
+function bucketAttempts(
+  bucket: string,
+  { hasDeny, isPrivate }: { readonly hasDeny: boolean; readonly isPrivate: boolean },
+  object?: string,
+  action?: string,
+): readonly Attempt[] {
+  const resourceOf = (name: string) => {
+    if (name.includes('Account')) return { resource: '*' };
+    if (/Bucket|Configuration|Resource/.test(name)) return { resource: bucketArn(bucket) };
+    return { resource: objectArn(bucket, object ?? ''), isPrefix: object === undefined };
+  };
+  const attempts = (effect: Attempt['effect'], actions = actionsWith(effect, 's3:')) =>
+    actions.map((action) => ({ action, effect, ...resourceOf(action) }));
+  const applies: Readonly<Record<string, boolean>> = {
+    's3:DeleteBucketPolicy': hasDeny,
+    's3:PutAccountPublicAccessBlock': isPrivate,
+    's3:PutBucketPublicAccessBlock': isPrivate,
+  };
+  const changes = actionsWith('resource', 's3:').filter((each) => applies[each] ?? true);
+  return [
+    ...attempts('reads', action ? [action] : undefined),
+    ...indirectAttempts(attempts('resource', changes)),
+  ];
 }
 
 /** Actions that are authorized against a volume or snapshot, but give no access to that disk's content. */

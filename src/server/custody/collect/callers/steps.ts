@@ -141,7 +141,7 @@ export class Steps {
   /** Tries the gate's attempts in order, each without a grant and then with the grants that match. */
   #bestAttempt(node: PrincipalNode, gate: Gate): AccessStep | undefined {
     let best: AccessStep | undefined;
-    for (const attempt of gate.attempts) {
+    for (const attempt of attemptsOf(node, gate)) {
       if (hasToken(node) !== (attempt.action === ASSUME_WITH_TOKEN)) continue;
       // The attempts are sorted, so no later one could improve on the step either.
       if (!mayImproveOn(best, attempt)) break;
@@ -222,6 +222,21 @@ export class Steps {
       this.#byText.getOrInsertComputed(`${gate.kind} ${gate.policy}`, () => compileGatePolicy(gate)),
     );
   }
+}
+
+/**
+ * Returns the gate's attempts. A key that does not exist yet is tried in each Region that the node's
+ * policies name, and in `*`, which stands for all others.
+ */
+function attemptsOf({ own }: PrincipalNode, { attempts, arnIn }: Gate): readonly Attempt[] {
+  if (arnIn === undefined) return attempts;
+  const named = [...(own?.identity ?? []), ...(own?.boundary ?? [])]
+    .flatMap(({ allow, deny }) => [...allow, ...deny])
+    .flatMap(({ source }) => source.resource?.values ?? [])
+    // A pattern such as `eu-*` matches its own text, and so stands for its Regions.
+    .flatMap((pattern) => pattern.split(':')[3] || []);
+  const resources = [...new Set(['*', ...named])].map(arnIn);
+  return attempts.flatMap((each) => resources.map((resource) => ({ ...each, resource, isPrefix: false })));
 }
 
 function compileGatePolicy({ kind, policy }: Gate): GatePolicy {

@@ -24,7 +24,12 @@ export async function activeCredentials(rows: Rows): Promise<readonly Credential
   const found: Credentials[] = [];
   for await (const { id, value } of scanAll(rows, accessKeyTable, ''))
     if (value.status === 'Active')
-      found.push({ account: value.account, accessKeyId: id, created: value.created });
+      found.push({
+        account: value.account,
+        accessKeyId: id,
+        principal: value.principal,
+        created: value.created,
+      });
   return found;
 }
 

@@ -17,8 +17,10 @@ import {
   type Names,
   OFF_SITE_BACKUP,
   OWNER,
+  RECOVERY_FOLDER,
   SEAL,
   THIS,
+  TLS_ENDPOINT,
 } from '../../../../custody/names.ts';
 import { isPlaceholder } from '../../../../custody/placeholders.ts';
 import type { Machine } from '../../sources/index.ts';
@@ -162,6 +164,11 @@ function checkedFact(
       return fact.place === backupName(OFF_SITE_BACKUP)
         ? checkedNames(fact, known)
         : { because: `it applies only to ${backupName(OFF_SITE_BACKUP)}` };
+    case 'reader':
+      // The folder has a copy of the seal, and ../secrets/recovery-folder.ts gives its holder the rest.
+      return fact.place === RECOVERY_FOLDER
+        ? { effectiveFact: { fact: 'holder', party: fact.party, secret: SEAL, basis: fact.basis } }
+        : checkedNames(fact, known);
     case 'share':
       return checkedShare(fact, known, all);
     default:
@@ -184,9 +191,13 @@ function checkedJurisdiction(fact: Fact & { readonly fact: 'jurisdiction' }): Ch
     : { effectiveFact: { ...fact, jurisdiction } };
 }
 
-/** Checks a party's owner. If the owner is unknown, the party belongs to the operator. */
+/**
+ * Checks a party's owner. If the owner is unknown, the party belongs to the operator. A named party that
+ * terminates TLS is a company of its own, and so never inherits the operator's jurisdictions.
+ */
 function checkedOwner(fact: Fact & { readonly fact: 'party' }, parties: ReadonlySet<string>): CheckedFact {
-  const { owner } = fact;
+  const { party, kind, owner } = fact;
+  if (kind === TLS_ENDPOINT && party !== kind) return { effectiveFact: { ...fact, owner: party } };
   if (owner !== OWNER && parties.has(owner)) return { effectiveFact: fact };
   return {
     effectiveFact: { ...fact, owner: OPERATOR },

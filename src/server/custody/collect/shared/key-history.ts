@@ -98,6 +98,8 @@ export interface KeyHistory {
   readonly externalStore?: Pick<ExternalStoreRecord, 'id' | 'endpoint' | 'state'>;
   /** Set if the materials are simulated, so that `record` does not describe them. */
   readonly isSupposed?: boolean;
+  /** Set for a simulated new key that stands for default encryption, which has no key policy. */
+  readonly isDefault?: boolean;
 }
 
 /**

@@ -22,6 +22,7 @@ import { groupOfActor, isProviderOrGovernment } from '../model/groups.ts';
 import type { Rating } from '../model/report.ts';
 import { ratingOf } from '../rate/rating.ts';
 import { cutPaths } from './cuts.ts';
+import { stepsAgainstSearch } from './off-server-secrets.ts';
 import {
   type MoveOption,
   moveTo,
@@ -128,10 +129,14 @@ function attemptsToMove(request: AdviceRequest): readonly Attempt[] {
 function adviceOf(
   { remediations, after }: Plan,
   option: MoveOption | undefined,
-  { collected }: AdviceRequest,
+  request: AdviceRequest,
   simulator: Simulator,
 ): Advice {
-  const steps = stepsOf(remediations);
+  const { collected } = request;
+  const steps = [
+    ...stepsOf(remediations),
+    ...(isBySeizure(request) && after.level === 'only-through' ? stepsAgainstSearch(request) : []),
+  ];
   const isProvidersDataLeft =
     option && collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.cause === XKS_CAUSE);
   return {

@@ -16,6 +16,7 @@ import { groupOfActor, isProviderOrGovernment } from '../model/groups.ts';
 import type { Standing } from '../rate/level-rater.ts';
 import { isThroughKeyHost } from '../rate/rating.ts';
 import { type Advice, advise } from './advice.ts';
+import { stepsAgainstSearch } from './off-server-secrets.ts';
 import { findOpenQuestion, type MissingDeclaration, type QuestionRequest } from './open-questions.ts';
 import type { AdviceRequest } from './simulator.ts';
 
@@ -25,6 +26,7 @@ export type NextStep =
   | { readonly kind: 'declare'; readonly missing: MissingDeclaration }
   | { readonly kind: 'declare-issuer'; readonly command: string; readonly needsOperator: boolean }
   | ({ readonly kind: 'recover-from-theft'; readonly isDisk: boolean } & Pick<Advice, 'impact' | 'steps'>)
+  | ({ readonly kind: 'limit-search' } & Pick<Advice, 'impact' | 'steps'>)
   | { readonly kind: 'settle-doubt'; readonly instruction: string }
   | { readonly kind: 'no-advice'; readonly reason: NoAdviceReason };
 
@@ -76,8 +78,12 @@ export async function recommend(
     : withoutAdvice(standing);
   if (nextStep === undefined) {
     const missing = await findOpenQuestion(request, false);
+    const otherwise: NextStep =
+      standing.through === 'order'
+        ? { kind: 'limit-search', ...stepsAgainstSearch(request) }
+        : noAdvice('no-change-helps');
     return {
-      nextStep: missing ? { kind: 'declare', missing } : noAdvice('no-change-helps'),
+      nextStep: missing ? { kind: 'declare', missing } : otherwise,
       advice,
       assumed: { setUp },
     };

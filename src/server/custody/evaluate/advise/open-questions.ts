@@ -18,13 +18,13 @@ import { toIsoTime } from '../../../../custody/basis.ts';
 import type { Evaluation } from '../../../../custody/evaluate-facts.ts';
 import { OPERATOR, TENANT } from '../../../../custody/facts.ts';
 import { compareLevels } from '../../../../custody/levels.ts';
-import { accountAliases, deviceName, OWNER, SEAL } from '../../../../custody/names.ts';
+import { accountAliases, deviceName, OWNER, SEAL, TLS_ENDPOINT } from '../../../../custody/names.ts';
 import { partyText } from '../../../../custody/party-names.ts';
 import { canHaveJurisdiction } from '../../../../custody/placeholders.ts';
 import { Collector } from '../../collect/index.ts';
 import { devicesOf } from '../evidence/devices.ts';
 import { collectEvidence } from '../evidence/evidence.ts';
-import { declareCommand, declareJurisdiction } from '../model/declare-commands.ts';
+import { DECLARE_TLS_ENDPOINT, declareCommand, declareJurisdiction } from '../model/declare-commands.ts';
 import type { ReporterParts } from '../parts.ts';
 import { LevelRater, withFacts } from '../rate/level-rater.ts';
 import { sameActorIn } from '../rate/main-parties.ts';
@@ -116,6 +116,7 @@ const openQuestions = (request: QuestionRequest): readonly OpenQuestion[] => [
   ...aboutOwnership(request),
   ...aboutJurisdictions(request),
   ...aboutMachines(request),
+  ...aboutProxy(request),
   ...aboutAccounts(request),
 ];
 
@@ -171,6 +172,19 @@ function aboutMachines({ levelRater: { evaluation }, people }: QuestionRequest):
     };
   });
 }
+
+const aboutProxy = ({ machine, people }: QuestionRequest): readonly OpenQuestion[] =>
+  machine.hasRemoteProxy && !people.isDeclared(TLS_ENDPOINT)
+    ? [
+        {
+          assumption:
+            'the proxy in trusted-proxies is run by a company that is subject to every jurisdiction',
+          command: DECLARE_TLS_ENDPOINT,
+          favourable: [{ fact: 'party', party: TLS_ENDPOINT, kind: TLS_ENDPOINT, owner: OPERATOR }],
+          isAboutParty: true,
+        },
+      ]
+    : [];
 
 /**
  * Returns the question whether an account is the operator's own. `--self-hosted` replaces the list of such

@@ -14,12 +14,11 @@
 
 import { parseStep } from '../../../../base/text/next-step.ts';
 import { shellCommand as sh } from '../../../../base/text/printable.ts';
-import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { CLEAR, type Fact, factsOfKind } from '../../../../custody/facts.ts';
 import {
-  API_PROCESS,
   COMMAND,
   credentialName,
+  KEPT_RECOVERY_FOLDER,
   KEY_HOST_KEY,
   SECRETS_FOLDER,
   SESSION_KEY,
@@ -38,6 +37,7 @@ import { type Option, optionNamed, options } from '../simulate/encryption-option
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../simulate/what-if.ts';
 import { backupSteps } from './backup-steps.ts';
 import { keyHostRemediation } from './key-host-remediation.ts';
+import { deactivate, deactivateRecoveryKeys } from './off-server-secrets.ts';
 import { quorumAdvice } from './quorum-advice.ts';
 import {
   keyHostSealRemediation,
@@ -45,6 +45,7 @@ import {
   separateFiles,
   withoutStoredSeal,
 } from './seal-remediation.ts';
+import { removeTlsProxy, turnOnTls } from './tls-remediation.ts';
 
 export interface Remediation {
   readonly what: string;
@@ -81,7 +82,7 @@ export const deactivateAccessKeys = (ids: readonly string[]): Remediation => ({
   impact: [
     'Everyone who uses a deactivated access key loses access, including your own profile. Give them new access keys first.',
   ],
-  steps: ids.map((id) => sh`lockholm account access-key deactivate ${id}`),
+  steps: ids.map(deactivate),
 });
 
 const without = (isGone: (fact: Fact) => boolean) => (facts: readonly Fact[]) =>
@@ -109,7 +110,13 @@ export function remediationsInPlace(situation: Situation, isAgainstSeizure: bool
           isForOperator: situation.audience.isOperator,
         }),
       ];
-  const byOperator = [moveCredentials(situation), ...seal, ...separateFiles(facts), ...turnOnTls(facts)];
+  const byOperator = [
+    moveCredentials(situation),
+    ...seal,
+    ...separateFiles(facts),
+    ...turnOnTls(facts),
+    ...removeTlsProxy(facts),
+  ];
   const deactivation = deactivateAccessKeys(credentials.map(({ accessKeyId }) => accessKeyId));
   return [
     ...removeCopies(situation),
@@ -125,6 +132,7 @@ export function remediationsInPlace(situation: Situation, isAgainstSeizure: bool
         ...deactivation.steps,
       ],
     }),
+    ...deactivateRecoveryKeys(situation),
     ...ifExposed(SESSION_KEY, revokeSessions),
   ];
 }
@@ -140,7 +148,11 @@ export const leaveToOperator = (remedy: Remediation): Remediation => ({
 });
 
 const withoutStoredCredentials = without(
-  (fact) => fact.fact === 'stored' && fact.under === CLEAR && fact.secret.startsWith(credentialName('')),
+  (fact) =>
+    fact.fact === 'stored' &&
+    fact.under === CLEAR &&
+    fact.place !== KEPT_RECOVERY_FOLDER &&
+    fact.secret.startsWith(credentialName('')),
 );
 
 const moveCredentials = ({ machine }: Situation): Remediation => ({
@@ -166,21 +178,6 @@ export const protectNewServer: Remediation = {
       (fact) => !(fact.fact === 'holder' && fact.party === SLOT_HOLDERS),
     ),
 };
-
-function turnOnTls(facts: readonly Fact[]): readonly Remediation[] {
-  if (factsOfKind(facts, 'tls').some(({ process }) => process === API_PROCESS)) return [];
-  return [
-    {
-      what: 'turn on HTTPS',
-      impact: ['The clients of all accounts cannot connect until they have the new address and the CA.'],
-      steps: ['Restart the server with --tls auto, and give its clients the new address and its CA.'],
-      changeFacts: (all) => [
-        ...all,
-        ...withBasis(assumed('the question'), { fact: 'tls', process: API_PROCESS }),
-      ],
-    },
-  ];
-}
 
 /** Returns the remediation after which no single HSM user or administrator can export the key. */
 export function requireQuorum({ collected }: Situation): readonly Remediation[] {

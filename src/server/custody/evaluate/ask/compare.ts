@@ -4,7 +4,6 @@
  */
 
 import { type OptionId, optionIdValues, partyGroupValues } from '../../../../base/aws/shapes/lockholm.ts';
-import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import type { Actor } from '../../../../custody/actors.ts';
 import { isSafe, type Level } from '../../../../custody/levels.ts';
 import type { Collector } from '../../collect/index.ts';
@@ -16,6 +15,7 @@ import { LevelRater } from '../rate/level-rater.ts';
 import { mainParties, sameActorIn } from '../rate/main-parties.ts';
 import { rateActor, rateParty } from '../rate/rating.ts';
 import { findSeizable } from '../rate/seizure.ts';
+import { accountOfReader } from '../simulate/api-set-up.ts';
 import {
   type Audience,
   audienceOf,
@@ -59,9 +59,9 @@ export interface Comparison {
   readonly keepsKey: OptionRow | undefined;
 }
 
-/** Returns the comparison for the tenant who asks. For the operator, it uses the first account. */
+/** Returns the comparison for the account of the reader. */
 export async function evaluateOptions(sources: ReporterParts, collector: Collector): Promise<Comparison> {
-  const account = sources.viewer ?? FIRST_ACCOUNT;
+  const account = await accountOfReader(sources);
   // One evaluation for each encryption option.
   const raters = await Array.fromAsync(optionIdValues, async (id) => {
     const found = optionSubject(id, account, sources.now());

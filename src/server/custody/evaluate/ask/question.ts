@@ -14,7 +14,6 @@
 
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { OptionId } from '../../../../base/aws/shapes/lockholm/custody.ts';
-import { FIRST_ACCOUNT } from '../../../../base/ids.ts';
 import type { Actor } from '../../../../custody/actors.ts';
 import type { CellReport } from '../../../../custody/cell.ts';
 import { explain, type Path } from '../../../../custody/explain.ts';
@@ -33,6 +32,7 @@ import { LevelRater, type Standing } from '../rate/level-rater.ts';
 import { type Outcome, outcomeOf } from '../rate/outcome.ts';
 import { isThroughKeyHost, rateEverybody, ratingOf } from '../rate/rating.ts';
 import { type Circumstances, circumstancesOf } from '../report/circumstances.ts';
+import { accountOfReader } from '../simulate/api-set-up.ts';
 import { audienceOf } from '../simulate/encryption-option-text.ts';
 import { optionNamed, optionSubject } from '../simulate/encryption-options.ts';
 import { simulateSubject } from '../simulate/what-if.ts';
@@ -168,12 +168,13 @@ export async function evaluateWhatIf(sources: ReporterParts, collector: Collecto
 
 /**
  * Looks up a subject. The name of an encryption option yields a simulated new key in the account of the
- * tenant who asks (`sources.viewer`), or in the first account if the operator asks.
+ * tenant who asks (`sources.viewer`), or in the company's account if the operator asks.
  */
 export async function findSubjectOrOption(sources: ReporterParts, name: string): Promise<FoundSubject> {
-  const { viewer = FIRST_ACCOUNT, now } = sources;
   const option = optionNamed(name);
-  return option ? optionSubject(option, viewer, now()) : findWithHistory(sources, name);
+  return option
+    ? optionSubject(option, await accountOfReader(sources), sources.now())
+    : findWithHistory(sources, name);
 }
 
 /** Resolves the names in a question, and rates the actor that has the most access. */

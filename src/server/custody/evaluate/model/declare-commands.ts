@@ -4,6 +4,7 @@
  */
 
 import { quoteForShell } from '../../../../base/text/printable.ts';
+import { TLS_ENDPOINT } from '../../../../custody/names.ts';
 
 /** Returns the command with these options. */
 export const declareCommand = (...options: readonly string[]): string =>
@@ -15,6 +16,9 @@ export const declareJurisdiction = (party: string): string =>
 
 /** Returns the command that declares who runs an OIDC issuer. */
 export const declareIssuer = (issuer: string): string => declareCommand('--issuer', `https://${issuer}=NAME`);
+
+/** The command that declares who runs a proxy that terminates TLS. */
+export const DECLARE_TLS_ENDPOINT = declareCommand('--role', `NAME=${TLS_ENDPOINT}`);
 
 /** Returns the command that declares the only outside holder of a material. */
 export const soleHolderAdvice = (material: string, party = 'NAME'): string =>

@@ -8,7 +8,13 @@
  */
 import { OPERATORS_HOST, withDefaults } from '../../../../custody/defaults.ts';
 import { type Fact, type Facts, factsOfKind, isAttacker, partyKinds } from '../../../../custody/facts.ts';
-import { API_PROCESS, credentialName, issuerParty, SLOT_HOLDERS } from '../../../../custody/names.ts';
+import {
+  API_PROCESS,
+  credentialName,
+  issuerParty,
+  SLOT_HOLDERS,
+  TLS_ENDPOINT,
+} from '../../../../custody/names.ts';
 import { canHaveJurisdiction, undeclaredIssuers } from '../../../../custody/placeholders.ts';
 import {
   ABOUT_HOSTING,
@@ -17,6 +23,7 @@ import {
   mergedAssumptions,
 } from '../model/assumptions.ts';
 import {
+  DECLARE_TLS_ENDPOINT,
   declareCommand,
   declareIssuer,
   declareJurisdiction,
@@ -48,6 +55,12 @@ const topics: readonly Topic[] = [
     assumed: 'an external principal, who can sign in as any of its users',
     names: (facts) => undeclaredIssuers(facts),
     declare: declareIssuer,
+  },
+  {
+    about: 'who runs the proxy that terminates TLS',
+    assumed: 'another company, which sees the data in transit',
+    names: (facts) => assumedOf(facts, 'party').flatMap(({ party }) => (party === TLS_ENDPOINT ? party : [])),
+    declare: () => DECLARE_TLS_ENDPOINT,
   },
   {
     about: ABOUT_JURISDICTIONS,
@@ -87,6 +100,7 @@ const topics: readonly Topic[] = [
         // The hosting company is declared with its machine.
         party === kind &&
         kind !== 'host-provider' &&
+        kind !== TLS_ENDPOINT &&
         !isAttacker(party) &&
         partyKinds.some((known) => known === kind)
           ? [party]

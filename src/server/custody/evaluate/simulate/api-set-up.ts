@@ -1,7 +1,7 @@
 /**
  * Converts a server's deployment (the `SetUp` of set-up.ts: who runs it, where, and in which jurisdictions)
  * to and from its form in the custody report's API. A deployment is described from one account's point of
- * view, and the operator gets that of the first account.
+ * view, and the operator gets that of the company's account.
  */
 
 import type { SetUp } from '../../../../base/aws/shapes/lockholm.ts';
@@ -12,8 +12,19 @@ import {
   parseJurisdiction,
   unknownJurisdiction,
 } from '../../../../custody/jurisdictions.ts';
+import { getAccount } from '../../../platform/auth/accounts.ts';
 import type { ReporterParts } from '../parts.ts';
 import { setUpOf, simulateSetUp } from './set-up.ts';
+
+/**
+ * Returns the account in which the reader would create keys. For the operator, that is the company's account,
+ * which the setting `sign-in-account` names, or else the first account.
+ */
+export async function accountOfReader({ viewer, machine, rows }: ReporterParts): Promise<AccountId> {
+  if (viewer !== undefined) return viewer;
+  const { signInAccount = FIRST_ACCOUNT } = await machine();
+  return (await getAccount(rows, signInAccount)) === undefined ? FIRST_ACCOUNT : signInAccount;
+}
 
 export async function declaredSetUp(sources: ReporterParts, account: AccountId): Promise<SetUp> {
   const { runBy, operatorJurisdictions, machine, yourJurisdictions } = await setUpOf(sources, account);
@@ -33,7 +44,7 @@ export async function declaredSetUp(sources: ReporterParts, account: AccountId):
  * Returns data sources for the custody report that simulate a server with this deployment. Throws a
  * validation error for an unknown jurisdiction.
  */
-export function withSetUp(sources: ReporterParts, given: SetUp): Promise<ReporterParts> {
+export async function withSetUp(sources: ReporterParts, given: SetUp): Promise<ReporterParts> {
   const {
     RunBy,
     Machine,
@@ -42,7 +53,7 @@ export function withSetUp(sources: ReporterParts, given: SetUp): Promise<Reporte
     HostJurisdictions,
     YourJurisdictions,
   } = given;
-  return simulateSetUp(sources, sources.viewer ?? FIRST_ACCOUNT, {
+  return simulateSetUp(sources, await accountOfReader(sources), {
     runBy: RunBy,
     operatorJurisdictions: parseJurisdictions(OperatorJurisdictions),
     machine:

@@ -69,7 +69,13 @@ export const optionSubject = (id: OptionId, account: AccountId, now: number): Fo
   subject: { key: NEW_KEY },
   under: [],
   keys: [
-    { nameInFacts: NEW_KEY, account, isSupposed: true, materials: [options[id].material(account, now)] },
+    {
+      nameInFacts: NEW_KEY,
+      account,
+      isSupposed: true,
+      isDefault: id === 'default-key',
+      materials: [options[id].material(account, now)],
+    },
   ],
   supposed: options[id].supposed,
 });

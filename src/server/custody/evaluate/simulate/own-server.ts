@@ -12,14 +12,18 @@ import {
   type Facts,
   type FactWithoutBasis,
   factsOfKind,
+  OPERATOR,
   TENANT,
 } from '../../../../custody/facts.ts';
 import {
   API_PROCESS,
+  credentialName,
   FORMER_AWS,
   FORMER_PROVIDER,
+  issuerParty,
   OBJECT_BUCKET,
   PAST_ATTACKER,
+  TLS_PROXY,
 } from '../../../../custody/names.ts';
 import { Parties } from '../../../../custody/parties.ts';
 import { groupOfParty } from '../model/groups.ts';
@@ -41,7 +45,8 @@ const powers: readonly Fact['fact'][] = [
 /**
  * Returns the facts for the owner's own server. The owner takes over all access of the provider, which keeps
  * only the bucket. The new server has a new seal and new keys, so nothing that the provider or its former
- * staff had before counts.
+ * staff had before counts. The owner's users still sign in with the same identity provider, and an owner who
+ * has chosen a TLS proxy keeps it.
  */
 export function factsOnOwnServer({ at, facts: given }: Facts): Facts {
   const { facts } = withDefaults({
@@ -59,11 +64,16 @@ export function factsOnOwnServer({ at, facts: given }: Facts): Facts {
   );
   const isTheirs = (party: string) =>
     provider.includes(party) || parties.kind(party) === 'former-administrator';
+  const isChosenByOwner = (fact: Fact) =>
+    fact.fact === 'holder'
+      ? fact.secret.startsWith(credentialName(issuerParty(''))) && parties.owner(fact.party) !== OPERATOR
+      : fact.fact === 'account' && fact.user === TLS_PROXY && world.each('selfhosted').length > 0;
   const moved = facts.flatMap((fact): readonly Fact[] => {
     if ('party' in fact && fact.party === PAST_ATTACKER) return fact.fact === 'party' ? [fact] : [];
     if (
       !('party' in fact) ||
       !isTheirs(fact.party) ||
+      isChosenByOwner(fact) ||
       ['party', 'jurisdiction', 'disclosed'].includes(fact.fact)
     )
       return [fact];

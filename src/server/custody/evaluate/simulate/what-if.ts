@@ -13,7 +13,7 @@ import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, factsOfKind, TENANT } from '../../../../custody/facts.ts';
 import { hsmKeyName, OWN_CLUSTER, OWN_MACHINE } from '../../../../custody/names.ts';
 import type { Collected, HsmFacts } from '../../collect/index.ts';
-import type { HsmCluster } from '../../collect/state.ts';
+import { type HsmCluster, hsmHostUser } from '../../collect/state.ts';
 import {
   type FoundSubject,
   isPresent,
@@ -41,6 +41,7 @@ export const simulateHsms = (
 ): HsmFacts => ({
   names: () => real.names(),
   localDevices: (account) => real.localDevices(account),
+  hostsForNewHsms: (account) => real.hostsForNewHsms(account),
   askExports: (again) => real.askExports(again),
   ownerOf: (id) => real.ownerOf(id),
   hours: (place) => real.hours(place),
@@ -48,7 +49,7 @@ export const simulateHsms = (
     const id = Object.values(newClusters).find((each) => each === material.clusterId);
     const device = material.prefersHardware && (await hardwareOf(material.account));
     const clusters = id
-      ? [{ ...newCluster(id, now()), ...(device && { device }) }]
+      ? [{ ...newCluster(id, now(), real.hostsForNewHsms(material.account)), ...(device && { device }) }]
       : await real.clustersWithMaterial(material);
     return stores === undefined ? clusters : clusters?.map(stores === 'connected' ? connect : disconnect);
   },
@@ -76,21 +77,32 @@ export const simulateQuorum = (hsms: HsmFacts): HsmFacts => ({
  *
  * The cluster is in the state in which the steps of encryption-option-text.ts leave a real one. `key-store
  * create` saves the cluster's secrets on the machine where it runs, which in the worst case is the server.
- * Only the steps for the owner's own HSMs move those secrets away.
+ * Only the steps for the owner's own HSMs move those secrets away. If the operator has `hsmHosts`, any other
+ * cluster runs on those.
  */
-function newCluster(id: NewCluster, now: number): HsmCluster {
+function newCluster(id: NewCluster, now: number, hsmHosts: readonly string[]): HsmCluster {
   const isOwn = id === newClusters.own;
-  const host = isOwn ? OWN_MACHINE : undefined;
+  const isRemote = !isOwn && hsmHosts.length > 0;
+  const hosts = isRemote ? hsmHosts : [isOwn ? OWN_MACHINE : undefined];
+  const idOn = (host: string | undefined) => (isRemote ? `${id} on ${host}` : id);
+  const userOn = (host: string | undefined) => (isOwn ? 'of your HSMs' : host && hsmHostUser(host));
   return {
     id,
     mode: 'manual',
     isOnOwnMachine: isOwn,
-    members: [{ id, host, user: isOwn ? 'of your HSMs' : undefined, isUnlocked: true }],
-    backups: [{ id, until: undefined, host, sealOpens: false }],
+    members: hosts.map((host) => ({ id: idOn(host), host, user: userOn(host), isUnlocked: true })),
+    backups: hosts.map((host) => ({ id: idOn(host), until: undefined, host, sealOpens: false })),
     savedSecrets: isOwn
       ? []
-      : [{ host, from: now, to: undefined, removal: secretsTagCommand('CLUSTER_ID', 'elsewhere') }],
-    open: undefined,
+      : [
+          {
+            host: undefined,
+            from: now,
+            to: undefined,
+            removal: secretsTagCommand('CLUSTER_ID', 'elsewhere'),
+          },
+        ],
+    open: isRemote ? { machines: hsmHosts.map((host) => [host]), from: now, to: undefined } : undefined,
     extractable: false,
     store: {
       id: NEW_STORE,

@@ -27,6 +27,9 @@ const noAdviceTexts: Readonly<Record<NoAdviceReason, string>> = {
   'no-change-helps': 'No change would improve this answer while the data is in use.',
 };
 
+const LIMIT_SEARCH =
+  'No change would improve this answer, but you can leave less for a search to find. lockholm custody ask --steps says how.';
+
 export function describeNextStep(step: NextStep): NextStepText {
   switch (step.kind) {
     case 'change':
@@ -37,6 +40,8 @@ export function describeNextStep(step: NextStep): NextStepText {
       return describeIssuerStep(step.command, step.needsOperator);
     case 'recover-from-theft':
       return { ...describeTheftSteps(step.steps, step.isDisk), impact: step.impact };
+    case 'limit-search':
+      return { next: LIMIT_SEARCH, impact: step.impact, steps: step.steps };
     case 'settle-doubt':
       return { next: step.instruction, steps: [] };
     case 'no-advice':

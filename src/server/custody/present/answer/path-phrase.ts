@@ -20,6 +20,7 @@ import {
   SEAL_FILE,
   SECRETS_COPY,
   SECRETS_FOLDER,
+  TLS_PROXY,
   UNENCRYPTED,
 } from '../../../../custody/names.ts';
 import { DISK_ATTACKER, deviceWith } from '../../../../custody/server-vocabulary.ts';
@@ -203,6 +204,7 @@ function locate(evaluation: EvaluatedFacts, process: string, step: Step): Locati
   const { role, host } = [...inProof, ...all].find((each) => each.process === process) ?? {};
   const elsewhere = (words: string): Location => ({ words, isOnServer: false, isHsm: false });
   if (role === 'network') return elsewhere('the network, where calls are not encrypted');
+  if (role === TLS_PROXY) return elsewhere('the proxy that terminates TLS');
   if (role === KEY_HOST) return elsewhere('the key host');
   if (role === DEVICE_ROLE) return elsewhere(placeText(process));
   const [server, other] = isYours(evaluation, host)

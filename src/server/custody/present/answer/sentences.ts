@@ -50,7 +50,7 @@ export function pathSentence(outcome: Outcome, calls: readonly AccessPath[]): st
   // `through` is set if access needs the owner: a legal order served on the owner, or the owner's
   // reconnecting or reimporting the key.
   if (through === 'order')
-    return `${name} would have to serve an order on you. No one else in its jurisdiction can read the data.`;
+    return `${name} would have to serve an order on you. It can order no one else who can read the data.`;
   if (proof === undefined || (through !== undefined && !isYes(levelOf(cells))))
     return `${name} cannot read it now, but that may change when you ${through ?? 'reconnect'} the key.`;
   const agent = agentText(outcome, proof);

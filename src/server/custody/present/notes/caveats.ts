@@ -67,12 +67,16 @@ export const stolenServerCaveats = (level: Level, { kind }: Actor): readonly str
 
 export const SEIZED_WHILE_RUNNING = 'A server that is seized while it is running still reveals its keys.';
 
+const SEARCH_FINDS_NOTHING = `${ASSUMES} a search finds none of the secrets that you keep off the server: the recovery folder, an access key, or enough shares to unseal.`;
+
 /**
- * Returns the caveat of an answer about a government that can seize one of the owner's machines. The answer
+ * Returns the caveats of an answer about a government that can search the owner's premises. The answer
  * already counts the memory of any other machine, because the government can order its holder.
  */
-export const seizureCaveats = ({ level, canSeizeYourMachine }: Outcome): readonly string[] =>
-  level !== 'permanently' && canSeizeYourMachine ? [SEIZED_WHILE_RUNNING] : [];
+export const seizureCaveats = ({ level, through, canSeizeYourMachine }: Outcome): readonly string[] => [
+  ...(level !== 'permanently' && canSeizeYourMachine ? [SEIZED_WHILE_RUNNING] : []),
+  ...(isSafe(level) && (canSeizeYourMachine || through === 'order') ? [SEARCH_FINDS_NOTHING] : []),
+];
 
 /** Returns the caveats of an answer that is "Yes, until revoked" only because of a key host. */
 export const keyHostCaveats = (isThroughKeyHost: boolean): readonly string[] =>

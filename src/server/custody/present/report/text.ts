@@ -125,6 +125,11 @@ const howToDeclare = (options: readonly DeclareOption[]): readonly string[] =>
       ]
     : [];
 
+const howTenantDeclares = (options: readonly DeclareOption[]): string =>
+  options.includes('--jurisdiction owner=COUNTRY')
+    ? 'Declare your own jurisdiction with lockholm custody declare --profile NAME --jurisdiction COUNTRY, and ask the operator for the rest.'
+    : 'Ask the operator to declare these facts.';
+
 const optionMeanings: Readonly<Record<DeclareOption, string>> = {
   '--jurisdiction COUNTRY': 'COUNTRY is the operator’s country, such as DE.',
   '--provider NAME': 'NAME is the hosting provider.',
@@ -141,9 +146,7 @@ export const assumedText = (
     : [
         `The report makes assumptions about: ${namesOf(unknown.map(({ about }) => topicText(about)))}.`,
         ...(isForTenant
-          ? [
-              'Declare your own jurisdiction with lockholm custody declare --profile NAME --jurisdiction COUNTRY, and ask the operator for the rest.',
-            ]
+          ? [howTenantDeclares(missingOptions(unknown))]
           : declared.length === 0
             ? ['To declare the facts: lockholm custody declare']
             : howToDeclare(missingOptions(unknown).slice(0, 2))),

@@ -16,9 +16,11 @@ import {
   hsmName,
   hsmStoreName,
   isApprovable,
+  KEPT_RECOVERY_FOLDER,
   OWN_CLUSTER,
   OWN_MACHINE,
   THIS,
+  TLS_PROXY,
 } from '../../../../custody/names.ts';
 import { capitalize, partyText } from '../../../../custody/party-names.ts';
 import type { AccessPath, AccessStep, Permit } from '../../evaluate/results.ts';
@@ -123,6 +125,8 @@ const things = new Map([
 ]);
 
 const wholeNames = new Map([
+  [KEPT_RECOVERY_FOLDER, 'the recovery folder'],
+  [TLS_PROXY, 'the proxy that terminates TLS'],
   ['settings-file:key-host-key', 'the file with the key host’s pre-shared key'],
   [credentialName(ANY_ACCOUNT), 'the credentials of any account'],
   [hsmName(OWN_CLUSTER), 'your HSM'],

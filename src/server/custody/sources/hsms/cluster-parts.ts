@@ -26,8 +26,8 @@ export interface ClusterParts {
    * The name in the setting `hsm-host`, if it is set. It is used for a machine whose name is not recorded.
    */
   readonly otherMachine: string | undefined;
-  /** The names in the setting `hsm-hosts`. */
-  readonly moreMachines?: readonly string[];
+  /** The HSM hosts in the settings. `account` is set if a host is reserved for one account. */
+  readonly hsmHosts?: readonly { readonly host: string; readonly account?: string | undefined }[] | undefined;
   /** Whether the HSM host with this machine id was reached at a local address. */
   readonly isOtherHere: (machine: string) => boolean;
   /**

@@ -101,6 +101,12 @@ export class Clusters implements HsmFacts {
     return own.flatMap(({ device, elsewhere }) => (elsewhere === undefined ? (device ?? []) : []));
   }
 
+  hostsForNewHsms(account: string): readonly string[] {
+    const reservedFor = (owner: string | undefined) =>
+      (this.#parts.hsmHosts ?? []).flatMap((each) => (each.account === owner ? each.host : []));
+    return reservedFor(account).length > 0 ? reservedFor(account) : reservedFor(undefined);
+  }
+
   async hours({ account, region }: AccountRegion) {
     const own = await valuesOf(this.#parts.rows, clusterTable, `${account}/${region}/`);
     const hsms = own.flatMap((cluster) => cluster.hsms);
@@ -110,11 +116,14 @@ export class Clusters implements HsmFacts {
   }
 
   async names(): Promise<Names> {
-    const { rows, otherMachine, moreMachines = [] } = this.#parts;
+    const { rows, otherMachine, hsmHosts = [] } = this.#parts;
     const clusters = await valuesOf(rows, clusterTable);
     const backups = await valuesOf(rows, hsmBackupTable);
     const stores = await valuesOf(rows, keyStoreTable);
-    const inSettings = [...(otherMachine === undefined ? [] : [otherMachine]), ...moreMachines];
+    const inSettings = [
+      ...(otherMachine === undefined ? [] : [otherMachine]),
+      ...hsmHosts.map(({ host }) => host),
+    ];
     const machines = namesOfMachines([
       { kind: 'hsm-host', names: inSettings },
       ...machinesOfClusters(clusters),

@@ -261,6 +261,8 @@ export interface HsmFacts {
   names(): Promise<Names>;
   /** Returns the devices on the server's machine that clusters of the account use. */
   localDevices(account: string): Promise<readonly string[]>;
+  /** Returns the operator's HSM hosts that may get the account's new HSMs. If none, they run on the server. */
+  hostsForNewHsms(account: string): readonly string[];
   /**
    * Queries the HSMs and records their exports. Returns the clusters that could not be queried, and so may
    * have unrecorded exports. If `again` is set, as for later pages of a report, the previous result is
@@ -292,6 +294,7 @@ export interface HsmHours {
 export const noHsms: HsmFacts = {
   names: async () => ({ hosts: [], users: [], processes: [], places: [], secrets: [] }),
   localDevices: async () => [],
+  hostsForNewHsms: () => [],
   askExports: async () => new Map(),
   clustersWithMaterial: async () => undefined,
   ownerOf: async () => undefined,

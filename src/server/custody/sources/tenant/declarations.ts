@@ -5,7 +5,13 @@
  */
 
 import { OPERATOR, TENANT } from '../../../../custody/facts.ts';
-import { accountAliases, builtInParties, IDENTITY_PROVIDER, issuerParty } from '../../../../custody/names.ts';
+import {
+  accountAliases,
+  builtInParties,
+  IDENTITY_PROVIDER,
+  issuerParty,
+  TLS_ENDPOINT,
+} from '../../../../custody/names.ts';
 import { People } from '../../../../custody/people.ts';
 import { SERVER_ROLES, UNNAMED } from '../../../../custody/placeholders.ts';
 import type { Declared } from '../records/declarations.ts';
@@ -26,7 +32,7 @@ export interface Viewer {
 }
 
 /** The kinds of party that get access from their role alone. */
-const ROLES = [...SERVER_ROLES, 'hsm-administrator', 'crypto-user', 'root-credential'];
+const ROLES = [...SERVER_ROLES, 'hsm-administrator', 'crypto-user', 'root-credential', TLS_ENDPOINT];
 
 /** The fields of a declaration that name something to which a party has access. */
 const THINGS = ['host', 'user', 'process', 'place', 'secret', 'material', 'key', 'issuer'];
@@ -85,7 +91,7 @@ function visibleParties(
       ({ party, kind, owner }) =>
         kind !== IDENTITY_PROVIDER &&
         !viewer.others.has(party) &&
-        (owner === OPERATOR || (hasRole(kind, owner) && !powerful.has(party))),
+        (owner === OPERATOR || kind === TLS_ENDPOINT || (hasRole(kind, owner) && !powerful.has(party))),
     )
     .map(({ party }) => party);
   const shown = new Set([

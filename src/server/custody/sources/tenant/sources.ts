@@ -52,7 +52,7 @@ export async function restrictSources(
   account: AccountId,
 ): Promise<Sources> {
   const rows = rowsOfAccount(all.rows, account);
-  const hsm = await restrictClusters(clusters, rows);
+  const hsm = await restrictClusters(clusters, rows, all.hsm.hostsForNewHsms(account));
   const auditEntries = await all.declarationsEntries();
   const history = await all.declarations();
   const everDeclared = [all.declared, ...history.map(({ facts }) => facts)].flat();
@@ -101,14 +101,18 @@ export async function restrictSources(
 
 /**
  * Returns the HSM clusters in the account's `rows`. The settings also name the machines of other accounts'
- * HSMs, so those names are dropped. The one in `hsm-host` stays if the account has a remote cluster whose
- * row does not record its machines.
+ * HSMs, so only the `usable` hosts stay, which may get this account's new HSMs. The one in `hsm-host` also
+ * stays if the account has a remote cluster whose row does not record its machines.
  */
-async function restrictClusters(clusters: ClusterParts, rows: Rows): Promise<Clusters> {
+async function restrictClusters(
+  clusters: ClusterParts,
+  rows: Rows,
+  usable: readonly string[],
+): Promise<Clusters> {
   const own = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
   const usesUnrecordedMachine = own.some(({ elsewhere, machines }) => elsewhere && !machines);
   const otherMachine = usesUnrecordedMachine ? clusters.otherMachine : undefined;
-  return new Clusters({ ...clusters, rows, otherMachine, moreMachines: [] });
+  return new Clusters({ ...clusters, rows, otherMachine, hsmHosts: usable.map((host) => ({ host })) });
 }
 
 /**

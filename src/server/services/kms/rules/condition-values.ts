@@ -93,7 +93,7 @@ const keyValues = new Map(Object.entries(ofKey));
  * is not among them, because a call on a related key can change which one is primary.
  */
 export const fixedKeyValues =
-  (key: KeyRecord): FixedKeys =>
+  (key: KeyTraits & Pick<KeyRecord, 'account'>): FixedKeys =>
   (asked) => {
     if (asked === 'aws:resourceaccount') return [key.account];
     if (asked.startsWith('aws:resourcetag/'))

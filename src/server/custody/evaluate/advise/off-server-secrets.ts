@@ -1,0 +1,74 @@
+/**
+ * The changes that custody answers recommend about secrets that are kept off the server, such as the access
+ * keys in the recovery folder.
+ */
+
+import { rootArn } from '../../../../base/ids.ts';
+import { shellCommand as sh } from '../../../../base/text/printable.ts';
+import { partiesIn } from '../../../../custody/defaults.ts';
+import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
+import { credentialName, KEPT_RECOVERY_FOLDER, SEAL } from '../../../../custody/names.ts';
+import { accessKeysInRecoveryFolder, type Credentials, type Machine } from '../../collect/state.ts';
+
+interface AccountKeys {
+  readonly machine: Machine;
+  /** The active access keys of the account that has the data. */
+  readonly credentials: readonly Credentials[];
+}
+
+export const deactivate = (id: string): string => sh`lockholm account access-key deactivate ${id}`;
+
+const ENDS_EMERGENCY_ACCESS =
+  'Deactivating the access keys ends the access of everyone who uses them, and your emergency access. First make sure that your administrators have other credentials. In an emergency, the operator can create a new root access key on the server.';
+
+/** Returns the remediation after which the keepers of the recovery folder cannot call the server. */
+export function deactivateRecoveryKeys({ machine, credentials }: AccountKeys) {
+  const keys = accessKeysInRecoveryFolder(machine, credentials);
+  if (keys.length === 0) return [];
+  const secrets = keys.map(({ account }) => credentialName(account));
+  const isInFolder = (fact: Fact, keepers: ReadonlySet<string>) =>
+    fact.fact === 'stored'
+      ? fact.place === KEPT_RECOVERY_FOLDER && secrets.includes(fact.secret)
+      : fact.fact === 'ever' && keepers.has(fact.party) && secrets.includes(fact.material);
+  return [
+    {
+      what: 'deactivate the access keys in the recovery folder',
+      impact: [ENDS_EMERGENCY_ACCESS],
+      steps: keys.map(({ accessKeyId }) => deactivate(accessKeyId)),
+      changeFacts(facts: readonly Fact[]) {
+        const keepers = onlyKeepers(facts);
+        return facts.filter((fact) => !isInFolder(fact, keepers));
+      },
+    },
+  ];
+}
+
+/**
+ * Returns the keepers of the folder who never had access to the server. The others could also copy every
+ * other access key.
+ */
+function onlyKeepers(facts: readonly Fact[]): ReadonlySet<string> {
+  const keepers = factsOfKind(facts, 'reader').filter(({ place }) => place === KEPT_RECOVERY_FOLDER);
+  const onServer = factsOfKind(facts, 'ever').filter(({ material }) => material === SEAL);
+  return new Set(partiesIn(keepers)).difference(new Set(partiesIn(onServer)));
+}
+
+/**
+ * Returns the steps that leave less for a search of the owner's premises to find. They change no answer,
+ * because the report cannot see what is kept off the server. So they are instructions, and not commands.
+ */
+export function stepsAgainstSearch({ machine, credentials }: AccountKeys) {
+  const rootKeys = credentials.filter(({ account, principal }) => principal === rootArn(account));
+  const keys = new Set([...rootKeys, ...accessKeysInRecoveryFolder(machine, credentials)]);
+  const commands = [...keys].map(({ accessKeyId }) => deactivate(accessKeyId)).join('; ');
+  const steps = [
+    ...(keys.size > 0
+      ? [
+          `A search may find a root access key in your safe, and read the running server with it. To deactivate those access keys: ${commands}`,
+        ]
+      : []),
+    'A search may also find access keys on your people’s computers and in your applications. Use single sign-on and roles instead, whose sessions expire.',
+    'Keep the shares of the seal in different places, so that one search does not find enough of them. Keep the recovery folder and every earlier seal apart from the backups, or beyond this government’s reach.',
+  ];
+  return { impact: keys.size > 0 ? [ENDS_EMERGENCY_ACCESS] : [], steps };
+}

@@ -1,0 +1,177 @@
+/**
+ * Parties without access to the server's machine read an object, and the report must say that they can: the
+ * keeper of the recovery folder, and whoever terminates TLS. The tests run in order on one server.
+ */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { appendFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { createServer, request } from 'node:https';
+import { dirname } from 'node:path';
+import { after, test } from 'node:test';
+import { S3 } from '@aws-sdk/client-s3';
+import { parse, stringify } from 'yaml';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
+import { registerCustody } from '../../../src/cli/commands/custody/index.ts';
+import { credentialsSection } from '../../../src/server/operator/accounts/aws-files.ts';
+import { credentialsIn, parseSection } from '../../../src/server/platform/bucket/aws-files.ts';
+import { inThisProcess } from '../../support/command-line.ts';
+import { freeAddress } from '../../support/free-address.ts';
+import { sdkSettings, startProductionServer } from '../../support/production-server.ts';
+import { certificateFor } from '../../support/xks-proxy.ts';
+
+const endpoint = `https://${await freeAddress()}`;
+const server = await startProductionServer(`--public-url ${endpoint} --account 111122223333`);
+after(() => server.stop());
+const { data, config } = server;
+
+const inFolder = readFileSync(server.credentialsFile, 'utf8');
+const keyOf = (profile: string) => credentialsIn(parseSection(inFolder, profile)) ?? assert.fail(profile);
+const clients: S3[] = [];
+after(() => clients.map((client) => client.destroy()));
+function clientOf(profile: string, url = endpoint, ca = server.ca): S3 {
+  const client = new S3({ ...sdkSettings(url, ca, keyOf(profile)), forcePathStyle: true });
+  clients.push(client);
+  return client;
+}
+
+const SECRET = 'the salaries of the board';
+const object = { Bucket: 'papers', Key: 'salaries' };
+const read = async (client: S3) => (await client.getObject(object)).Body?.transformToString();
+await clientOf('company').createBucket({ Bucket: object.Bucket });
+await clientOf('company').putObject({ ...object, Body: SECRET });
+
+// The recovery folder's disk is taken out of the machine.
+const folder = dirname(server.credentialsFile);
+renameSync(folder, `${folder}-elsewhere`);
+
+const ask = (Who: string, Subject = 's3://papers/salaries') =>
+  callOperator(data, 'AskCustody', { Who, Subject });
+async function custody(args: readonly string[], env = {}) {
+  const { stdout, stderr } = await inThisProcess(registerCustody, ['custody', ...args], { env });
+  return stdout || assert.fail(stderr);
+}
+const declare = (...args: readonly string[]) =>
+  custody(['declare', ...args, '--config', config, '--data', data]);
+async function levelForTenant(who: string): Promise<string> {
+  const env = {
+    AWS_SHARED_CREDENTIALS_FILE: `${folder}-elsewhere/credentials`,
+    AWS_CA_BUNDLE: `${folder}-elsewhere/ca.pem`,
+  };
+  return JSON.parse(await custody(['ask', who, 's3://papers', '--json', '--profile', 'company'], env)).Level;
+}
+
+test('a role that no declaration ties to anything is not "No"', async () => {
+  await declare('--holder', 'seal=root', '--releases', 'Ann');
+  for (const [role, country] of Object.entries({ root: 'AR', build: 'CL', 'seal-holder': 'PE' })) {
+    assert.equal((await ask(`authority:${country}`)).Level, 'no');
+    await declare('--role', `Firm ${country}=${role}`, '--jurisdiction', `Firm ${country}=${country}`);
+    assert.equal((await ask(`authority:${country}`)).Level, 'not-known', role);
+  }
+});
+
+test('whoever terminates TLS sees the object, and is assumed until declared', async (t) => {
+  const certificate = certificateFor('127.0.0.1');
+  let seen = '';
+  const proxy = createServer(certificate, (incoming, outgoing) => {
+    const { method, headers } = incoming;
+    const options = { method, headers, ca: server.ca, agent: false } as const;
+    const forwarded = request(endpoint + incoming.url, options, (reply) => {
+      outgoing.writeHead(reply.statusCode ?? 502, reply.headers);
+      reply.on('data', (chunk) => {
+        seen += chunk;
+      });
+      reply.pipe(outgoing);
+    });
+    incoming.pipe(forwarded);
+  });
+  const address = new URL(`https://${await freeAddress()}`);
+  await once(proxy.listen(Number(address.port), address.hostname), 'listening');
+  t.after(() => proxy.close().closeAllConnections());
+  await read(clientOf('company', address.origin, certificate.cert));
+  assert.equal(seen, SECRET);
+
+  const original = readFileSync(config, 'utf8');
+  assert.equal((await ask('Japanese government')).Level, 'no');
+  appendFileSync(config, '\ntrusted-proxies: 127.0.0.1,192.0.2.1\n');
+  await server.restart();
+  const assumed = await ask('Japanese government');
+  assert.equal(assumed.Answer, 'Yes, until revoked');
+  assert.match(assumed.Because, /see the data pass through the proxy that terminates TLS/);
+  assert.match(assumed.Assumed ?? '', /lockholm custody declare --role NAME=tls-endpoint/);
+
+  await declare('--role', 'us=tls-endpoint');
+  assert.equal((await ask('Japanese government')).Level, 'no');
+  assert.equal(await levelForTenant('Japanese government'), 'no');
+  // A named company does not inherit the operator's jurisdiction.
+  await declare('--role', 'Edge=tls-endpoint');
+  assert.equal((await ask('Japanese government')).Level, 'until-revoked');
+  await declare('--jurisdiction', 'Edge=JP');
+  assert.equal((await ask('Indian government')).Level, 'no');
+  assert.equal(await levelForTenant('Japanese government'), 'until-revoked');
+
+  // A client sends its own key with each request.
+  const SSECustomerKey = randomBytes(16).toString('hex');
+  await clientOf('company').putBucketEncryption({
+    Bucket: object.Bucket,
+    ServerSideEncryptionConfiguration: { Rules: [{ BlockedEncryptionTypes: { EncryptionType: ['NONE'] } }] },
+  });
+  await clientOf('company').putObject({
+    ...object,
+    Key: 'own',
+    Body: '',
+    SSECustomerAlgorithm: 'AES256',
+    SSECustomerKey,
+  });
+  assert.equal((await ask('Edge', 's3://papers/own')).Level, 'permanently');
+
+  const { Next, After } = await ask('Japanese government');
+  assert.deepEqual([Next, After?.Answer], ['Terminate TLS on the server itself.', 'No']);
+  // A proxy on the server's own machine adds no party.
+  writeFileSync(config, stringify({ ...parse(original), 'trusted-proxies': '127.0.0.1' }));
+  await server.restart();
+  assert.equal((await ask('Japanese government')).Answer, 'No');
+});
+
+test('the keeper of the recovery folder reads the object, until its access keys are deactivated', async () => {
+  assert.equal((await ask('US government')).Level, 'no');
+  await declare('--seal', 'Vault', '--jurisdiction', 'Vault=US');
+  const profiles = ['company', 'company-administrator'];
+  for (const profile of profiles) assert.equal(await read(clientOf(profile)), SECRET);
+  const { Answer, Because, After, Steps } = await ask('US government');
+  assert.equal(Answer, 'Yes, until revoked');
+  assert.match(Because, /can order Vault to .* with an access key from the recovery folder/);
+  assert.equal(await levelForTenant('US government'), 'until-revoked');
+
+  // A former keeper may still have the access keys.
+  await declare('--seal', 'Notary', '--jurisdiction', 'Notary=CH');
+  assert.equal((await ask('US government')).Level, 'not-known');
+
+  for (const step of Steps.filter((each) => each.startsWith('lockholm '))) {
+    const { code, stderr } = await server.run(step.replace('lockholm ', ''));
+    assert.equal(code, 0, stderr);
+  }
+  for (const profile of profiles)
+    await assert.rejects(read(clientOf(profile)), { name: 'InvalidAccessKeyId' });
+  for (const government of ['US government', 'Swiss government'])
+    assert.equal((await ask(government)).Level, After?.Level);
+});
+
+test('a tenant’s report asks for its jurisdiction only until the tenant has declared it', async () => {
+  const { AccessKey } = await callOperator(data, 'CreateAccount', { Name: 'shop' });
+  const { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey } = AccessKey ?? assert.fail();
+  const shop = new S3({
+    ...sdkSettings(endpoint, server.ca, { accessKeyId, secretAccessKey }),
+    forcePathStyle: true,
+  });
+  clients.push(shop);
+  await shop.createBucket({ Bucket: 'goods' });
+  const file = `${folder}-shop`;
+  const section = credentialsSection('shop', { accessKeyId, secretAccessKey });
+  writeFileSync(file, `${section}endpoint_url = ${endpoint}\nregion = us-east-1\n`, { mode: 0o600 });
+  const env = { AWS_SHARED_CREDENTIALS_FILE: file, AWS_CA_BUNDLE: `${folder}-elsewhere/ca.pem` };
+  const asShop = (...args: readonly string[]) => custody([...args, '--profile', 'shop'], env);
+  assert.match(await asShop('report', 's3://goods'), /Declare your own jurisdiction/);
+  await asShop('declare', '--jurisdiction', 'FR');
+  assert.doesNotMatch(await asShop('report', 's3://goods'), /Declare your own jurisdiction/);
+});
