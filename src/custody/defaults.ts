@@ -19,7 +19,7 @@ import {
   OPERATOR,
   TENANT,
 } from './facts.ts';
-import { customerKeysName } from './names.ts';
+import { customerKeysName, TLS_PROXY } from './names.ts';
 
 /** The default host of processes and storage places. */
 export const OPERATORS_HOST = "operator's host";
@@ -87,7 +87,8 @@ function assumeUsers(facts: readonly Fact[]): readonly Fact[] {
   const shared = (process: string) => `shared user of ${process}`;
   const open = factsOfKind(facts, 'proc').filter(({ user }) => user === undefined);
   const holders = new Set([
-    ...factsOfKind(facts, 'account').map(({ party }) => party),
+    // Running the TLS proxy needs no login on the server.
+    ...factsOfKind(facts, 'account').flatMap(({ party, user }) => (user === TLS_PROXY ? [] : party)),
     ...factsOfKind(facts, 'party').flatMap(({ party, kind }) => (kind === 'service-account' ? [party] : [])),
   ]);
   return [

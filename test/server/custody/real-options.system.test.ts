@@ -66,7 +66,10 @@ test('a provider’s server with custodians, Shamir shares and workload identity
   const sdk = sdkSettings(server.endpoint, '', credentials);
   const [iam, kms] = [new IAM(sdk), new KMS({ ...sdk, region: 'eu-central-1' })];
   t.after(() => [iam, kms].map((client) => client.destroy()));
-  const created = await iam.createOpenIDConnectProvider({ Url: issuer, ClientIDList: ['lockholm'] });
+  const created = await iam.createOpenIDConnectProvider({
+    Url: `https://${issuerName}`,
+    ClientIDList: ['lockholm'],
+  });
   const policy = (statement: object) =>
     JSON.stringify({ Version: '2012-10-17', Statement: [{ Effect: 'Allow', ...statement }] });
   const trust = policy({
@@ -164,7 +167,7 @@ test('the production guide, with SSO, a reverse proxy, an off-site backup and a 
       const { Credentials: session } = await sts.assumeRoleWithWebIdentity({
         RoleArn: 'arn:aws:iam::111122223333:role/administrators',
         RoleSessionName: claims.email,
-        WebIdentityToken: await provider.token(claims, { issuer }),
+        WebIdentityToken: await provider.token(claims),
       });
       const {
         AccessKeyId: accessKeyId = '',

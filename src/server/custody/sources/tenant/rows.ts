@@ -11,6 +11,7 @@ import { type DamagedRow, isDamaged } from '../../../platform/database/damage.ts
 import type { Rows, Stored } from '../../../platform/database/rows-contract.ts';
 import { getPastDamage } from '../../../platform/database/scan-all.ts';
 import type { Table } from '../../../platform/database/table.ts';
+import { type Export, exportsOf } from '../../../services/kms/index.ts';
 import { bucketsByAccount, bucketTable } from '../../../services/s3/index.ts';
 import { encryptedTypes } from '../encrypted-types.ts';
 
@@ -59,6 +60,9 @@ function ownershipOf(table: string): Ownership {
  */
 const ARRIVAL = 'arrival/';
 
+/** The prefix of the lineage rows by which an import is traced to an HSM: `export/<hash>`. */
+const EXPORT = 'export/';
+
 const refuse = (): Promise<never> =>
   Promise.reject(new Error("a tenant's view supports only get, scan and tallies"));
 
@@ -66,8 +70,13 @@ export function rowsOfAccount(rows: Rows, account: AccountId): Rows {
   const ownsBucket = async (id: string): Promise<boolean> =>
     (await get(bucketTable, id.split('/')[0] ?? '')) !== undefined;
 
+  const ownsExport = async ({ lineage, wrappedHash }: Export): Promise<boolean> =>
+    (await exportsOf(rows, account, lineage)).some((each) => each.wrappedHash === wrappedHash);
+
   function mayBeOwn(table: string, { id, value }: Stored<unknown> | DamagedRow): boolean | Promise<boolean> {
     const by = ownershipOf(table);
+    if (table === 'lineage' && id.startsWith(EXPORT))
+      return value === undefined || ownsExport(value as Export);
     if (by === 'id') return id.split('/')[id.startsWith(ARRIVAL) ? 2 : 0] === account;
     if (by !== 'member') return by === 'server' || ownsBucket(id);
     return value === undefined
