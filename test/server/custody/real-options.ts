@@ -27,7 +27,7 @@ const OWN_HOST = '127.0.0.2';
 
 export const ALLOW_OWN_HOST = ['--hsm-allow-list', '127.0.0.0/8'];
 
-/** The report does not accept a tenant's claim to a loopback address, so the operator declares that machine. */
+/** The operator declares that machine, because the report refuses a tenant's claim to a loopback address. */
 export const ownHostFacts = [
   { fact: 'party', party: 'Example', kind: 'tenant', owner: 'tenant' },
   { fact: 'root', party: 'Example', host: OWN_HOST },
@@ -110,7 +110,7 @@ export async function compareWithRealKeys(t: TestContext, site: Site): Promise<C
 export const levelsOf = ({ Parties, Options }: CompareEncryptionResponse, actor: string): string =>
   Options.map(({ Ratings }) => Ratings[Parties.findIndex(({ Actor }) => Actor === actor)]?.Level).join(' ');
 
-/** Returns the function that sets up each option, and returns its subject. Later options need earlier ones. */
+/** Returns the functions that set up each option, and return its subject. Each needs the earlier ones. */
 function guidesFor(
   { endpoint, ca, credentials }: Site,
   env: Awaited<ReturnType<typeof writeProfile>>,

@@ -7,6 +7,7 @@
 
 import type { Command } from 'commander';
 import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
+import { FIRST_ACCOUNT } from '../../../base/ids.ts';
 import { paragraph } from '../../../base/text/text-layout.ts';
 import { firstConcern, groupByAnswers, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
 import { isUndeclared, setUpText } from '../../../custody/set-up-text.ts';
@@ -37,7 +38,9 @@ export function registerCompare(custody: Command): void {
       `Who can read the data of account ${found.Account} without your cooperation?`,
       ...(isTenant(options)
         ? []
-        : ['This account was created with the server. For another account, use its --profile.']),
+        : [
+            `${found.Account === FIRST_ACCOUNT ? 'This account was created with the server. ' : ''}For another account, use its --profile.`,
+          ]),
       ...(isUndeclared(found.SetUp) ? [] : paragraph(setUpText(found.SetUp), width)),
       '',
       ...comparisonLines(found, width),

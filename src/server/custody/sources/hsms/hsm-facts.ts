@@ -261,7 +261,7 @@ export interface HsmFacts {
   names(): Promise<Names>;
   /** Returns the devices on the server's machine that clusters of the account use. */
   localDevices(account: string): Promise<readonly string[]>;
-  /** Returns the operator's HSM hosts that may get the account's new HSMs. If none, they run on the server. */
+  /** Returns the operator's HSM hosts that may get the account's new HSMs. Without any, the server does. */
   hostsForNewHsms(account: string): readonly string[];
   /**
    * Queries the HSMs and records their exports. Returns the clusters that could not be queried, and so may
