@@ -166,6 +166,7 @@ test('a tenant’s report asks for its jurisdiction only until the tenant has de
   });
   clients.push(shop);
   await shop.createBucket({ Bucket: 'goods' });
+  await shop.putObject({ Bucket: 'goods', Key: 'prices', Body: 'x' });
   const file = `${folder}-shop`;
   const section = credentialsSection('shop', { accessKeyId, secretAccessKey });
   writeFileSync(file, `${section}endpoint_url = ${endpoint}\nregion = us-east-1\n`, { mode: 0o600 });
