@@ -149,6 +149,7 @@ test('only an unreachable host can be marked as lost, and a cluster with another
 test('the tenants of a lost host get its event and its approval, which name none of them', async () => {
   const accounts = ['111111111111', '222222222222'];
   const operation = hostLossFor(...accounts);
+  assert.ok(operation.approval !== 'none');
   const described = await operation.approval?.describe({ Host: 'lost' });
   const call = newCall({ commit: async () => undefined });
   await operation.run({ Host: 'lost' }, call, null);

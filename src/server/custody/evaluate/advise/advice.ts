@@ -133,16 +133,15 @@ function adviceOf(
   simulator: Simulator,
 ): Advice {
   const { collected } = request;
-  const steps = [
-    ...stepsOf(remediations),
-    ...(isBySeizure(request) && after.level === 'only-through' ? stepsAgainstSearch(request) : []),
-  ];
+  const againstSearch =
+    isBySeizure(request) && after.level === 'only-through' ? [stepsAgainstSearch(request)] : [];
+  const steps = [...stepsOf(remediations), ...againstSearch.flatMap((each) => each.steps)];
   const isProvidersDataLeft =
     option && collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.cause === XKS_CAUSE);
   return {
     change: changeText(remediations),
     after,
-    impact: [...new Set(remediations.flatMap(({ impact }) => impact))],
+    impact: [...new Set([...remediations, ...againstSearch].flatMap(({ impact }) => impact))],
     steps: isProvidersDataLeft ? [...steps, MOVE_PROVIDERS_DATA] : steps,
     option,
     changes: () =>
