@@ -3,9 +3,10 @@
  *
  * Usage: npm run bench -- nginx [--rounds N]
  *
- * Three servers from `lockholm init` take turns: one that clients call directly, one behind the shipped server
- * block, and one behind a server block that uses plain HTTP on loopback. Each figure is the median of the
- * rounds, followed by the median and the range of its ratios to the direct server's figure in the same round.
+ * Three servers from `lockholm init` take turns: one that clients call directly, one behind the shipped
+ * server block, and one behind a server block that uses plain HTTP on loopback. Each figure is the median of
+ * the rounds, followed by the median and the range of its ratios to the direct server's figure in the same
+ * round.
  */
 import assert from 'node:assert/strict';
 import { mkdirSync, mkdtempDisposableSync } from 'node:fs';

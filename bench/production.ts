@@ -2,7 +2,8 @@
  * Measures a server as it is deployed, with TLS, SSE-KMS and an application's role, on Linux.
  *
  * Usage: npm run bench -- production [--mib N] [--rounds N]
- *          [--against COMMIT [--backup-bucket] [--objects] [--tls-store minio|seaweedfs] [--only transfers|encrypt]]
+ *          [--against COMMIT [--backup-bucket] [--objects] [--tls-store minio|seaweedfs]
+ *          [--only transfers|encrypt]]
  *
  * By default, it compares the kinds of backup, with the AWS CLI and SDK as clients.
  *

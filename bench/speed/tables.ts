@@ -35,8 +35,8 @@ function rangeCell(metric: Metric, series: Series): string {
 }
 
 /**
- * Formats our CPU time divided by a peer's: the median of the runs' ratios, and their range. The two are called
- * level if the range, as it is printed, includes 1.
+ * Formats our CPU time divided by a peer's: the median of the runs' ratios, and their range. The two are
+ * called level if the range, as it is printed, includes 1.
  */
 export function ratioCell(ours: Series, peer: Series): string {
   const ratios = ours.map(

@@ -28,7 +28,6 @@ export {
   type Report,
   type ReportCheckpoint,
   type ReportPage,
-  type RowReport,
   type SubjectReport,
   type TheftReport,
 } from './model/report.ts';

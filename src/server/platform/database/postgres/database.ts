@@ -33,8 +33,8 @@ const CONNECT_MS = 4000;
 /** A statement that has run for this long may be blocked by a session whose client has stopped responding. */
 const BLOCKED_MS = 1000;
 /**
- * After an attempt has timed out, a connection counts as dead if it has not answered for this long. The time is
- * slightly shorter than an attempt, because a timer can fire early by the clock of `performance.now`.
+ * After an attempt has timed out, a connection counts as dead if it has not answered for this long. The time
+ * is slightly shorter than an attempt, because a timer can fire early by the clock of `performance.now`.
  */
 const DEAD_MS = STATEMENT_MS - 50;
 
