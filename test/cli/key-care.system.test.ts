@@ -215,6 +215,16 @@ test('an account is warned of each kind of resource under a foreign key, and ack
   assert.deepEqual(await callOperator(server.data, 'RecountStorage', {}), { Corrected: 0 });
 });
 
+test('a proxy that has the name of another account’s bucket does not hide that bucket’s data', async () => {
+  const KeyId = await createKey({ Policy });
+  await store('namesake', KeyId, partner);
+  await json('xks:CreateProxy', { Name: 'namesake' });
+  await json('xks:PutExternalKey', { Name: 'namesake', KeyName: 'lent', KeyId });
+  await json('kms:ScheduleKeyDeletion', { KeyId });
+  assert.equal((await atRisk())[0].StoredData.InOtherAccounts, true);
+  await run(`key enable ${KeyId}`);
+});
+
 test('a key without stored data is at risk once an authorized caller tries to use it', async () => {
   const KeyId = await createKey({ Policy });
   const { CiphertextBlob } = await json('kms:Encrypt', { KeyId, Plaintext: 'eA==' });

@@ -90,8 +90,8 @@ export async function findStoredData(parts: Parts, account?: AccountId): Promise
       ofAllAccounts ??= findStoredData(parts);
       return (await ofAllAccounts).under(arn);
     }
-    const ownNames = new Set(own.map(({ Name }) => Name));
-    return { ...data, InOtherAccounts: (known.get(arn) ?? []).some(({ holder }) => !ownNames.has(holder)) };
+    const ownBuckets = new Set(own.filter(({ Kind }) => Kind === 'bucket').map(({ Name }) => Name));
+    return { ...data, InOtherAccounts: (known.get(arn) ?? []).some(({ holder }) => !ownBuckets.has(holder)) };
   }
   const hasUsed = (arn: string): boolean =>
     (byKey.get(arn) ?? []).some(({ dependent }) => dependent.Kind !== 'bucket' || holdsData(dependent));
