@@ -32,7 +32,7 @@ export function refuseServerCommands(program: Command): void {
     const words = wordsOf(command);
     if (SERVER_COMMANDS.some((name) => `${words} `.startsWith(`${name} `)))
       throw new Failure(
-        `The command ${words} needs Linux. On Windows, use the client commands: login, logout, console, key, audit, custody and migrate.`,
+        `The command ${words} needs Linux. On Windows, use the client commands: login, logout, console, key, policy, audit, custody and migrate.`,
       );
   });
 }
