@@ -107,6 +107,22 @@ test('who-can names the account’s own principals, and other accounts as a whol
   assert.deepEqual(await listed(), new Set([...own, root(ids.rival), root(ids.third)]));
 });
 
+test('who-can does not clear a user who could get access through another account', async () => {
+  const key = await createKey('acme', allowFor(ids.rival, 'kms:Decrypt'));
+  const { stdout, stderr } = await policy('lister', 'who-can', 'kms:Decrypt', key, '--who', 'user/decoder');
+  assert.match(stdout, new RegExp(root(ids.rival)));
+  assert.match(stderr, /can pass their access on to user\/decoder/);
+  const closed = await createKey('acme');
+  const cleared = await policy('lister', 'who-can', 'kms:Decrypt', closed, '--who', 'user/decoder');
+  assert.match(cleared.stdout, /^No principal that matches/);
+});
+
+test('who-can refuses a misspelled action, whose list would have only the administrators', async () => {
+  const { code, stderr } = await policy('lister', 'who-can', 'kms:Decrpyt', await createKey('acme'));
+  assert.notEqual(code, 0);
+  assert.match(stderr, /no action kms:Decrpyt \(did you mean "kms:Decrypt"/);
+});
+
 test('who-can omits no account that a policy, a condition or a role lets in', async () => {
   const many = Array.from({ length: 100 }, (_, i) => String(500_000_000_000 + i));
   const RoleName = 'guest';
@@ -179,6 +195,12 @@ function denial({ status, headers, text }: Awaited<ReturnType<typeof s3>>) {
 const decode = (name: string, EncodedMessage: string) =>
   send(name, 'sts:DecodeAuthorizationMessage', { EncodedMessage });
 
+/** Returns acme's first event that matches. A page can run out of time before it has any event. */
+async function findEvent(search: object, NextToken?: string): Promise<{ readonly EventId: string }> {
+  const page = JSON.parse(await call('acme', 'lockholm:ListEvents', { ...search, MaxResults: 1, NextToken }));
+  return page.Events[0] ?? findEvent(search, page.NextToken ?? assert.fail('no event matches'));
+}
+
 test('a denial is explained after many calls and a restart, by its id or its message', async () => {
   const deny = (Sid: string, action: string) => allow(action, { Sid, Effect: 'Deny' });
   await createUser(
@@ -208,11 +230,9 @@ test('a denial is explained after many calls and a restart, by its id or its mes
   server = await startServer({ data });
 
   for (const [sid, { id, message }] of Object.entries(denials)) {
-    const { Events } = JSON.parse(
-      await call('acme', 'lockholm:ListEvents', { Filter: { Id: id }, OldestFirst: true }),
-    );
+    const { EventId } = await findEvent({ Filter: { Id: id }, OldestFirst: true });
     const withId = `api error AccessDenied, RequestID: ${id}, ${message}`;
-    for (const given of [id, Events[0].EventId, withId])
+    for (const given of [id, EventId, withId])
       assert.match(succeeded(await decode('decoder', given)), new RegExp(sid));
     const printed = `An error occurred (AccessDenied) when calling the operation: ${message.replace(' on ', '\n  on ')}`;
     for (const given of [id, withId, printed]) {
@@ -232,6 +252,26 @@ test('a denial is explained after many calls and a restart, by its id or its mes
       /HeadObject by .*user\/ben.*NoReading/s,
     );
   assert.match((await policy('lister', 'explain')).stderr, /perform: sts:DecodeAuthorizationMessage/);
+});
+
+test('a user’s name selects that user’s own denial, even if the message names no caller', async () => {
+  for (const name of ['dan', 'daniela']) await createUser('acme', name, allow('sts:GetCallerIdentity'));
+  const encrypted = await call('acme', 'kms:Encrypt', { KeyId: await createKey('acme'), Plaintext: 'eA==' });
+  const { CiphertextBlob } = JSON.parse(encrypted);
+  const { id } = denial(await send('dan', 'kms:Decrypt', { CiphertextBlob }));
+  denial(await send('daniela', 'iam:DeleteUser', { UserName: 'dan' }));
+  assert.match((await policy('decoder', 'explain', 'user/dan')).stdout, new RegExp(`Decrypt by .*${id}`));
+});
+
+test('the audit log does not keep a pasted error message, which can have a presigned URL', async () => {
+  const { id } = denial(await send('lister', 'kms:ListKeys'));
+  const pasted = `403 for https://s3.example/papers/a?X-Amz-Signature=5ec2e7, RequestID: ${id}`;
+  const { EventId } = JSON.parse((await policy('decoder', 'explain', pasted, '--json')).stdout);
+  succeeded(await decode('decoder', pasted));
+  for (const name of ['ExplainDenial', 'DecodeAuthorizationMessage']) {
+    const logged = JSON.stringify(await findEvent({ Filter: { Name: name } }));
+    assert.ok(logged.includes(EventId) && !logged.includes('5ec2e7'), logged);
+  }
 });
 
 test('an explanation never shows another account’s statements, or that its key exists', async () => {

@@ -34,7 +34,7 @@ export function registerExplain(policy: Command): void {
     )
     .argument(
       '[request]',
-      'a request ID, an event ID, or all or part of the error message in quotes (default: the last denied request)',
+      'a request ID, an event ID, the caller as user/NAME or role/NAME, or all or part of the error message in quotes (default: the last denied request)',
     );
   addServerOptions(addProfileOptions(command)).action(async (request, options) => {
     await addJournalAdvice(async () => {

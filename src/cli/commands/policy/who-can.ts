@@ -12,7 +12,7 @@ import { callOperator } from '../../client/operator-client.ts';
 import { entriesOfPerson } from '../../client/person-filter.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
-import { print, printJson, printTable } from '../../terminal/output.ts';
+import { print, printJson, printNotice, printTable } from '../../terminal/output.ts';
 
 const OPEN_TO_ALL = ['anybody', 'any account'];
 
@@ -67,7 +67,12 @@ async function selectEntries(
   const { account = Account } = parsePerson(who ?? '') ?? {};
   // A tenant sees other accounts only as a whole, and cannot see to whom they have passed their access on.
   const isOutsider = isTenant && account !== Account && account !== 'anybody';
-  if (isOutsider) return Access.filter(({ Principal }) => parsePerson(Principal)?.account !== Account);
+  const outsiders = Access.filter(({ Principal }) => parsePerson(Principal)?.account !== Account);
+  if (isOutsider) return outsiders;
   const named = new Set(await entriesOfPerson(data, who, Access));
+  if (isTenant && account === Account && named.size === 0 && outsiders.length > 0) {
+    printNotice(`These can pass their access on to ${who}. Only the operator can see whether they have.`);
+    return outsiders;
+  }
   return Access.filter((entry) => named.has(entry) || OPEN_TO_ALL.includes(entry.Principal));
 }

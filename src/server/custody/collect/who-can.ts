@@ -8,8 +8,9 @@ import type {
   ListAccessRequest,
   ListAccessResponse,
 } from '../../../base/aws/shapes/lockholm.ts';
-import { ServiceError } from '../../../base/errors.ts';
+import { ServiceError, validationError } from '../../../base/errors.ts';
 import { accountInArn, parseKeyId } from '../../../base/ids.ts';
+import { didYouMean } from '../../../base/text/did-you-mean.ts';
 import { abbreviatedKeyId } from '../../../custody/subject-name.ts';
 import type { Rows } from '../../platform/database/rows-contract.ts';
 import { effectsByAction } from '../../platform/service/effects.ts';
@@ -33,7 +34,8 @@ const actionNames: ReadonlyMap<string, string> = new Map(
 
 /**
  * Returns who can perform `Action` on `Subject`. The action's service determines whether the subject is a
- * key, a bucket or a disk. Rejects with NotFoundException if it does not exist.
+ * key, a bucket or a disk. Rejects with NotFoundException if it does not exist, and with ValidationException
+ * if the action does not.
  * @param ownerOf MUST be given if `sources` are a tenant's. The answer is then limited in time and size.
  */
 export async function whoCan(
@@ -41,7 +43,10 @@ export async function whoCan(
   { Action, Subject }: ListAccessRequest,
   ownerOf?: TenantSearch['ownerOf'],
 ): Promise<ListAccessResponse> {
-  const action = actionNames.get(Action.toLowerCase()) ?? Action;
+  const action = actionNames.get(Action.toLowerCase());
+  // Only wildcards would match a misspelled action, so its list would understate access.
+  if (action === undefined)
+    throw validationError(`There is no action ${Action}${didYouMean(Action, [...actionNames.values()])}.`);
   const gate = await findGate(sources.rows, action, Subject);
   const reach = await Reach.open(sources);
   const deadline = performance.now() + TENANT_MS;

@@ -1,5 +1,6 @@
 /** Explains why policies allowed or refused a request, based on its audit event. */
 import type { DecidingStatement } from '../../../base/aws/call.ts';
+import { isPerson, parsePerson } from '../../../custody/person-name.ts';
 import type { ParsedEvent } from '../../../verify/log/entry.ts';
 
 export interface DecisionExplanation {
@@ -61,14 +62,17 @@ export const requestIdIn = (text: string): string =>
   /(?<!extended )request ?id[:>] ?([0-9a-f-]{36})/i.exec(text)?.[1] ?? text.trim();
 
 /**
- * Returns a test of whether `printed` refers to an event. It can be the event's id, its request id, or all or
- * part of the error that a client has printed, possibly with line breaks. An empty text matches every event.
+ * Returns a test of whether `printed` refers to an event. It can be the event's id, its request id, its
+ * caller as `user/NAME` or `role/NAME`, or all or part of the error that a client has printed, possibly with
+ * line breaks. An empty text matches every event.
  */
 export function matchPrinted(printed: string): (event: ParsedEvent) => boolean {
   const text = printed.trim().replace(/\s+/g, ' ');
   // The response to a HEAD request has no message, so the AWS CLI prints only the status and the operation.
   const head = /\(403\) when calling the (Head\w+) operation/.exec(text)?.[1];
+  const caller = text.startsWith('arn:') || text.includes(' ') ? undefined : parsePerson(text);
   return ({ envelope, body }) => {
+    if (caller?.principal !== undefined) return isPerson(caller, String(body?.userIdentity.arn));
     if (head !== undefined) return envelope.name === head;
     if (text === '' || envelope.id === text || envelope.requestId === text) return true;
     const message = body?.errorMessage?.replace(/\s+/g, ' ');

@@ -1,31 +1,49 @@
+import type { ExplainDenialRequest } from '../../../base/aws/shapes/lockholm.ts';
 import { timeInUuid } from '../../../base/crypto/random-uuid.ts';
+import type { AccountId } from '../../../base/ids.ts';
 import type { ParsedEvent } from '../../../verify/log/entry.ts';
 import { explainDecision, matchPrinted, requestIdIn } from '../../platform/audit/decision-explanation.ts';
-import { isVisibleRefusal } from '../../platform/audit/views/refusals.ts';
+import { isVisibleRefusal, REFUSAL_WINDOW_MS } from '../../platform/audit/views/refusals.ts';
 import { noResource } from '../../platform/service/resolvers.ts';
-import { operation } from './operation.ts';
+import { operation, type Parts } from './operation.ts';
 
-/**
- * Explains a denial from the account's audit log. An id leads directly to its event. Anything else is
- * searched for from the newest event backwards, one page in each call.
- */
 export const explainDenial = operation('ExplainDenial', {
   on: (input, call, parts) => noResource(input, call, parts, 'sts:DecodeAuthorizationMessage'),
   accepts: 'all',
   readOnly: true,
-  audit: ['Message'],
-  async run({ Message = '', NextToken }, { account }, _, { refusals, search }) {
-    const wanted = requestIdIn(Message);
-    if (timeInUuid(wanted) !== undefined) return explained(await refusals.find(account, wanted));
-    const isWanted = matchPrinted(wanted);
-    let found: ParsedEvent | undefined;
-    const page = await search.visit(account, { NextToken }, (event) => {
-      if (isVisibleRefusal(event) && isWanted(event)) found = event;
-      return found && 'full';
-    });
-    return found ? explained(found) : { NextToken: page.NextToken };
+  // A pasted error message can contain a secret, such as a presigned URL.
+  audit: [],
+  async run(input, { account, record }, _, parts) {
+    const { event, NextToken } = await findDenial(parts, account, input);
+    if (event === undefined) return { NextToken };
+    record.additionalEventData = { explainedEventId: event.envelope.id };
+    return { Explanation: JSON.stringify(explainDecision(event)) };
   },
 });
 
-const explained = (event: ParsedEvent | undefined) =>
-  event ? { Explanation: JSON.stringify(explainDecision(event)) } : {};
+/**
+ * Searches one page of the account's audit log for a denial. Returns the event, or else a token if more pages
+ * remain.
+ *
+ * An id usually leads directly to its event. That lookup misses if the request stayed open during many other
+ * calls, or if the clock was set back, so the pages then cover the period after the id's time. Any other text
+ * is searched for from the newest event backwards.
+ */
+export async function findDenial(
+  { refusals, search }: Pick<Parts, 'refusals' | 'search'>,
+  account: AccountId,
+  { Message = '', NextToken }: ExplainDenialRequest,
+): Promise<{ readonly event?: ParsedEvent; readonly NextToken?: string | undefined }> {
+  const wanted = requestIdIn(Message);
+  let event = NextToken === undefined ? await refusals.find(account, wanted) : undefined;
+  if (event !== undefined) return { event };
+  const StartTime = timeInUuid(wanted);
+  const period =
+    StartTime === undefined ? {} : { StartTime, EndTime: StartTime + REFUSAL_WINDOW_MS, OldestFirst: true };
+  const isWanted = matchPrinted(wanted);
+  const page = await search.visit(account, { ...period, NextToken }, (each) => {
+    if (isVisibleRefusal(each) && isWanted(each)) event = each;
+    return event && 'full';
+  });
+  return event === undefined ? { NextToken: page.NextToken } : { event };
+}

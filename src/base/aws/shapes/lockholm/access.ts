@@ -57,7 +57,7 @@ export const accessOperations = declareOperations({
     output: structure(
       {
         Explanation: doc(text, 'The JSON that lockholm policy explain prints. Absent if none was found.'),
-        NextToken: doc(text, 'Present if nothing was found yet, and older events remain.'),
+        NextToken: doc(text, 'Present if nothing was found yet, and more events remain.'),
       },
       ['Explanation', 'NextToken'],
     ),
@@ -66,4 +66,5 @@ export const accessOperations = declareOperations({
 
 export type ListAccessRequest = RequestOf<typeof accessOperations.ListAccess>;
 export type ListAccessResponse = ResponseOf<typeof accessOperations.ListAccess>;
+export type ExplainDenialRequest = RequestOf<typeof accessOperations.ExplainDenial>;
 export type ExplainDenialResponse = ResponseOf<typeof accessOperations.ExplainDenial>;

@@ -16,7 +16,8 @@ import { type AccountLog, isOwnerCopy } from '../contract.ts';
 /** The limits of one search. Entries are stored in blocks of at most 1 MiB. */
 const SEARCH_ENTRIES = 10_000;
 const SEARCH_BLOCKS = 200;
-const SEARCH_MS = 3_600_000;
+/** A refusal is searched for only this long after its request arrived. */
+export const REFUSAL_WINDOW_MS = 3_600_000;
 
 interface TimedLog extends AccountLog {
   /** Returns an index before which all events are older than `time`. */
@@ -40,8 +41,9 @@ export function searchRefusals(log: TimedLog): {
 
 /** Yields the account's failed calls from the time `since` on, until the search reaches a limit. */
 async function* failedCalls(log: TimedLog, account: string, since: number): AsyncGenerator<ParsedEvent> {
-  const until = since + SEARCH_MS;
-  const [from, to] = [await log.indexBefore(since), await log.indexBefore(until)];
+  const until = since + REFUSAL_WINDOW_MS;
+  // `until` gives no index, because later times precede the event if the clock was set back.
+  const [from, to] = [await log.indexBefore(since), log.size];
   let entries = 0;
   let blocks = 0;
   for await (const { entry } of log.readAccount({ account, from, to, since, until, newestFirst: false })) {

@@ -16,16 +16,19 @@ import { operation } from '../sts.ts';
 export const decodeAuthorizationMessage = operation('DecodeAuthorizationMessage', {
   accepts: 'all',
   readOnly: true,
-  audit: ['EncodedMessage'],
+  // A pasted error message can contain a secret, such as a presigned URL.
+  audit: [],
   on: noResource,
-  async run({ EncodedMessage }, { account }, _resolved, { refusals }) {
+  async run({ EncodedMessage }, { account, record }, _resolved, { refusals }) {
     const event = await refusals.find(account, requestIdIn(EncodedMessage));
-    if (event !== undefined) return { DecodedMessage: JSON.stringify(decoded(explainDecision(event))) };
-    throw invalidAuthorizationMessage(
-      "The message must be the request id or event id of one of the account's denied requests. " +
-        'A denial by a key or role of another account is not explained. ' +
-        "If you have only the error message, run: lockholm policy explain 'MESSAGE' --profile NAME",
-    );
+    if (event === undefined)
+      throw invalidAuthorizationMessage(
+        "The message must be the request id or event id of one of the account's denied requests. " +
+          'A denial by a key or role of another account is not explained. ' +
+          "To search further, or by the error message, run: lockholm policy explain 'MESSAGE' --profile NAME",
+      );
+    record.additionalEventData = { explainedEventId: event.envelope.id };
+    return { DecodedMessage: JSON.stringify(decoded(explainDecision(event))) };
   },
 });
 
