@@ -17,6 +17,12 @@ import { bindOpenSsl } from '../../../src/keys/algorithms/openssl.ts';
 import { digestKinds, ecdsaKinds, ed25519phKind, unsignable } from '../../support/digests.ts';
 
 const rounds = Number(process.argv[2] ?? 100_000);
+/** The number of rounds between two collections of garbage. Memory is measured only after a collection. */
+const COLLECTION_ROUNDS = 200;
+assert.ok(
+  rounds > 0 && rounds % COLLECTION_ROUNDS === 0,
+  `ROUNDS must be a multiple of ${COLLECTION_ROUNDS}.`,
+);
 const WARM_UP_ROUNDS = 10_000;
 const REPORT_ROUNDS = 10_000;
 /** With 100,000 rounds, a leak of one small allocation in each round exceeds this limit. */
@@ -56,7 +62,7 @@ function runTenRounds(index: number): void {
 async function run(count: number): Promise<number> {
   for (let index = 0; index < count / 10; index += 1) {
     runTenRounds(index);
-    if (index % 20 !== 19) continue;
+    if (((index + 1) * 10) % COLLECTION_ROUNDS !== 0) continue;
     // Copies of keys are freed in the turn after a collection.
     collectGarbage();
     await nextTurn();
@@ -66,8 +72,10 @@ async function run(count: number): Promise<number> {
 
 const start = await run(WARM_UP_ROUNDS);
 let growth = 0;
-for (let done = REPORT_ROUNDS; done <= rounds; done += REPORT_ROUNDS) {
-  growth = (await run(REPORT_ROUNDS)) - start;
+for (let done = 0; done < rounds; ) {
+  const count = Math.min(REPORT_ROUNDS, rounds - done);
+  growth = (await run(count)) - start;
+  done += count;
   console.log(`${done} rounds: ${start.toFixed(1)} MiB grew by ${growth.toFixed(2)} MiB`);
 }
 assert.ok(growth <= LIMIT_MIB, `The memory grew by more than ${LIMIT_MIB} MiB.`);
