@@ -35,48 +35,55 @@ export function startSandboxed(
 
 /** The second flag hides Node's warning that `node:ffi` can defeat the permission model. */
 const FFI_FLAGS = ['--allow-ffi', '--disable-warning=PERM0003'];
+const READ_FLAG = '--allow-fs-read=';
 /** The signals with which a parent or an operator ends a process. They show no fault of that process. */
 const STOP_SIGNALS: readonly string[] = ['SIGKILL', 'SIGTERM', 'SIGINT', 'SIGHUP'];
 /** EX_CONFIG in sysexits.h. A program exits with this code if it refuses its secret. */
 const CONFIGURATION_EXIT = 78;
-/** Set once a signer has crashed before its first message. */
+/** Set once a signer has crashed. */
 let hasSignerFailed = false;
+/** Set once a signer that was started with the launcher or with `ffi` has sent its first message. */
+let hasSignerStarted = false;
 
 /**
  * Like `startSandboxed`, for a program that calls OpenSSL through `node:ffi` to sign digests. `stdio` MUST
  * have an IPC channel, on which the program sends a message once it has dropped the permission `ffi`.
  *
  * A forged pointer would let hostile code leave Node's permission model. On Linux, the program therefore gets
- * that permission only inside a Landlock sandbox, which allows the same paths as `flags`.
+ * that permission only inside a Landlock sandbox, which lets it read the same paths as `flags`. It can write
+ * nothing, not even the compile cache, from which unconfined processes load code.
  *
  * A signer can crash before its first message, for example if a system call filter kills the launcher, or if
  * a call through `node:ffi` is faulty. Later signers then start without the launcher and without `ffi`.
+ * They do so only if no signer has ever started. Otherwise a compromised API process could crash a launcher,
+ * and then time the signatures of the JavaScript fallback.
  */
 export function startSigner(
   flags: readonly string[],
   program: readonly string[],
   stdio: Stdio,
 ): ChildProcess {
-  if (hasSignerFailed) return startSandboxed(flags, program, stdio);
+  if (hasSignerFailed && !hasSignerStarted) return startSandboxed(flags, program, stdio);
   const child =
     process.platform === 'linux'
       ? launchSigner(flags, program, stdio)
       : startSandboxed([...FFI_FLAGS, ...flags], program, stdio);
-  const onExit = (code: number | null, signal: string | null): void => {
+  child.once('message', () => {
+    hasSignerStarted = true;
+  });
+  return child.once('exit', (code, signal) => {
     if (signal === null ? code !== 0 && code !== CONFIGURATION_EXIT : !STOP_SIGNALS.includes(signal))
       hasSignerFailed = true;
-  };
-  return child.once('exit', onExit).once('message', () => child.off('exit', onExit));
+  });
 }
 
 function launchSigner(flags: readonly string[], program: readonly string[], stdio: Stdio): ChildProcess {
   const cache = compileCache();
   const allFlags = [...flags, ...cache.flags];
   const plan: SignerPlan = {
-    places: allFlags.flatMap((flag) => {
-      const [, access, path] = /^--allow-fs-(read|write)=(.+)$/s.exec(flag) ?? [];
-      return path === undefined ? [] : { path, access: access === 'write' ? 'write' : 'read' };
-    }),
+    places: allFlags.flatMap((flag) =>
+      flag.startsWith(READ_FLAG) ? { path: flag.slice(READ_FLAG.length), access: 'read' } : [],
+    ),
     descriptors: stdio.flatMap((each, fd) => (fd > 2 && each !== 'ignore' ? fd : [])),
     channel: stdio.indexOf('ipc'),
     flagsIfConfined: FFI_FLAGS,

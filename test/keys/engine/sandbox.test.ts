@@ -27,14 +27,26 @@ for (const [lane, start] of [
     await assertAllRefused(start([...engineFlags(), ...probeFlags(probe)], [probe, lane], [...stdio]));
   });
 
-test('native code in a process that signs can open only what the flags allow', withLandlock, async (t) => {
-  const native = join(import.meta.dirname, '../../support/native-probe.ts');
-  const seal = join(await temporaryFolder(t), 'seal');
-  writeFileSync(seal, '');
-  const paths = [native, seal, '/etc/passwd', '/usr/bin/env', `/proc/${process.pid}/environ`];
-  const flags = ['--no-warnings', ...engineFlags(), `--allow-fs-read=${native}`];
+const native = join(import.meta.dirname, '../../support/native-probe.ts');
+const nativeFlags = ['--no-warnings', ...engineFlags(), `--allow-fs-read=${native}`];
+
+test('native code in a signer can only read, and only what the flags allow', withLandlock, async (t) => {
+  const folder = await temporaryFolder(t);
+  const [seal, cache] = [join(folder, 'seal'), join(folder, 'compile-cache')];
+  for (const path of [seal, cache]) writeFileSync(path, '');
+  const paths = [native, cache, seal, '/etc/passwd', '/usr/bin/env', `/proc/${process.pid}/environ`];
+  const flags = [...nativeFlags, `--allow-fs-read=${cache}`, `--allow-fs-write=${cache}`];
   const [opened] = await once(startSigner(flags, [native, ...paths], [...stdio]), 'message');
-  assert.deepEqual(opened, { readable: [native], writable: [] });
+  assert.deepEqual(opened, { readable: [native, cache], writable: [] });
+});
+
+test('once a signer has started, a crash does not take OpenSSL from later ones', withLandlock, async () => {
+  const run = (program: string) =>
+    once(startSigner(nativeFlags, [program], ['ignore', 'ignore', 'ignore', 'ipc']), 'close');
+  await run(native);
+  assert.deepEqual(await run('/missing.ts'), [1, null]);
+  // The probe fails without the permission `ffi`.
+  assert.deepEqual(await run(native), [0, null]);
 });
 
 test('the flags allow nothing but reading the random device and the source of an engine', () => {
