@@ -151,6 +151,15 @@ test('a file that KMS cannot import is refused with the reason, and creates no k
   assert.equal(await countKeys(), before);
 });
 
+test('a private key that is given in the place of its file is not printed', async () => {
+  const secret = read('RSA_2048.pem').split('\n')[1] ?? assert.fail();
+  for (const words of ['"$KEY"', '-- "$KEY"', 'RSA_2048.pem "$KEY"']) {
+    const output = await run(`KEY=$(cat RSA_2048.pem); lockholm key import pasted ${words}`, 2);
+    assert.ok(!output.includes(secret), output);
+    assert.match(output, /An argument contains a private key/);
+  }
+});
+
 test('a private key whose parts do not match gets no alias, and the correct file finishes its key', async () => {
   const der = createPrivateKey(read('RSA_2048.pem')).export({ type: 'pkcs8', format: 'der' });
   const inModulus = 100;

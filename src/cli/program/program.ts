@@ -178,6 +178,12 @@ export async function runProgram(
   refuseRepeatedLists(program);
   try {
     requireNode(process.versions.node);
+    // A usage error would print the argument.
+    if (argv.some((word) => word.includes('PRIVATE KEY-----')))
+      throw new Failure(
+        'An argument contains a private key, which other users of this machine could see. Name the key’s file instead.',
+        EXIT_USAGE,
+      );
     await program.parseAsync([...argv]);
     return Number(process.exitCode ?? 0);
   } catch (error) {
