@@ -13,6 +13,7 @@ test('a printed command gets those flags of the current one that it accepts', ()
     ],
     ['aws kms revoke-grant', { ...operator, ...tenant }, "aws kms revoke-grant --profile 'a $&'"],
     ['lockholm admin storage erase', tenant, 'Ask the operator to run: lockholm admin storage erase'],
+    ['lockholm policy who-can ACTION ARN', tenant, "lockholm policy who-can --profile 'a $&' ACTION ARN"],
     ['lockholm hsm key list --user NAME', tenant],
     ['lockholm hsm key list', operator, 'lockholm hsm key list --data /srv/data'],
     ['lockholm admin storage erase', operator, 'lockholm admin storage erase --data /srv/data'],

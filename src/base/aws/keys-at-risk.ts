@@ -38,11 +38,13 @@ function describeDependent({ Kind, Name, Objects, IsDefault }: KeyDependent): st
 
 /** Returns what an account can do about the loss of another account's key. */
 export function foreignKeyAdvice({ KeyArn, Cause }: KeyAtRisk): string {
-  const remedy = { deletion: 'cancel the deletion and enable the key', expiry: 'import the material again' };
-  return (
-    `The key belongs to account ${KeyArn.split(':')[4]}. Ask that account to ${remedy[Cause]}. ` +
-    'While the key is usable, you can move your data to another key.'
-  );
+  const advice = {
+    deletion:
+      'Your data cannot be read while the key is pending deletion. Ask that account to cancel the deletion and enable the key. You can then move your data to another key.',
+    expiry:
+      'Ask that account to import the material again. Your data can be read, and moved to another key, only while the material has not expired.',
+  };
+  return `The key belongs to account ${KeyArn.split(':')[4]}. ${advice[Cause]}`;
 }
 
 function lossOf({ Cause, Date: date, KeyMaterialId }: KeyAtRisk, now: number): string {

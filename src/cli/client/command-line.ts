@@ -33,7 +33,7 @@ export const commandLine = (target: Target, ...words: readonly string[]): string
 
 /** Matches the commands that call the public APIs, and so take `--profile`. */
 const API_COMMAND =
-  /^lockholm (?:key(?:-store)? \w+|policy remove-statement|custody (?:ask|report)|account (?:secure|recipient)|xks \w+|machine remove)/;
+  /^lockholm (?:key(?:-store)? \w+|policy (?:explain|remove-statement|who-can)|custody (?:ask|report)|account (?:secure|recipient)|xks \w+|machine remove)/;
 /**
  * Matches the commands that use a profile which `lockholm login` has created from an operator's join file.
  * That profile has the server's address, so these commands need no flags.

@@ -43,7 +43,7 @@ async function follow(page: string): Promise<Run> {
 
 test('a file is signed by the server and verified without it, as the page says', async () => {
   const { stdout } = await follow('docs/kms/signing.md');
-  assert.match(stdout, /^Verified OK$/m);
+  assert.equal(stdout.match(/^Verified OK$/gm)?.length, 2, stdout);
 });
 
 test('a file under a data key decrypts only with its encryption context', async () => {

@@ -195,7 +195,7 @@ export class Steps {
       ...(attempt.condition ? [attempt.condition] : []),
       ...(gate.conditions ?? []),
       ...Object.entries(grant?.constraints ?? {}).map(
-        ([name, value]) => `if by a grant ${name} ${JSON.stringify(value)}`,
+        ([name, value]) => `if the request meets the grant’s ${name} ${JSON.stringify(value)}`,
       ),
       ...(node.kind === 'stranger' ? ['if the issuer gives tokens to the public'] : []),
     ];

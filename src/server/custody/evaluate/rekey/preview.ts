@@ -120,7 +120,7 @@ async function compareCustody(
 ): Promise<Pick<PreviewRekeyResponse, 'Worse' | 'Unchecked'>> {
   const Unchecked = old.flatMap(({ name, history }) =>
     name && !history
-      ? `The key ${keyArn(name, name.id)} is another account’s, so it cannot be compared.`
+      ? `The key ${keyArn(name, name.id)} belongs to another account, so its custody cannot be compared with the new key’s.`
       : [],
   );
   const from = old.flatMap(({ history, materials }) => (history ? { key: history, materials } : []));
