@@ -80,6 +80,7 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
               </>
             )}
           </p>
+          {hasSteps && After?.Limit && !answer.Limit && <Limit text={After.Limit.replace(ALL_LIMITS, '')} />}
           {After && answer.Impact.length > 0 && (
             <p>
               <strong>Before you start:</strong> <Prose>{answer.Impact.join(' ')}</Prose>

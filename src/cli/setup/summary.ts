@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { shareDisk } from '../../base/files/disks.ts';
 import { FIRST_ACCOUNT } from '../../base/ids.ts';
 import { parseStep } from '../../base/text/next-step.ts';
-import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
+import { COMPANY_COUNTRIES, OWN_HARDWARE } from '../../custody/jurisdictions.ts';
 import { SLOT_HOLDERS } from '../../custody/names.ts';
 import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../custody/seal-steps.ts';
 import { COMPANY } from '../../server/platform/auth/accounts.ts';
@@ -130,7 +130,8 @@ export function selectCommands(layout: Layout): readonly string[] {
  * administrator is assumed to have kept the host's secrets.
  */
 export const declareMachine = (host: string): string =>
-  '# If other people administer that machine, add --root NAMES. If it is rented: --provider NAME --provider-jurisdiction COUNTRY\n' +
+  '# If other people administer that machine, add --root NAMES. If it is rented: --provider NAME --provider-jurisdiction COUNTRIES\n' +
+  `  # For COUNTRIES, list ${COMPANY_COUNTRIES}.\n` +
   `  lockholm custody declare --machine ${quoteForShell(host)} --provider ${OWN_HARDWARE}`;
 
 /** Prints the commands that complete the setup of a server. */

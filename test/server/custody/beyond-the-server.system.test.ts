@@ -109,6 +109,11 @@ test('whoever terminates TLS sees the object, and is assumed until declared', as
   await declare('--jurisdiction', 'Edge=JP');
   assert.equal((await ask('Indian government')).Level, 'no');
   assert.equal(await levelForTenant('Japanese government'), 'until-revoked');
+  // The responses of STS contain credentials, with which the proxy could call the server itself.
+  assert.match(await custody(['report', 's3://papers', '--data', data]), /Japanese government +Yes, until revoked +No +Not known, but/);
+  const why = await custody(['ask', 'Edge', 's3://papers', '--why', '--data', data]);
+  assert.match(why, /Edge runs the proxy that terminates TLS\./);
+  assert.doesNotMatch(why, /user tls-proxy/);
 
   // A client sends its own key with each request.
   const SSECustomerKey = randomBytes(16).toString('hex');
@@ -127,10 +132,14 @@ test('whoever terminates TLS sees the object, and is assumed until declared', as
 
   const { Next, After } = await ask('Japanese government');
   assert.deepEqual([Next, After?.Answer], ['Terminate TLS on the server itself.', 'No']);
+  assert.notEqual((await ask('Edge', 's3://papers/own')).Next, Next);
   // A proxy on the server's own machine adds no party.
   writeFileSync(config, stringify({ ...parse(original), 'trusted-proxies': '127.0.0.1' }));
   await server.restart();
   assert.equal((await ask('Japanese government')).Answer, 'No');
+  // The former proxy may have kept the client's key, but it has no other key.
+  assert.equal((await ask('Japanese government', 's3://papers/own')).Level, 'not-known');
+  assert.equal((await ask('Indian government', 's3://papers/own')).Level, 'no');
 });
 
 test('the keeper of the recovery folder reads the object, until its access keys are deactivated', async () => {
@@ -142,6 +151,14 @@ test('the keeper of the recovery folder reads the object, until its access keys 
   assert.equal(Answer, 'Yes, until revoked');
   assert.match(Because, /can order Vault to .* with an access key from the recovery folder/);
   assert.equal(await levelForTenant('US government'), 'until-revoked');
+
+  assert.match(Steps[0] ?? '', /^Give your administrators single sign-on, or IAM users of their own/);
+  const printed = await custody(['ask', 'US government', 's3://papers/salaries', '--steps', '--data', data]);
+  assert.match(printed, /The answer then becomes "[^"]+"\.\n\nNot considered: /);
+
+  // A company in the owner's own jurisdiction can be ordered without the owner too.
+  await declare('--seal', 'Bank', '--jurisdiction', 'Bank=DE');
+  assert.match((await ask('Bank')).Next, /^Deactivate the access keys in the recovery folder/);
 
   // A former keeper may still have the access keys.
   await declare('--seal', 'Notary', '--jurisdiction', 'Notary=CH');

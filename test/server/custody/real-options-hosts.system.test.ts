@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { bucketFlags, startLockholmStore } from '../../support/buckets.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
@@ -84,4 +85,14 @@ test('a high availability cluster with an HSM host, and its objects in a bucket'
   const { endpoint, data } = cluster.nodes[0] ?? assert.fail();
   const comparison = await compareWithRealKeys(t, { endpoint, data, credentials: cluster.credentials });
   assert.match(levelsOf(comparison, 'authority:FR'), /^no no no permanently permanently /);
+
+  await t.test('the proxy and the recovery folder of another node count', async () => {
+    const ask = (Who: string, Subject = 'alias/managed') => callOperator(data, 'AskCustody', { Who, Subject });
+    assert.equal((await ask('Japanese government')).Level, 'no');
+    assert.notEqual((await ask('seal-holder')).Level, 'permanently');
+    await cluster.add({ args: ['--trusted-proxies', '192.0.2.1', '--recovery-folder', join(folder.path, 'safe')] });
+    assert.equal((await ask('Japanese government')).Level, 'until-revoked');
+    // The folder has the database's password beside the seal.
+    assert.equal((await ask('seal-holder')).Level, 'permanently');
+  });
 });

@@ -95,7 +95,7 @@ test('the text report of one subject fits one screen of 80 columns, apart from i
       /^ {2}External principals +No +No +No\n\n {2}"No" and "Only through" do not consider .*#limitations$/ms,
       /^FINDINGS\n {2}1\. Seal stored with the data: .*CAN READ IT/s,
       /^The report makes assumptions about: .*^To declare more: lockholm custody declare --jurisdiction COUNTRY --provider NAME$/ms,
-      /^COUNTRY is the operator’s country, such as DE\. NAME is the hosting provider\.$/m,
+      /^For COUNTRY, list the operator’s country, its parent company’s,\s.*NAME\sis\sthe\shosting\sprovider\.$/ms,
     ])
       assert.match(shown, wanted);
   // The letters of the JSON are in no text for people.

@@ -112,13 +112,15 @@ function linesOf(
  * `--steps`.
  */
 function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions): readonly string[] {
-  const { Answer, Because, Noticed, Supposed, Caveats, Limit, Impact } = found;
+  const { Answer, Because, Noticed, Supposed, Caveats, Limit, After, Impact } = found;
   const supposed = Supposed.length > 0 ? [`What if: ${Supposed.join(' ')}`] : [];
   const warning = Impact.length > 0 ? [`Before you start: ${Impact.join(' ')}`] : [];
+  // The promised answer has a limit too, which matters to someone who is about to follow the steps.
+  const limitAfter = steps && After?.Limit && !Limit ? [After.Limit] : [];
   const next =
     whatIf && !steps
       ? []
-      : [...nextParagraphs(found, steps ? '' : 'For the commands, add --steps.'), ...warning];
+      : [...nextParagraphs(found, steps ? '' : 'For the commands, add --steps.'), ...limitAfter, ...warning];
   return [
     `${Answer}. ${Because} ${Noticed}`.trim(),
     ...supposed,

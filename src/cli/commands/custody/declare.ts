@@ -86,7 +86,7 @@ const defineCommand = (custody: Command) =>
         .option('--root <names>', 'who has root access to the machine: names of your staff, or accounts')
         .option(
           '--seal <name>',
-          `who removed the seal from the machine, or ${IN_MACHINE} if it stays in the machine`,
+          `who keeps the seal and the recovery folder off the machine, or ${IN_MACHINE} if the seal stays in the machine; for another company, add --jurisdiction NAME=COUNTRY`,
         )
         .option(
           '--seal-service <yes|no>',

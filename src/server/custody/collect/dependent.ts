@@ -13,7 +13,7 @@ import { withMigrationSources } from './copies/migrated.ts';
 import { objectKeyFacts } from './copies/object-keys.ts';
 import { dependentFactsOfMachines, stolenPresharedKeys } from './machine-kinds.ts';
 import { stolenPlaceFacts } from './machines/stolen-machine.ts';
-import { tlsProxyFacts } from './machines/tls-proxy.ts';
+import { tlsProxyExposures, tlsProxyFacts } from './machines/tls-proxy.ts';
 import { formerFacts } from './parties/former-parties.ts';
 import { recoveryFolderFacts } from './secrets/recovery-folder.ts';
 import { sessionKeyFacts } from './secrets/secrets.ts';
@@ -38,6 +38,7 @@ export async function withDependentFacts(
   const stolenFacts = stolenPlaceFacts([...facts, ...inFiles]);
   const together = filesTogetherFacts(context, [...facts, ...inFiles]);
   const inRecovery = recoveryFolderFacts(context, [...facts, ...inFiles]);
+  const inTransit = [...tlsProxyFacts(context, facts), ...tlsProxyExposures(context, facts)];
   const accounts = [...owners, ...outsiders];
   const presharedKeys = stolen ? stolenPresharedKeys(machine, stolen.before) : [];
   const objectKeys = objectKeyFacts(question, context, [...facts, ...stolenFacts, ...together]);
@@ -47,10 +48,10 @@ export async function withDependentFacts(
     ...stolenFacts,
     ...together,
     ...inRecovery,
-    ...tlsProxyFacts(context, facts),
+    ...inTransit,
     ...sessionKeyFacts(machine, facts),
     ...objectKeys,
-    ...formerFacts(context.accessPeriods, [...facts, ...objectKeys], callers.undeclaredSuppliers),
+    ...formerFacts(context.accessPeriods, [...facts, ...inTransit, ...objectKeys], callers.undeclaredSuppliers),
     ...(stolen ? await theftFacts(stolen, { rows, presharedKeys, disks, related, secrets, accounts }) : []),
     ...(context.hasNotices ? await disclosureFacts(rows, related) : []),
     ...callers.questionFacts(question, facts),

@@ -60,7 +60,7 @@ export interface Machine {
   };
   /** Ids of the access keys whose secrets are in the data folder's credentials file. */
   readonly accessKeysInFolder: readonly string[];
-  /** Whether the server has a recovery folder, wherever that is now. */
+  /** Whether the server or one of its nodes has a recovery folder, wherever that is now. */
   readonly hasRecoveryFolder?: boolean;
   /** Whether the recovery folder, with the first account's root access key, may still be on the machine. */
   readonly hasRecoveryKey?: boolean;
@@ -70,7 +70,7 @@ export interface Machine {
   readonly signIn?: Pick<SignInSettings, 'signIn' | 'signInClient' | 'signInClaim'>;
   /** The company's own account. It may not exist. */
   readonly signInAccount?: AccountId;
-  /** Whether the setting `trusted-proxies` has an address that may belong to another machine. */
+  /** Whether `trusted-proxies`, here or on a running node, has an address that may be another machine's. */
   readonly hasRemoteProxy?: boolean;
   /** The secrets that the current configuration uses. */
   readonly settingSecrets?: readonly FileSecret[];

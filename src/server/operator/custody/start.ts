@@ -135,16 +135,14 @@ async function sourcesOf(
     now,
     async machine() {
       const own = await machine();
-      const hasRecoveryFolder = settings.recoveryFolder !== null;
-      const companyAccounts = hasRecoveryFolder ? await findCompanyAccounts(rows) : [];
+      const companyAccounts = own.hasRecoveryFolder ? await findCompanyAccounts(rows) : [];
       const { signIn, signInClient, signInClaim, signInAccount } = server.access?.() ?? settings;
       return {
         ...own,
         settingSecrets: settingSecrets(settings),
-        hasRecoveryFolder,
         companyAccounts,
         signInAccount,
-        hasRemoteProxy: !settings.trustedProxies.every(isLoopbackNetwork),
+        hasRemoteProxy: own.hasRemoteProxy || !settings.trustedProxies.every(isLoopbackNetwork),
         signIn: { signIn, signInClient, signInClaim },
       };
     },

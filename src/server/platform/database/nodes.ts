@@ -15,6 +15,8 @@ export interface NodeFacts {
   readonly folder: string;
   /** Whether other machines can call it without TLS. */
   readonly isPlainHttp: boolean;
+  /** Whether it trusts a proxy on another machine. A node of version 0.7.0 does not report this. */
+  readonly hasRemoteProxy?: boolean;
   /** Present while this node runs the background jobs. */
   readonly jobs?: JobStatus;
   /** The progress of legal orders, by id. Present while this node runs the background jobs. */

@@ -6,7 +6,7 @@
 import { hostname } from 'node:os';
 import type { Call } from '../../../base/aws/call.ts';
 import { lockholmVersion } from '../../../base/files/version.ts';
-import { isLoopback } from '../../../base/net/loopback.ts';
+import { isLoopback, isLoopbackNetwork } from '../../../base/net/loopback.ts';
 import { serverIdentity } from '../../../keys/hosts/preshared-key.ts';
 import { machineOf, recordNodeHost } from '../../custody/sources/server.ts';
 import { type Backup, endRestore, mayHaveChanged, nodeBackup } from '../../durability/backup/api-process.ts';
@@ -147,6 +147,7 @@ async function announce(apiProcess: OpenApiProcess, postgres: PostgresStore): Pr
     host: hostname(),
     folder: data,
     isPlainHttp: tlsCert === null && !isLoopback(widestHost(settings)),
+    hasRemoteProxy: !settings.trustedProxies.every(isLoopbackNetwork),
   };
   let ownWork: (() => Pick<NodeFacts, 'jobs' | 'orders'>) | undefined;
   const election = new Election({

@@ -70,6 +70,7 @@ function createPlaceLookup({ machine, backupGroups }: Context, facts: readonly F
     backupGroups.flatMap(({ place, backups }) => backups.map(({ id }) => [backupName(id), place] as const)),
   );
   return (name) => {
+    // One observed name stands for the files of all HSMs on this machine.
     if (name === HSM_FILES) return localPlacesStartingWith(hsmName(''));
     // The backups of this machine's HSMs are in the data folder.
     if (name === DATA_FOLDER) return [DATA_FOLDER, ...localPlacesStartingWith(hsmBackupName(''))];

@@ -5,21 +5,25 @@
  */
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';
-import { inTransitFacts } from '../../../../custody/defaults.ts';
-import type { Fact } from '../../../../custody/facts.ts';
-import { API_PROCESS, TLS_ENDPOINT, TLS_PROXY } from '../../../../custody/names.ts';
+import { inTransitFacts, partiesIn } from '../../../../custody/defaults.ts';
+import { type Fact, factsOfKind, OPERATOR } from '../../../../custody/facts.ts';
+import { API_PROCESS, customerKeysName, TLS_ENDPOINT, TLS_PROXY } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import type { Machine } from '../../sources/index.ts';
+import { type AccessPeriod, exposures, SINCE_ALWAYS } from '../shared/exposures.ts';
+
+interface Context {
+  readonly people: People;
+  readonly machine: Machine;
+  readonly accessPeriods: readonly AccessPeriod[];
+}
 
 /**
  * Returns the facts about the proxy, if a party is declared to terminate TLS, or if the server trusts a proxy
  * on another machine. Until a party is declared, an unknown company runs that proxy. `facts` are the other
  * facts about the evaluated data.
  */
-export function tlsProxyFacts(
-  { people, machine }: { readonly people: People; readonly machine: Machine },
-  facts: readonly Fact[],
-): readonly Fact[] {
+export function tlsProxyFacts({ people, machine }: Context, facts: readonly Fact[]): readonly Fact[] {
   const isDeclared = people.isDeclared(TLS_ENDPOINT);
   if (!isDeclared && !machine.hasRemoteProxy) return [];
   const unknown = { fact: 'party', party: TLS_ENDPOINT, kind: TLS_ENDPOINT, owner: TLS_ENDPOINT } as const;
@@ -40,4 +44,19 @@ export function tlsProxyFacts(
       ...inTransitFacts(facts, API_PROCESS, TLS_PROXY),
     ),
   ];
+}
+
+/**
+ * Returns the exposures of the keys that clients send with their requests (SSE-C). Every company that has
+ * ever terminated TLS may have kept them. The operator's own proxy adds no one who lacked that access.
+ */
+export function tlsProxyExposures({ people, machine, accessPeriods }: Context, facts: readonly Fact[]): readonly Fact[] {
+  const unknown = machine.hasRemoteProxy && !people.isDeclared(TLS_ENDPOINT) ? [TLS_ENDPOINT] : [];
+  const companiesOf = (period: AccessPeriod) => [
+    ...unknown,
+    ...partiesIn(period.people.each('party').filter(({ kind, owner }) => kind === TLS_ENDPOINT && owner !== OPERATOR)),
+  ];
+  return factsOfKind(facts, 'mem')
+    .filter(({ secret }) => secret.startsWith(customerKeysName('')))
+    .flatMap(({ secret }) => exposures(secret, [SINCE_ALWAYS], accessPeriods, companiesOf));
 }

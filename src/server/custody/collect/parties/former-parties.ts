@@ -17,14 +17,14 @@ import {
   TENANT,
 } from '../../../../custody/facts.ts';
 import { parseJurisdiction } from '../../../../custody/jurisdictions.ts';
-import { COMMAND, credentialName, earlierPartyName, OWNER } from '../../../../custody/names.ts';
+import { COMMAND, credentialName, earlierPartyName, OWNER, TLS_ENDPOINT } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import { SERVER_ROLES } from '../../../../custody/placeholders.ts';
 import type { FormerJurisdiction } from '../../../platform/auth/accounts.ts';
 import { type AccessPeriod, accessSpans, fillFromNext, secretHolders } from '../shared/exposures.ts';
 
 /** A former party of these kinds keeps its kind, so that a question about the provider includes it. */
-const PROVIDER_KINDS: readonly string[] = ['host-provider', 'backup-provider', 'database-provider'];
+const PROVIDER_KINDS: readonly string[] = ['host-provider', 'backup-provider', 'database-provider', TLS_ENDPOINT];
 
 const formerKind = (kind = ''): string => (PROVIDER_KINDS.includes(kind) ? kind : 'former-administrator');
 

@@ -21,7 +21,7 @@ import {
   OPERATOR,
   TENANT,
 } from '../../../../custody/facts.ts';
-import { accountAliases, externalParty, OWNER, SLOT_HOLDERS } from '../../../../custody/names.ts';
+import { accountAliases, externalParty, OWNER, SEAL, SLOT_HOLDERS } from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
 import { deviceWith, isQuorum } from '../../../../custody/server-vocabulary.ts';
 import type { Account, FormerJurisdiction } from '../../../platform/auth/accounts.ts';
@@ -131,7 +131,8 @@ const isCustodian = ({ party, kind }: Pick<FactOf<'party'>, 'party' | 'kind'>, m
  * Applies the declaration "we run this server". The operator's people then belong to the owner, and the owner
  * is root on the machines. The holders of a hardware HSM's backups count as the owner's people too. The
  * exception is any backup holder, custodian or seal holder with a foreign jurisdiction, who can be compelled
- * without the owner.
+ * without the owner. A named holder of the whole seal is an exception if it has any jurisdiction of its own,
+ * because it may be a bank or a notary in the owner's country.
  */
 function runByOwner(
   facts: readonly Fact[],
@@ -151,13 +152,19 @@ function runByOwner(
     jurisdictionsOf([party]).some((jurisdiction) => !home.includes(jurisdiction));
   const isAbroad = ({ party, kind }: FactOf<'party'>) =>
     (kind === 'approver' || kind === 'seal-holder') && hasForeignJurisdiction(party);
+  const isCompany = ({ party, kind }: FactOf<'party'>) =>
+    kind === 'seal-holder' &&
+    party !== kind &&
+    jurisdictionsOf([party]).length > 0 &&
+    people.each('holder').some((fact) => fact.party === party && fact.secret === SEAL);
   const holders = plainBackupHolders(facts)
     .filter((party) => !hasForeignJurisdiction(party))
     .map((party): FactWithoutBasis => ({ fact: 'party', party, kind: UNKNOWN_ROLE, owner: TENANT }));
   const isOwn = (fact: FactOf<'party'>) =>
     fact.owner === OPERATOR &&
     (isCustodian(fact, machine) || people.worksForOperator(fact.party)) &&
-    !isAbroad(fact);
+    !isAbroad(fact) &&
+    !isCompany(fact);
   const roots = machinesOf(machine).flatMap(({ host }) =>
     tenants.map((party): FactWithoutBasis => ({ fact: 'root', party, host })),
   );

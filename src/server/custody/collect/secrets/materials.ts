@@ -19,8 +19,8 @@ import type { Fact, FactOf } from '../../../../custody/facts.ts';
 import { API_PROCESS, DATA_FOLDER, ENGINE } from '../../../../custody/names.ts';
 import type { Export, LineageRecord } from '../../../services/kms/index.ts';
 import type { Machine } from '../../sources/index.ts';
-import { exposures } from '../shared/exposures.ts';
-import type { KeyHistory, MaterialHistory, StoragePeriod } from '../shared/key-history.ts';
+import { exposures, SINCE_ALWAYS } from '../shared/exposures.ts';
+import type { KeyHistory, MaterialHistory } from '../shared/key-history.ts';
 import { engineHostOf } from '../shared/key-hosts.ts';
 import { type ExposureContext, engineExposures } from '../shared/material-exposures.ts';
 import { storedIn } from '../shared/stored-secrets.ts';
@@ -37,7 +37,7 @@ export interface MaterialContext extends ExposureContext {
    * server's clusters.
    */
   readonly knowsHsm: (lineage: string) => boolean;
-  /** Whether any key currently has the material, including related keys in other Regions. */
+  /** Whether any key, in any Region, still has the material. Multi-Region keys share their materials. */
   readonly isHeld: (materialId: string) => boolean;
   /** Whether an HSM may have exported the material without reporting it. */
   readonly mayHaveUnknownExports: (material: MaterialHistory) => boolean;
@@ -205,8 +205,6 @@ function destructionFacts(
     entry,
   });
 }
-
-const SINCE_ALWAYS: StoragePeriod = { begin: { time: 0, entry: '' } };
 
 /**
  * Returns the facts about an SSE-C key. The server does not store it, but the client sends it with every

@@ -251,6 +251,9 @@ function formerReaders(people: People, present: People): readonly string[] {
     .map(({ party }) => party);
 }
 
+/** The storage period of a secret whose age is not known. */
+export const SINCE_ALWAYS: StoragePeriod = { begin: { time: 0, entry: '' } };
+
 /**
  * Returns an `ever` fact for each party that had access while the secret was stored. `partiesOf` selects the
  * parties of a period. The parties of the first access period are assumed to have had access before it too.

@@ -64,7 +64,7 @@ function replaceIdentityProvider(cuts: RemovedPermits, { audience }: AdviceReque
     ],
     steps: [
       'Set up an identity provider on a machine of yours, with all your users and groups: docs/identity/single-sign-on.md.',
-      'Connect the recovery folder, whose root access key works even if no one can sign in.',
+      'Connect the recovery folder, and check that its root access key is still active, because no one can sign in during the change. If it is not, create another with lockholm account create-access-key, and give its profile to lockholm init with --profile.',
       'Run on the server: lockholm admin set sign-in=ISSUER_URL sign-in-client=CLIENT_ID',
       'Run on the server, with --folder if you set it up with that option: lockholm init --sign-in ISSUER_URL --sign-in-client CLIENT_ID --sign-in-operator us --administrators ADMINISTRATORS --replace-trust yes',
       'Check that an administrator can sign in. Only then replace the old identity provider in the trust policy of every other role that names it, and take the recovery folder out again.',

@@ -19,7 +19,11 @@ interface AccountKeys {
 export const deactivate = (id: string): string => sh`lockholm account access-key deactivate ${id}`;
 
 const ENDS_EMERGENCY_ACCESS =
-  'Deactivating the access keys ends the access of everyone who uses them, and your emergency access. First make sure that your administrators have other credentials. In an emergency, the operator can create a new root access key on the server.';
+  'Deactivating the access keys ends the access of everyone who uses them, and your emergency access. In an emergency, the operator can create a new root access key on the server.';
+
+/** A new root access key is no replacement, because it would count as being in the folder too. */
+const KEEP_ACCESS =
+  'Give your administrators single sign-on, or IAM users of their own, and check that they can administer the account that way.';
 
 /** Returns the remediation after which the keepers of the recovery folder cannot call the server. */
 export function deactivateRecoveryKeys({ machine, credentials }: AccountKeys) {
@@ -34,7 +38,7 @@ export function deactivateRecoveryKeys({ machine, credentials }: AccountKeys) {
     {
       what: 'deactivate the access keys in the recovery folder',
       impact: [ENDS_EMERGENCY_ACCESS],
-      steps: keys.map(({ accessKeyId }) => deactivate(accessKeyId)),
+      steps: [KEEP_ACCESS, ...keys.map(({ accessKeyId }) => deactivate(accessKeyId))],
       changeFacts(facts: readonly Fact[]) {
         const keepers = onlyKeepers(facts);
         return facts.filter((fact) => !isInFolder(fact, keepers));
@@ -64,7 +68,7 @@ export function stepsAgainstSearch({ machine, credentials }: AccountKeys) {
   const steps = [
     ...(keys.size > 0
       ? [
-          `A search may find a root access key in your safe, and read the running server with it. To deactivate those access keys: ${commands}`,
+          `A search may find root access keys in your safe, and read the running server with them. ${KEEP_ACCESS} Then deactivate those access keys: ${commands}`,
         ]
       : []),
     'A search may also find access keys on your people’s computers and in your applications. Use single sign-on and roles instead, whose sessions expire.',

@@ -5,8 +5,9 @@
  * `rateQuestion` looks up the subject, collects the facts about it, resolves the actor's name, and applies
  * the rules. A name can stand for several actors, as "a government" does. The answer is then about the one
  * with the most access, so that it never understates. The result is that actor's *standing*: its level, from
- * "Yes, permanently" to "No", with the verdicts behind it. `evaluateAnswer` adds the recommended next step to
- * the standing, and `evaluatePaths` adds the *access paths*, the chains of facts and rules that give access.
+ * "Yes, permanently" to "No", with the verdicts behind it. `LevelRater.place` computes a standing.
+ * `evaluateAnswer` adds the recommended next step to it, and `evaluatePaths` adds the *access paths*, the
+ * chains of facts and rules that give access.
  *
  * The functions reject with SubjectError if a name is unknown, and with TooManyWays if the evaluation is too
  * large.

@@ -10,7 +10,7 @@ import type { Way } from '../../../../custody/answers.ts';
 import { canObtain } from '../../../../custody/evaluate-facts.ts';
 import { compareLevels, isSafe, isYes, levelText } from '../../../../custody/levels.ts';
 import { limitOf } from '../../../../custody/limits.ts';
-import { isApprovable, KEY_HOST_KEY, OBJECT_BUCKET, UNENCRYPTED } from '../../../../custody/names.ts';
+import { isApprovable, KEY_HOST_KEY, OBJECT_BUCKET, TLS_ENDPOINT, UNENCRYPTED } from '../../../../custody/names.ts';
 import { capitalize, joinWords, namesOf, partyText } from '../../../../custody/party-names.ts';
 import { questions } from '../../../../custody/questions.ts';
 import { labelOfActor, memberName, roleOfActor } from '../model/actor-names.ts';
@@ -33,8 +33,13 @@ export function rateActor(levelRater: LevelRater, actor: Actor): Rating {
   // A doubt about the answer may be a copy of the key, which also allows its use.
   const abilityTo = (question: 'M' | 'U') =>
     standing.level === 'not-known' ? 'not-known' : abilityOf(levelRater.place(actor, question));
-  return { ...ratingOf(standing), obtain: abilityTo('M'), use: abilityTo('U') };
+  const use = seesResponses(standing) ? 'not-known' : abilityTo('U');
+  return { ...ratingOf(standing), obtain: abilityTo('M'), use };
 }
+
+/** Whether the actor reads only the API's traffic, whose responses may have credentials that can use the key. */
+const seesResponses = ({ level, by, evaluation, actor }: Standing): boolean =>
+  isYes(level) && by === 'P' && actor.parties.some((party) => [TLS_ENDPOINT, 'network'].includes(evaluation.parties.kind(party)));
 
 function abilityOf(standing: Standing): Ability {
   if (isYes(standing.level)) return 'yes';

@@ -4,6 +4,7 @@
  */
 
 import { counted } from '../../../../base/text/counted.ts';
+import { COMPANY_COUNTRIES, YOUR_COUNTRIES } from '../../../../custody/jurisdictions.ts';
 import { namesOf, partyText } from '../../../../custody/party-names.ts';
 import type { SubjectKind } from '../../../../custody/server-vocabulary.ts';
 import {
@@ -127,13 +128,13 @@ const howToDeclare = (options: readonly DeclareOption[]): readonly string[] =>
 
 const howTenantDeclares = (options: readonly DeclareOption[]): string =>
   options.includes('--jurisdiction owner=COUNTRY')
-    ? 'Declare your own jurisdiction with lockholm custody declare --profile NAME --jurisdiction COUNTRY, and ask the operator for the rest.'
+    ? `Declare your own jurisdiction with lockholm custody declare --profile NAME --jurisdiction COUNTRY, and ask the operator for the rest. For COUNTRY, list ${YOUR_COUNTRIES}.`
     : 'Ask the operator to declare these facts.';
 
 const optionMeanings: Readonly<Record<DeclareOption, string>> = {
-  '--jurisdiction COUNTRY': 'COUNTRY is the operator’s country, such as DE.',
+  '--jurisdiction COUNTRY': 'For COUNTRY, list the operator’s country, its parent company’s, and the location of its own machines, such as DE,US.',
   '--provider NAME': 'NAME is the hosting provider.',
-  '--jurisdiction owner=COUNTRY': 'For the owner of the data, give its own jurisdiction, such as owner=FR.',
+  '--jurisdiction owner=COUNTRY': 'For the owner of the data, list its own jurisdictions, such as owner=FR.',
 };
 
 /** Summarises the assumptions in one sentence, followed by the command that replaces them. */
@@ -162,7 +163,7 @@ export const simulation = ({ host, stopped }: Pick<Report, 'host' | 'stopped'>):
 
 export const UNDECLARED = 'To get a more exact answer, declare';
 export const HOW_TO_DECLARE =
-  'The operator runs these commands, with real names in place of NAME and COUNTRY.';
+  `The operator runs these commands, with real names in place of NAME and COUNTRY. For a company, list ${COMPANY_COUNTRIES}.`;
 
 /** Describes each earlier set of declarations, with the period in which it applied. */
 export const formerDeclarationLines = ({

@@ -166,7 +166,7 @@ function factDescription(fact: Fact): string {
     case 'provider':
       return `${who} hosts ${machineText(fact.host)}`;
     case 'account':
-      return `${who} can act as the user ${fact.user}`;
+      return fact.user === TLS_PROXY ? `${who} runs ${thingText(TLS_PROXY)}` : `${who} can act as the user ${fact.user}`;
     case 'net':
       return `${who} can reach ${process} over the network`;
     case 'reachable':
@@ -184,6 +184,7 @@ function factDescription(fact: Fact): string {
     case 'sole':
       return `${who} has the only outside copy`;
     case 'proc':
+      if (fact.process === TLS_PROXY) return `requests reach the server through ${process}`;
       return `${process} ${states[fact.state]} on ${machineText(fact.host)} as the user ${fact.user}`;
     case 'unlocks':
       return `${thingText(fact.secret)} unlocks ${process}`;

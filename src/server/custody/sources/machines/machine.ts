@@ -68,6 +68,7 @@ export async function machineOf(
       ? sealOnKeyHost(state, names, isLeft('seal'))
       : await describeLocalSeal(isLeft('seal') ? withRecoveryCopy(state) : state, data),
     accessKeysInFolder: accessKeys.flat(),
+    ...(recoveryFolder !== null && { hasRecoveryFolder: true }),
     ...(isLeft('credentials') && { hasRecoveryKey: true }),
   };
 }

@@ -13,7 +13,9 @@ import { scanAll } from '../../../platform/database/scan-all.ts';
 import { defineTable } from '../../../platform/database/table.ts';
 import type { Machine, NodeHost } from '../sources.ts';
 
-interface HostRow extends NodeHost {
+type RecordedHost = NodeHost & Pick<Machine, 'hasRecoveryFolder'>;
+
+interface HostRow extends RecordedHost {
   /** The seal's generation, a number that increases with each rotation of the seal. */
   readonly generation: number;
   /** When the host was recorded, in milliseconds since the epoch. */
@@ -38,11 +40,11 @@ export const nodeHostTable = defineTable<HostRow>({
  */
 export async function recordNodeHost(
   rows: Rows,
-  { host, user, seal }: NodeHost,
+  { host, user, seal, hasRecoveryFolder }: RecordedHost,
   generation: number,
   since: number,
 ): Promise<void> {
-  const facts = { host, user, seal, generation };
+  const facts = { host, user, seal, generation, ...(hasRecoveryFolder && { hasRecoveryFolder }) };
   const id = hash('sha256', canonicalJson({ ...facts, seal: { ...seal } }), 'hex');
   if ((await rows.get(nodeHostTable, id)) === undefined)
     await rows.commit(nodeHostTable.insert(id, { ...facts, since })).catch(ignoreConflict);
@@ -51,7 +53,8 @@ export async function recordNodeHost(
 /**
  * Adds the nodes to the description of this machine, if the data has ever been in PostgreSQL. If this server
  * is itself a node (`isNode`), the nodes are added even if the table is empty, because the database's
- * administrator could have deleted its rows.
+ * administrator could have deleted its rows. Each node has its own settings, so a recovery folder or a proxy
+ * counts if any node has one.
  */
 export async function withNodes(
   machine: Machine,
@@ -62,11 +65,17 @@ export async function withNodes(
   const ever = await Array.fromAsync(scanAll(rows, nodeHostTable, ''), ({ value }) => value);
   if (ever.length === 0 && !isNode) return machine;
   if (ever.length === 0) ever.push({ ...machine, generation, since: 0 });
+  const live = (await liveNodes(rows)).map(({ value }) => value);
   const nodes = {
     ever,
     present: ever.filter((each) => each.generation >= generation),
     since: ever.reduce((first, { since }) => Math.min(first, since), Infinity),
-    hasPlainHttp: (await liveNodes(rows)).some(({ value }) => value.isPlainHttp),
+    hasPlainHttp: live.some(({ isPlainHttp }) => isPlainHttp),
   };
-  return { ...machine, nodes };
+  return {
+    ...machine,
+    nodes,
+    ...(ever.some(({ hasRecoveryFolder }) => hasRecoveryFolder) && { hasRecoveryFolder: true }),
+    ...(live.some(({ hasRemoteProxy }) => hasRemoteProxy) && { hasRemoteProxy: true }),
+  };
 }

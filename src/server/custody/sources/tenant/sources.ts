@@ -101,8 +101,8 @@ export async function restrictSources(
 
 /**
  * Returns the HSM clusters in the account's `rows`. The settings also name the machines of other accounts'
- * HSMs, so only the `usable` hosts stay, which may get this account's new HSMs. The one in `hsm-host` also
- * stays if the account has a remote cluster whose row does not record its machines.
+ * HSMs, so only the `usable` hosts stay, which may get this account's new HSMs. The server's default HSM host
+ * (`otherMachine`) also stays if the account has a remote cluster whose row does not record its machines.
  */
 async function restrictClusters(
   clusters: ClusterParts,
@@ -126,10 +126,12 @@ function restrictHistory(
 ): readonly DeclaredSince[] {
   const entries = history.map((entry) => ({
     ...entry,
+    // `event` is the ID of an entry in the operator's audit log, which a tenant cannot read.
     event: '',
     facts: declarationsFor(viewer, entry.facts),
     issuers: redactIssuers(account, entry.issuers ?? []),
   }));
+  // `from` is the entry's time, which always differs.
   return entries.filter((entry, i) => !isDeepStrictEqual(entry, { ...entries[i - 1], from: entry.from }));
 }
 
