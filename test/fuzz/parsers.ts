@@ -42,7 +42,6 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'base/net/proxy.ts',
     'client-tools/aws-report/evaluate/report.ts',
     'client-tools/selectors.ts',
-    'custody/facts-file.ts',
     'server/custody/evaluate/rate/fail-if.ts',
     'keys/seal/file/',
     'verify/approvals/rules-file.ts',

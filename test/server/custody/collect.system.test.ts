@@ -6,7 +6,7 @@ import { assertDefined, parseAccountId } from '../../../src/base/ids.ts';
 import { reportText } from '../../../src/cli/commands/custody/text.ts';
 import type { ReportPage } from '../../../src/server/custody/evaluate/model/report.ts';
 import { reportPage } from '../../../src/server/custody/report-analysis.ts';
-import { type HsmCluster, noHsms } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
+import type { HsmCluster } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
 import { recordExport, recordExportReceipt } from '../../../src/server/services/kms/export-receipts.ts';
 import { alone, both, needs, onlyThrough } from '../../custody/verdicts.ts';
 import { ACCOUNT, startKms, type TestKms } from '../../support/kms.ts';
@@ -21,6 +21,7 @@ import {
   inClusters,
   reporterOf,
   withCredential,
+  noHsms,
 } from './collected.ts';
 import { reportedCells } from './running.ts';
 

@@ -6,7 +6,6 @@ import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
 import {
   type HsmCluster,
   type HsmFacts,
-  noHsms,
 } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
 import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
 import type { KnownBackup, Machine, Sources } from '../../../src/server/custody/sources/sources.ts';
@@ -15,6 +14,17 @@ import { keyRowId } from '../../../src/server/services/kms/key.ts';
 import { recordGeneratedInHsm } from '../../../src/server/services/kms/lineage.ts';
 import { ACCOUNT, REGION, type TestKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
+
+/** The facts of a server without HSMs. */
+export const noHsms: HsmFacts = {
+  names: async () => ({ hosts: [], users: [], processes: [], places: [], secrets: [] }),
+  localDevices: async () => [],
+  hostsForNewHsms: () => [],
+  askExports: async () => new Map(),
+  clustersWithMaterial: async () => undefined,
+  ownerOf: async () => undefined,
+  hours: async () => ({ total: 0, present: 0 }),
+};
 
 export const HOST = 'kms-1';
 export const machine: Machine = {

@@ -14,7 +14,7 @@ import type { CompareEncryptionResponse } from '../../../src/base/aws/shapes/loc
 import { schemaProblems } from '../../../src/base/text/schema.ts';
 import { reportText } from '../../../src/cli/commands/custody/text.ts';
 import { evaluateFacts } from '../../../src/custody/evaluate-facts.ts';
-import { factsSchema, parseFacts } from '../../../src/custody/facts-file.ts';
+import { factsSchema } from '../../../src/custody/facts-file.ts';
 import { isSafe } from '../../../src/custody/levels.ts';
 import { limits } from '../../../src/custody/limits.ts';
 import { toApiRating } from '../../../src/server/custody/evaluate/results.ts';
@@ -51,7 +51,7 @@ test('JSON reports match their schema, and their facts reproduce the verdicts', 
     assert.deepEqual([subject?.name, subject?.aliases, subject?.state], [arn, ['alias/payroll'], 'Enabled']);
     const file = { at: report.validAt.time, facts: subject?.facts };
     assert.deepEqual(schemaProblems(factsSchema(), file), []);
-    assert.ok(evaluateFacts(parseFacts(JSON.stringify(file)), { key: arn }));
+    assert.ok(evaluateFacts(JSON.parse(JSON.stringify(file)), { key: arn }));
     assert.equal(report.validAt.logHead.length, 64);
     const principal = 'arn:aws:iam::000000000000:root';
     const received = [{ principal, dataKeys: 1, plaintexts: 0 }];

@@ -289,14 +289,3 @@ export interface HsmHours {
   /** The number of HSMs that are not deleted. AWS bills each, whatever its state. */
   readonly present: number;
 }
-
-/** The facts of a server without HSMs. */
-export const noHsms: HsmFacts = {
-  names: async () => ({ hosts: [], users: [], processes: [], places: [], secrets: [] }),
-  localDevices: async () => [],
-  hostsForNewHsms: () => [],
-  askExports: async () => new Map(),
-  clustersWithMaterial: async () => undefined,
-  ownerOf: async () => undefined,
-  hours: async () => ({ total: 0, present: 0 }),
-};
