@@ -110,7 +110,10 @@ test('whoever terminates TLS sees the object, and is assumed until declared', as
   assert.equal((await ask('Indian government')).Level, 'no');
   assert.equal(await levelForTenant('Japanese government'), 'until-revoked');
   // The responses of STS contain credentials, with which the proxy could call the server itself.
-  assert.match(await custody(['report', 's3://papers', '--data', data]), /Japanese government +Yes, until revoked +No +Not known, but/);
+  assert.match(
+    await custody(['report', 's3://papers', '--data', data]),
+    /Japanese government +Yes, until revoked +No +Not known, but/,
+  );
   const why = await custody(['ask', 'Edge', 's3://papers', '--why', '--data', data]);
   assert.match(why, /Edge runs the proxy that terminates TLS\./);
   assert.doesNotMatch(why, /user tls-proxy/);

@@ -19,9 +19,9 @@ import {
   HOST,
   hsmKey,
   inClusters,
+  noHsms,
   reporterOf,
   withCredential,
-  noHsms,
 } from './collected.ts';
 import { reportedCells } from './running.ts';
 

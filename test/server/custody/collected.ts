@@ -3,10 +3,7 @@
 import { keyArn, newKeyId, type Region } from '../../../src/base/ids.ts';
 import type { ReporterParts } from '../../../src/server/custody/evaluate/parts.ts';
 import { Reporter } from '../../../src/server/custody/reporter/reporter.ts';
-import {
-  type HsmCluster,
-  type HsmFacts,
-} from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
+import type { HsmCluster, HsmFacts } from '../../../src/server/custody/sources/hsms/hsm-facts.ts';
 import type { Declared } from '../../../src/server/custody/sources/records/declarations.ts';
 import type { KnownBackup, Machine, Sources } from '../../../src/server/custody/sources/sources.ts';
 import { joinChanges, untypedTable } from '../../../src/server/platform/database/table.ts';

@@ -87,10 +87,13 @@ test('a high availability cluster with an HSM host, and its objects in a bucket'
   assert.match(levelsOf(comparison, 'authority:FR'), /^no no no permanently permanently /);
 
   await t.test('the proxy and the recovery folder of another node count', async () => {
-    const ask = (Who: string, Subject = 'alias/managed') => callOperator(data, 'AskCustody', { Who, Subject });
+    const ask = (Who: string, Subject = 'alias/managed') =>
+      callOperator(data, 'AskCustody', { Who, Subject });
     assert.equal((await ask('Japanese government')).Level, 'no');
     assert.notEqual((await ask('seal-holder')).Level, 'permanently');
-    await cluster.add({ args: ['--trusted-proxies', '192.0.2.1', '--recovery-folder', join(folder.path, 'safe')] });
+    await cluster.add({
+      args: ['--trusted-proxies', '192.0.2.1', '--recovery-folder', join(folder.path, 'safe')],
+    });
     assert.equal((await ask('Japanese government')).Level, 'until-revoked');
     // The folder has the database's password beside the seal.
     assert.equal((await ask('seal-holder')).Level, 'permanently');

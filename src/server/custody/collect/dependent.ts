@@ -51,7 +51,11 @@ export async function withDependentFacts(
     ...inTransit,
     ...sessionKeyFacts(machine, facts),
     ...objectKeys,
-    ...formerFacts(context.accessPeriods, [...facts, ...inTransit, ...objectKeys], callers.undeclaredSuppliers),
+    ...formerFacts(
+      context.accessPeriods,
+      [...facts, ...inTransit, ...objectKeys],
+      callers.undeclaredSuppliers,
+    ),
     ...(stolen ? await theftFacts(stolen, { rows, presharedKeys, disks, related, secrets, accounts }) : []),
     ...(context.hasNotices ? await disclosureFacts(rows, related) : []),
     ...callers.questionFacts(question, facts),

@@ -50,11 +50,16 @@ export function tlsProxyFacts({ people, machine }: Context, facts: readonly Fact
  * Returns the exposures of the keys that clients send with their requests (SSE-C). Every company that has
  * ever terminated TLS may have kept them. The operator's own proxy adds no one who lacked that access.
  */
-export function tlsProxyExposures({ people, machine, accessPeriods }: Context, facts: readonly Fact[]): readonly Fact[] {
+export function tlsProxyExposures(
+  { people, machine, accessPeriods }: Context,
+  facts: readonly Fact[],
+): readonly Fact[] {
   const unknown = machine.hasRemoteProxy && !people.isDeclared(TLS_ENDPOINT) ? [TLS_ENDPOINT] : [];
   const companiesOf = (period: AccessPeriod) => [
     ...unknown,
-    ...partiesIn(period.people.each('party').filter(({ kind, owner }) => kind === TLS_ENDPOINT && owner !== OPERATOR)),
+    ...partiesIn(
+      period.people.each('party').filter(({ kind, owner }) => kind === TLS_ENDPOINT && owner !== OPERATOR),
+    ),
   ];
   return factsOfKind(facts, 'mem')
     .filter(({ secret }) => secret.startsWith(customerKeysName('')))

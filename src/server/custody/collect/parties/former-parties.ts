@@ -24,7 +24,12 @@ import type { FormerJurisdiction } from '../../../platform/auth/accounts.ts';
 import { type AccessPeriod, accessSpans, fillFromNext, secretHolders } from '../shared/exposures.ts';
 
 /** A former party of these kinds keeps its kind, so that a question about the provider includes it. */
-const PROVIDER_KINDS: readonly string[] = ['host-provider', 'backup-provider', 'database-provider', TLS_ENDPOINT];
+const PROVIDER_KINDS: readonly string[] = [
+  'host-provider',
+  'backup-provider',
+  'database-provider',
+  TLS_ENDPOINT,
+];
 
 const formerKind = (kind = ''): string => (PROVIDER_KINDS.includes(kind) ? kind : 'former-administrator');
 

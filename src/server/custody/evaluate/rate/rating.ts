@@ -10,7 +10,13 @@ import type { Way } from '../../../../custody/answers.ts';
 import { canObtain } from '../../../../custody/evaluate-facts.ts';
 import { compareLevels, isSafe, isYes, levelText } from '../../../../custody/levels.ts';
 import { limitOf } from '../../../../custody/limits.ts';
-import { isApprovable, KEY_HOST_KEY, OBJECT_BUCKET, TLS_ENDPOINT, UNENCRYPTED } from '../../../../custody/names.ts';
+import {
+  isApprovable,
+  KEY_HOST_KEY,
+  OBJECT_BUCKET,
+  TLS_ENDPOINT,
+  UNENCRYPTED,
+} from '../../../../custody/names.ts';
 import { capitalize, joinWords, namesOf, partyText } from '../../../../custody/party-names.ts';
 import { questions } from '../../../../custody/questions.ts';
 import { labelOfActor, memberName, roleOfActor } from '../model/actor-names.ts';
@@ -37,9 +43,11 @@ export function rateActor(levelRater: LevelRater, actor: Actor): Rating {
   return { ...ratingOf(standing), obtain: abilityTo('M'), use };
 }
 
-/** Whether the actor reads only the API's traffic, whose responses may have credentials that can use the key. */
+/** Whether the actor reads only the API's traffic, in which responses may reveal credentials. */
 const seesResponses = ({ level, by, evaluation, actor }: Standing): boolean =>
-  isYes(level) && by === 'P' && actor.parties.some((party) => [TLS_ENDPOINT, 'network'].includes(evaluation.parties.kind(party)));
+  isYes(level) &&
+  by === 'P' &&
+  actor.parties.some((party) => [TLS_ENDPOINT, 'network'].includes(evaluation.parties.kind(party)));
 
 function abilityOf(standing: Standing): Ability {
   if (isYes(standing.level)) return 'yes';

@@ -132,7 +132,8 @@ const howTenantDeclares = (options: readonly DeclareOption[]): string =>
     : 'Ask the operator to declare these facts.';
 
 const optionMeanings: Readonly<Record<DeclareOption, string>> = {
-  '--jurisdiction COUNTRY': 'For COUNTRY, list the operator’s country, its parent company’s, and the location of its own machines, such as DE,US.',
+  '--jurisdiction COUNTRY':
+    'For COUNTRY, list the operator’s country, its parent company’s, and the location of its own machines, such as DE,US.',
   '--provider NAME': 'NAME is the hosting provider.',
   '--jurisdiction owner=COUNTRY': 'For the owner of the data, list its own jurisdictions, such as owner=FR.',
 };
@@ -162,8 +163,7 @@ export const simulation = ({ host, stopped }: Pick<Report, 'host' | 'stopped'>):
     : [];
 
 export const UNDECLARED = 'To get a more exact answer, declare';
-export const HOW_TO_DECLARE =
-  `The operator runs these commands, with real names in place of NAME and COUNTRY. For a company, list ${COMPANY_COUNTRIES}.`;
+export const HOW_TO_DECLARE = `The operator runs these commands, with real names in place of NAME and COUNTRY. For a company, list ${COMPANY_COUNTRIES}.`;
 
 /** Describes each earlier set of declarations, with the period in which it applied. */
 export const formerDeclarationLines = ({

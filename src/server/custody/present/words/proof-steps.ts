@@ -46,7 +46,10 @@ export function pathSteps(proof: Step, calls: readonly AccessPath[] = []): reado
 }
 
 export const reasonsOf = (facts: readonly Fact[]): PathStep['Because'] =>
-  facts.map((fact) => ({ Text: `${capitalize(factDescription(fact))}.`, Basis: basisText(fact.basis) }));
+  facts.map((fact) => ({
+    Text: `${capitalize(proxyDescription(fact) ?? factDescription(fact))}.`,
+    Basis: basisText(fact.basis),
+  }));
 
 export const callStep = (call: AccessStep, Rule: number): PathStep => ({
   Gain: `${call.action === '' ? 'use these credentials' : `call ${call.action}`}${call.conditions.length > 0 ? ', under a condition' : ''}`,
@@ -153,6 +156,13 @@ export function machineText(host = '-'): string {
   return host === '-' ? 'a machine' : `the machine “${host}”`;
 }
 
+/** Describes the facts that model a TLS proxy as a process of the server, although it runs elsewhere. */
+function proxyDescription(fact: Fact): string | undefined {
+  if (!('user' in fact) || fact.user !== TLS_PROXY) return undefined;
+  const start = 'party' in fact ? `${partyText(fact.party)} runs` : 'requests reach the server through';
+  return `${start} ${thingText(TLS_PROXY)}`;
+}
+
 const states = { run: 'runs', locked: 'is locked', stop: 'is stopped' } as const;
 
 function factDescription(fact: Fact): string {
@@ -166,7 +176,7 @@ function factDescription(fact: Fact): string {
     case 'provider':
       return `${who} hosts ${machineText(fact.host)}`;
     case 'account':
-      return fact.user === TLS_PROXY ? `${who} runs ${thingText(TLS_PROXY)}` : `${who} can act as the user ${fact.user}`;
+      return `${who} can act as the user ${fact.user}`;
     case 'net':
       return `${who} can reach ${process} over the network`;
     case 'reachable':
@@ -184,7 +194,6 @@ function factDescription(fact: Fact): string {
     case 'sole':
       return `${who} has the only outside copy`;
     case 'proc':
-      if (fact.process === TLS_PROXY) return `requests reach the server through ${process}`;
       return `${process} ${states[fact.state]} on ${machineText(fact.host)} as the user ${fact.user}`;
     case 'unlocks':
       return `${thingText(fact.secret)} unlocks ${process}`;
