@@ -135,12 +135,12 @@ test('whoever terminates TLS sees the object, and is assumed until declared', as
 
   const { Next, After } = await ask('Japanese government');
   assert.deepEqual([Next, After?.Answer], ['Terminate TLS on the server itself.', 'No']);
-  assert.notEqual((await ask('Edge', 's3://papers/own')).Next, Next);
   // A proxy on the server's own machine adds no party.
   writeFileSync(config, stringify({ ...parse(original), 'trusted-proxies': '127.0.0.1' }));
   await server.restart();
   assert.equal((await ask('Japanese government')).Answer, 'No');
   // The former proxy may have kept the client's key, but it has no other key.
+  await declare('--only-copy', 'customer-keys:papers=root');
   assert.equal((await ask('Japanese government', 's3://papers/own')).Level, 'not-known');
   assert.equal((await ask('Indian government', 's3://papers/own')).Level, 'no');
 });

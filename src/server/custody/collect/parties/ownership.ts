@@ -154,9 +154,9 @@ function runByOwner(
     (kind === 'approver' || kind === 'seal-holder') && hasForeignJurisdiction(party);
   const isCompany = ({ party, kind }: FactOf<'party'>) =>
     kind === 'seal-holder' &&
-    party !== kind &&
+    ![kind, SLOT_HOLDERS].includes(party) &&
     jurisdictionsOf([party]).length > 0 &&
-    people.each('holder').some((fact) => fact.party === party && fact.secret === SEAL);
+    factsOfKind(facts, 'holder').some((fact) => fact.party === party && fact.secret === SEAL);
   const holders = plainBackupHolders(facts)
     .filter((party) => !hasForeignJurisdiction(party))
     .map((party): FactWithoutBasis => ({ fact: 'party', party, kind: UNKNOWN_ROLE, owner: TENANT }));
