@@ -88,7 +88,7 @@ test('the comparison says what to choose and why, and marks a "what if"', async 
   await page.getByRole('rowheader', { name: /Custom key store on this server.*\$2,337/ }).waitFor();
   await checkPage(page, 'comparison');
   await page.getByRole('button', { name: 'Show the steps' }).click();
-  await page.getByText('lockholm custody declare --self-hosted').waitFor();
+  await page.getByText('lockholm init --public-url').waitFor();
   await blocks('until-revoked').getByRole('button').first().click();
   await answer(page, /^Yes, until revoked\. The key stays in your HSMs, but Example Cloud can use it/);
   await page.getByRole('button', { name: 'Show the path' }).click();

@@ -10,12 +10,14 @@ import {
   optionIdValues,
   type SetUp,
 } from '../../../src/base/aws/shapes/lockholm.ts';
+import { parseStep } from '../../../src/base/text/next-step.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { answerParagraphs } from '../../../src/custody/levels.ts';
 import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
 import { anyCaller, succeeded } from '../../support/any-service.ts';
-import { bucketFlags, searchBucket, startLockholmStore } from '../../support/buckets.ts';
+import { searchBucket, startLockholmStore } from '../../support/buckets.ts';
 import { lockholm } from '../../support/command-line.ts';
+import { freeAddress } from '../../support/free-address.ts';
 import { startProcess, startServer, type TestServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { readCredentials } from '../../system/clients/environment.ts';
@@ -165,7 +167,6 @@ test('the steps to a server on your own machine give the promised level', async 
   closing.defer(() => folder.remove());
   const store = await startLockholmStore();
   closing.defer(() => store.stop());
-  const config = join(folder.path, 'lockholm.yaml');
   const theirs = join(folder.path, 'provider.yaml');
   await run('custody', 'declare', ...(cases[1]?.declare ?? []), '--config', theirs);
   const provider = await startProcess({ args: ['--config', theirs] });
@@ -176,29 +177,36 @@ test('the steps to a server on your own machine give the promised level', async 
     Subject: 'option:default-key',
   });
 
-  const [declaration = '', start = '', ...others] = Steps;
+  const [setUp = '', start = '', ...others] = Steps;
   assert.deepEqual(others, []);
-  const command = declaration.split(': lockholm ')[1]?.replace('YOUR_COUNTRY', 'Germany') ?? assert.fail();
-  await run(...command.split(' '), '--config', config);
-  assert.match(start, /^Start Lockholm .*--tls auto.* objects in a bucket of the provider/);
   const bucket = store.newPrefix();
-  const args = [
-    '--config',
-    config,
-    '--tls',
-    'auto',
-    '--objects',
-    bucket.url,
-    ...bucketFlags('objects', bucket),
-  ];
-  const own = await startProcess({ args });
+  const listen = await freeAddress();
+  const home = join(folder.path, 'own');
+  const values: Readonly<Record<string, string | null>> = {
+    SERVER_URL: `https://${listen}`,
+    SEAL_FILE: join(folder.path, 'seal', 'seal'),
+    BACKUP_FOLDER: join(folder.path, 'backup'),
+    RECOVERY_FOLDER: join(folder.path, 'safe'),
+    BUCKET_URL: bucket.url,
+    BUCKET_ENDPOINT: bucket.endpoint,
+    BUCKET_CREDENTIALS: bucket.credentials,
+    YOUR_COUNTRY: 'Germany',
+  };
+  const [, ...words] = parseStep(setUp).command.split(' ');
+  const init = [...words.map((word) => values[word] ?? word), '--folder', home];
+  const extra = ['--admin-listen', '127.0.0.1:0', ...(bucket.ca === null ? [] : ['--objects-ca', bucket.ca])];
+  const { code, stderr } = await lockholm([...init, ...extra], { env: { HOME: folder.path } });
+  assert.equal(code, 0, stderr);
+  assert.match(start, /^Follow all the steps that lockholm init prints/);
+  const args = ['--config', join(home, 'lockholm.yaml'), '--objects', bucket.url];
+  const own = await startProcess({ data: join(home, 'data'), listen, args });
   closing.defer(async () => void (await own.stop()));
 
   const s3 = new S3({
     endpoint: own.endpoint,
     region: 'us-east-1',
     forcePathStyle: true,
-    credentials: readCredentials(own.credentialsFile),
+    credentials: readCredentials(join(folder.path, 'safe', 'credentials')),
     requestHandler: { httpsAgent: new Agent({ ca: await readFile(authorityPath(own.data)) }) },
   });
   closing.defer(() => s3.destroy());

@@ -156,7 +156,7 @@ test('the HTML page of one key has the next step, and no internal names', async 
   assert.equal(code, 0, stderr);
   const page = await readFile(path, 'utf8');
   assertBalanced(page);
-  assert.match(page, /Next: run Lockholm on your own machine.*lockholm custody declare --self-hosted yes/s);
+  assert.match(page, /Next: run Lockholm on your own machine.*lockholm init .*--self-hosted yes/s);
   assert.match(page, /The operator’s staff is under /);
   assert.match(page, /<p>This assumes that a provider runs the server/);
   // The text in <code> is for typing, and so has the names that commands and settings accept.

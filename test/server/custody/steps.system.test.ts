@@ -31,6 +31,7 @@ class Reader {
   #stopServer = async () => {};
   #flags = '';
   #lastTagCommand = '';
+  #drill = '';
   #hasMoved = false;
   readonly #advice = new Set<string>();
   readonly #values: Record<string, string>;
@@ -43,7 +44,13 @@ class Reader {
       KEY_HOST: own.address,
       KEY_FILE: 'key-host-key',
       SEAL_COPY: 'seal-copy',
-      RECOVERY_FOLDER: join(disk, 'key-host'),
+      RECOVERY_FOLDER: join(disk, 'recovery'),
+      SERVER_URL: `https://${own.address}:4566`,
+      SEAL_FILE: 'seal/seal',
+      BACKUP_FOLDER: 'backup',
+      BUCKET_URL: 's3://store/own',
+      BUCKET_ENDPOINT: `https://${server.address}:4566`,
+      BUCKET_CREDENTIALS: join(server.home, 'data/credentials'),
       PROFILE: 'shop',
       YOUR_COUNTRY: 'DE',
       DATA_FOLDER: 'data',
@@ -168,9 +175,14 @@ class Reader {
       /^Copy the new seal to that disk/,
       () => this.#server.run(`cp data/seal ${this.#values.REMOVABLE_DISK}`),
     ],
-    [/^On your own machine, in a new folder: (.*)/, (command) => this.#own.run(command)],
-    [/^Start Lockholm in that folder, with HTTPS \((.*?)\) .* bucket/, (tls) => this.#startOwnServer(tls)],
-    [/^Copy the data to that server, and delete it here/, () => this.#moveData()],
+    [/^On your own machine, set up a server .*: (lockholm init .*)/, (init) => this.#createOwnServer(init)],
+    [/^Follow all the steps that lockholm init prints/, () => this.#startOwnServer()],
+    [/^Copy the data to the new server/, () => this.#copyData()],
+    [/^Check that the copy is complete, and repeat the restore drill/, () => this.#own.run(this.#drill)],
+    [
+      /^Delete the data on the old server/,
+      () => this.#desk.run(`aws s3 rm ${SUBJECT}/paper ${this.#profile}`),
+    ],
   ];
 
   async #startKeyHost(init: string): Promise<void> {
@@ -197,23 +209,27 @@ class Reader {
   }
 
   /** The old server is the provider's S3 store. */
-  async #startOwnServer(tls: string): Promise<void> {
+  async #createOwnServer(init: string): Promise<void> {
     assert.ok(this.#flags.includes(PUBLIC));
     await this.#server.run('aws s3 mb s3://store');
-    const data = join(this.#server.home, 'data');
-    const store = `--objects s3://store/own --objects-endpoint https://${this.#server.address}:4566 --objects-ca ${authorityPath(data)} --objects-credentials ${data}/credentials`;
-    await this.#own.start(`serve --console-listen off ${tls} ${store}`, SERVING);
+    const authority = authorityPath(join(this.#server.home, 'data'));
+    const printed = await this.#own.run(`${init} --folder own --objects-ca ${authority}`);
+    this.#drill = /lockholm backup drill.*/.exec(printed)?.[0] ?? assert.fail(printed);
+    this.#own.env.LOCKHOLM_CONFIG = 'own/lockholm.yaml';
+  }
+
+  async #startOwnServer(): Promise<void> {
+    await this.#own.start('serve --console-listen off', SERVING);
     this.#hasMoved = true;
   }
 
-  async #moveData(): Promise<void> {
+  async #copyData(): Promise<void> {
     const copy = join(this.#own.home, 'copy');
-    await this.#desk.run(`aws s3 mv ${SUBJECT}/paper ${copy} ${this.#profile}`);
-    await this.#own.run(`${OWN_CREDENTIALS} aws s3 mb ${SUBJECT}; aws s3 mv copy ${SUBJECT}/paper`);
+    await this.#desk.run(`aws s3 cp ${SUBJECT}/paper ${copy} ${this.#profile}`);
+    await this.#own.run(`export AWS_SHARED_CREDENTIALS_FILE=${this.#values.RECOVERY_FOLDER}/credentials
+      aws s3 mb ${SUBJECT}; aws s3 mv copy ${SUBJECT}/paper`);
   }
 }
-
-const OWN_CREDENTIALS = 'export AWS_SHARED_CREDENTIALS_FILE=data/credentials AWS_CONFIG_FILE=data/config;';
 
 /** Starts a server, and declares its set-up as the console's comparison page advises. */
 async function startReader(closing: AsyncDisposableStack, flags: string, setUp: string): Promise<Reader> {

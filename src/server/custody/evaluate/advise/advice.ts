@@ -21,6 +21,7 @@ import { isPresent } from '../../collect/subjects.ts';
 import { groupOfActor, isProviderOrGovernment } from '../model/groups.ts';
 import type { Rating } from '../model/report.ts';
 import { ratingOf } from '../rate/rating.ts';
+import { ownServerSteps } from '../simulate/encryption-option-text.ts';
 import { cutPaths } from './cuts.ts';
 import { stepsAgainstSearch } from './off-server-secrets.ts';
 import {
@@ -133,9 +134,11 @@ function adviceOf(
   simulator: Simulator,
 ): Advice {
   const { collected } = request;
+  // The access keys of this server cannot read data that has moved to another.
+  const keys = option === 'own-server' ? { ...request, credentials: [] } : request;
   const againstSearch =
-    isBySeizure(request) && after.level === 'only-through' ? [stepsAgainstSearch(request)] : [];
-  const steps = [...stepsOf(remediations), ...againstSearch.flatMap((each) => each.steps)];
+    isBySeizure(request) && after.level === 'only-through' ? [stepsAgainstSearch(keys)] : [];
+  const steps = [...requiredSteps(remediations, request), ...againstSearch.flatMap((each) => each.steps)];
   const isProvidersDataLeft =
     option && collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.cause === XKS_CAUSE);
   return {
@@ -168,6 +171,14 @@ function changeText(remediations: readonly Remediation[]): string {
 function suitsKeyHost({ actors, levelRater, machine }: AdviceRequest): boolean {
   const groups = machine.seal.isOnKeyHost ? ['root-attacker', 'stolen-server'] : ['root-attacker'];
   return actors.every((actor) => groups.includes(groupOfActor(levelRater.evaluation, actor)));
+}
+
+/** Returns the steps of a plan. If it protects a new server, that server is set up with a quorum. */
+function requiredSteps(remediations: readonly Remediation[], { audience }: AdviceRequest): readonly string[] {
+  const steps = stepsOf(remediations);
+  if (!remediations.includes(protectNewServer)) return steps;
+  const withoutQuorum = ownServerSteps(audience);
+  return [...ownServerSteps(audience, true), ...steps.filter((step) => !withoutQuorum.includes(step))];
 }
 
 /**

@@ -68,11 +68,12 @@ export function stepsAgainstSearch({ machine, credentials }: AccountKeys) {
   const steps = [
     ...(keys.size > 0
       ? [
-          `A search may find root access keys in your safe, and read the running server with them. ${KEEP_ACCESS} Then deactivate those access keys: ${commands}`,
+          `Optional: a search may find root access keys in your safe, and read the running server with them. ${KEEP_ACCESS} Then deactivate those access keys: ${commands}`,
         ]
       : []),
-    'A search may also find access keys on your people’s computers and in your applications. Use single sign-on and roles instead, whose sessions expire.',
-    'Keep the shares of the seal in different places, so that one search does not find enough of them. Keep the recovery folder and every earlier seal apart from the backups, or beyond this government’s reach.',
+    'Optional: a search may find access keys on your people’s computers and in your applications. Use single sign-on and roles instead, whose sessions expire.',
+    'Optional: keep the shares of the seal in different places, so that one search does not find enough of them. Keep the recovery folder and every earlier seal apart from the backups, or beyond this government’s reach.',
   ];
-  return { impact: keys.size > 0 ? [ENDS_EMERGENCY_ACCESS] : [], steps };
+  const impact = `The steps against a search are optional, and change no answer. ${ENDS_EMERGENCY_ACCESS}`;
+  return { impact: keys.size > 0 ? [impact] : [], steps };
 }

@@ -78,7 +78,7 @@ export const revokeSessions: Remediation = {
 };
 
 export const deactivateAccessKeys = (ids: readonly string[]): Remediation => ({
-  what: 'deactivate its access key',
+  what: 'deactivate the access keys that give this access',
   impact: [
     'Everyone who uses a deactivated access key loses access, including your own profile. Give them new access keys first.',
   ],
@@ -165,12 +165,15 @@ const moveCredentials = ({ machine }: Situation): Remediation => ({
   changeFacts: withoutStoredCredentials,
 });
 
-/** The remediation that follows a move to the owner's own server, which a government could seize. */
+/**
+ * The remediation that accompanies a move to the owner's own server, which a government could seize. Its
+ * quorum is part of that server's setup, whose steps advice.ts puts first.
+ */
 export const protectNewServer: Remediation = {
   what: 'protect that server against seizure',
   impact: [COST_OF_QUORUM],
   steps: [
-    'Set up the new server with lockholm init --seal-needs people, follow the steps that it prints, and keep no access key on that machine.',
+    'Put the new server’s recovery folder in a safe, and keep no access key on that machine: docs/deployment/production-setup.md#4-store-the-recovery-folder.',
   ],
   // Those who can unseal the present server have no share of the new seal.
   changeFacts: (facts) =>
@@ -353,15 +356,21 @@ const moveData = ({ found: { kind, name, disk, earlier = [] }, collected }: Situ
         ...backupSteps(collected).steps,
       ];
 
-const MOVE_TO_OWN_SERVER =
-  'Copy the data to that server, and delete it here. Use a newly generated key there, and do not import the same key material again. The move does not take back anything that was already read or copied. The new server has its own seal, so check its answer for a stolen server too.';
+const COPY_TO_OWN_SERVER = [
+  'Copy the data to the new server. Use a newly generated key there, and do not import the same key material again. The new server has its own seal, so check its answer for a stolen server too.',
+  'Check that the copy is complete, and repeat the restore drill on the new server. Continue only if the drill passes, and restores a state from after the copy.',
+];
+
+const DELETE_ORIGINAL =
+  'Delete the data on the old server. That does not take back anything that was already read or copied.';
 
 const ENCRYPT_IN_GUEST =
   'If the volume must stay here, copy its data instead to a new one that the guest encrypts, for example with LUKS. The guest and its key must be on a machine of yours. Reports cannot see that, and keep this answer.';
 
 const moveToOwnServer = ({ found: { disk }, collected }: Situation): readonly string[] => [
-  MOVE_TO_OWN_SERVER,
+  ...COPY_TO_OWN_SERVER,
   ...(disk?.kind === 'volume' ? [ENCRYPT_IN_GUEST] : []),
+  DELETE_ORIGINAL,
   ...(disk ? [DELETE_DISKS] : ERASE_OBJECTS),
   ...backupSteps(collected).steps,
 ];

@@ -154,16 +154,27 @@ const operatorConnectionSteps = ({ account, isReachable }: Audience): readonly s
   'Move the file hsms.join to that machine, and run there: lockholm login hsms.join --trust-sender --profile PROFILE',
 ];
 
+const NEW_SERVER_OPTIONS =
+  '--public-url SERVER_URL --backup BACKUP_FOLDER --recovery-folder RECOVERY_FOLDER --objects BUCKET_URL --objects-endpoint BUCKET_ENDPOINT --objects-credentials BUCKET_CREDENTIALS';
+
 /**
- * Returns the steps for running your own server. The declaration comes first, because the custody report
- * assumes the worst case for any period without a declaration.
+ * Returns the steps that set up your own server. `lockholm init` cannot be repeated with other answers, so
+ * its command has the backup, the declarations and the kind of seal.
+ *
+ * @param needsQuorum Whether two people must unseal the server, or its key host.
  */
-const ownServerSteps = ({ setUp, hasKeyHost }: Audience): readonly string[] => [
-  `On your own machine, in a new folder: lockholm custody declare --self-hosted yes --provider nobody --jurisdiction ${setUp.YourJurisdictions.join() || 'YOUR_COUNTRY'}`,
-  ...(hasKeyHost
-    ? [
-        'Set up a key host for it on a second machine of yours, and declare that too: docs/deployment/key-host.md.',
-      ]
-    : []),
-  'Start Lockholm in that folder, with HTTPS (--tls auto) and with its objects in a bucket of the provider: docs/deployment/external-object-storage.md.',
-];
+export function ownServerSteps({ setUp, hasKeyHost }: Audience, needsQuorum = false): readonly string[] {
+  const seal = hasKeyHost
+    ? '--machine - --key-file KEY_FILE'
+    : `--seal SEAL_FILE${needsQuorum ? ' --seal-needs people' : ''}`;
+  const declarations = `--self-hosted yes --provider nobody --jurisdiction ${setUp.YourJurisdictions.join() || 'YOUR_COUNTRY'}`;
+  return [
+    ...(hasKeyHost
+      ? [
+          `Set up a key host on a second machine of yours${needsQuorum ? ', with a quorum as the only slot of its seal' : ''}. The next command reads its code: docs/deployment/key-host.md.`,
+        ]
+      : []),
+    `On your own machine, set up a server with a backup, and with its objects in a bucket of the provider (docs/deployment/production-setup.md): lockholm init ${NEW_SERVER_OPTIONS} ${seal} ${declarations}`,
+    'Follow all the steps that lockholm init prints, from starting the new server to the restore drill.',
+  ];
+}
