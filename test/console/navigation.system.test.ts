@@ -143,7 +143,7 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   await sees(page, 'Default encryption');
   await checkAccessibility(page);
   await goTo(page, '/custody');
-  await sees(page, 'What to do first');
+  await sees(page, 'Fix a finding');
   await checkAccessibility(page);
   await goTo(page, `/custody?${question}&if=stopped`);
   await sees(page, 'The US government can order the provider (jurisdiction not declared) to');
@@ -151,7 +151,7 @@ test('the pages with colours of their own pass axe in dark mode, and each starts
   await checkAccessibility(page);
   await page.evaluate('scrollTo(0, 200)');
   await link(page, 'Custody report').first().dispatchEvent('click');
-  await sees(page, 'What to do first');
+  await sees(page, 'Fix a finding');
   assert.equal(await page.evaluate('scrollY'), 0);
   await link(page, 'Printable report').click();
   await sees(page, 'What the answers mean and assume');

@@ -1,6 +1,5 @@
 /**
- * Shows the findings of the account's custody report (risks to its data), and the advice for the most serious
- * one.
+ * Shows the findings of the account's custody report (risks to its data), and the advice for the first one.
  */
 
 import Button from '@cloudscape-design/components/button';
@@ -22,7 +21,7 @@ import './findings.css';
 const FIRST_NAMES = 3;
 const MORE_NAMES = 100;
 
-/** Merges identical findings from several result pages, and sorts them with the most serious first. */
+/** Merges identical findings from several result pages, and sorts them by rank. */
 export function mergeFindings(pages: readonly ListCustodyFindingsResponse[]): readonly Finding[] {
   const alike = Map.groupBy(
     pages.flatMap(({ Findings }) => Findings),
@@ -84,7 +83,13 @@ export function FirstStep({
   if (next && asked.data?.Steps.length === 0)
     return <FirstStep finding={next} labels={labels} others={rest} />;
   return (
-    <Container header={<Header>What to do first</Header>}>
+    <Container
+      header={
+        <Header description="The fix addresses this finding only. Others may still be able to read the data.">
+          Fix a finding
+        </Header>
+      }
+    >
       <Loaded query={asked}>
         {(answer) => (
           <AnswerPanel

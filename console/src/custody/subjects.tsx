@@ -146,9 +146,7 @@ export function SubjectsPage() {
     >
       <Palette>
         {!isComplete && !pages.error && (
-          <StatusIndicator type="loading">
-            Still evaluating. There may be more serious findings.
-          </StatusIndicator>
+          <StatusIndicator type="loading">Still evaluating. There may be more findings.</StatusIndicator>
         )}
         {warnings.length > 0 && <Warnings all={warnings} />}
         {omitted.length > 0 && (
@@ -159,7 +157,10 @@ export function SubjectsPage() {
         {first && (
           <Container
             header={
-              <Header counter={`(${findings.length})`} description="The most serious first.">
+              <Header
+                counter={`(${findings.length})`}
+                description="Risks in your policies and in the server’s setup. For the access of the provider and governments, which may be greater, see the answers below."
+              >
                 Findings
               </Header>
             }

@@ -167,7 +167,7 @@ export type CustodySubject = ValueOf<typeof custodySubject>;
 const warnings = doc(listOf(text), 'Reasons why the answers are less certain than they look.');
 
 const finding = structure({
-  Rank: doc(integer, 'The lowest is the most serious.'),
+  Rank: doc(integer, 'The position of this kind of finding in a report. The lowest comes first.'),
   Title: doc(text, 'The kind of finding.'),
   Text: doc(text, 'The start of a sentence, which the names of the subjects complete.'),
   Actor: doc(text, 'The value for Who in AskCustody, which gives advice.'),
@@ -346,7 +346,7 @@ export const custodyOperations = declareOperations({
     output: structure(
       {
         Subjects: doc(listOf(custodySubject), 'Those that have key material or data.'),
-        Findings: doc(listOf(finding), 'Most serious first.'),
+        Findings: doc(listOf(finding), 'In the order of their ranks.'),
         Omitted: doc(listOf(omittedSubject), 'Subjects that could not be evaluated.'),
         Warnings: warnings,
         Caveats: caveats,

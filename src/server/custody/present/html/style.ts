@@ -31,7 +31,7 @@ thead th { color: var(--soft); font-weight: 600; overflow-wrap: normal; } tbody 
 summary { cursor: pointer; padding: .5rem 0; } details { border-bottom: 1px solid var(--line); }
 .rest { margin-top: 2rem; border-top: 1px solid var(--line); } .subject summary b { margin-right: .4rem; }
 .findings { padding-left: 1.6rem; } .findings li { margin: .4rem 0; } .findings b { color: var(--open); }
-.wide { overflow-x: auto; } .wide table { font-size: .85rem; } .wide th, .wide td { padding: .4rem; } .wide td { overflow-wrap: normal; }
+.wide { overflow-x: auto; } .wide table { font-size: .85rem; } .wide th, .wide td { padding: .4rem; } .wide td { overflow-wrap: normal; } .wide .note { font-size: .75rem; }
 .wide tbody th { min-width: 12rem; } .wide thead th { max-width: 5.5rem; font-size: .72rem; overflow-wrap: break-word; vertical-align: bottom; }
 .path { list-style: none; margin: 1.2rem 0; padding: 0; font-size: .9rem; line-height: 1.35; break-inside: avoid; }
 .path li { position: relative; display: grid; grid-template-columns: 14rem 1fr; gap: .2rem 1rem; padding: .45rem .7rem; border: 1px solid var(--line); border-radius: .4rem; }
@@ -40,6 +40,9 @@ summary { cursor: pointer; padding: .5rem 0; } details { border-bottom: 1px soli
 .legend th { width: 12rem; }
 footer { margin-top: 1.5rem; }
 @media (min-width: 40.01rem), print { .answers th:first-child { width: 40%; } }
+@media screen and (min-width: 60rem) {
+  .wide { position: relative; left: 50%; translate: -50%; width: min-content; min-width: 100%; max-width: calc(100vw - 2.5rem); }
+}
 @media (max-width: 40rem) {
   body { padding: 1.25rem 1rem; } h1 { font-size: 1.5rem; }
   .path li, .path .note { display: block; }

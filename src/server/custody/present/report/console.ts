@@ -26,7 +26,7 @@ export const subjectDetails = (report: Report, subject: SubjectReport) => ({
   Exposures: [...new Set(subject.lineage.flatMap(({ material }) => exposureLines(subject, material)))],
 });
 
-/** Returns the findings about the subjects, the most serious first. */
+/** Returns the findings about the subjects, in the order of their ranks. */
 export const listFindings = (subjects: readonly SubjectReport[]) =>
   findingsOf(subjects).map(({ rank, title, start, actor, subjects: named }) => ({
     Rank: rank,

@@ -1,7 +1,8 @@
 /**
  * Derives the findings at the top of the custody report, such as public buckets or a seal that is stored with
  * the data. Each check examines the finished section about one "subject" (a key, bucket, volume or cluster).
- * Findings are listed with the most serious first.
+ * Findings are listed in the order of the checks. They do not repeat the answers about the provider and
+ * governments, whose access may be greater.
  */
 
 import { CLEAR, type Fact, type FactOf, factsOfKind, TENANT } from '../../../../custody/facts.ts';
@@ -26,7 +27,7 @@ import { type AccessPath, diskStates, type SubjectReport } from '../../evaluate/
 import { shortName } from './text.ts';
 
 export interface Finding {
-  /** The finding's seriousness. The lowest rank is the most serious. */
+  /** The position of the finding's check. The lowest rank is listed first. */
   readonly rank: number;
   readonly title: string;
   /** The beginning of `text`, before the names of the subjects. */
