@@ -150,5 +150,7 @@ export const OWN_HARDWARE = 'nobody';
  * The countries to list for a company, and for the user. Every question about jurisdictions names all three,
  * because the government of an omitted country would get a false "No".
  */
-export const COMPANY_COUNTRIES = 'its own country, its parent company’s, and the location of the machine';
-export const YOUR_COUNTRIES = 'your country, your parent company’s, and the location of your own machines';
+export const COMPANY_COUNTRIES =
+  '(1) its own country, (2) its parent company’s, and (3) the country where the machine stands';
+export const YOUR_COUNTRIES =
+  '(1) your country, (2) your parent company’s, and (3) the countries where your own machines stand';

@@ -44,7 +44,8 @@ interface PanelProps extends AnswerProps {
 /** Shows the verdict, its reason and the next step. A button reveals the commands for that step. */
 export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssumption }: PanelProps) {
   const { Answer, Because, Noticed, Assumed, Supposed } = answer;
-  const { Next, After } = Assumed && onAssumption ? { Next: onAssumption, After: undefined } : answer;
+  const { Next, After, Steps, Impact } =
+    Assumed && onAssumption ? { Next: onAssumption, After: undefined, Steps: [], Impact: [] } : answer;
   const [hasSteps, showSteps] = useState(false);
   return (
     <div className="panel">
@@ -81,17 +82,17 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
             )}
           </p>
           {hasSteps && After?.Limit && !answer.Limit && <Limit text={After.Limit.replace(ALL_LIMITS, '')} />}
-          {After && answer.Impact.length > 0 && (
+          {Impact.length > 0 && (
             <p>
-              <strong>Before you start:</strong> <Prose>{answer.Impact.join(' ')}</Prose>
+              <strong>Before you start:</strong> <Prose>{Impact.join(' ')}</Prose>
             </p>
           )}
-          {After && (
+          {Steps.length > 0 && (
             <Button variant="primary" ariaExpanded={hasSteps} onClick={() => showSteps(!hasSteps)}>
               {hasSteps ? 'Hide the steps' : 'Show the steps'}
             </Button>
           )}
-          {hasSteps && <StepList steps={answer.Steps} />}
+          {hasSteps && <StepList steps={Steps} />}
         </div>
       )}
     </div>

@@ -340,7 +340,7 @@ export const questions: readonly Question[] = [
   {
     key: 'provider-jurisdiction',
     ...jurisdictions,
-    text: `the hosting provider’s jurisdictions, such as LU,US,DE: ${COMPANY_COUNTRIES}`,
+    text: `the hosting provider’s jurisdictions, such as LU,US,DE; list all three: ${COMPANY_COUNTRIES}`,
     applies: ({ provider = OWN_HARDWARE }) => provider !== OWN_HARDWARE,
   },
   {

@@ -5,11 +5,13 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { Answers } from '../../../src/cli/declarations/answers.ts';
+import { supplierNotes } from '../../../src/server/custody/present/report/overview.ts';
+import { compareEncryption } from '../../../src/server/custody/reporter/compare.ts';
 import { ISSUED } from '../../../src/server/platform/audit/views/deliveries.ts';
 import { recordStolenSealEnded, reportTheft } from '../../../src/server/platform/auth/theft.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';
 import { overwriteRow } from '../../support/rows.ts';
-import { reporterOf } from './collected.ts';
+import { reporterOf, sourcesOf } from './collected.ts';
 import { Operator, trustIssuer } from './declaring.ts';
 
 const kms = await startKms();
@@ -73,6 +75,44 @@ test('an issuer is assumed to choose the session tags and the source identity th
 test('an issuer’s jurisdiction can be declared under its URL or its printed name, before anybody says who runs it', async () => {
   for (const name of [URL, `${URL}/`, `issuer ${NAME}`])
     assert.deepEqual(await levels(company({ jurisdiction: [`${name}=DE`] })), ['no', 'until-revoked'], name);
+});
+
+test('the comparison names an identity provider that no encryption option keeps out', async () => {
+  await using closing = new AsyncDisposableStack();
+  const own = await startKms();
+  closing.defer(() => own.stop());
+  await trustIssuer(own, NAME, '*');
+  const operator = company(
+    { provider: 'Nimbus', providerJurisdiction: 'LU' },
+    { issuer: [`${URL}=Acme ID`], jurisdiction: ['Acme ID=US'] },
+  );
+  const given = operator.given({ machine: { signInAccount: ACCOUNT } });
+  await overwriteRow(own.rows, 'account', ACCOUNT, { id: ACCOUNT, name: 'shop', created: 0 });
+  const { Conclusion } = await compareEncryption(sourcesOf(own, given));
+  assert.match(Conclusion, /no encryption option .* Acme ID can sign in .* run your own identity provider/);
+});
+
+test('the report names the identity provider and the keeper of the seal as parts of the provider', async () => {
+  const notesAfter = async (answers: Answers) =>
+    supplierNotes((await reporterOf(kms, company(answers).given()).about(arn)).subjects).join();
+  assert.equal(await notesAfter({ issuer: [`${URL}=us`] }), '');
+  const notes = await notesAfter({ issuer: [`${URL}=Acme ID`], seal: 'Vault', jurisdiction: ['Vault=US'] });
+  assert.match(notes, /Acme ID \(identity provider\)/);
+  assert.match(notes, /Vault \(keeps the seal\)/);
+});
+
+test('a safe answer about a government names the declared countries of the hosting provider', async () => {
+  const given = company({ provider: 'Nimbus', providerJurisdiction: 'LU,US', issuer: [`${URL}=us`] }).given();
+  const { level, caveats } = await reporterOf(kms, given).ask('French government', arn);
+  assert.deepEqual(
+    [level, caveats],
+    [
+      'no',
+      [
+        'This assumes that Nimbus, its parent company and the machine that it hosts are all in LU or US, as declared.',
+      ],
+    ],
+  );
 });
 
 test('a new answer about an issuer replaces the earlier one, with its jurisdiction', async () => {

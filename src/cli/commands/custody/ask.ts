@@ -9,6 +9,7 @@ import {
   type ExplainCustodyResponse,
   whatIfValues,
 } from '../../../base/aws/shapes/lockholm.ts';
+import { parseStep } from '../../../base/text/next-step.ts';
 import { printable } from '../../../base/text/printable.ts';
 import { paragraph } from '../../../base/text/text-layout.ts';
 import { answerParagraphs, levelStyles } from '../../../custody/levels.ts';
@@ -135,9 +136,11 @@ function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions):
  * step. `hint` is appended if that step has commands.
  */
 export function nextParagraphs(found: AskCustodyResponse, hint: string): readonly string[] {
-  const { Answer, Because, Noticed, Assumed, Next, After } = found;
+  const { Answer, Because, Noticed, Assumed, Next, After, Steps } = found;
   const leadIn = Assumed ? 'If the assumption is correct,' : undefined;
   const [, next] = answerParagraphs([Answer, Because, Noticed], Next, After?.Answer, leadIn);
-  const step = After ? `${next} ${hint}`.trim() : next;
+  // A next step that is a single command already ends with that command.
+  const hasMore = Steps.some((each) => !Next.endsWith(parseStep(each).command || each));
+  const step = After || hasMore ? `${next} ${hint}`.trim() : next;
   return [Assumed, step].filter((text) => text !== undefined);
 }

@@ -48,6 +48,8 @@ import { declareAsTenant, JURISDICTION_QUESTION } from './declare-tenant.ts';
 
 const SELF_HOSTED_QUESTION = `Account ${FIRST_ACCOUNT} was created with the server. Is it for your own data, and not a customer’s? yes or no`;
 
+const OWN_ACCOUNTS_QUESTION = 'Which accounts are for your own data, and not a customer’s? A list, or no';
+
 const repeated = (value: string, before: readonly string[] = []) => [...before, value];
 
 const defineCommand = (custody: Command) =>
@@ -67,7 +69,7 @@ const defineCommand = (custody: Command) =>
         .option('--provider <name>', `the hosting provider of the machine, or ${OWN_HARDWARE} if you own it`)
         .option(
           '--provider-jurisdiction <jurisdictions>',
-          `the hosting provider’s jurisdictions, such as LU,US,DE: ${COMPANY_COUNTRIES}`,
+          `the hosting provider’s jurisdictions, such as LU,US,DE; list all three: ${COMPANY_COUNTRIES}`,
         )
         .option(
           '--machine <name>',
@@ -301,8 +303,14 @@ async function promptForAnswers(
   requireTerminal(on.input, instead);
   on.output.write('Press Enter to keep the current answer.\n');
   const own = ownAccounts({ facts });
-  const ownership = own.length === 0 && statesOwnership(facts) ? ['no'] : own;
-  await question('selfHosted', SELF_HOSTED_QUESTION, own.join() === FIRST_ACCOUNT ? ['yes'] : ownership);
+  if (own.some((account) => account !== FIRST_ACCOUNT))
+    await question('selfHosted', OWN_ACCOUNTS_QUESTION, own);
+  else
+    await question(
+      'selfHosted',
+      SELF_HOSTED_QUESTION,
+      statesOwnership(facts) ? [own.length > 0 ? 'yes' : 'no'] : [],
+    );
   await question('jurisdiction', JURISDICTION_QUESTION, jurisdictionsOf(OPERATOR, facts));
   const companies = companiesOn({ facts, host });
   const isOwn = companies.length === 0 && partiesOn('provider', { facts, host }).length > 0;
@@ -315,7 +323,7 @@ async function promptForAnswers(
   if (company !== OWN_HARDWARE)
     await question(
       'providerJurisdiction',
-      `Which jurisdictions apply to ${company}? List ${COMPANY_COUNTRIES}, such as LU,US,DE`,
+      `Which jurisdictions apply to ${company}? List all three: ${COMPANY_COUNTRIES}, such as LU,US,DE`,
       jurisdictionsOf(company, facts),
     );
   await question(

@@ -4,11 +4,13 @@
  */
 
 import { type OptionId, optionIdValues, partyGroupValues } from '../../../../base/aws/shapes/lockholm.ts';
-import type { Actor } from '../../../../custody/actors.ts';
+import { type Actor, actorsOf } from '../../../../custody/actors.ts';
 import { isSafe, type Level } from '../../../../custody/levels.ts';
+import { credentialName, issuerParty } from '../../../../custody/names.ts';
 import type { Collector } from '../../collect/index.ts';
 import { collectEvidence } from '../evidence/evidence.ts';
 import { nameOfActor } from '../model/actor-names.ts';
+import { groupOfActor } from '../model/groups.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
 import type { ReporterParts } from '../parts.ts';
 import { LevelRater } from '../rate/level-rater.ts';
@@ -57,6 +59,8 @@ export interface Comparison {
   readonly seizing: readonly string[];
   /** The easiest option under which they cannot obtain the key. */
   readonly keepsKey: OptionRow | undefined;
+  /** The others who run an identity provider, and so can read the data even on the owner's own server. */
+  readonly identityProviders: readonly string[];
 }
 
 /** Returns the comparison for the account of the reader. */
@@ -93,7 +97,22 @@ export async function evaluateOptions(sources: ReporterParts, collector: Collect
     safe,
     seizing: keptOut.filter(canSeize).map(({ called }) => called),
     keepsKey: firstOption((level) => level === 'until-revoked' || isSafe(level)),
+    identityProviders: raters
+      .filter((_, row) => optionIdValues[row] === 'own-server')
+      .flatMap(identityProvidersIn),
   };
+}
+
+/** Returns the names of the identity providers' operators that have access, except for the owner's people. */
+function identityProvidersIn(levelRater: LevelRater): readonly string[] {
+  const { evaluation } = levelRater;
+  const operators = evaluation.world
+    .each('holder')
+    .flatMap(({ party, secret }) => (secret.startsWith(credentialName(issuerParty(''))) ? party : []));
+  return actorsOf(evaluation)
+    .filter((actor) => operators.includes(actor.id) && groupOfActor(evaluation, actor) !== 'yours')
+    .filter((actor) => !isSafe(levelRater.place(actor).level))
+    .map((actor) => nameOfActor(evaluation, actor));
 }
 
 /**

@@ -20,7 +20,13 @@ import {
   type QuestionOptions,
   type Safeguards,
 } from '../../evaluate/results.ts';
-import { caveatsOf, keyHostCaveats, seizureCaveats, stolenServerCaveats } from '../notes/caveats.ts';
+import {
+  caveatsOf,
+  countryCaveats,
+  keyHostCaveats,
+  seizureCaveats,
+  stolenServerCaveats,
+} from '../notes/caveats.ts';
 import { noteText } from '../notes/collector-notes.ts';
 import { custodianNotes } from '../notes/custodian-notes.ts';
 import { diskNotes } from '../notes/disk-notes.ts';
@@ -79,6 +85,7 @@ export function describeAnswer(
     supposed: supposedSentences(options, found, circumstances),
     caveats: [
       ...seizureCaveats(outcome),
+      ...countryCaveats(outcome),
       ...keyHostCaveats(outcome.isThroughKeyHost),
       ...(isWhatIf ? [] : aboutStolenServer),
       ...caveatsOf(level, found, circumstances, custodians),

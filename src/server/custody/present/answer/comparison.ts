@@ -23,6 +23,9 @@ const WITH_KEY_HOST = [`The answers assume that ${KEY_HOST_IS_SAFE}`, PROTECTS_O
 
 const WITH_HARDWARE = `The answers about the hardware HSM assume that ${HARDWARE_ASSUMPTION}.`;
 
+const NO_SAFE_OPTION =
+  'In this deployment, no encryption option is known to prevent access by the provider and governments.';
+
 export function comparisonTable(comparison: Comparison): Omit<CompareEncryptionResponse, 'Warnings'> {
   const { audience, parties, rows } = comparison;
   return {
@@ -51,11 +54,13 @@ export function comparisonTable(comparison: Comparison): Omit<CompareEncryptionR
  * Returns the conclusion, which names the easiest option that keeps out the provider and all governments
  * while the data is in use.
  */
-function conclusionOf({ audience, safe, seizing, keepsKey }: Comparison): string {
+function conclusionOf({ audience, safe, seizing, keepsKey, identityProviders }: Comparison): string {
   if (isUndeclared(audience.setUp))
     return 'You have not yet declared who runs this server, so the answers assume the worst case: a provider runs it, and every government can order that provider.';
   if (safe === undefined)
-    return 'In this deployment, no encryption option is known to prevent access by the provider and governments.';
+    return identityProviders.length === 0
+      ? NO_SAFE_OPTION
+      : `${NO_SAFE_OPTION} Even on your own machine, ${joinWords(identityProviders)} can sign in as any of your users, and a government can order that. To prevent it, also run your own identity provider.`;
   const seizure = `${capitalize(joinWords(seizing))} can seize a server on your premises and read the data, unless the server needs people to unseal it and stores no credentials.`;
   if (safe.id === optionIdValues[0] && seizing.length > 0)
     return `No provider can read new data without your cooperation, even with default encryption. ${seizure} For existing data, see the answer for each key and bucket.`;

@@ -27,8 +27,7 @@ const noAdviceTexts: Readonly<Record<NoAdviceReason, string>> = {
   'no-change-helps': 'No change would improve this answer while the data is in use.',
 };
 
-const LIMIT_SEARCH =
-  'No change would improve this answer, but you can leave less for a search to find. lockholm custody ask --steps says how.';
+const LIMIT_SEARCH = 'No change would improve this answer, but you can leave less for a search to find.';
 
 export function describeNextStep(step: NextStep): NextStepText {
   switch (step.kind) {

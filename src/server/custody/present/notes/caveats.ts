@@ -10,7 +10,7 @@
 import type { Actor } from '../../../../custody/actors.ts';
 import { isSafe, type Level } from '../../../../custody/levels.ts';
 import { SEAL_SERVICE } from '../../../../custody/names.ts';
-import { joinWords } from '../../../../custody/party-names.ts';
+import { joinWords, partyText } from '../../../../custody/party-names.ts';
 import { DISK_ATTACKER, HARDWARE_ASSUMPTION } from '../../../../custody/server-vocabulary.ts';
 import type { Rules } from '../../../../verify/approvals/rules.ts';
 import type { RulesRecord } from '../../../platform/service/custodians/rules.ts';
@@ -77,6 +77,23 @@ export const seizureCaveats = ({ level, through, canSeizeYourMachine }: Outcome)
   ...(level !== 'permanently' && canSeizeYourMachine ? [SEIZED_WHILE_RUNNING] : []),
   ...(isSafe(level) && (canSeizeYourMachine || through === 'order') ? [SEARCH_FINDS_NOTHING] : []),
 ];
+
+/**
+ * Returns the declared countries of the hosting providers, on which a safe answer about a government rests.
+ * An omitted country, typically that of the machine, makes such an answer false.
+ */
+export function countryCaveats({ level, actor, evaluation }: Outcome): readonly string[] {
+  if (actor.kind !== 'authority' || !isSafe(level)) return [];
+  const { world } = evaluation;
+  const hosts = new Set(world.each('provider').map(({ party }) => party));
+  const declared = world
+    .each('jurisdiction')
+    .filter(({ party }) => hosts.has(party) && evaluation.parties.kind(party) === 'host-provider');
+  return [...Map.groupBy(declared, ({ party }) => party)].map(([party, facts]) => {
+    const countries = joinWords([...new Set(facts.map(({ jurisdiction }) => jurisdiction))], 'or');
+    return `${ASSUMES} ${partyText(party)}, its parent company and the machine that it hosts are all in ${countries}, as declared.`;
+  });
+}
 
 /** Returns the caveats of an answer that is "Yes, until revoked" only because of a key host. */
 export const keyHostCaveats = (isThroughKeyHost: boolean): readonly string[] =>

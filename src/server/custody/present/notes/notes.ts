@@ -212,7 +212,7 @@ function sharedNote(key: KeyRecord, { facts: { facts } }: Circumstances): readon
     credential.startsWith(credentialName('')) && !noOthers.includes(credential);
   if (!factsOfKind(facts, 'accepts').some((accepts) => accepts.key === arn && isOthers(accepts))) return [];
   return [
-    `Other accounts, or issuers of tokens, can use it too: by its key policy, a grant or a role. To see through whom: lockholm policy who-can ${readingActions[key.usage]} ${arn}`,
+    `Another account or an identity provider can use it too, by its key policy, a grant or a role. It counts as an external principal unless it is declared as yours or as a supplier’s. To see through whom: lockholm policy who-can ${readingActions[key.usage]} ${arn}`,
   ];
 }
 

@@ -7,6 +7,7 @@
 import { partyGroupValues } from '../../../../base/aws/shapes/lockholm.ts';
 import { quoteForShell } from '../../../../base/text/printable.ts';
 import { compareLevels, groupByAnswers, isSafe, worstLevel } from '../../../../custody/levels.ts';
+import { IDENTITY_PROVIDER, TLS_ENDPOINT } from '../../../../custody/names.ts';
 import { capitalize, namesOf } from '../../../../custody/party-names.ts';
 import { type RatedParty, type Report, type SubjectReport, toApiRating } from '../../evaluate/results.ts';
 import { arrangementText, shortName } from './text.ts';
@@ -94,6 +95,24 @@ export function askHint(subject: SubjectReport): readonly string[] {
     : [
         `For the access path and the next step: lockholm custody ask ${[who, subject.name].map(quoteForShell).join(' ')}`,
       ];
+}
+
+/** The kinds of supplier that a reader may not expect behind the name "The provider". */
+const UNEXPECTED_SUPPLIERS = [IDENTITY_PROVIDER, TLS_ENDPOINT, 'seal-holder'];
+
+/** Returns a note that names those suppliers, if there are any. */
+export function supplierNotes(subjects: readonly SubjectReport[]): readonly string[] {
+  const names = subjects.flatMap(({ rows, answers }) => {
+    const suppliers = rows.flatMap(({ actor: { id, kind } }) =>
+      id !== kind && UNEXPECTED_SUPPLIERS.includes(kind) ? id : [],
+    );
+    return answers.flatMap(({ actor, group, name }) =>
+      group === 'provider' && suppliers.includes(actor) ? name : [],
+    );
+  });
+  return names.length === 0
+    ? []
+    : [`The answers about the provider include: ${[...new Set(names)].join(', ')}.`];
 }
 
 /** Returns the assumptions about individual subjects on which the overview's answers depend. */

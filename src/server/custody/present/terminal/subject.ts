@@ -6,7 +6,7 @@ import { parseInstruction } from '../../../../base/text/next-step.ts';
 import { printable } from '../../../../base/text/printable.ts';
 import { paragraph, wrapText } from '../../../../base/text/text-layout.ts';
 import { type SubjectReport, toReader } from '../../evaluate/results.ts';
-import { askHint, shownAnswers } from '../report/overview.ts';
+import { askHint, shownAnswers, supplierNotes } from '../report/overview.ts';
 import { aboutText, shortName } from '../report/text.ts';
 import { answerTable, limitLines } from './answers.ts';
 import type { Client } from './client.ts';
@@ -29,7 +29,9 @@ export const subjectText = (
     width,
     '  ',
   ),
-  ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, client)),
+  ...[...supplierNotes([subject]), ...askHint(subject), ...subject.notes].flatMap((line) =>
+    noteText(line, width, client),
+  ),
   '',
 ];
 
