@@ -13,6 +13,7 @@ import {
   OBJECT_KEY,
   SEAL,
   SESSION_KEY,
+  TLS_ENDPOINT,
   UNENCRYPTED,
   VOLUME_KEY,
 } from './names.ts';
@@ -62,9 +63,9 @@ export function doubtOf(
   if (other === undefined) return undefined;
   const { party } = other;
   if (isCopy(other)) return { party, ...KEPT_COPY };
-  const wasOnServer = exposures.some(
-    (each) => each.party === party && [SEAL, SESSION_KEY].includes(each.material),
-  );
+  // For a proxy that terminated TLS, the session key stands for the sessions that it saw.
+  const ofServer = evaluation.parties.kind(party) === TLS_ENDPOINT ? [SEAL] : [SEAL, SESSION_KEY];
+  const wasOnServer = exposures.some((each) => each.party === party && ofServer.includes(each.material));
   return { party, ...(wasOnServer ? KEPT_KEYS : KEPT_CREDENTIALS) };
 }
 

@@ -10,7 +10,7 @@ export const limits: readonly string[] = [
   'Users’ computers are not considered. Anyone who controls one can read what its user can read.',
   'Applications and their access keys are not considered. Anyone who runs, hosts or breaks into an application can read what it can read.',
   'Secrets that people keep, such as access keys, passwords and shares, count only where the server or a declaration places them. People can also be deceived, bribed or searched.',
-  'Data that has been read cannot be taken back. No answer covers copies that a client made, or that you gave to others, for example through a presigned URL.',
+  'Data that has been read cannot be taken back. No answer covers copies that a client or a former proxy made, or that you gave to others, for example through a presigned URL.',
   'Copies that the server has no record of are not considered, such as snapshots of its disk or backups that were made by other means.',
   'The answers about a government cover its own legal orders, and the seizure of backups and of machines that are switched off. Governments also obtain data through each other’s courts. A government that breaks in, or seizes a running server, counts as an attacker with root.',
   'The answers assume that the declared facts are true and complete, and that the software and hardware have no backdoor or exploitable flaw.',
@@ -25,8 +25,8 @@ const CLIENTS = 'users’ computers, applications and their access keys';
 
 /** The omissions that matter most for each kind of party. */
 const omissions: Readonly<Record<PartyGroup, string>> = {
-  provider: 'applications and access keys on the provider’s machines, and copies that it made earlier',
-  government: `${CLIENTS}, secrets that people keep, and requests to other governments`,
+  provider: 'applications and access keys that this party hosts or keeps, and data that it has already seen',
+  government: `${CLIENTS}, secrets that people keep, data that a proxy or another company has already seen, and requests to other governments`,
   'root-attacker': `attacks on ${CLIENTS}`,
   'stolen-server': 'unrecorded copies of the disks, and secrets that people keep',
   'external-principals':

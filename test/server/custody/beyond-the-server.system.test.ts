@@ -9,7 +9,9 @@ import { appendFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs
 import { createServer, request } from 'node:https';
 import { dirname } from 'node:path';
 import { after, test } from 'node:test';
+import { IAM } from '@aws-sdk/client-iam';
 import { S3 } from '@aws-sdk/client-s3';
+import { STS } from '@aws-sdk/client-sts';
 import { parse, stringify } from 'yaml';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { registerCustody } from '../../../src/cli/commands/custody/index.ts';
@@ -27,12 +29,43 @@ const { data, config } = server;
 
 const inFolder = readFileSync(server.credentialsFile, 'utf8');
 const keyOf = (profile: string) => credentialsIn(parseSection(inFolder, profile)) ?? assert.fail(profile);
-const clients: S3[] = [];
+const clients: (S3 | IAM | STS)[] = [];
 after(() => clients.map((client) => client.destroy()));
-function clientOf(profile: string, url = endpoint, ca = server.ca): S3 {
-  const client = new S3({ ...sdkSettings(url, ca, keyOf(profile)), forcePathStyle: true });
+function closedAtEnd<Client extends S3 | IAM | STS>(client: Client): Client {
   clients.push(client);
   return client;
+}
+type Key = ReturnType<typeof keyOf>;
+const clientWith = (key: Key, url = endpoint, ca = server.ca) =>
+  closedAtEnd(new S3({ ...sdkSettings(url, ca, key), forcePathStyle: true }));
+const clientOf = (profile: string, url?: string, ca?: typeof server.ca) =>
+  clientWith(keyOf(profile), url, ca);
+
+async function newSession(key: Key) {
+  const sts = closedAtEnd(new STS(sdkSettings(endpoint, server.ca, key)));
+  const {
+    AccessKeyId = '',
+    SecretAccessKey = '',
+    SessionToken = '',
+  } = (await sts.getSessionToken({})).Credentials ?? {};
+  return { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey, sessionToken: SessionToken };
+}
+
+/** Creates an administrator, and returns its access key. */
+async function newUser(key: Key, UserName: string): Promise<Key> {
+  const iam = closedAtEnd(new IAM(sdkSettings(endpoint, server.ca, key)));
+  await iam.createUser({ UserName });
+  await iam.attachUserPolicy({ UserName, PolicyArn: 'arn:aws:iam::aws:policy/AdministratorAccess' });
+  const { AccessKeyId = '', SecretAccessKey = '' } =
+    (await iam.createAccessKey({ UserName })).AccessKey ?? {};
+  return { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey };
+}
+
+async function runCommands(steps: readonly string[]): Promise<void> {
+  for (const step of steps.filter((each) => each.startsWith('lockholm '))) {
+    const { code, stderr } = await server.run(step.replace('lockholm ', ''));
+    assert.equal(code, 0, stderr);
+  }
 }
 
 const SECRET = 'the salaries of the board';
@@ -116,7 +149,8 @@ test('whoever terminates TLS sees the object, and is assumed until declared', as
   );
   const why = await custody(['ask', 'Edge', 's3://papers', '--why', '--data', data]);
   assert.match(why, /Edge runs the proxy that terminates TLS\./);
-  assert.doesNotMatch(why, /user tls-proxy/);
+  assert.doesNotMatch(why, /user tls-proxy|on the machine/);
+  const session = clientWith(await newSession(keyOf('company')));
 
   // A client sends its own key with each request.
   const SSECustomerKey = randomBytes(16).toString('hex');
@@ -133,12 +167,19 @@ test('whoever terminates TLS sees the object, and is assumed until declared', as
   });
   assert.equal((await ask('Edge', 's3://papers/own')).Level, 'permanently');
 
-  const { Next, After } = await ask('Japanese government');
+  const { Next, After, Steps } = await ask('Japanese government');
   assert.deepEqual([Next, After?.Answer], ['Terminate TLS on the server itself.', 'No']);
   // A proxy on the server's own machine adds no party.
   writeFileSync(config, stringify({ ...parse(original), 'trusted-proxies': '127.0.0.1' }));
   await server.restart();
-  assert.equal((await ask('Japanese government')).Answer, 'No');
+  // The former proxy may have kept the session.
+  assert.equal(await read(session), SECRET);
+  assert.match((await ask('Edge')).Because, /^Edge had credentials that may still work/);
+  await runCommands(Steps);
+  await assert.rejects(read(session), { name: 'ExpiredToken' });
+  const { Answer, Limit = '' } = await ask('Japanese government');
+  assert.equal(Answer, 'No');
+  assert.match(Limit, /data that a proxy or another company has already seen/);
   // The former proxy may have kept the client's key, but it has no other key.
   await declare('--only-copy', 'customer-keys:papers=root');
   assert.equal((await ask('Japanese government', 's3://papers/own')).Level, 'not-known');
@@ -150,12 +191,16 @@ test('the keeper of the recovery folder reads the object, until its access keys 
   await declare('--seal', 'Vault', '--jurisdiction', 'Vault=US');
   const profiles = ['company', 'company-administrator'];
   for (const profile of profiles) assert.equal(await read(clientOf(profile)), SECRET);
+  // The keeper obtains credentials that outlive those in the folder.
+  const user = await newUser(keyOf('company-administrator'), 'svc');
+  const keys = [user, await newUser(user, 'svc2')].map((key) => clientWith(key));
+  const session = clientWith(await newSession(keyOf('company-administrator')));
   const { Answer, Because, After, Steps } = await ask('US government');
   assert.equal(Answer, 'Yes, until revoked');
   assert.match(Because, /can order Vault to .* with an access key from the recovery folder/);
   assert.equal(await levelForTenant('US government'), 'until-revoked');
 
-  assert.match(Steps[0] ?? '', /^Give your administrators single sign-on, or IAM users of their own/);
+  assert.match(Steps[0] ?? '', /^Give your administrators single sign-on/);
   const printed = await custody(['ask', 'US government', 's3://papers/salaries', '--steps', '--data', data]);
   assert.match(printed, /The answer then becomes "[^"]+"\.\n\nNot considered: /);
 
@@ -163,16 +208,30 @@ test('the keeper of the recovery folder reads the object, until its access keys 
   await declare('--seal', 'Bank', '--jurisdiction', 'Bank=DE');
   assert.match((await ask('Bank')).Next, /^Deactivate the access keys in the recovery folder/);
 
-  // A former keeper may still have the access keys.
+  // A former keeper may still have the credentials.
   await declare('--seal', 'Notary', '--jurisdiction', 'Notary=CH');
-  assert.equal((await ask('US government')).Level, 'not-known');
-
-  for (const step of Steps.filter((each) => each.startsWith('lockholm '))) {
-    const { code, stderr } = await server.run(step.replace('lockholm ', ''));
-    assert.equal(code, 0, stderr);
+  async function assertAccess(...clients: readonly S3[]) {
+    for (const client of clients) assert.equal(await read(client), SECRET);
+    assert.equal((await ask('US government')).Level, 'not-known');
+    assert.equal((await ask('Swiss government')).Level, 'until-revoked');
   }
+  await assertAccess();
+  const isOfFolder = (step: string) => profiles.some((profile) => step.endsWith(keyOf(profile).accessKeyId));
+  await runCommands(Steps.filter(isOfFolder));
   for (const profile of profiles)
     await assert.rejects(read(clientOf(profile)), { name: 'InvalidAccessKeyId' });
+  await assertAccess(...keys, session);
+  await runCommands(Steps.filter((step) => !isOfFolder(step)).slice(0, -1));
+  await assertAccess(session);
+  for (const government of ['US government', 'Swiss government'])
+    assert.deepEqual((await ask(government)).Steps, Steps.slice(-1));
+  await runCommands(Steps.slice(-1));
+  for (const client of keys) await assert.rejects(read(client), { name: 'InvalidAccessKeyId' });
+  await assert.rejects(read(session), { name: 'ExpiredToken' });
+  assert.match(
+    (await ask('Notary')).Limit ?? '',
+    /that this party hosts or keeps, and data that it has already seen/,
+  );
   for (const government of ['US government', 'Swiss government'])
     assert.equal((await ask(government)).Level, After?.Level);
 });
@@ -180,11 +239,7 @@ test('the keeper of the recovery folder reads the object, until its access keys 
 test('a tenant’s report asks for its jurisdiction only until the tenant has declared it', async () => {
   const { AccessKey } = await callOperator(data, 'CreateAccount', { Name: 'shop' });
   const { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey } = AccessKey ?? assert.fail();
-  const shop = new S3({
-    ...sdkSettings(endpoint, server.ca, { accessKeyId, secretAccessKey }),
-    forcePathStyle: true,
-  });
-  clients.push(shop);
+  const shop = clientWith({ accessKeyId, secretAccessKey });
   await shop.createBucket({ Bucket: 'goods' });
   await shop.putObject({ Bucket: 'goods', Key: 'prices', Body: 'x' });
   const file = `${folder}-shop`;

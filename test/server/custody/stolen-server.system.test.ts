@@ -151,7 +151,7 @@ test('init declares like the command, and offers a seal that needs people', asyn
   assert.deepEqual(seizure.Steps.slice(-3), Steps);
   assert.match(Impact.join(), /emergency access/);
   const [, deactivation = ''] =
-    /Then deactivate those access keys: (.*)/.exec(Steps.join('\n')) ?? assert.fail();
+    /Then deactivate those access keys, and end all sessions: (.*)/.exec(Steps.join('\n')) ?? assert.fail();
   await shell(`export LOCKHOLM_CONFIG=${config}`, deactivation);
   await assert.rejects(s3.getObject(object), { name: 'InvalidAccessKeyId' });
 });

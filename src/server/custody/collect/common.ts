@@ -29,6 +29,7 @@ import { keyHostWarnings } from './machines/key-hosts.ts';
 import { collectKnownNames } from './parties/known-names.ts';
 import { activeCredentials } from './secrets/credentials.ts';
 import { countWarnings } from './secrets/data-keys.ts';
+import { traceRecoveryKeys } from './secrets/recovery-folder.ts';
 import { Stolen, theftWarnings } from './secrets/stolen.ts';
 import { checkDeclarations } from './shared/declared.ts';
 import { Disks } from './shared/disks.ts';
@@ -57,6 +58,8 @@ export interface Common {
   /** The providers of external object storage that have held objects. */
   readonly contentProviders: readonly ContentProvider[];
   readonly credentials: readonly Credentials[];
+  /** The accounts in which a keeper of the recovery folder may have a valid session. */
+  readonly accountsWithKeeperSessions: readonly string[];
   readonly accounts: ReadonlyMap<string, Account>;
   readonly erasurePending: boolean;
   /** Whether any disclosure under a legal order is on record. */
@@ -115,6 +118,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
   const proxies = await XksProxies.open(rows);
   const lostDeclarations = missingDeclarations(entries, history);
   const stolen = await Stolen.open(rows, accounts);
+  const graph = reach ?? (await Reach.open(sources));
   const common = {
     stolen,
     proxies,
@@ -131,7 +135,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     machine,
     domainKeys,
     backups,
-    credentials,
+    ...(await traceRecoveryKeys(sources, machine, graph.issued, credentials)),
     erasurePending,
     accessPeriods,
     history,
@@ -148,7 +152,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
       accountNames,
       backups,
       credentials: [...credentials, ...proxies.credentials],
-      reach: reach ?? (await Reach.open(sources)),
+      reach: graph,
       hasLostDeclarations: lostDeclarations.length > 0,
     }),
   };

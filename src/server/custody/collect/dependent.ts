@@ -38,7 +38,10 @@ export async function withDependentFacts(
   const stolenFacts = stolenPlaceFacts([...facts, ...inFiles]);
   const together = filesTogetherFacts(context, [...facts, ...inFiles]);
   const inRecovery = recoveryFolderFacts(context, [...facts, ...inFiles]);
-  const inTransit = [...tlsProxyFacts(context, facts), ...tlsProxyExposures(context, facts)];
+  const inTransit = [
+    ...tlsProxyFacts(context, facts),
+    ...tlsProxyExposures(context, callers.reach.issued, facts),
+  ];
   const accounts = [...owners, ...outsiders];
   const presharedKeys = stolen ? stolenPresharedKeys(machine, stolen.before) : [];
   const objectKeys = objectKeyFacts(question, context, [...facts, ...stolenFacts, ...together]);

@@ -21,7 +21,7 @@ export {
   trackedSecrets,
 } from '../sources/index.ts';
 
-export { accessKeysInRecoveryFolder } from './secrets/recovery-folder.ts';
+export { accessKeysOfKeepers } from './secrets/recovery-folder.ts';
 
 // Nodes and key hosts.
 

@@ -169,6 +169,8 @@ export interface Credentials {
   /** The ARN of the key's user, or of the account's root. Absent for the credential of an XKS proxy. */
   readonly principal?: string;
   readonly created: number;
+  /** Set if the key may have been created with the recovery folder's access keys, directly or indirectly. */
+  readonly isFromRecoveryFolder?: true;
 }
 
 export interface Sources {

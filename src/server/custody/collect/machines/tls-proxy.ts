@@ -7,15 +7,25 @@
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { inTransitFacts, partiesIn } from '../../../../custody/defaults.ts';
 import { type Fact, factsOfKind, OPERATOR } from '../../../../custody/facts.ts';
-import { API_PROCESS, customerKeysName, TLS_ENDPOINT, TLS_PROXY } from '../../../../custody/names.ts';
+import {
+  API_PROCESS,
+  credentialName,
+  customerKeysName,
+  SESSION_KEY,
+  TLS_ENDPOINT,
+  TLS_PROXY,
+} from '../../../../custody/names.ts';
 import type { People } from '../../../../custody/people.ts';
-import type { Machine } from '../../sources/index.ts';
-import { type AccessPeriod, exposures, SINCE_ALWAYS } from '../shared/exposures.ts';
+import type { Credentials, Issued, Machine, Sources } from '../../sources/index.ts';
+import { type AccessPeriod, exposures } from '../shared/exposures.ts';
 
 interface Context {
   readonly people: People;
   readonly machine: Machine;
   readonly accessPeriods: readonly AccessPeriod[];
+  readonly sources: Sources;
+  /** The active access keys. */
+  readonly credentials: readonly Credentials[];
 }
 
 /**
@@ -47,11 +57,14 @@ export function tlsProxyFacts({ people, machine }: Context, facts: readonly Fact
 }
 
 /**
- * Returns the exposures of the keys that clients send with their requests (SSE-C). Every company that has
- * ever terminated TLS may have kept them. The operator's own proxy adds no one who lacked that access.
+ * Returns the exposures of the secrets in requests and responses: the keys that clients send (SSE-C), and the
+ * sessions and access keys that the API issues. Every company that terminated TLS at the time may have kept
+ * them. The session key stands for all sessions, because replacing it ends them. The operator's own proxy
+ * adds no one who lacked that access.
  */
 export function tlsProxyExposures(
-  { people, machine, accessPeriods }: Context,
+  { people, machine, accessPeriods, sources, credentials }: Context,
+  issued: Issued,
   facts: readonly Fact[],
 ): readonly Fact[] {
   const unknown = machine.hasRemoteProxy && !people.isDeclared(TLS_ENDPOINT) ? [TLS_ENDPOINT] : [];
@@ -61,7 +74,21 @@ export function tlsProxyExposures(
       period.people.each('party').filter(({ kind, owner }) => kind === TLS_ENDPOINT && owner !== OPERATOR),
     ),
   ];
-  return factsOfKind(facts, 'mem')
-    .filter(({ secret }) => secret.startsWith(customerKeysName('')))
-    .flatMap(({ secret }) => exposures(secret, [SINCE_ALWAYS], accessPeriods, companiesOf));
+  if (accessPeriods.every((period) => companiesOf(period).length === 0)) return [];
+  const accounts = new Map(credentials.map(({ accessKeyId, account }) => [accessKeyId, account]));
+  // For each secret, the time since which it may have passed through a proxy.
+  const since = new Map([[SESSION_KEY, sources.sessionKeysSince()]]);
+  for (const delivery of issued.all) {
+    const account = accounts.get(delivery.accessKeyId ?? '');
+    if (account === undefined) continue;
+    // A former proxy may have created the access key later, with credentials that it had seen.
+    const secret = credentialName(account);
+    since.set(secret, Math.min(since.get(secret) ?? Infinity, issued.beginningOf(delivery)));
+  }
+  return factsOfKind(facts, 'mem').flatMap(({ secret }) => {
+    const time = secret.startsWith(customerKeysName('')) ? 0 : since.get(secret);
+    return time === undefined
+      ? []
+      : exposures(secret, [{ begin: { time, entry: '' } }], accessPeriods, companiesOf);
+  });
 }

@@ -4,7 +4,8 @@ import { providerName } from '../../../../base/aws/issuers.ts';
 import { shellCommand as sh } from '../../../../base/text/printable.ts';
 import { ANYBODY, HIDDEN_ACCOUNT, issuerParty, XKS_PROVIDER } from '../../../../custody/names.ts';
 import { type AccessPath, isRemoved, type Permit, type RemovedPermits } from '../../collect/access.ts';
-import { deactivateAccessKeys, leaveToOperator, type Remediation, revokeSessions } from './remediations.ts';
+import { revokeSessions } from './off-server-secrets.ts';
+import { deactivateAccessKeys, leaveToOperator, type Remediation } from './remediations.ts';
 import type { AdviceRequest } from './simulator.ts';
 
 /**

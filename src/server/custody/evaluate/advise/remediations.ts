@@ -37,7 +37,7 @@ import { type Option, optionNamed, options } from '../simulate/encryption-option
 import { heldByTenant, NEW_KEY, NEW_MATERIAL, tenantsIn } from '../simulate/what-if.ts';
 import { backupSteps } from './backup-steps.ts';
 import { keyHostRemediation } from './key-host-remediation.ts';
-import { deactivate, deactivateRecoveryKeys } from './off-server-secrets.ts';
+import { deactivate, deactivateRecoveryKeys, revokeSessions } from './off-server-secrets.ts';
 import { quorumAdvice } from './quorum-advice.ts';
 import {
   keyHostSealRemediation,
@@ -70,12 +70,6 @@ export interface Situation {
   readonly people: People;
   readonly audience: Audience;
 }
-
-export const revokeSessions: Remediation = {
-  what: trackedSecrets['session-key'].endedBy,
-  impact: ['The sessions of all accounts end, and URLs that were presigned with a session stop working.'],
-  steps: ['lockholm admin domain revoke-sessions --yes'],
-};
 
 export const deactivateAccessKeys = (ids: readonly string[]): Remediation => ({
   what: 'deactivate the access keys that give this access',
@@ -124,15 +118,16 @@ export function remediationsInPlace(situation: Situation, isAgainstSeizure: bool
     ...moveSavedSecrets(situation),
     ...declareSoleHolder(facts),
     ...ifExposed(credentialName(found.account), {
-      ...deactivation,
+      impact: [...deactivation.impact, ...revokeSessions.impact],
       what: trackedSecrets['access-key-secret'].endedBy,
       steps: [
         sh`lockholm account create-access-key ${found.account} --profile-file CREDENTIALS_FILE`,
         'Give every application a new access key.',
         ...deactivation.steps,
+        ...revokeSessions.steps,
       ],
     }),
-    ...deactivateRecoveryKeys(situation),
+    ...deactivateRecoveryKeys(situation, found.account, facts),
     ...ifExposed(SESSION_KEY, revokeSessions),
   ];
 }

@@ -2,7 +2,8 @@
 
 import { assumed, withBasis } from '../../../../custody/basis.ts';
 import { type Fact, factsOfKind } from '../../../../custody/facts.ts';
-import { API_PROCESS, TLS_PROXY } from '../../../../custody/names.ts';
+import { API_PROCESS, SESSION_KEY, TLS_PROXY } from '../../../../custody/names.ts';
+import { revokeSessions } from './off-server-secrets.ts';
 
 /** Returns the remediation after which an eavesdropper on the network sees no data. */
 export function turnOnTls(facts: readonly Fact[]) {
@@ -22,7 +23,9 @@ export function turnOnTls(facts: readonly Fact[]) {
 
 const isOfProxy = (fact: Fact): boolean => 'process' in fact && fact.process === TLS_PROXY;
 
-/** Returns the remediation after which no other machine terminates TLS. */
+const isKeptSession = (fact: Fact): boolean => fact.fact === 'ever' && fact.material === SESSION_KEY;
+
+/** Returns the remediation after which no other machine terminates TLS, or has seen a valid session. */
 export function removeTlsProxy(facts: readonly Fact[]) {
   if (!facts.some(isOfProxy)) return [];
   return [
@@ -30,12 +33,14 @@ export function removeTlsProxy(facts: readonly Fact[]) {
       what: 'terminate TLS on the server itself',
       impact: [
         'The clients of all accounts cannot connect until they trust the server’s own certificate. Behind a load balancer, policies on aws:SourceIp then see the load balancer’s address.',
+        ...revokeSessions.impact,
       ],
       steps: [
         'Let clients connect to the server over HTTPS, directly or through a load balancer that forwards TCP.',
-        'Remove other machines from the setting trusted-proxies, and every party of the kind tls-endpoint from the setting facts. Then restart the server. The proxy may have kept the data and the credentials that it has seen.',
+        'Remove other machines from the setting trusted-proxies, and every party of the kind tls-endpoint from the setting facts. Then restart the server. The proxy may have kept the data that it has seen.',
+        ...revokeSessions.steps,
       ],
-      changeFacts: (all: readonly Fact[]) => all.filter((fact) => !isOfProxy(fact)),
+      changeFacts: (all: readonly Fact[]) => all.filter((fact) => !isOfProxy(fact) && !isKeptSession(fact)),
     },
   ];
 }

@@ -33,6 +33,16 @@ export class Issued {
     return new Set(Array.from(this.#chainOf(delivery), ({ holder }) => holder));
   }
 
+  /**
+   * Returns those of `holdersOf` that called before anyone else had obtained their credentials through the
+   * API. For a user or a root user, this means an access key that the operator created.
+   */
+  firstHoldersOf(delivery: Delivery): readonly string[] {
+    const isFirst = ({ holder, first }: Delivery) =>
+      !this.#byPrincipal.get(holder)?.some((earlier) => earlier.holder !== holder && earlier.first < first);
+    return [...this.#chainOf(delivery)].filter(isFirst).map(({ holder }) => holder);
+  }
+
   /** Returns when the earliest of the holders from `holdersOf` got its credentials, in ms since the epoch. */
   beginningOf(delivery: Delivery): number {
     return this.#chainOf(delivery)
