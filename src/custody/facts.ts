@@ -147,7 +147,7 @@ export type Basis =
   | { readonly basis: 'assumed'; readonly because: string; readonly cause?: AssumptionCause };
 
 /** Codes for the assumptions that a report treats specially. `because` is only for display. */
-export type AssumptionCause = 'files-together' | 'importer-only' | 'holders-are-yours';
+export type AssumptionCause = 'earlier-seal' | 'files-together' | 'importer-only' | 'holders-are-yours';
 
 type ValueOf<F> = F extends 'count' ? number : F extends readonly (infer Word)[] ? Word : string;
 type Optional<Fields> = { [K in keyof Fields]: Fields[K] extends `${string}?` ? K : never }[keyof Fields];

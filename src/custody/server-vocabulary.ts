@@ -51,6 +51,9 @@ export const deviceWith = (stored: readonly FactOf<'stored'>[], secret: string):
 /** Whether the fact holds only because files are stored together. */
 export const isFromColocatedFiles = ({ basis }: Fact): boolean => isAssumed(basis, 'files-together');
 
+/** Whether the fact is the assumption that a place has an earlier seal, which opens without shares. */
+export const isAssumedSeal = ({ basis }: Fact): boolean => isAssumed(basis, 'earlier-seal');
+
 /** Whether the fact is the assumption that the owner has the only original of an imported key. */
 export const isImportersOnly = ({ basis }: Fact): boolean => isAssumed(basis, 'importer-only');
 

@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
+import { TAKE_RECOVERY_FOLDER } from '../../../src/custody/seal-steps.ts';
 import { findingsOf } from '../../../src/server/custody/present/report/findings.ts';
 import { findFilesTogether } from '../../../src/server/custody/sources/machines/colocated-files.ts';
 import type { KnownBackup } from '../../../src/server/custody/sources/sources.ts';
@@ -83,6 +84,30 @@ test('the thief of a backup has a seal that is on its disk, also through a link'
   assert.deepEqual([next, promised?.level], ['Keep the seal apart from the backup.', 'only-through']);
   const titles = findingsOf((await server.about(arn)).subjects).map(({ title }) => title);
   assert.deepEqual(titles, ['Secrets stored with a backup', 'Server unseals automatically']);
+});
+
+test('an answer says that it assumes an earlier seal, or a keeper, that needs no shares', async () => {
+  const slots = ['quorum-1'];
+  const seal = { path: '/seal/seal', isThere: true, inDataFolder: false, slots, heldSlots: slots };
+  const connected = reporterOf(kms, {
+    machine: { seal: { ...seal, earlierSealSteps: [TAKE_RECOVERY_FOLDER] }, accessKeysInFolder: [] },
+  });
+  const { level, caveats, proof } = await connected.ask('stolen-server', arn);
+  assert.equal(level, 'permanently');
+  assert.match(caveats.join(), /an earlier seal.* opens without shares/);
+  assert.match(JSON.stringify(proof), /There may be a copy/);
+  const titles = findingsOf((await connected.about(arn)).subjects).map(({ title }) => title);
+  assert.deepEqual(titles, ['Earlier seal may be on the machine']);
+
+  const kept = reporterOf(kms, {
+    machine: { seal: { ...seal, isThere: false, needsQuorum: true }, accessKeysInFolder: [] },
+    declared: [
+      declare('party', { party: 'Vault', kind: 'seal-holder', owner: 'Vault' }),
+      declare('holder', { party: 'Vault', secret: 'seal' }),
+      declare('reader', { party: 'Vault', place: 'data-folder' }),
+    ],
+  });
+  assert.match((await kept.ask('Vault', arn)).caveats.join(), /Vault has enough shares, or an earlier seal/);
 });
 
 test('public access alone does not make a backup a finding', { skip }, async () => {

@@ -124,7 +124,7 @@ test('a new answer about an issuer replaces the earlier one, with its jurisdicti
 
 test('a company that once ran the issuer may have kept what its sessions read', async () => {
   const role = `${ACCOUNT}/AROAEXAMPLE`;
-  const us = async (read: number) => {
+  const reporterAfter = (read: number) => {
     const session = { holder: `issuer ${NAME}`, of: role, first: read, last: read };
     const deliveries = async (topic: string) =>
       topic === ISSUED ? [session] : topic === arn ? [{ holder: role, of: '', first: read, last: read }] : [];
@@ -139,9 +139,21 @@ test('a company that once ran the issuer may have kept what its sessions read', 
       .declare({})
       .declare({ issuer: [`${URL}=us`] });
     const sources = { deliveries, now: () => now + 10 };
-    return (await reporterOf(kms, operator.given({ sources })).ask('US government', arn)).level;
+    return reporterOf(kms, operator.given({ sources }));
   };
-  assert.deepEqual([await us(now + 2), await us(now + 5)], ['not-known', 'no']);
+  const during = reporterAfter(now + 2);
+  const { level, because } = await during.ask('US government', arn);
+  assert.equal(level, 'not-known');
+  // The reader may have been one of the company's own users.
+  assert.match(because, /may have received plaintext/);
+  // The paths of other parties do not explain the doubt.
+  assert.deepEqual((await during.explain(arn, 'US government')).paths, []);
+  assert.equal((await reporterAfter(now + 5).ask('US government', arn)).level, 'no');
+});
+
+test('a proof does not say that an issuer has the credentials of itself', async () => {
+  const { proof } = await reporterOf(kms, company().given()).ask(`issuer ${NAME}`, arn);
+  assert.match(JSON.stringify(proof), /can sign its own tokens/);
 });
 
 test('a company that is declared for a misspelled issuer does not get a "No"', async () => {

@@ -54,7 +54,7 @@ export async function findRecipients(
   const unrecorded = hasGap ? possibleReaders(parts.reach, related) : [];
   const settleRead = question.bucketKeys?.length ? LATER_OBJECTS : NEW_DATA;
   return [
-    ...doubts(readers, 'has received plaintext or a data key, and may have kept it', settleRead),
+    ...doubts(readers, 'may have received plaintext or a data key, and kept it', settleRead),
     ...doubts(byProxy.provider, 'may have kept data keys that it received through an XKS proxy').map(
       (each) => ({ ...each, cause: XKS_CAUSE }),
     ),

@@ -70,15 +70,19 @@ const placeFacts = (people: People, { host }: Machine, place: string, kind: stri
     ...people.serversUser.map((party): FactWithoutBasis => ({ fact: 'reader', party, place })),
   );
 
+const EARLIER_SEAL =
+  'an earlier seal may be on the machine, such as in the recovery folder, and need no shares';
+
 function sealFacts(people: People, machine: Machine): readonly Fact[] {
   const { seal } = machine;
   const isRemote = needsAnotherMachine(seal, people);
   const place = isRemote ? SEAL_SERVICE : seal.inDataFolder ? DATA_FOLDER : SEAL_FILE;
+  // The server cannot check the copy in the recovery folder, or the remnants of a removed slot.
+  const isOnlyEarlier = seal.earlierSealSteps !== undefined && seal.slots?.every(isQuorum) === true;
+  const basis = isOnlyEarlier ? assumed(EARLIER_SEAL, 'earlier-seal') : recorded('store');
   return [
     ...(place === DATA_FOLDER ? [] : placeFacts(people, machine, place, isRemote ? REMOTE_SERVICE : 'seal')),
-    ...(seal.needsQuorum
-      ? []
-      : withBasis(recorded('store'), { fact: 'stored', secret: SEAL, place, under: CLEAR })),
+    ...(seal.needsQuorum ? [] : withBasis(basis, { fact: 'stored', secret: SEAL, place, under: CLEAR })),
   ];
 }
 

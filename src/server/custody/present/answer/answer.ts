@@ -36,7 +36,7 @@ import { type LogFacts, witnessNotes } from '../report/witnesses.ts';
 import { pathSteps } from '../words/proof-steps.ts';
 import { describeAssumed, describeNextStep, type NextStepText } from './next-step.ts';
 import { decidingStep } from './path-phrase.ts';
-import { type Notice, noticeOf, pathSentence } from './sentences.ts';
+import { type Notice, noticeOf, pathSentence, sealCaveats } from './sentences.ts';
 
 interface Reason extends Notice {
   readonly because: string;
@@ -85,6 +85,7 @@ export function describeAnswer(
     supposed: supposedSentences(options, found, circumstances),
     caveats: [
       ...seizureCaveats(outcome),
+      ...sealCaveats(outcome),
       ...countryCaveats(outcome),
       ...keyHostCaveats(outcome.isThroughKeyHost),
       ...(isWhatIf ? [] : aboutStolenServer),

@@ -37,6 +37,8 @@ export function explanationOf(evaluated: EvaluatedPaths, actor: string): Explana
     others: level === 'only-through' && others.length === 0 ? ['tenant'] : others,
     steps: pathSteps(step, circumstances.paths),
   });
+  // The paths behind a "No" or a "Not known" are those of other parties.
+  const hasPaths = level !== 'no' && level !== 'not-known';
   return {
     subject: found.name,
     actor,
@@ -50,8 +52,7 @@ export function explanationOf(evaluated: EvaluatedPaths, actor: string): Explana
       ...(limit ? [limit] : []),
     ].join(' '),
     inFull: cell.inFull,
-    // The paths behind a "No" are those of other parties.
-    paths: level === 'no' ? [] : evaluated.paths.map(describePath),
-    ...(fromNextStart && level !== 'no' && { fromNextStart: fromNextStart.map(describePath) }),
+    paths: hasPaths ? evaluated.paths.map(describePath) : [],
+    ...(fromNextStart && hasPaths && { fromNextStart: fromNextStart.map(describePath) }),
   };
 }

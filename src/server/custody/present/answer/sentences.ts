@@ -9,12 +9,12 @@ import type { Actor } from '../../../../custody/actors.ts';
 import { ruleNumbers as rules } from '../../../../custody/clause.ts';
 import type { EvaluatedFacts } from '../../../../custody/evaluate-facts.ts';
 import type { Step } from '../../../../custody/explain.ts';
-import { OPERATOR } from '../../../../custody/facts.ts';
+import { type FactOf, factsOfKind, OPERATOR } from '../../../../custody/facts.ts';
 import { isYes, levelOf } from '../../../../custody/levels.ts';
-import { ANYBODY, HIDDEN_ACCOUNT, presentPartyName } from '../../../../custody/names.ts';
+import { ANYBODY, HIDDEN_ACCOUNT, presentPartyName, SEAL } from '../../../../custody/names.ts';
 import { capitalize, namesOf, partyText, UNDECLARED_AUTHORITY } from '../../../../custody/party-names.ts';
 import { canHaveJurisdiction } from '../../../../custody/placeholders.ts';
-import { SEIZING_PARTY } from '../../../../custody/server-vocabulary.ts';
+import { isAssumedSeal, SEIZING_PARTY } from '../../../../custody/server-vocabulary.ts';
 import {
   type AccessPath,
   groupOfActor,
@@ -23,6 +23,7 @@ import {
   nameOfActor,
   type Outcome,
 } from '../../evaluate/results.ts';
+import { ASSUMES } from '../report/text.ts';
 import {
   allSteps,
   decidingStep,
@@ -140,6 +141,23 @@ function reasonForDoubt({ evaluation, actor, doubt }: Outcome, calls: readonly A
   return actor.kind === 'authority'
     ? `${capitalize(name)} can order ${member}, who ${because}.`
     : `${capitalize(member)} ${because}.`;
+}
+
+/**
+ * Returns the caveat of a "Yes" that needs the seal, if the present seal needs shares. The server cannot see
+ * whether an earlier seal opens without them, or what a declared holder of the seal has.
+ */
+export function sealCaveats({ level, proof, evaluation }: Outcome): readonly string[] {
+  const facts = proof && isYes(level) ? allSteps(proof).flatMap((step) => step.facts) : [];
+  if (facts.some(isAssumedSeal))
+    return [`${ASSUMES} an earlier seal, such as one in the recovery folder, opens without shares.`];
+  const holder = factsOfKind(facts, 'holder').find(
+    ({ secret, basis }) => secret === SEAL && basis.basis === 'declared',
+  );
+  const isOnMachine = (fact: FactOf<'stored'>) => fact.secret === SEAL && !isAssumedSeal(fact);
+  return holder && !evaluation.world.each('stored').some(isOnMachine)
+    ? [`${ASSUMES} ${partyText(holder.party)} has enough shares, or an earlier seal that opens without them.`]
+    : [];
 }
 
 /** Whether the owner would notice an access. */

@@ -21,6 +21,7 @@ import { joinWords, namesOf, partyText } from '../../../../custody/party-names.t
 import {
   BACKUP_ATTACKER,
   DISK_ATTACKER,
+  isAssumedSeal,
   isFromColocatedFiles,
 } from '../../../../custody/server-vocabulary.ts';
 import { type AccessPath, diskStates, type SubjectReport } from '../../evaluate/results.ts';
@@ -51,6 +52,8 @@ interface Check {
 
 const when = (holds: boolean, text: string): readonly string[] => (holds ? [text] : []);
 
+const EARLIER_SEAL = 'Earlier seal may be on the machine';
+
 const provider = (): string => 'provider';
 /** Returns the party whose name begins the sentence. */
 const outsider = ({ rows }: SubjectReport, start: string): string =>
@@ -60,8 +63,8 @@ const outsider = ({ rows }: SubjectReport, start: string): string =>
     .reduce((a, b) => (b.length > a.length ? b : a), '') || ANYBODY;
 
 /**
- * Returns two checks for a secret that is in plaintext on a stolen server. The title is `inData` if the
- * secret is in the data folder, and `elsewhere` otherwise.
+ * Returns the checks for a secret that is in plaintext on a stolen server. The title is `inData` if the
+ * secret is in the data folder, and `elsewhere` otherwise. A seal that is only assumed has its own title.
  */
 function byPlace(
   inData: string,
@@ -72,9 +75,10 @@ function byPlace(
   const titleOf = (subject: SubjectReport) => {
     const copies = stolenInClear(subject.facts).filter(({ secret }) => secret === secretOf(subject));
     if (copies.length === 0) return undefined;
-    return copies.some(({ place }) => place === DATA_FOLDER) ? inData : elsewhere;
+    if (copies.some(({ place }) => place === DATA_FOLDER)) return inData;
+    return copies.some(isAssumedSeal) ? EARLIER_SEAL : elsewhere;
   };
-  return [inData, elsewhere].map((title) => ({
+  return [inData, elsewhere, EARLIER_SEAL].map((title) => ({
     title,
     find: (subject) => (titleOf(subject) === title ? find(subject) : []),
   }));
@@ -154,7 +158,7 @@ const checks: readonly Check[] = [
         isUnderSeal(facts) &&
           // The attacker with a stolen server needs no help to obtain the key material (question M).
           rows.some(({ actor, cells }) => actor.id === DISK_ATTACKER && cells.M.answer === 'alone'),
-        'a stolen machine has all that is needed to decrypt',
+        `a stolen machine ${facts.some(isAssumedSeal) ? 'may have' : 'has'} all that is needed to decrypt`,
       ),
   ),
   ...byPlace(

@@ -16,6 +16,7 @@ import {
   hsmName,
   hsmStoreName,
   isApprovable,
+  issuerOfParty,
   KEPT_RECOVERY_FOLDER,
   OWN_CLUSTER,
   OWN_MACHINE,
@@ -23,6 +24,7 @@ import {
   TLS_PROXY,
 } from '../../../../custody/names.ts';
 import { capitalize, partyText } from '../../../../custody/party-names.ts';
+import { isAssumedSeal } from '../../../../custody/server-vocabulary.ts';
 import type { AccessPath, AccessStep, Permit } from '../../evaluate/results.ts';
 
 /**
@@ -47,7 +49,7 @@ export function pathSteps(proof: Step, calls: readonly AccessPath[] = []): reado
 
 export const reasonsOf = (facts: readonly Fact[]): PathStep['Because'] =>
   facts.map((fact) => ({
-    Text: `${capitalize(proxyDescription(fact) ?? factDescription(fact))}.`,
+    Text: `${capitalize(proxyDescription(fact) ?? issuerDescription(fact) ?? factDescription(fact))}.`,
     Basis: basisText(fact.basis),
   }));
 
@@ -163,6 +165,12 @@ function proxyDescription(fact: Fact): string | undefined {
   return `${start} ${thingText(TLS_PROXY)}`;
 }
 
+/** Describes the fact that an OIDC issuer holds its own credentials. */
+const issuerDescription = (fact: Fact): string | undefined =>
+  fact.fact === 'holder' && issuerOfParty(fact.party) && fact.secret === credentialName(fact.party)
+    ? `${partyText(fact.party)} can sign its own tokens`
+    : undefined;
+
 const states = { run: 'runs', locked: 'is locked', stop: 'is stopped' } as const;
 
 function factDescription(fact: Fact): string {
@@ -214,7 +222,7 @@ function factDescription(fact: Fact): string {
     case 'opens':
       return `${thingText(fact.secret)} can read ${thingText(fact.place)}`;
     case 'stored':
-      return `there is a copy in ${thingText(fact.place)}, ${fact.under === CLEAR ? 'unencrypted' : `encrypted under ${thingText(fact.under)}`}`;
+      return `there ${isAssumedSeal(fact) ? 'may be' : 'is'} a copy in ${thingText(fact.place)}, ${fact.under === CLEAR ? 'unencrypted' : `encrypted under ${thingText(fact.under)}`}`;
     case 'material':
     case 'object':
       return `the data is encrypted under ${thingText(fact.material)}`;
