@@ -131,8 +131,16 @@ export class PausedUploads implements Disposable {
       expected += piece.length;
       request.write(piece);
     }
+    // On a slow machine, the first uploads would reach the server's idle timeout before it has read the last.
+    const keepAlive = setInterval(() => {
+      for (const { request } of this.#uploads) request.write(content.subarray(0, 1));
+    }, 10_000);
     const wait = createBackoff();
-    while (this.#read('io', 'rchar') < expected && this.ended.length === 0) await wait();
+    try {
+      while (this.#read('io', 'rchar') < expected && this.ended.length === 0) await wait();
+    } finally {
+      clearInterval(keepAlive);
+    }
     return (this.#read('status', 'VmHWM') - before) / KIB;
   }
 
