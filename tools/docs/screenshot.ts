@@ -42,7 +42,7 @@ closing.defer(async () => void (await server.stop()));
 const browser = closing.use(await launchBrowser());
 
 const page = await browser.newPage({
-  viewport: { width: 1420, height: 1000 },
+  viewport: { width: 1420, height: 1100 },
   deviceScaleFactor: 1.5,
   reducedMotion: 'reduce',
 });
