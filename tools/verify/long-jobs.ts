@@ -12,6 +12,7 @@ const LONG_FILES = [
   'test/console/large-bucket.system.test.ts',
   'test/console/tour.system.test.ts',
   'test/server/custody/set-ups.system.test.ts',
+  'test/server/durability/backup/bucket.system.test.ts',
   'test/server/durability/backup/volume-host.system.test.ts',
   'test/server/platform/bucket/objects.system.test.ts',
   'test/system/clients/bun-and-cli-v2.system.test.ts',

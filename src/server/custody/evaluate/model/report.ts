@@ -47,7 +47,7 @@ export interface Rating {
   readonly answer: string;
   /** Such as `can use the key`. */
   readonly how: string;
-  /** What a "No" or an "Only through" does not consider. Absent for other answers. */
+  /** The limits of a "No" or an "Only through". Absent for other answers. */
   readonly limit?: string;
   /**
    * Whether the party can obtain the key, and use it, without the owner. They are set in tables of parties,
