@@ -321,6 +321,8 @@ test('the pages of a key and of a bucket list who has access', async (t) => {
   await checkPage(page, 'key-access');
 
   await goTo(page, '/buckets/drop-box');
+  // The key's page has a tab of the same name, and stays until the bucket's page has loaded.
+  await page.getByRole('tab', { name: 'Objects' }).waitFor();
   await page.getByRole('tab', { name: 'Who has access' }).click();
   await row(page, ':root').getByText('directly').waitFor();
   assert.equal(await row(page, partner).count(), 0);

@@ -332,8 +332,10 @@ test('10,000 keys with aliases cost one call for each page of a listing, and non
   });
   await link(page, 'Customer managed keys').click();
   await sees(page, '(10,000)');
+  const count = (name: string) => calls.filter((each) => each === name).length;
+  // Each page has its own timeout, because a busy machine needs more than one timeout for all of them.
+  while (count('ListAliases') < 100) await page.waitForEvent('response');
   await page.getByRole('searchbox').fill('tenant-9999');
   await row(page, idOf(9999)).waitFor();
-  const count = (name: string) => calls.filter((each) => each === name).length;
   assert.deepEqual(['ListKeyInventory', 'ListAliases', 'DescribeKey'].map(count), [10, 100, 0]);
 });
