@@ -1,6 +1,5 @@
 /** Which code may import which. ARCHITECTURE.md explains the folders. All paths are relative to src/. */
 
-import { posix } from 'node:path';
 import { services } from '../../src/server/services/index.ts';
 import { readEntryFiles } from '../../tools/subsystems/entry-files.ts';
 
@@ -194,11 +193,9 @@ export const computesCustodyAnswers = (path: string): boolean =>
     'server/custody/evaluate/',
   ]) && !isInAny(path, ['server/custody/evaluate/results.ts', 'server/custody/evaluate/model/']);
 
-/** Returns why the file may not import the specifier, or undefined if it may. */
-export function forbiddenImport(from: string, specifier: string): string | undefined {
-  if (!specifier.startsWith('.')) return undefined;
-  const to = posix.join(posix.dirname(from), specifier);
-  if (to.startsWith('..')) return `${from} imports ${specifier}, which is outside src/`;
+/** Returns why the file `from` may not import the file `to`, or undefined if it may. */
+export function forbiddenImport(from: string, to: string): string | undefined {
+  if (to.startsWith('..')) return `${from} imports ${to}, which is outside src/`;
   // The entry point composes the command line and the server.
   const breach =
     (from === 'main.ts' ? undefined : breachOfFolders(from, to)) ??

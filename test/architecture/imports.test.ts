@@ -1,28 +1,109 @@
 import assert from 'node:assert/strict';
 import { isBuiltin } from 'node:module';
-import { dirname, extname, join, relative } from 'node:path/posix';
 import { test } from 'node:test';
 import { programs } from '../../src/base/program-file.ts';
+import { packageOf, resolveImport } from '../../tools/imports/resolve.ts';
 import { readEntryFiles } from '../../tools/subsystems/entry-files.ts';
-import { computesCustodyAnswers, folders, forbiddenImport } from './import-direction.ts';
+import { folders, forbiddenImport } from './import-direction.ts';
+import { betweenSiblings, codeIn, findCycles, importEdges, type Project, project } from './import-graph.ts';
+import { CLIENT_TOOLS, importRules } from './import-rules.ts';
+import { withImport, withSpecifier } from './plant.ts';
 import { codeOnly, importsOf, projectFiles, read, sourceFiles } from './source.ts';
+
+const S3 = 'src/server/services/s3/start.ts';
+const SUPERVISOR = 'src/server/processes/supervisor/serve.ts';
+const COMMAND = 'src/cli/commands/serve.ts';
+const SEAL = 'src/keys/seal/file/document.ts';
+
+/** For each rule, the variants of the project that break it, each with a text that the violation contains. */
+const planted: Record<keyof typeof importRules, readonly (readonly [Project, expected: string])[]> = {
+  'files import only what import-direction.ts allows': [
+    [withImport(S3, SEAL), 'handles key material'],
+    [withImport(S3, 'src/keys/engine/tokens.ts'), 'handles key material'],
+    [withImport(S3, 'src/server/platform/database/sqlite/reads.ts'), 'entry file'],
+    [withImport(S3, 'src/server/services/kms/timers.ts'), 'only through its index.ts'],
+  ],
+  'there are no import cycles, even through types and dynamic imports': [
+    [withImport('src/base/ids.ts', S3), '-> src/base/ids.ts'],
+  ],
+  'no sibling directories import each other, even through others': [
+    [withImport('src/base/ids.ts', 'src/policy/decide.ts'), 'src/base -> src/policy'],
+  ],
+  'in the CLI, the benchmarks and the tour, no directory is in a cycle with a file beside it': [
+    [withImport('src/cli/terminal/options.ts', COMMAND), 'src/cli/terminal'],
+  ],
+  'commands start without loading a service': [
+    [withImport(COMMAND, 'src/server/services/kms/index.ts'), COMMAND],
+    [withImport('src/base/ids.ts', 'src/server/services/sts/index.ts'), 'src/base/ids.ts'],
+  ],
+  'commands start without loading the client tools or the AWS SDK': [
+    [withImport(SUPERVISOR, 'src/client-tools/sdk/errors.ts'), SUPERVISOR],
+    [withSpecifier('src/base/ids.ts', '@smithy/core'), 'src/base/ids.ts'],
+  ],
+  'the code that presents custody answers loads nothing that computes them': [
+    [withImport('src/server/custody/present/terminal.ts', 'src/custody/evaluate-facts.ts'), 'evaluate-facts'],
+  ],
+  'each process loads exactly the sensitive code that its row names': [
+    [withImport(S3, SEAL), 'API process'],
+    [withImport('src/base/ids.ts', 'src/keys/engine/tokens.ts'), 'supervisor'],
+  ],
+  'the processes that have the root key stay small': [[withImport(SUPERVISOR, S3), 'supervisor']],
+  'no server or host can load the client tools, even on demand': [
+    [withImport(S3, 'src/client-tools/copier/sync.ts'), 'API process'],
+  ],
+  'no server or host can load the SDK, except to sign in with a tenant’s profile': [
+    [withImport(S3, 'src/base/aws/sdk/credential-sources.ts'), 'API process'],
+  ],
+  'outside the client tools, the SDK only reads profiles and gets their credentials': [
+    [withSpecifier(S3, '@smithy/core'), S3],
+    [withSpecifier('src/base/aws/sdk/handler.ts', '@aws-sdk/client-s3'), 'handler.ts'],
+  ],
+  'each command imports only its own client tool, and `backup retrieve` only the copier': [
+    [withImport('src/cli/client/copier.ts', 'src/client-tools/migration/source.ts'), 'source.ts'],
+    [withImport(COMMAND, 'src/client-tools/aws-report/examine.ts'), 'examine.ts'],
+  ],
+  'the console imports only its shipped dependencies, and little of the server': [
+    [withImport('console/src/api/kms.ts', SEAL), 'console/src/api/kms.ts'],
+    [withSpecifier('console/src/api/kms.ts', 'pg'), 'imports pg'],
+  ],
+};
+
+for (const [name, rule] of Object.entries(importRules)) {
+  test(name, () => assert.deepEqual(rule(project), []));
+
+  test(`${name}: each planted violation is found`, () => {
+    for (const [variant, expected] of new Map(Object.entries(planted)).get(name) ?? assert.fail()) {
+      const violations = rule(variant);
+      assert.ok(
+        violations.some((violation) => violation.includes(expected)),
+        `none of these ${violations.length} violations has "${expected}":\n${violations.join('\n')}`,
+      );
+    }
+  });
+}
+
+test('the resolver follows relative paths and the exports of packages, and refuses other subpaths', () => {
+  const readManifest = () => JSON.stringify({ exports: { '.': './index.ts', './b': './deep/b.ts' } });
+  const resolve = (specifier: string) => resolveImport('src/x/y/z.ts', specifier, readManifest);
+  assert.deepEqual(['../c.ts', '@lockholm/a', '@lockholm/a/b', 'node:fs', '@noble/curves'].map(resolve), [
+    'src/x/c.ts',
+    'src/a/index.ts',
+    'src/a/deep/b.ts',
+    undefined,
+    undefined,
+  ]);
+  assert.throws(() => resolve('@lockholm/a/deep/b'), /does not export/);
+});
+
+test('the client tools do not use the standard streams, and do not end the process', () => {
+  const usesTerminal = (path: string) => /\bprocess\.(?:std(?:in|out|err)|exit)/.test(codeOnly(read(path)));
+  assert.deepEqual(codeIn(project, ...CLIENT_TOOLS).filter(usesTerminal), []);
+});
 
 const manifest: { dependencies: object; optionalDependencies?: object } = JSON.parse(read('package.json'));
 const shipped = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
 
-test('folders import only what the layout allows', () => {
-  const problems = sourceFiles().flatMap((path) => {
-    const from = path.slice('src/'.length);
-    return importsOf(read(path)).map((specifier) => forbiddenImport(from, specifier));
-  });
-  assert.deepEqual(
-    problems.filter((problem) => problem !== undefined),
-    [],
-  );
-});
-
 test('run-time code imports Node and shipped dependencies only, types too', () => {
-  const packageOf = (specifier: string) => specifier.split('/', specifier.startsWith('@') ? 2 : 1).join('/');
   const problems = sourceFiles().flatMap((path) =>
     importsOf(read(path))
       .filter((specifier) => !specifier.startsWith('.') && !isBuiltin(specifier))
@@ -32,66 +113,6 @@ test('run-time code imports Node and shipped dependencies only, types too', () =
       ),
   );
   assert.deepEqual(problems, []);
-});
-
-/** Returns the files that a file imports statically, other than for types. */
-const loadedBy = (path: string): string[] =>
-  importsOf(
-    read(path)
-      .replace(/^(?:import type |export type \{)[^;]*;/gm, '')
-      .replace(/\bimport\(/g, 'later('),
-  )
-    .filter((to) => to.startsWith('.'))
-    .map((to) => join(dirname(path), to));
-
-/** Returns each import of the files as a pair of paths, including imports of types and dynamic imports. */
-const importEdges = (files: readonly string[]): (readonly [from: string, to: string])[] =>
-  files.flatMap((path) =>
-    importsOf(read(path))
-      .filter((to) => to.startsWith('.'))
-      .map((to) => [path, join(dirname(path), to)] as const),
-  );
-
-/** Returns the cycles in a directed graph, each as `a -> b -> a`. */
-function findCycles(edges: readonly (readonly [from: string, to: string])[]): string[] {
-  const graph = Map.groupBy(edges, ([from]) => from);
-  const done = new Set<string>();
-  const cycles = new Set<string>();
-  const visit = (node: string, trail: readonly string[]): void => {
-    if (trail.includes(node)) cycles.add([...trail.slice(trail.indexOf(node)), node].join(' -> '));
-    if (done.has(node) || trail.includes(node)) return;
-    for (const [, next] of graph.get(node) ?? []) visit(next, [...trail, node]);
-    done.add(node);
-  };
-  for (const node of graph.keys()) visit(node, []);
-  return [...cycles];
-}
-
-/**
- * Shortens both paths of an import to the entries of their closest common directory. For example, an import
- * of `a/c/y.ts` by `a/b/x.ts` becomes an import of `a/c` by `a/b`.
- */
-function betweenSiblings([from, to]: readonly [string, string]): readonly [string, string] {
-  const [fromParts, toParts] = [from.split('/'), to.split('/')];
-  const length = fromParts.findIndex((part, index) => part !== toParts[index]) + 1;
-  return [fromParts.slice(0, length).join('/'), toParts.slice(0, length).join('/')];
-}
-
-const codeBelow = (pattern: RegExp): string[] =>
-  projectFiles().filter((path) => path.endsWith('.ts') && pattern.test(path));
-
-/**
- * Files that import each other cannot be read one after the other. If they also load each other, their
- * behaviour depends on the order of loading.
- */
-test('there are no import cycles, even through types and dynamic imports', () => {
-  assert.deepEqual(findCycles(importEdges(codeBelow(/^(?:src|bench|tools\/tour)\//))), []);
-});
-
-test('no sibling directories import each other, even through others', () => {
-  const edges = importEdges(sourceFiles()).map(betweenSiblings);
-  const betweenDirectories = edges.filter((edge) => edge.every((path) => extname(path) === ''));
-  assert.deepEqual(findCycles(betweenDirectories), []);
 });
 
 test('the large subsystems list their entry files, and each entry file is used', () => {
@@ -106,7 +127,7 @@ test('the large subsystems list their entry files, and each entry file is used',
   ])
     assert.ok(entryFiles.has(directory), `src/${directory}README.md has no section "Entry files"`);
 
-  const edges = importEdges(sourceFiles());
+  const edges = importEdges(project, 'src/');
   const isUsed = (directory: string, file: string) =>
     programs.some((program) => file === `${program}.ts`) ||
     edges.some(([from, to]) => to === `src/${file}` && !from.startsWith(`src/${directory}`));
@@ -116,11 +137,6 @@ test('the large subsystems list their entry files, and each entry file is used',
   assert.deepEqual(unused, []);
 });
 
-test('in the CLI, the benchmarks and the tour, no directory is in a cycle with a file beside it either', () => {
-  const edges = importEdges(codeBelow(/^(?:src\/cli|bench|tools\/tour)\//));
-  assert.deepEqual(findCycles(edges.map(betweenSiblings)), []);
-});
-
 test('directories that import each other are found, even if no files do', () => {
   const edges = [
     ['cli/key/list.ts', 'cli/hsm/login.ts'],
@@ -128,31 +144,6 @@ test('directories that import each other are found, even if no files do', () => 
   ] as const;
   assert.deepEqual(findCycles(edges), []);
   assert.deepEqual(findCycles(edges.map(betweenSiblings)), ['cli/key -> cli/hsm -> cli/key']);
-});
-
-test('commands start without loading a service', () => {
-  const loaded = new Set(
-    sourceFiles().filter((path) =>
-      /^src\/(?:cli\/(?!restore\/(?:lost-server|plan|stolen)|commands\/init|setup)|main|server\/processes\/supervisor\/serve)/.test(
-        path,
-      ),
-    ),
-  );
-  for (const path of loaded)
-    for (const next of loadedBy(path)) {
-      assert.doesNotMatch(next, /^src\/server\/services\/.*index\.ts$/, `${path} loads ${next}`);
-      loaded.add(next);
-    }
-});
-
-test('the code that presents custody answers loads nothing that computes them', () => {
-  const loaded = new Set(codeBelow(/^src\/server\/custody\/present\//));
-  assert.ok(loaded.size > 0);
-  for (const path of loaded)
-    for (const next of loadedBy(path)) {
-      assert.ok(!computesCustodyAnswers(relative('src', next)), `${path} loads ${next}`);
-      loaded.add(next);
-    }
 });
 
 test('commands make unchecked calls only to draft a request, to run one, and to a key host', () => {
@@ -174,9 +165,6 @@ test('src/ has the eight folders, each with a README, and one entry point', () =
   assert.deepEqual(new Set(names), new Set([...Object.keys(folders), 'main.ts']));
   for (const folder of Object.keys(folders)) assert.match(read(`src/${folder}/README.md`), /^# /);
 });
-
-const importOf = (from: string, to: string): string | undefined =>
-  forbiddenImport(from, `./${relative(dirname(from), to)}`);
 
 test('an import against the layout is refused', () => {
   const refused = [
@@ -217,7 +205,7 @@ test('an import against the layout is refused', () => {
     ['unknown/x.ts', 'base/ids.ts'],
     ['server/unknown/x.ts', 'base/ids.ts'],
   ] as const;
-  for (const [from, to] of refused) assert.ok(importOf(from, to), `${from} ${to}`);
+  for (const [from, to] of refused) assert.ok(forbiddenImport(from, to), `${from} ${to}`);
 });
 
 test('an import along the layout is allowed', () => {
@@ -231,7 +219,7 @@ test('an import along the layout is allowed', () => {
     ['client-tools/aws-report/x.ts', 'policy/decide.ts'],
     ['main.ts', 'server/processes/supervisor/serve.ts'],
   ] as const;
-  for (const [from, to] of allowed) assert.equal(importOf(from, to), undefined, `${from} ${to}`);
+  for (const [from, to] of allowed) assert.equal(forbiddenImport(from, to), undefined, `${from} ${to}`);
 });
 
 test('imports are found in every form', () => {

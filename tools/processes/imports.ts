@@ -1,13 +1,12 @@
 /** The files and packages that a program can load at run time. Imports of types alone do not count. */
-import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { join, posix } from 'node:path';
 import { parseSync } from 'rolldown/utils';
+import { packageOf, readProjectFile, resolveImport } from '../imports/resolve.ts';
 
 interface ParsedFile {
   /** The number of lines, without those that have only a comment. */
   readonly lines: number;
-  /** Paths in src/, and names of packages. */
+  /** Paths in src/, and names of third-party packages. */
   readonly always: readonly string[];
   /** Those that `import()` names. */
   readonly onDemand: readonly string[];
@@ -19,22 +18,32 @@ export interface Loaded {
   readonly packages: readonly string[];
 }
 
-const SOURCE = join(import.meta.dirname, '..', '..', 'src');
+/** The results of `parseSource`, by the text of the file. */
 const parsed = new Map<string, ParsedFile>();
 
-export const parseFile = (path: string): ParsedFile =>
-  parsed.getOrInsertComputed(path, () => parseSource(path, readFileSync(join(SOURCE, path), 'utf8')));
+/**
+ * Returns the size and the imports of the file with this path in src/.
+ *
+ * @throws If the name in an `import()` is computed, because the result would miss that file.
+ */
+export function parseFile(path: string, read = readProjectFile): ParsedFile {
+  const from = `src/${path}`;
+  const { lines, always, onDemand } = parsed.getOrInsertComputed(read(from), (text) =>
+    parseSource(path, text),
+  );
+  const resolve = (names: readonly string[]) =>
+    names
+      .filter((name) => !isBuiltin(name))
+      .map((name) => resolveImport(from, name, read)?.slice('src/'.length) ?? packageOf(name));
+  return { lines, always: resolve(always), onDemand: resolve(onDemand) };
+}
 
 /** Counts the lines of a source file, except those that have only a comment. */
 export const countLinesWithoutComments = (text: string): number =>
   text.split('\n').filter((line) => !/^(?:\/\/|\/\*|\*(?:$|[ /]))/.test(line.trimStart())).length - 1;
 
-/**
- * Returns the size and the imports of a source file.
- *
- * @throws If the name in an `import()` is computed, because the result would miss that file.
- */
-export function parseSource(path: string, text: string): ParsedFile {
+/** Like `parseFile`, but returns the imports as they are written. */
+function parseSource(path: string, text: string): ParsedFile {
   const { staticImports, staticExports, dynamicImports } = parseSync(path, text).module;
   // `import { type A }` still loads the module. Only `import type { A }` is erased.
   const isKept = ({ start }: { readonly start: number }) =>
@@ -50,25 +59,19 @@ export function parseSource(path: string, text: string): ParsedFile {
     if (literal === undefined) throw new Error(`${path} imports a computed name: ${text.slice(start, end)}`);
     return literal;
   });
-  const resolve = (names: readonly string[]) =>
-    names
-      .filter((name) => !isBuiltin(name))
-      .map((name) => (name.startsWith('.') ? posix.join(posix.dirname(path), name) : packageOf(name)));
-  return { lines: countLinesWithoutComments(text), always: resolve(always), onDemand: resolve(onDemand) };
+  return { lines: countLinesWithoutComments(text), always, onDemand };
 }
-
-const packageOf = (name: string): string => name.split('/', name.startsWith('@') ? 2 : 1).join('/');
 
 /**
  * Follows all imports from these files. `main.ts` is the entry of several processes, and chooses between them
  * with `import()`, so its imports on demand count only if they are among the entries.
  */
-export function loadedFrom(entries: readonly string[]): Loaded {
+export function loadedFrom(entries: readonly string[], read = readProjectFile): Loaded {
   const found = new Set(entries);
   const files = new Map<string, number>();
   for (const path of found) {
     if (!path.endsWith('.ts')) continue;
-    const { lines, always, onDemand } = parseFile(path);
+    const { lines, always, onDemand } = parseFile(path, read);
     files.set(path, lines);
     for (const next of path === 'main.ts' ? always : [...always, ...onDemand]) found.add(next);
   }

@@ -41,7 +41,9 @@ function describeEntryFiles(directory: string): string {
 }
 
 function describeDependencies(subsystem: Subsystem, files: readonly string[]): string {
-  const imports = files.map(parseFile).flatMap(({ always, onDemand }) => [...always, ...onDemand]);
+  const imports = files
+    .map((file) => parseFile(file))
+    .flatMap(({ always, onDemand }) => [...always, ...onDemand]);
   const imported = new Set(imports.filter((path) => path.endsWith('.ts')).map(subsystemOf));
   const names = subsystems
     .filter((other) => imported.has(other) && other !== subsystem && !sharedLibraries.includes(other))

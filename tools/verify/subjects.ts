@@ -16,8 +16,9 @@
  * Subjects predict where a change is likely to break something, and can miss a fault.
  */
 import { existsSync, readFileSync } from 'node:fs';
-import { basename, dirname, join } from 'node:path/posix';
+import { basename, dirname } from 'node:path/posix';
 import { inRoot } from '../bootstrap/project.mjs';
+import { resolveImport } from '../imports/resolve.ts';
 import { COMMAND_CODE, RELATED, SHARED } from './subject-tables.ts';
 
 /** The changed files, as paths from the clone's root. */
@@ -59,10 +60,10 @@ export function folderSubjects(test: string): readonly string[] {
   return [...mirrored, ...related];
 }
 
+const IMPORT = /\b(?:from |import |import\()'(\.[^']*\.(?:ts|m?js|json)|@lockholm\/[^']*)'/g;
+
 const importsOf = memoize((file) =>
-  [...read(file).matchAll(/\b(?:from |import |import\()'(\.[^']*\.(?:ts|m?js|json))'/g)].map(
-    ([, path = '']) => join(dirname(file), path),
-  ),
+  [...read(file).matchAll(IMPORT)].flatMap(([, specifier = '']) => resolveImport(file, specifier) ?? []),
 );
 
 /** Returns the test and all files outside src/ that it loads. */
