@@ -9,8 +9,8 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import type { AwsReport } from '../src/client-tools/aws-report/evaluate/report.ts';
-import { startOrganization } from '../test/client-tools/aws-report/organization-stand-in.ts';
+import type { AwsReport } from '../src/custody-aws/evaluate/report.ts';
+import { startOrganization } from '../test/custody-aws/organization-stand-in.ts';
 import { lockholmMain } from '../test/support/environment.ts';
 
 const ACCOUNTS = 50;

@@ -6,14 +6,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import {
-  keyArn,
-  OTHER,
-  OWN,
-  REGION,
-  recordingWith,
-  reportOf,
-} from '../test/client-tools/aws-report/support.ts';
+import { keyArn, OTHER, OWN, REGION, recordingWith, reportOf } from '../test/custody-aws/support.ts';
 import { lockholmMain } from '../test/support/environment.ts';
 
 const KEYS = 1000;

@@ -7,9 +7,9 @@
  */
 import { randomBytes, randomUUID } from 'node:crypto';
 import { assertDefined } from '../src/base/ids.ts';
-import type { StoreChange } from '../src/server/platform/database/contract.ts';
-import { parsePostgresUrl } from '../src/server/platform/database/postgres/address.ts';
-import { openPostgresStore } from '../src/server/platform/database/postgres/store.ts';
+import type { StoreChange } from '../src/platform/database/contract.ts';
+import { parsePostgresUrl } from '../src/platform/database/postgres/address.ts';
+import { openPostgresStore } from '../src/platform/database/postgres/store.ts';
 import { startNodes } from '../test/support/nodes.ts';
 import { sql, startPostgres } from '../test/support/postgres.ts';
 import { findLeader, until } from '../tools/cluster/checker.ts';

@@ -4,16 +4,16 @@
  */
 import { hash, randomBytes, randomUUID } from 'node:crypto';
 import { join } from 'node:path';
+import { parseEnvelope, SALT_SIZE } from '../src/audit-verifier/log/entry.ts';
 import { databasePath, journalPath } from '../src/base/files/data-files.ts';
 import { assertDefined } from '../src/base/ids.ts';
-import type { EncodedEvent, JournalEntry } from '../src/server/platform/audit/contract.ts';
-import { extendLog, readHead, type StoredHead } from '../src/server/platform/audit/journal/head.ts';
-import { openLocalStore } from '../src/server/platform/audit/journal/local/store.ts';
-import { LogReader } from '../src/server/platform/audit/journal/reader.ts';
-import { engineAuthenticator } from '../src/server/platform/database/engine-authenticator.ts';
-import { openSqliteStore } from '../src/server/platform/database/sqlite/store.ts';
-import { readState } from '../src/server/rotation/domain-keys/state-row.ts';
-import { parseEnvelope, SALT_SIZE } from '../src/verify/log/entry.ts';
+import type { EncodedEvent, JournalEntry } from '../src/platform/audit/contract.ts';
+import { extendLog, readHead, type StoredHead } from '../src/platform/audit/journal/head.ts';
+import { openLocalStore } from '../src/platform/audit/journal/local/store.ts';
+import { LogReader } from '../src/platform/audit/journal/reader.ts';
+import { engineAuthenticator } from '../src/platform/database/engine-authenticator.ts';
+import { openSqliteStore } from '../src/platform/database/sqlite/store.ts';
+import { readState } from '../src/seal-rotation/domain-keys/state-row.ts';
 import { startEngines } from '../test/support/engines.ts';
 
 const AT_ONCE = 2000;

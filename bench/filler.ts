@@ -2,31 +2,25 @@
 import { hash } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { BUNDLE_LEAVES, encodeBundle } from '../src/audit-tree/tree/bundle.ts';
+import { bundlesInFolder } from '../src/audit-tree/tree/bundle-store.ts';
+import { readRecord } from '../src/audit-tree/tree/stored-tree.ts';
+import { leafHash } from '../src/audit-verifier/log/entry.ts';
 import { databasePath, historyPath, journalPath } from '../src/base/files/data-files.ts';
 import { OPERATOR_ACCOUNT } from '../src/base/ids.ts';
 import { HASH_SIZE, rootOf } from '../src/base/tlog/merkle.ts';
 import { blankTile, TILE_WIDTH, TreeEdge } from '../src/base/tlog/tiles.ts';
-import { BUNDLE_LEAVES, encodeBundle } from '../src/server/log-tree/tree/bundle.ts';
-import { bundlesInFolder } from '../src/server/log-tree/tree/bundle-store.ts';
-import { readRecord } from '../src/server/log-tree/tree/stored-tree.ts';
-import { createEncoder } from '../src/server/platform/audit/event.ts';
-import { Snapshots } from '../src/server/platform/audit/follower/snapshots.ts';
-import { createHead, extendLog, readHead } from '../src/server/platform/audit/journal/head.ts';
-import { openLocalStore } from '../src/server/platform/audit/journal/local/store.ts';
-import { lockholmEvent } from '../src/server/platform/audit/lockholm-event.ts';
-import {
-  bundleId,
-  bundleTable,
-  tileId,
-  tileTable,
-  treeTable,
-} from '../src/server/platform/audit/tree-rows.ts';
-import { engineAuthenticator } from '../src/server/platform/database/engine-authenticator.ts';
-import { openRows } from '../src/server/platform/database/rows.ts';
-import type { Rows } from '../src/server/platform/database/rows-contract.ts';
-import { openSqliteStore } from '../src/server/platform/database/sqlite/store.ts';
-import { readState } from '../src/server/rotation/domain-keys/state-row.ts';
-import { leafHash } from '../src/verify/log/entry.ts';
+import { createEncoder } from '../src/platform/audit/event.ts';
+import { Snapshots } from '../src/platform/audit/follower/snapshots.ts';
+import { createHead, extendLog, readHead } from '../src/platform/audit/journal/head.ts';
+import { openLocalStore } from '../src/platform/audit/journal/local/store.ts';
+import { lockholmEvent } from '../src/platform/audit/lockholm-event.ts';
+import { bundleId, bundleTable, tileId, tileTable, treeTable } from '../src/platform/audit/tree-rows.ts';
+import { engineAuthenticator } from '../src/platform/database/engine-authenticator.ts';
+import { openRows } from '../src/platform/database/rows.ts';
+import type { Rows } from '../src/platform/database/rows-contract.ts';
+import { openSqliteStore } from '../src/platform/database/sqlite/store.ts';
+import { readState } from '../src/seal-rotation/domain-keys/state-row.ts';
 import { startEngines } from '../test/support/engines.ts';
 
 const PREFIX = 'filler';

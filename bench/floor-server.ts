@@ -10,8 +10,8 @@ import { join } from 'node:path';
 import { GCM_NONCE_SIZE } from '../src/base/crypto/gcm.ts';
 import { assertDefined } from '../src/base/ids.ts';
 import { release } from '../src/base/release-buffer.ts';
-import { createBodyDigester } from '../src/server/services/s3/content/digests.ts';
-import { CHUNK_SIZE } from '../src/server/services/s3/envelope/layout.ts';
+import { createBodyDigester } from '../src/s3/content/digests.ts';
+import { CHUNK_SIZE } from '../src/s3/envelope/layout.ts';
 
 const [port, folder = ''] = process.argv.slice(2);
 const key = generateKeySync('aes', { length: 256 });

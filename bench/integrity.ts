@@ -12,8 +12,8 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { printTable } from '../src/cli/terminal/output.ts';
-import { openDatabase } from '../src/server/platform/database/sqlite/database.ts';
-import { openSqliteStore } from '../src/server/platform/database/sqlite/store.ts';
+import { openDatabase } from '../src/platform/database/sqlite/database.ts';
+import { openSqliteStore } from '../src/platform/database/sqlite/store.ts';
 import { scatteredName } from './copied-objects.ts';
 
 const { values } = parseArgs({

@@ -42,7 +42,7 @@ type Round = Readonly<Record<string, number>>;
 
 /** Transfers one file. The CPU time includes the backup's copy, and the rate does not. */
 async function measure(step: string, server: Deployment, transfer: () => Promise<unknown>): Promise<Round> {
-  const [api] = processesOf(server.pid, 'server/processes/api-process/main');
+  const [api] = processesOf(server.pid, 'server/api-process/main');
   const pids = server.nginxPid === undefined ? [server.pid] : [server.pid, server.nginxPid];
   const read = () => ({
     thread: assertDefined(mainThreadSeconds(assertDefined(api, 'the API process')), 'its CPU time'),

@@ -10,7 +10,7 @@ import { FIRST_ACCOUNT } from '../src/base/ids.ts';
 import { MIB } from '../src/base/lru-cache.ts';
 import { callOperator } from '../src/cli/client/operator-client.ts';
 import { readArchive, waitForArchive } from '../src/cli/commands/orders/archive.ts';
-import { s3Caller } from '../test/server/services/s3/s3-raw.ts';
+import { s3Caller } from '../test/s3/s3-raw.ts';
 import { element, succeeded } from '../test/support/any-service.ts';
 import { establishCustodians, runApproved } from '../test/support/custodians.ts';
 import { startServer, type TestServer } from '../test/support/server.ts';

@@ -5,17 +5,17 @@
  */
 
 import { spawnSync } from 'node:child_process';
+import { HistoryFile } from '../src/audit-tree/history/history-file.ts';
+import { bundlesInFolder } from '../src/audit-tree/tree/bundle-store.ts';
+import { Leaves } from '../src/audit-tree/tree/leaves.ts';
+import { readRecord } from '../src/audit-tree/tree/stored-tree.ts';
+import { Tiles } from '../src/audit-tree/tree/tiles.ts';
+import { ServerTree } from '../src/audit-tree/tree/tree.ts';
 import { NO_PROXIES } from '../src/base/net/proxy.ts';
-import { HistoryFile } from '../src/server/log-tree/history/history-file.ts';
-import { bundlesInFolder } from '../src/server/log-tree/tree/bundle-store.ts';
-import { Leaves } from '../src/server/log-tree/tree/leaves.ts';
-import { readRecord } from '../src/server/log-tree/tree/stored-tree.ts';
-import { Tiles } from '../src/server/log-tree/tree/tiles.ts';
-import { ServerTree } from '../src/server/log-tree/tree/tree.ts';
-import { lockholmEvent } from '../src/server/platform/audit/lockholm-event.ts';
-import { engineAuthenticator } from '../src/server/platform/database/engine-authenticator.ts';
-import { openRows } from '../src/server/platform/database/rows.ts';
-import { ACCOUNT, REGION, startSingleNode } from '../test/server/operator/node.ts';
+import { lockholmEvent } from '../src/platform/audit/lockholm-event.ts';
+import { engineAuthenticator } from '../src/platform/database/engine-authenticator.ts';
+import { openRows } from '../src/platform/database/rows.ts';
+import { ACCOUNT, REGION, startSingleNode } from '../test/operator/node.ts';
 import { lockholmMain } from '../test/support/environment.ts';
 
 const BATCH = 2000;

@@ -1,27 +1,27 @@
 #!/usr/bin/env node
+import { findUntrustedPart } from '@lockholm/base/files/trusted-path';
+import { assertDefined } from '@lockholm/base/ids';
+import { proxiesIn, withCommandProxies } from '@lockholm/base/net/proxy';
+import type { BackupSettings } from '@lockholm/cli/commands/backup/bucket';
+import type { HsmHostParts } from '@lockholm/cli/commands/machine/hsm-host';
+import type { KeyHostParts } from '@lockholm/cli/commands/machine/key-host';
+import type { VolumeHostParts } from '@lockholm/cli/commands/machine/volume-host';
+import type { ServeFlag } from '@lockholm/cli/commands/serve';
+import { asUsageError, findSettingsFile } from '@lockholm/cli/installation/settings-file';
+import { type Register, registerCommands } from '@lockholm/cli/program/command-tree';
+import { type Flags, newProgram, resolveDataFolders, runProgram } from '@lockholm/cli/program/program';
+import { addVersionFlag } from '@lockholm/cli/program/version';
+import { EXIT_USAGE, Failure } from '@lockholm/cli/terminal/failure';
+import type { KindName } from '@lockholm/platform/machines/names';
+import { backupBucket } from '@lockholm/settings/backup';
+import { loadDataFolder, loadSettings, type Settings, type WrittenRow } from '@lockholm/settings/settings';
+import { IN_MEMORY, writtenRows } from '@lockholm/settings/table';
 /**
  * The entry point of the `lockholm` command. It maps each command name to the module that implements it, and
  * supplies the commands with the server code that they need. Modules are imported on demand, so that commands
  * start quickly and the server process loads only its own code.
  */
 import type { Command } from 'commander';
-import { findUntrustedPart } from './base/files/trusted-path.ts';
-import { assertDefined } from './base/ids.ts';
-import { proxiesIn, withCommandProxies } from './base/net/proxy.ts';
-import type { BackupSettings } from './cli/commands/backup/bucket.ts';
-import type { HsmHostParts } from './cli/commands/machine/hsm-host.ts';
-import type { KeyHostParts } from './cli/commands/machine/key-host.ts';
-import type { VolumeHostParts } from './cli/commands/machine/volume-host.ts';
-import type { ServeFlag } from './cli/commands/serve.ts';
-import { asUsageError, findSettingsFile } from './cli/installation/settings-file.ts';
-import { type Register, registerCommands } from './cli/program/command-tree.ts';
-import { type Flags, newProgram, resolveDataFolders, runProgram } from './cli/program/program.ts';
-import { addVersionFlag } from './cli/program/version.ts';
-import { EXIT_USAGE, Failure } from './cli/terminal/failure.ts';
-import type { KindName } from './server/platform/machines/names.ts';
-import { backupBucket } from './server/settings/backup.ts';
-import { loadDataFolder, loadSettings, type Settings, type WrittenRow } from './server/settings/settings.ts';
-import { IN_MEMORY, writtenRows } from './server/settings/table.ts';
 
 const { argv, env } = process;
 // By default, SIGUSR1 makes Node open its debugger on a port that every user of the machine can reach.
@@ -48,7 +48,7 @@ function serverSettingsFor(flags: Flags): Settings {
 const readSettings = (flags: Flags): Settings =>
   asUsageError(() => loadSettings({ flags, env, cwd: process.cwd() }));
 const startProblems = async (settings: Settings): Promise<readonly string[]> =>
-  (await import('./server/processes/supervisor/check.ts')).findStartProblems(settings);
+  (await import('@lockholm/server/supervisor/check')).findStartProblems(settings);
 /** Whether a setting can be given as a command-line flag. `row` is the setting's definition. */
 const isFlag = (row: WrittenRow): row is WrittenRow & ServeFlag => row.takes !== undefined;
 const flags = writtenRows.filter(isFlag);
@@ -58,7 +58,7 @@ const backupSettings: BackupSettings = {
   seal: (given) => settingsFor(given).seal,
   hasKeyHost: (given) => settingsFor(given).keyHost !== null,
   requireSealOpens: async (given, point, findShares) =>
-    (await import('./server/processes/key-host/commands.ts')).checkSealOpens(
+    (await import('@lockholm/server/key-host/commands')).checkSealOpens(
       serverSettingsFor(given),
       point,
       findShares,
@@ -68,12 +68,12 @@ const backupSettings: BackupSettings = {
     assertDefined(backupBucket(withCommandProxies(settingsFor({ ...given, backup }))), 'bucket'),
   proxies: (given) => proxiesIn(withCommandProxies(settingsFor(given))),
   key: async (given, findShares) =>
-    (await import('./server/processes/key-host/commands.ts')).fetchBackupKey(settingsFor(given), findShares),
+    (await import('@lockholm/server/key-host/commands')).fetchBackupKey(settingsFor(given), findShares),
 };
 
 const keyHost: KeyHostParts = {
   async start(given) {
-    const { serveKeys } = await import('./server/processes/key-host/serve.ts');
+    const { serveKeys } = await import('@lockholm/server/key-host/serve');
     return serveKeys(serverSettingsFor(given), () => serverSettingsFor(given));
   },
 };
@@ -81,30 +81,27 @@ const keyHost: KeyHostParts = {
 // configuration file only if the user names it.
 const hsmHost: HsmHostParts = {
   inspect: async (given) =>
-    (await import('./server/processes/supervisor/serve-hsms.ts')).inspectBeforeStart(readSettings(given)),
+    (await import('@lockholm/server/supervisor/serve-hsms')).inspectBeforeStart(readSettings(given)),
   start: async (given, backupTarget) =>
-    (await import('./server/processes/supervisor/serve-hsms.ts')).serveHsms(
-      readSettings(given),
-      backupTarget,
-    ),
+    (await import('@lockholm/server/supervisor/serve-hsms')).serveHsms(readSettings(given), backupTarget),
 };
 const volumeHost: VolumeHostParts = {
   start: async (given) =>
-    (await import('./server/processes/supervisor/serve-volumes.ts')).serveVolumes(readSettings(given)),
+    (await import('@lockholm/server/supervisor/serve-volumes')).serveVolumes(readSettings(given)),
 };
 
 type Runner = (given: Flags, settings: Settings) => Promise<void>;
 const runHsms: Runner = async (given, { servers }) =>
-  (await import('./cli/commands/machine/hsm-host.ts')).runHsmHost(hsmHost, given, servers);
+  (await import('@lockholm/cli/commands/machine/hsm-host')).runHsmHost(hsmHost, given, servers);
 
 /** The function with which `serve` runs each kind of host. Each imports only its own code. */
 const runners: Readonly<Record<KindName, Runner>> = {
   'key-host': async (given) =>
-    (await import('./cli/commands/machine/key-host.ts')).runKeyHost(keyHost, given),
+    (await import('@lockholm/cli/commands/machine/key-host')).runKeyHost(keyHost, given),
   'hsm-host': runHsms,
   'tenant-hsm-host': runHsms,
   'volume-host': async (given) =>
-    (await import('./cli/commands/machine/volume-host.ts')).runVolumeHost(volumeHost, given),
+    (await import('@lockholm/cli/commands/machine/volume-host')).runVolumeHost(volumeHost, given),
 };
 
 /** The function that registers each command, by the command's name. */
@@ -112,12 +109,12 @@ const commands = new Map<string, Register>([
   [
     'serve',
     async (program) => {
-      const { registerServe } = await import('./cli/commands/serve.ts');
+      const { registerServe } = await import('@lockholm/cli/commands/serve');
       registerServe(program, {
         flags,
         async check(given) {
           const settings = serverSettingsFor(given);
-          const checks = await import('./server/processes/supervisor/check.ts');
+          const checks = await import('@lockholm/server/supervisor/check');
           if (settings.as !== 'server') return { problems: checks.findHostProblems(settings), warnings: [] };
           const problems = await checks.findStartProblems(settings);
           return { problems, warnings: problems.length > 0 ? [] : await checks.findStartWarnings(settings) };
@@ -129,16 +126,16 @@ const commands = new Map<string, Register>([
           return as === 'server' ? undefined : () => runners[as]({ ...given, config }, settings);
         },
         async start(given) {
-          const { serve } = await import('./server/processes/supervisor/serve.ts');
+          const { serve } = await import('@lockholm/server/supervisor/serve');
           const settings = serverSettingsFor(given);
           const file = () => findSettingsFile(given.config);
           const openKeys =
             settings.keyHost === null
-              ? (await import('./server/processes/supervisor/local-keys.ts')).openLocalKeys
-              : (await import('./server/processes/key-host/client.ts')).openKeyHost;
+              ? (await import('@lockholm/server/supervisor/local-keys')).openLocalKeys
+              : (await import('@lockholm/server/key-host/client')).openKeyHost;
           if (settings.data !== IN_MEMORY)
             return serve(settings, () => serverSettingsFor(given), file, openKeys);
-          const { inTemporaryFolder } = await import('./server/processes/supervisor/temporary-data.ts');
+          const { inTemporaryFolder } = await import('@lockholm/server/supervisor/temporary-data');
           return inTemporaryFolder((data) => {
             const read = () => serverSettingsFor({ ...given, data });
             return serve(read(), read, file, openKeys);
@@ -147,62 +144,61 @@ const commands = new Map<string, Register>([
       });
     },
   ],
-  ['init', async (program) => (await import('./cli/commands/init/index.ts')).registerInit(program)],
-  ['status', async (program) => (await import('./cli/commands/status/index.ts')).registerStatus(program)],
+  ['init', async (program) => (await import('@lockholm/cli/commands/init')).registerInit(program)],
+  ['status', async (program) => (await import('@lockholm/cli/commands/status')).registerStatus(program)],
   [
     'doctor',
     async (program) =>
-      (await import('./cli/commands/doctor/index.ts')).registerDoctor(program, {
+      (await import('@lockholm/cli/commands/doctor')).registerDoctor(program, {
         settings: settingsFor,
         startProblems,
         describeSeal: async (settings) =>
-          (await import('./server/processes/key-host/commands.ts')).readSealState(settings),
+          (await import('@lockholm/server/key-host/commands')).readSealState(settings),
       }),
   ],
-  ['login', async (program) => (await import('./cli/commands/login/index.ts')).registerLogin(program)],
-  ['logout', async (program) => (await import('./cli/commands/logout.ts')).registerLogout(program)],
-  ['console', async (program) => (await import('./cli/commands/console.ts')).registerConsole(program)],
-  ['migrate', async (program) => (await import('./cli/commands/migrate/index.ts')).registerMigrate(program)],
-  ['key', async (program) => (await import('./cli/commands/key/index.ts')).registerKey(program)],
+  ['login', async (program) => (await import('@lockholm/cli/commands/login')).registerLogin(program)],
+  ['logout', async (program) => (await import('@lockholm/cli/commands/logout')).registerLogout(program)],
+  ['console', async (program) => (await import('@lockholm/cli/commands/console')).registerConsole(program)],
+  ['migrate', async (program) => (await import('@lockholm/cli/commands/migrate')).registerMigrate(program)],
+  ['key', async (program) => (await import('@lockholm/cli/commands/key')).registerKey(program)],
   [
     'key-store',
-    async (program) => (await import('./cli/commands/key-store/index.ts')).registerKeyStore(program),
+    async (program) => (await import('@lockholm/cli/commands/key-store')).registerKeyStore(program),
   ],
-  ['xks', async (program) => (await import('./cli/commands/xks/index.ts')).registerXks(program)],
-  ['volume', async (program) => (await import('./cli/commands/volume/index.ts')).registerVolume(program)],
-  ['account', async (program) => (await import('./cli/commands/account/index.ts')).registerAccount(program)],
+  ['xks', async (program) => (await import('@lockholm/cli/commands/xks')).registerXks(program)],
+  ['volume', async (program) => (await import('@lockholm/cli/commands/volume')).registerVolume(program)],
+  ['account', async (program) => (await import('@lockholm/cli/commands/account')).registerAccount(program)],
   [
     'account access-key',
-    async (program) =>
-      (await import('./cli/commands/account/access-key/index.ts')).registerAccessKey(program),
+    async (program) => (await import('@lockholm/cli/commands/account/access-key')).registerAccessKey(program),
   ],
   [
     'custodians',
-    async (program) => (await import('./cli/commands/custodians/index.ts')).registerCustodians(program),
+    async (program) => (await import('@lockholm/cli/commands/custodians')).registerCustodians(program),
   ],
   [
     'custodians approve',
-    async (program) => (await import('./cli/commands/custodians/approve.ts')).registerApprove(program),
+    async (program) => (await import('@lockholm/cli/commands/custodians/approve')).registerApprove(program),
   ],
   [
     'custodians run',
-    async (program) => (await import('./cli/commands/custodians/run.ts')).registerRun(program),
+    async (program) => (await import('@lockholm/cli/commands/custodians/run')).registerRun(program),
   ],
   [
     'custodians review',
-    async (program) => (await import('./cli/commands/custodians/review.ts')).registerReview(program),
+    async (program) => (await import('@lockholm/cli/commands/custodians/review')).registerReview(program),
   ],
-  ['audit', async (program) => (await import('./cli/commands/audit/index.ts')).registerAudit(program)],
+  ['audit', async (program) => (await import('@lockholm/cli/commands/audit')).registerAudit(program)],
   [
     'backup',
     async (program) =>
-      (await import('./cli/commands/backup/index.ts')).registerBackup(
+      (await import('@lockholm/cli/commands/backup')).registerBackup(
         program,
         backupSettings,
         async (given, options) =>
-          (await import('./server/processes/drill/run.ts')).runDrill(serverSettingsFor(given), options),
+          (await import('@lockholm/server/drill/run')).runDrill(serverSettingsFor(given), options),
         (given) => async (options, closing) =>
-          (await import('./server/processes/drill/retrieval.ts')).openRetrieval(
+          (await import('@lockholm/server/drill/retrieval')).openRetrieval(
             serverSettingsFor(given),
             options,
             closing,
@@ -212,38 +208,49 @@ const commands = new Map<string, Register>([
   [
     'recover',
     async (program) =>
-      (await import('./cli/commands/recover/index.ts')).registerRecover(program, backupSettings),
+      (await import('@lockholm/cli/commands/recover')).registerRecover(program, backupSettings),
   ],
   [
     'seal',
     async (program) =>
-      (await import('./cli/commands/seal/index.ts')).registerSeal(program, async (given) => {
+      (await import('@lockholm/cli/commands/seal')).registerSeal(program, async (given) => {
         const settings = serverSettingsFor(given);
-        await (await import('./keys/seal/create.ts')).createSeal(settings);
+        await (await import('@lockholm/keys/seal/create')).createSeal(settings);
         return settings.seal;
       }),
   ],
-  ['seal unseal', async (program) => (await import('./cli/commands/seal/unseal.ts')).registerUnseal(program)],
+  [
+    'seal unseal',
+    async (program) => (await import('@lockholm/cli/commands/seal/unseal')).registerUnseal(program),
+  ],
   [
     'seal move',
-    async (program) => (await import('./cli/commands/seal/move.ts')).registerMove(program, serverSettingsFor),
+    async (program) =>
+      (await import('@lockholm/cli/commands/seal/move')).registerMove(program, serverSettingsFor),
   ],
-  ['machine', async (program) => (await import('./cli/commands/machine/index.ts')).registerMachines(program)],
-  ['machine add', async (program) => (await import('./cli/commands/machine/add.ts')).registerAdd(program)],
+  ['machine', async (program) => (await import('@lockholm/cli/commands/machine')).registerMachines(program)],
+  [
+    'machine add',
+    async (program) => (await import('@lockholm/cli/commands/machine/add')).registerAdd(program),
+  ],
   [
     'machine code',
-    async (program) => (await import('./cli/commands/machine/code.ts')).registerCode(program, settingsFor),
+    async (program) =>
+      (await import('@lockholm/cli/commands/machine/code')).registerCode(program, settingsFor),
   ],
   [
     'machine revoke-access',
     async (program) =>
-      (await import('./cli/commands/machine/revoke-access.ts')).registerRevokeAccess(program, settingsFor),
+      (await import('@lockholm/cli/commands/machine/revoke-access')).registerRevokeAccess(
+        program,
+        settingsFor,
+      ),
   ],
-  ['key rekey', async (program) => (await import('./cli/commands/key/rekey.ts')).registerRekey(program)],
-  ['orders', async (program) => (await import('./cli/commands/orders/index.ts')).registerOrders(program)],
-  ['custody', async (program) => (await import('./cli/commands/custody/index.ts')).registerCustody(program)],
-  ['hsm', async (program) => (await import('./cli/commands/hsm/index.ts')).registerHsm(program)],
-  ['policy', async (program) => (await import('./cli/commands/policy/index.ts')).registerPolicy(program)],
+  ['key rekey', async (program) => (await import('@lockholm/cli/commands/key/rekey')).registerRekey(program)],
+  ['orders', async (program) => (await import('@lockholm/cli/commands/orders')).registerOrders(program)],
+  ['custody', async (program) => (await import('@lockholm/cli/commands/custody')).registerCustody(program)],
+  ['hsm', async (program) => (await import('@lockholm/cli/commands/hsm')).registerHsm(program)],
+  ['policy', async (program) => (await import('@lockholm/cli/commands/policy')).registerPolicy(program)],
   [
     'admin',
     async (program) =>
@@ -256,35 +263,40 @@ const commands = new Map<string, Register>([
   ],
   [
     'admin wait',
-    async (program) => (await import('./cli/commands/admin/wait.ts')).registerWait(program, settingsFor),
+    async (program) => (await import('@lockholm/cli/commands/admin/wait')).registerWait(program, settingsFor),
   ],
-  ['admin set', async (program) => (await import('./cli/commands/admin/set.ts')).registerSet(program)],
+  ['admin set', async (program) => (await import('@lockholm/cli/commands/admin/set')).registerSet(program)],
   [
     'admin reload',
-    async (program) => (await import('./cli/commands/admin/reload.ts')).registerReload(program),
+    async (program) => (await import('@lockholm/cli/commands/admin/reload')).registerReload(program),
   ],
   [
     'admin upgrade',
     async (program) =>
-      (await import('./cli/commands/admin/upgrade.ts')).registerUpgrade(program, settingsFor),
+      (await import('@lockholm/cli/commands/admin/upgrade')).registerUpgrade(program, settingsFor),
   ],
   [
     'admin domain',
-    async (program) => (await import('./cli/commands/admin/domain/index.ts')).registerDomain(program),
+    async (program) => (await import('@lockholm/cli/commands/admin/domain')).registerDomain(program),
   ],
   [
     'admin storage',
-    async (program) => (await import('./cli/commands/admin/storage/index.ts')).registerStorage(program),
+    async (program) => (await import('@lockholm/cli/commands/admin/storage')).registerStorage(program),
   ],
-  ['admin scrub', async (program) => (await import('./cli/commands/admin/scrub.ts')).registerScrub(program)],
+  [
+    'admin scrub',
+    async (program) => (await import('@lockholm/cli/commands/admin/scrub')).registerScrub(program),
+  ],
   [
     'admin clock',
-    async (program) => (await import('./cli/commands/admin/clock/index.ts')).registerClock(program),
+    async (program) => (await import('@lockholm/cli/commands/admin/clock')).registerClock(program),
   ],
   [
     'admin completion',
     async (program) =>
-      (await import('./cli/commands/admin/completion.ts')).registerCompletion(program, () => programFor([])),
+      (await import('@lockholm/cli/commands/admin/completion')).registerCompletion(program, () =>
+        programFor([]),
+      ),
   ],
 ]);
 
@@ -299,19 +311,19 @@ export async function programFor(words: readonly string[]): Promise<Command> {
   const program = addVersionFlag(newProgram(), words);
   // Commander prints the version before it looks for a command.
   if (words.includes('--version') && !words.includes('--')) return program;
-  const layout = isServe ? undefined : await import('./cli/terminal/help-layout.ts');
+  const layout = isServe ? undefined : await import('@lockholm/cli/terminal/help-layout');
   if (layout !== undefined) program.configureHelp(layout.helpLayout);
   await registerCommands(program, commands, words, layout?.HEADINGS);
-  if (!isServe) (await import('./cli/program/operator-commands.ts')).markOperatorCommands(program);
+  if (!isServe) (await import('@lockholm/cli/program/operator-commands')).markOperatorCommands(program);
   if (words.some((word) => ['help', '-h', '--help', '--help-all'].includes(word)))
-    (await import('./cli/program/add-examples.ts')).addExamples(program);
-  if (!isServe) await (await import('./cli/program/guesses.ts')).addGuessHint(program, words);
+    (await import('@lockholm/cli/program/add-examples')).addExamples(program);
+  if (!isServe) await (await import('@lockholm/cli/program/guesses')).addGuessHint(program, words);
   return program;
 }
 
 const program = await programFor(argv.slice(2));
 if (process.platform === 'win32')
-  (await import('./cli/program/server-commands.ts')).refuseServerCommands(program);
+  (await import('@lockholm/cli/program/server-commands')).refuseServerCommands(program);
 resolveDataFolders(program, (given, isEmergency) => {
   if (!isEmergency) return settingsFor(given).data;
   const flags = { ...given, config: findSettingsFile(given.config) };
@@ -319,8 +331,8 @@ resolveDataFolders(program, (given, isEmergency) => {
 });
 if (isServe) process.exitCode = await runProgram(program, argv, env);
 else {
-  using _ = (await import('./cli/terminal/partial-changes.ts')).reportPartialChanges(program);
-  const { resolveAccountNames } = await import('./cli/client/id-arguments.ts');
-  resolveAccountNames(program, () => import('./cli/client/operator-client.ts'));
+  using _ = (await import('@lockholm/cli/terminal/partial-changes')).reportPartialChanges(program);
+  const { resolveAccountNames } = await import('@lockholm/cli/client/id-arguments');
+  resolveAccountNames(program, () => import('@lockholm/cli/client/operator-client'));
   process.exitCode = await runProgram(program, argv, env);
 }

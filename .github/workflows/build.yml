@@ -163,7 +163,7 @@ jobs:
       # These tests skip themselves without Landlock, but server.sh has then failed already.
       - name: Attack the sandboxes
         if: matrix.arch == 'arm64'
-        run: npm test -- 'test/keys/*/sandbox.test.ts' 'test/server/processes/supervisor/*sandbox.system.test.ts'
+        run: npm test -- 'test/keys/*/sandbox.test.ts' 'test/server/supervisor/*sandbox.system.test.ts'
 
   # A server needs Linux, so the client commands run against a stub here.
   clients:

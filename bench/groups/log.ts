@@ -5,10 +5,10 @@
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { createHistogram } from 'node:perf_hooks';
 import { FIRST_ACCOUNT, HOME_REGION } from '../../src/base/ids.ts';
-import { recordOf } from '../../src/server/platform/audit/cloudtrail.ts';
-import { createEncoder } from '../../src/server/platform/audit/event.ts';
-import { lockholmEvent } from '../../src/server/platform/audit/lockholm-event.ts';
-import { LogSearch } from '../../src/server/services/cloudtrail/search.ts';
+import { LogSearch } from '../../src/cloudtrail/search.ts';
+import { recordOf } from '../../src/platform/audit/cloudtrail.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
+import { lockholmEvent } from '../../src/platform/audit/lockholm-event.ts';
 import { openJournal } from '../../test/support/journal.ts';
 import type { OperationName } from '../harness/options.ts';
 import { benchPath } from '../harness/paths.ts';

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { randomBytes, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
+import { authorityPath } from '../../src/operator/tls/authority-files.ts';
 import { lockholmMain, programEnvironment } from '../../test/support/environment.ts';
 import { type ProxyFile, requestMetadata } from '../../test/support/xks.ts';
 import { credentialsIn, lockholm } from '../contenders/lockholm.ts';

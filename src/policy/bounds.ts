@@ -8,8 +8,8 @@
  * outcome of every request in the set, because `decide` is monotone: more Allows and fewer Denies never
  * remove access.
  */
-import type { ConditionValues } from '../base/aws/call.ts';
-import { BudgetExceeded, StepBudget } from '../base/scheduling/step-budget.ts';
+import type { ConditionValues } from '@lockholm/base/aws/call';
+import { BudgetExceeded, StepBudget } from '@lockholm/base/scheduling/step-budget';
 import {
   type AccessRequest,
   type CompiledPolicy,

@@ -5,7 +5,7 @@
  * Source: IAM user guide, "AWS global condition context keys" and "Variables and tags" (table of principal
  * values).
  */
-import { type AccountId, parseAccountId, parseArn } from '../base/ids.ts';
+import { type AccountId, parseAccountId, parseArn } from '@lockholm/base/ids';
 import { type PolicyPrincipal, principalName } from './principal.ts';
 
 export interface PolicyCaller {

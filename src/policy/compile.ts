@@ -4,8 +4,8 @@
  * results.
  */
 
-import type { ConditionValues } from '../base/aws/call.ts';
-import type { StepBudget } from '../base/scheduling/step-budget.ts';
+import type { ConditionValues } from '@lockholm/base/aws/call';
+import type { StepBudget } from '@lockholm/base/scheduling/step-budget';
 import type { Condition, PolicyDocument, Statement, Values } from './document.ts';
 import { type Comparison, operatorNamed } from './operators.ts';
 import { isAdministrative } from './own-actions.ts';

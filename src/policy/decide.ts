@@ -4,7 +4,7 @@
  * Source: IAM user guide, "Policy evaluation logic" and "Cross-account policy evaluation logic"; KMS
  * developer guide, "Determining access to AWS KMS keys".
  */
-import type { AccountId } from '../base/ids.ts';
+import type { AccountId } from '@lockholm/base/ids';
 import {
   type AccessRequest,
   type CompiledPolicy,

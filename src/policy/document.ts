@@ -3,8 +3,8 @@
  * language". Unknown elements and operators are rejected when a policy is saved, because ignoring a condition
  * during evaluation could grant access that it was meant to prevent.
  */
-import { findDuplicateKey } from '../base/text/duplicate-key.ts';
-import { isObject } from '../base/text/json.ts';
+import { findDuplicateKey } from '@lockholm/base/text/duplicate-key';
+import { isObject } from '@lockholm/base/text/json';
 import { operatorNamed } from './operators.ts';
 
 /**

@@ -2,7 +2,7 @@
  * Explains why a request was allowed or denied, for error messages, the CLI and the audit log. Nothing here
  * affects the decision itself.
  */
-import type { DecidingStatement as RecordedStatement, Refusal } from '../base/aws/call.ts';
+import type { DecidingStatement as RecordedStatement, Refusal } from '@lockholm/base/aws/call';
 import {
   type AccessRequest,
   type CompiledPolicy,

@@ -2,8 +2,8 @@
  * Converts a policy to the normalised form in which AWS returns key, bucket and trust policies. (AWS returns
  * identity-based policies exactly as they were sent.)
  */
-import { parseAccountId, rootArn } from '../base/ids.ts';
-import { isObject } from '../base/text/json.ts';
+import { parseAccountId, rootArn } from '@lockholm/base/ids';
+import { isObject } from '@lockholm/base/text/json';
 
 /**
  * Returns an equivalent policy in which Statement is a list, other lists of one are strings, account ids are

@@ -10,8 +10,8 @@
  * jurisdictions the custody report assumes, or what a migration has recorded. If in doubt, choose
  * `administrative`.
  */
-import type * as lockholm from '../base/aws/shapes/lockholm.ts';
-import type * as xks from '../base/aws/shapes/xks.ts';
+import type * as lockholm from '@lockholm/base/aws/shapes/lockholm';
+import type * as xks from '@lockholm/base/aws/shapes/xks';
 import { lowerCase } from './pattern.ts';
 
 /**

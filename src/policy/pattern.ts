@@ -2,8 +2,8 @@
  * Matches request values against policy strings, which may contain wildcards and policy variables. Source:
  * IAM user guide, "Variables and tags" and "Resource".
  */
-import type { ConditionValues } from '../base/aws/call.ts';
-import type { StepBudget } from '../base/scheduling/step-budget.ts';
+import type { ConditionValues } from '@lockholm/base/aws/call';
+import type { StepBudget } from '@lockholm/base/scheduling/step-budget';
 
 /** The values of a request's condition keys, by the key's name in lower case. An absent key has no values. */
 export interface Context {

@@ -3,7 +3,7 @@
  *
  * Source: IAM user guide, "Principal", "NotPrincipal" and "Policy evaluation logic", step 3.
  */
-import type { AccountId } from '../base/ids.ts';
+import type { AccountId } from '@lockholm/base/ids';
 import type { Principals } from './document.ts';
 
 /** A caller, as a Principal element sees it. Names are in the form that `principalName` returns. */

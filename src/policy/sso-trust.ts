@@ -2,7 +2,7 @@
  * Detects role trust policies that are too broad for single sign-on (SSO): those that let every user of the
  * company's identity provider assume the role, instead of particular people or groups.
  */
-import { StepBudget } from '../base/scheduling/step-budget.ts';
+import { StepBudget } from '@lockholm/base/scheduling/step-budget';
 import type { Statement } from './document.ts';
 import { limitsValues } from './open-trust.ts';
 import { compileWildcards, lowerCase, matches } from './pattern.ts';

@@ -55,7 +55,7 @@ const bypassesIn = (text: string) => [
 ];
 
 test('no module but base/net/outgoing.ts and its handler for the SDK can open an HTTP connection', () => {
-  const homes = ['src/base/net/outgoing.ts', 'src/base/aws/sdk/handler.ts'];
+  const homes = ['src/base/net/outgoing.ts', 'src/aws-profiles/sdk/handler.ts'];
   const found = sourceFiles()
     .filter((path) => !homes.includes(path))
     .flatMap((path) => bypassesIn(read(path)).map((use) => `${path}: ${use}`));
@@ -67,7 +67,7 @@ test('the server takes no proxy from the environment, except in the drill, which
     sourceFiles()
       .filter((path) => /^src\/(?:server|keys)\//.test(path))
       .filter((path) => /\b(?:commandRoute|environmentProxies|withCommandProxies)\b/.test(read(path))),
-    ['src/server/processes/drill/copy.ts'],
+    ['src/server/drill/copy.ts'],
   );
 });
 

@@ -43,7 +43,7 @@ test('only the listed code asks whether the server is a node', () => {
   assert.deepEqual(
     asking.filter((path) => !MAY_ASK.some((prefix) => path.startsWith(prefix))),
     [],
-    'add a member to Deployment instead: src/server/processes/api-process/deployment.ts',
+    'add a member to Deployment instead: src/server/api-process/deployment.ts',
   );
   assert.deepEqual(
     MAY_ASK.filter((prefix) => !asking.some((path) => path.startsWith(prefix))),

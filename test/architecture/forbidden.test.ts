@@ -14,7 +14,7 @@ interface Rule {
 
 const rules: readonly Rule[] = [
   {
-    name: 'keys are made, opened and used in keys/engine/, keys/hsm/ and devices only, data keys of objects in server/services/s3/envelope/, of volumes in their host, those of TLS in server/operator/tls/; key material is encrypted for its import; the handshakes of untrusted TLS peers are read',
+    name: 'keys are made, opened and used in keys/engine/, keys/hsm/ and devices only, data keys of objects in s3/envelope/, of volumes in their host, those of TLS in operator/tls/; key material is encrypted for its import; the handshakes of untrusted TLS peers are read',
     pattern:
       /\b(?:create(?:Cipher|Decipher)iv|createPrivateKey|generateKey(?:Pair)?(?:Sync)?|hkdf(?:Sync)?|private(?:Encrypt|Decrypt)|diffieHellman|subtle)\b/,
     allowed: [
@@ -25,9 +25,9 @@ const rules: readonly Rule[] = [
       'keys/hsm/',
       'keys/pkcs11/',
       'keys/hsm-host/broker/',
-      'server/services/s3/envelope/',
+      's3/envelope/',
       'keys/volume-host/store/cipher.ts',
-      'server/operator/tls/',
+      'operator/tls/',
       'keys/seal/device-main.ts',
       'keys/pkcs11/',
       'base/crypto/import-wrapping.ts',
@@ -49,7 +49,7 @@ const rules: readonly Rule[] = [
       'keys/hsm/files/objects.ts',
       'keys/hsm/tls-identity.ts',
       'keys/hsm/unlock/wraps.ts',
-      'server/operator/tls/local-authority.ts',
+      'operator/tls/local-authority.ts',
       // Its keys are constants.
       'keys/algorithms/digest-self-test.ts',
       // It builds keys from numbers whose sizes it has checked.
@@ -77,30 +77,30 @@ const rules: readonly Rule[] = [
       'base/files/trust/',
       'cli/doctor/checks/access.ts',
       'cli/setup/',
-      'server/platform/service/issuer-route.ts',
-      'server/services/kms/attestation/recipients.ts',
-      'server/settings/',
-      'server/processes/api-process/sign-in/discovery.ts',
+      'platform/service/issuer-route.ts',
+      'kms/attestation/recipients.ts',
+      'settings/',
+      'server/api-process/sign-in/discovery.ts',
     ],
     catches: ['new X509Certificate(pem)', 'createPublicKey({ key: der })', 'createPublicKey(pem)'],
   },
   {
-    name: 'secret keys are wrapped in keys/engine/, keys/hsm/ and the volume host, for backups in a bucket, for a writer of the journal, for a TLS handshake, and for a day of signatures in server/platform/auth/sigv4/',
+    name: 'secret keys are wrapped in keys/engine/, keys/hsm/ and the volume host, for backups in a bucket, for a writer of the journal, for a TLS handshake, and for a day of signatures in platform/auth/sigv4/',
     pattern: /\bcreateSecretKey\b/,
     allowed: [
       'keys/engine/',
       'keys/seal/file/',
       'keys/hsm/',
-      'server/platform/auth/sigv4/',
+      'platform/auth/sigv4/',
       'keys/pkcs11/xaes.ts',
       'keys/volume-host/store/cipher.ts',
-      'server/durability/backup/repository/cipher.ts',
-      'server/platform/database/engine-authenticator.ts',
+      'backup/repository/cipher.ts',
+      'platform/database/engine-authenticator.ts',
     ],
     catches: ['createSecretKey(bytes)'],
   },
   {
-    name: 'keys are exported in keys/engine/ and keys/hsm/ only, public ones in one file of base/, those of TLS in server/operator/tls/, and a user’s own for its import',
+    name: 'keys are exported in keys/engine/ and keys/hsm/ only, public ones in one file of base/, those of TLS in operator/tls/, and a user’s own for its import',
     pattern: /\.export\(/,
     allowed: [
       'keys/engine/',
@@ -109,7 +109,7 @@ const rules: readonly Rule[] = [
       'keys/algorithms/',
       'base/crypto/public-key.ts',
       'cli/client/private-key-file.ts',
-      'server/operator/tls/',
+      'operator/tls/',
     ],
     catches: ['key.export({ format })'],
   },
@@ -124,7 +124,7 @@ const rules: readonly Rule[] = [
       'keys/engine/algorithms/rsa/key-pair-pool.ts',
       'keys/hsm/objects/generate.ts',
       'keys/hsm/certificates.ts',
-      'server/operator/tls/local-authority.ts',
+      'operator/tls/local-authority.ts',
     ],
     catches: ["generateKeyPairSync('x25519')", 'promisify(generateKeyPair)', "generateKeySync('aes')"],
   },
@@ -137,7 +137,7 @@ const rules: readonly Rule[] = [
   {
     name: 'only the ids of requests and events are generated in advance',
     pattern: /\bnewUuid\b/,
-    allowed: ['base/crypto/random-uuid.ts', 'server/platform/api/', 'server/platform/audit/event.ts'],
+    allowed: ['base/crypto/random-uuid.ts', 'platform/api/', 'platform/audit/event.ts'],
     catches: ['newUuid()'],
   },
   {
@@ -147,7 +147,7 @@ const rules: readonly Rule[] = [
     allowed: [
       'base/processes/launch.ts',
       'base/processes/ruleset.ts',
-      'server/processes/supervisor/api-process-sandbox.ts',
+      'server/supervisor/api-process-sandbox.ts',
       'cli/setup/preflight.ts',
     ],
     catches: ['spawn(process.execPath, args)', 'return [process.execPath, main]', 'fork(program)'],
@@ -175,8 +175,8 @@ const rules: readonly Rule[] = [
     pattern: /\b(?:spawn|spawnSync|execFile|execFileSync|execSync|fork)\(/,
     allowed: [
       'base/processes/',
-      'server/processes/supervisor/',
-      'server/processes/drill/',
+      'server/supervisor/',
+      'server/drill/',
       'keys/seal/',
       'keys/hsm-host/',
       'keys/volume-host/host-process.ts',
@@ -197,16 +197,16 @@ const rules: readonly Rule[] = [
     allowed: [
       'keys/hsm/protocol/error-details.ts',
       // Errors of AWS, of its SDK, and of other S3 stores.
-      'client-tools/aws-report/collect/',
-      'client-tools/copier/objects/errors.ts',
-      'client-tools/migration/source.ts',
-      'client-tools/sdk/error-name.ts',
+      'custody-aws/collect/',
+      'migration/copier/objects/errors.ts',
+      'migration/source.ts',
+      'aws-clients/error-name.ts',
       // Errors of the PostgreSQL driver.
-      'server/platform/database/postgres/failures.ts',
+      'platform/database/postgres/failures.ts',
       // It removes a caller's ARN from a message, whatever the message says.
-      'server/platform/audit/event.ts',
+      'platform/audit/event.ts',
       // It searches the audit log for a message that a user has given.
-      'server/platform/audit/decision-explanation.ts',
+      'platform/audit/decision-explanation.ts',
     ],
     catches: [
       'error.message.includes(x)',
@@ -239,9 +239,9 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
       'node:child_process',
       [
         'base/processes/',
-        'base/aws/profiles/session.ts',
-        'server/processes/supervisor/',
-        'server/processes/drill/',
+        'aws-profiles/session.ts',
+        'server/supervisor/',
+        'server/drill/',
         'keys/seal/',
         'keys/hsm-host/',
         'keys/volume-host/host-process.ts',
@@ -250,20 +250,11 @@ test('node:child_process, node:sqlite and node:worker_threads are imported where
     ],
     [
       'node:sqlite',
-      [
-        'base/files/exclusive-file.ts',
-        'server/platform/database/sqlite/',
-        'server/processes/key-host/use-record.ts',
-      ],
+      ['base/files/exclusive-file.ts', 'platform/database/sqlite/', 'server/key-host/use-record.ts'],
     ],
     [
       'node:worker_threads',
-      [
-        'server/platform/database/sqlite/',
-        'server/platform/audit/',
-        'server/services/s3/content/body-',
-        'server/custody/thread/',
-      ],
+      ['platform/database/sqlite/', 'platform/audit/', 's3/content/body-', 'custody-report/thread/'],
     ],
   ]);
   const problems = [...homes].flatMap(([module, folders]) =>
@@ -299,9 +290,9 @@ test('random values come from the kernel through base/crypto/random.ts, unless t
     // Filler that tests for free disk space.
     'src/keys/hsm/files/file.ts: randomBytes',
     // The salts of audit events.
-    'src/server/platform/audit/event-buffers.ts: randomFillSync',
+    'src/platform/audit/event-buffers.ts: randomFillSync',
     // The delay before a retry.
-    'src/server/platform/database/conflict.ts: randomInt',
+    'src/platform/database/conflict.ts: randomInt',
   ]);
   for (const bypass of [
     "import { hash, randomBytes as bytes } from 'node:crypto';",

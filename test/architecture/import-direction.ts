@@ -1,6 +1,6 @@
 /** Which code may import which. ARCHITECTURE.md explains the folders. All paths are relative to src/. */
 
-import { services } from '../../src/server/services/index.ts';
+import { services } from '../../src/service-registry/index.ts';
 import { readEntryFiles } from '../../tools/subsystems/entry-files.ts';
 
 /** The eight folders of src/, each with the others that it may import. */
@@ -56,9 +56,9 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'processes/',
   ],
   'server/durability/': ['backup/', 'recovery/', 'scrub/'],
-  'server/processes/': ['drill-record.ts', 'startup/', 'api-process/', 'supervisor/', 'key-host/', 'drill/'],
+  'server/': ['drill-record.ts', 'startup/', 'api-process/', 'supervisor/', 'key-host/', 'drill/'],
   // In the next three, the last layer is the entry files.
-  'server/custody/': [
+  'custody-report/': [
     'sources/',
     'collect/',
     'evaluate/',
@@ -70,7 +70,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'thread/',
     '',
   ],
-  'server/custody/evaluate/': [
+  'custody-report/evaluate/': [
     'parts.ts',
     'model/',
     'rate/',
@@ -83,9 +83,9 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'ask/',
     '',
   ],
-  'server/custody/present/': ['words/', 'report/', 'notes/', 'answer/', 'terminal/', 'html/', ''],
+  'custody-report/present/': ['words/', 'report/', 'notes/', 'answer/', 'terminal/', 'html/', ''],
   // The last layer is the rest: requests/, and the files that assemble the service.
-  'server/services/s3/': ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''],
+  's3/': ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''],
 };
 
 /**
@@ -102,7 +102,7 @@ const closed = [
   },
   {
     folder: 'keys/seal/file/',
-    users: ['keys/seal/', 'keys/hsm-host/', 'server/processes/supervisor/'],
+    users: ['keys/seal/', 'keys/hsm-host/', 'server/supervisor/'],
     open: ['keys/seal/file/error.ts'],
   },
 ] as const;
@@ -157,7 +157,7 @@ function breachOfService(from: string, to: string): string | undefined {
  * them, which compose them.
  */
 function breachOfTopics(from: string, to: string): string | undefined {
-  const collector = 'server/custody/collect/';
+  const collector = 'custody-report/collect/';
   if (!from.startsWith(collector) || !to.startsWith(collector)) return undefined;
   const [topic, file] = from.slice(collector.length).split('/');
   if (file === undefined || isInAny(to, [`${collector}${topic}/`, `${collector}shared/`])) return undefined;
@@ -165,17 +165,17 @@ function breachOfTopics(from: string, to: string): string | undefined {
 }
 
 /**
- * The stages of the custody report, each with the only other part of server/custody/ that it may import. The
+ * The stages of the custody report, each with the only other part of custody-report/ that it may import. The
  * entry files in each stage's README narrow that further.
  */
 const custodyStages: Readonly<Record<string, string>> = {
-  'server/custody/collect/': 'server/custody/sources/',
-  'server/custody/evaluate/': 'server/custody/collect/',
-  'server/custody/present/': 'server/custody/evaluate/results.ts',
+  'custody-report/collect/': 'custody-report/sources/',
+  'custody-report/evaluate/': 'custody-report/collect/',
+  'custody-report/present/': 'custody-report/evaluate/results.ts',
 };
 
 function breachOfStages(from: string, to: string): string | undefined {
-  if (!to.startsWith('server/custody/')) return undefined;
+  if (!to.startsWith('custody-report/')) return undefined;
   for (const [stage, input] of Object.entries(custodyStages))
     if (from.startsWith(stage) && !isInAny(to, [stage, input]))
       return `of the other stages, ${stage} may import only ${input}`;
@@ -185,13 +185,13 @@ function breachOfStages(from: string, to: string): string | undefined {
 /** Whether the file collects or evaluates custody facts. The stage `present/` must not load such a file. */
 export const computesCustodyAnswers = (path: string): boolean =>
   isInAny(path, [
-    'custody/evaluate/',
-    'custody/evaluate-facts.ts',
-    'custody/rules/rules.ts',
-    'server/custody/sources/',
-    'server/custody/collect/',
-    'server/custody/evaluate/',
-  ]) && !isInAny(path, ['server/custody/evaluate/results.ts', 'server/custody/evaluate/model/']);
+    'custody-rules/evaluate/',
+    'custody-rules/evaluate-facts.ts',
+    'custody-rules/rules/rules.ts',
+    'custody-report/sources/',
+    'custody-report/collect/',
+    'custody-report/evaluate/',
+  ]) && !isInAny(path, ['custody-report/evaluate/results.ts', 'custody-report/evaluate/model/']);
 
 /** Returns why the file `from` may not import the file `to`, or undefined if it may. */
 export function forbiddenImport(from: string, to: string): string | undefined {

@@ -28,9 +28,9 @@ export const CLIENT_TOOLS = ['src/client-tools/'];
 
 /** The parts of the client tools that other code may import, each with those importers in src/cli/. */
 const CLIENT_TOOL_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
-  'src/client-tools/aws-report/': ['commands/custody/aws/'],
-  'src/client-tools/migration/': ['commands/migrate/'],
-  'src/client-tools/copier/': [
+  'src/custody-aws/': ['commands/custody/aws/'],
+  'src/migration/': ['commands/migrate/'],
+  'src/migration/copier/': [
     'commands/migrate/',
     'commands/backup/retrieve/',
     'client/copier.ts',
@@ -49,9 +49,9 @@ const isSdkClient = (specifier: string): boolean => /^@aws-sdk\/(?!credential-pr
 
 /** The files outside the client tools that import the SDK. They read profiles and get their credentials. */
 const PROFILE_READERS = [
-  'src/base/aws/profiles/files.ts',
-  'src/base/aws/sdk/credential-sources.ts',
-  'src/base/aws/sdk/handler.ts',
+  'src/aws-profiles/files.ts',
+  'src/aws-profiles/sdk/credential-sources.ts',
+  'src/aws-profiles/sdk/handler.ts',
 ];
 
 /** The rows of the process table that are a user's commands. Every other row is of a server or a host. */
@@ -84,8 +84,8 @@ const LINE_LIMITS = [
 const FOR_THE_CONSOLE = [
   'console/src/',
   'src/base/',
-  'src/custody/',
-  'src/server/processes/api-process/console/config.ts',
+  'src/custody-rules/',
+  'src/server/api-process/console/config.ts',
 ];
 
 export const importRules = {
@@ -110,7 +110,7 @@ export const importRules = {
     findCycles(importEdges(project, 'src/cli/', 'bench/', 'tools/tour/').map(betweenSiblings)),
 
   'commands start without loading a service': (project) => {
-    const files = codeIn(project, 'src/cli/', 'src/main', 'src/server/processes/supervisor/serve');
+    const files = codeIn(project, 'src/cli/', 'src/main', 'src/server/supervisor/serve');
     const atStart = files.filter((path) => !isInAny(path, COMMANDS_WITH_SERVICES));
     return staticImports(project, atStart)
       .filter(([, to]) => loadsService(to))
@@ -125,7 +125,7 @@ export const importRules = {
   },
 
   'the code that presents custody answers loads nothing that computes them': (project) =>
-    staticImports(project, codeIn(project, 'src/server/custody/present/'))
+    staticImports(project, codeIn(project, 'src/custody-report/present/'))
       .filter(([, to]) => computesCustodyAnswers(relative('src', to)))
       .map(describe),
 

@@ -10,8 +10,8 @@ import { CLIENT_TOOLS, importRules } from './import-rules.ts';
 import { withImport, withSpecifier } from './plant.ts';
 import { codeOnly, importsOf, projectFiles, read, sourceFiles } from './source.ts';
 
-const S3 = 'src/server/services/s3/start.ts';
-const SUPERVISOR = 'src/server/processes/supervisor/serve.ts';
+const S3 = 'src/s3/start.ts';
+const SUPERVISOR = 'src/server/supervisor/serve.ts';
 const COMMAND = 'src/cli/commands/serve.ts';
 const SEAL = 'src/keys/seal/file/document.ts';
 
@@ -20,8 +20,8 @@ const planted: Record<keyof typeof importRules, readonly (readonly [Project, exp
   'files import only what import-direction.ts allows': [
     [withImport(S3, SEAL), 'handles key material'],
     [withImport(S3, 'src/keys/engine/tokens.ts'), 'handles key material'],
-    [withImport(S3, 'src/server/platform/database/sqlite/reads.ts'), 'entry file'],
-    [withImport(S3, 'src/server/services/kms/timers.ts'), 'only through its index.ts'],
+    [withImport(S3, 'src/platform/database/sqlite/reads.ts'), 'entry file'],
+    [withImport(S3, 'src/kms/timers.ts'), 'only through its index.ts'],
   ],
   'there are no import cycles, even through types and dynamic imports': [
     [withImport('src/base/ids.ts', S3), '-> src/base/ids.ts'],
@@ -33,15 +33,18 @@ const planted: Record<keyof typeof importRules, readonly (readonly [Project, exp
     [withImport('src/cli/terminal/options.ts', COMMAND), 'src/cli/terminal'],
   ],
   'commands start without loading a service': [
-    [withImport(COMMAND, 'src/server/services/kms/index.ts'), COMMAND],
-    [withImport('src/base/ids.ts', 'src/server/services/sts/index.ts'), 'src/base/ids.ts'],
+    [withImport(COMMAND, 'src/kms/index.ts'), COMMAND],
+    [withImport('src/base/ids.ts', 'src/iam/sts/index.ts'), 'src/base/ids.ts'],
   ],
   'commands start without loading the client tools or the AWS SDK': [
-    [withImport(SUPERVISOR, 'src/client-tools/sdk/errors.ts'), SUPERVISOR],
+    [withImport(SUPERVISOR, 'src/aws-clients/errors.ts'), SUPERVISOR],
     [withSpecifier('src/base/ids.ts', '@smithy/core'), 'src/base/ids.ts'],
   ],
   'the code that presents custody answers loads nothing that computes them': [
-    [withImport('src/server/custody/present/terminal.ts', 'src/custody/evaluate-facts.ts'), 'evaluate-facts'],
+    [
+      withImport('src/custody-report/present/terminal.ts', 'src/custody-rules/evaluate-facts.ts'),
+      'evaluate-facts',
+    ],
   ],
   'each process loads exactly the sensitive code that its row names': [
     [withImport(S3, SEAL), 'API process'],
@@ -49,18 +52,18 @@ const planted: Record<keyof typeof importRules, readonly (readonly [Project, exp
   ],
   'the processes that have the root key stay small': [[withImport(SUPERVISOR, S3), 'supervisor']],
   'no server or host can load the client tools, even on demand': [
-    [withImport(S3, 'src/client-tools/copier/sync.ts'), 'API process'],
+    [withImport(S3, 'src/migration/copier/sync.ts'), 'API process'],
   ],
   'no server or host can load the SDK, except to sign in with a tenant’s profile': [
-    [withImport(S3, 'src/base/aws/sdk/credential-sources.ts'), 'API process'],
+    [withImport(S3, 'src/aws-profiles/sdk/credential-sources.ts'), 'API process'],
   ],
   'outside the client tools, the SDK only reads profiles and gets their credentials': [
     [withSpecifier(S3, '@smithy/core'), S3],
-    [withSpecifier('src/base/aws/sdk/handler.ts', '@aws-sdk/client-s3'), 'handler.ts'],
+    [withSpecifier('src/aws-profiles/sdk/handler.ts', '@aws-sdk/client-s3'), 'handler.ts'],
   ],
   'each command imports only its own client tool, and `backup retrieve` only the copier': [
-    [withImport('src/cli/client/copier.ts', 'src/client-tools/migration/source.ts'), 'source.ts'],
-    [withImport(COMMAND, 'src/client-tools/aws-report/examine.ts'), 'examine.ts'],
+    [withImport('src/cli/client/copier.ts', 'src/migration/source.ts'), 'source.ts'],
+    [withImport(COMMAND, 'src/custody-aws/examine.ts'), 'examine.ts'],
   ],
   'the console imports only its shipped dependencies, and little of the server': [
     [withImport('console/src/api/kms.ts', SEAL), 'console/src/api/kms.ts'],
@@ -119,11 +122,11 @@ test('the large subsystems list their entry files, and each entry file is used',
   const entryFiles = readEntryFiles();
   for (const directory of [
     'keys/hsm/',
-    'server/custody/',
-    ...['sources', 'collect', 'evaluate', 'present'].map((stage) => `server/custody/${stage}/`),
-    'server/durability/backup/',
-    'server/platform/audit/',
-    'server/platform/database/',
+    'custody-report/',
+    ...['sources', 'collect', 'evaluate', 'present'].map((stage) => `custody-report/${stage}/`),
+    'backup/',
+    'platform/audit/',
+    'platform/database/',
   ])
     assert.ok(entryFiles.has(directory), `src/${directory}README.md has no section "Entry files"`);
 
@@ -169,38 +172,38 @@ test('src/ has the eight folders, each with a README, and one entry point', () =
 test('an import against the layout is refused', () => {
   const refused = [
     ['base/ids.ts', 'keys/engine/protocol/messages.ts'],
-    ['keys/seal/create.ts', 'server/settings/settings.ts'],
+    ['keys/seal/create.ts', 'settings/settings.ts'],
     ['policy/decide.ts', 'keys/engine/protocol/messages.ts'],
-    ['verify/x.ts', 'server/platform/audit/contract.ts'],
+    ['verify/x.ts', 'platform/audit/contract.ts'],
     ['verify/x.ts', 'cli/terminal/failure.ts'],
-    ['custody/x.ts', 'server/custody/collect/keys.ts'],
-    ['server/processes/supervisor/x.ts', 'cli/commands/serve.ts'],
-    ['server/services/kms/keys.ts', 'keys/engine/tokens.ts'],
-    ['server/services/kms/keys.ts', 'keys/seal/file/file.ts'],
-    ['server/services/kms/keys.ts', 'keys/algorithms/key-wrap.ts'],
-    ['server/services/kms/keys.ts', 'keys/hsm/users/users.ts'],
-    ['server/services/kms/keys.ts', '../test/architecture/source.ts'],
+    ['custody/x.ts', 'custody-report/collect/keys.ts'],
+    ['server/supervisor/x.ts', 'cli/commands/serve.ts'],
+    ['kms/keys.ts', 'keys/engine/tokens.ts'],
+    ['kms/keys.ts', 'keys/seal/file/file.ts'],
+    ['kms/keys.ts', 'keys/algorithms/key-wrap.ts'],
+    ['kms/keys.ts', 'keys/hsm/users/users.ts'],
+    ['kms/keys.ts', '../test/architecture/source.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/tokens.ts'],
     ['keys/engine/x.ts', 'keys/hsm/protocol/messages.ts'],
-    ['server/platform/database/x.ts', 'server/services/kms/index.ts'],
-    ['server/services/s3/envelope/x.ts', 'server/services/s3/content/x.ts'],
-    ['server/services/s3/content/x.ts', 'server/services/s3/model/x.ts'],
-    ['server/services/s3/model/x.ts', 'server/services/s3/operation.ts'],
-    ['server/services/s3/operations/x.ts', 'server/services/s3/requests/x.ts'],
-    ['server/custody/collect/x.ts', 'server/services/kms/keys.ts'],
-    ['server/custody/evaluate/x.ts', 'server/custody/present/index.ts'],
-    ['server/custody/evaluate/x.ts', 'server/custody/sources/index.ts'],
-    ['server/custody/present/x.ts', 'server/custody/collect/index.ts'],
-    ['server/custody/present/x.ts', 'server/custody/evaluate/index.ts'],
-    ['server/custody/collect/hsms/x.ts', 'server/custody/collect/callers/issuers.ts'],
-    ['server/operator/x.ts', 'server/custody/collect/index.ts'],
-    ['server/operator/x.ts', 'server/durability/backup/restore/plan.ts'],
-    ['server/operator/x.ts', 'server/platform/database/sqlite/reads.ts'],
-    ['main.ts', 'server/durability/backup/restore/plan.ts'],
+    ['platform/database/x.ts', 'kms/index.ts'],
+    ['s3/envelope/x.ts', 's3/content/x.ts'],
+    ['s3/content/x.ts', 's3/model/x.ts'],
+    ['s3/model/x.ts', 's3/operation.ts'],
+    ['s3/operations/x.ts', 's3/requests/x.ts'],
+    ['custody-report/collect/x.ts', 'kms/keys.ts'],
+    ['custody-report/evaluate/x.ts', 'custody-report/present/index.ts'],
+    ['custody-report/evaluate/x.ts', 'custody-report/sources/index.ts'],
+    ['custody-report/present/x.ts', 'custody-report/collect/index.ts'],
+    ['custody-report/present/x.ts', 'custody-report/evaluate/index.ts'],
+    ['custody-report/collect/hsms/x.ts', 'custody-report/collect/callers/issuers.ts'],
+    ['operator/x.ts', 'custody-report/collect/index.ts'],
+    ['operator/x.ts', 'backup/restore/plan.ts'],
+    ['operator/x.ts', 'platform/database/sqlite/reads.ts'],
+    ['main.ts', 'backup/restore/plan.ts'],
     ['cli/client/x.ts', 'cli/commands/serve.ts'],
     ['cli/terminal/x.ts', 'cli/client/api-client.ts'],
-    ['server/operator/x.ts', 'client-tools/copier/contract.ts'],
-    ['client-tools/migration/x.ts', 'cli/terminal/output.ts'],
+    ['operator/x.ts', 'migration/copier/contract.ts'],
+    ['migration/x.ts', 'cli/terminal/output.ts'],
     ['cli/x.ts', 'base/ids.ts'],
     ['unknown/x.ts', 'base/ids.ts'],
     ['server/unknown/x.ts', 'base/ids.ts'],
@@ -210,14 +213,14 @@ test('an import against the layout is refused', () => {
 
 test('an import along the layout is allowed', () => {
   const allowed = [
-    ['server/services/kms/keys.ts', 'keys/engine/protocol/messages.ts'],
-    ['server/services/kms/keys.ts', 'server/services/kms/rules/key-states.ts'],
-    ['server/services/kms/backend.ts', 'keys/hsm/client/index.ts'],
-    ['server/processes/supervisor/supervisor.ts', 'keys/seal/file/file.ts'],
+    ['kms/keys.ts', 'keys/engine/protocol/messages.ts'],
+    ['kms/keys.ts', 'kms/rules/key-states.ts'],
+    ['kms/backend.ts', 'keys/hsm/client/index.ts'],
+    ['server/supervisor/supervisor.ts', 'keys/seal/file/file.ts'],
     ['keys/engine/dispatch.ts', 'keys/engine/tokens.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/protocol/binding.ts'],
-    ['client-tools/aws-report/x.ts', 'policy/decide.ts'],
-    ['main.ts', 'server/processes/supervisor/serve.ts'],
+    ['custody-aws/x.ts', 'policy/decide.ts'],
+    ['main.ts', 'server/supervisor/serve.ts'],
   ] as const;
   for (const [from, to] of allowed) assert.equal(forbiddenImport(from, to), undefined, `${from} ${to}`);
 });

@@ -36,7 +36,7 @@ test('every entry point belongs to a process of the table', () => {
   // Only the generator of schemas loads the first, and the second has only types.
   assert.deepEqual(
     entries.filter((entry) => !listed.includes(entry)),
-    ['server/custody/format/schema.ts', 'server/platform/bucket/aws4.d.ts'],
+    ['custody-report/format/schema.ts', 'platform/bucket/aws4.d.ts'],
   );
 });
 

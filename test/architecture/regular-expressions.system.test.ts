@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { check } from 'recheck';
 import { parseSync, Visitor } from 'rolldown/utils';
-import { modelPattern } from '../../src/server/platform/api/json/constraints.ts';
+import { modelPattern } from '../../src/platform/api/json/constraints.ts';
 import { read, sourceFiles } from './source.ts';
 
 /** Each distinct expression, by its text, with a file that has it. */
@@ -99,5 +99,5 @@ test('every regular expression in the source and the service models is linear', 
 });
 
 test('only the patterns of the service models are compiled at run time', () => {
-  assert.deepEqual(builtAtRunTime, ['src/server/platform/api/json/constraints.ts']);
+  assert.deepEqual(builtAtRunTime, ['src/platform/api/json/constraints.ts']);
 });

@@ -40,7 +40,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
     ...under('examples/ci/testcontainers', 'orders.test.ts', 'test_orders.py'),
   ],
   // Prometheus evaluates the dashboard's queries. No test loads it into Grafana.
-  'test/server/operator/monitoring/alerts.system.test.ts': under(
+  'test/operator/monitoring/alerts.system.test.ts': under(
     'packaging',
     'grafana-dashboard.json',
     'prometheus-alerts.yaml',

@@ -24,7 +24,7 @@ test('a system test mirrors a folder of src/, or has a line `// Subjects: PATH..
 
 test('every source file selects a system test that is specific to it', () => {
   // Tests that any new folder would select do not count.
-  const specific = systemTests.filter((file) => !isSelectedBy(['src/server/services/new/index.ts'], file));
+  const specific = systemTests.filter((file) => !isSelectedBy(['src/service-registry/new/index.ts'], file));
   const sources = files.filter((path) => /^(?:src|console\/src|lib|bin)\//.test(path) && !isPage(path));
   assert.deepEqual(
     sources.filter((path) => !specific.some((file) => isSelectedBy([path], file))),
@@ -84,24 +84,20 @@ const quickSelectedBy = (...changes: readonly string[]) =>
 
 /** A changed file, a system test that it selects, and one that it does not. */
 const SELECTIONS = [
-  ['src/server/services/s3/index.ts', 'server/services/s3/kill', 'server/services/kms/key-specs'],
-  ['src/server/services/xks/index.ts', 'system/docs/xks-proxy', 'system/docs/iam'],
-  ['src/keys/seal/changes.ts', 'server/rotation/attacks', 'server/services/s3/kill'],
-  ['src/server/services/kms/index.ts', 'system/fixtures/0.7.0', 'system/docs/iam'],
-  ['src/server/services/kms/new.ts', 'server/services/tagging/tagging', 'system/docs/iam'],
-  ['src/verify/new.ts', 'system/fixtures/0.7.0', 'system/docs/iam'],
-  ['src/policy/new.ts', 'server/services/s3/policy-keys', 'server/services/s3/kill'],
-  ['src/keys/pkcs11/new.ts', 'server/rotation/device', 'system/docs/iam'],
-  [
-    'src/cli/commands/recover/index.ts',
-    'server/durability/recovery/with-repository',
-    'server/services/s3/kill',
-  ],
-  ['src/cli/setup/plan.ts', 'system/docs/kubernetes-secrets', 'server/services/s3/kill'],
-  ['src/cli/hsm-client/connect.ts', 'system/docs/hsm', 'server/services/s3/kill'],
-  ['src/cli/client/approval-signing.ts', 'system/docs/custodians', 'server/services/s3/kill'],
-  ['src/server/log-tree/history/gaps.ts', 'server/durability/recovery/gate', 'server/services/s3/kill'],
-  ['docs/storage/ebs-volumes.md', 'server/services/ec2/connect', 'system/docs/iam'],
+  ['src/s3/index.ts', 's3/kill', 'kms/key-specs'],
+  ['src/xks/index.ts', 'system/docs/xks-proxy', 'system/docs/iam'],
+  ['src/keys/seal/changes.ts', 'seal-rotation/attacks', 's3/kill'],
+  ['src/kms/index.ts', 'system/fixtures/0.7.0', 'system/docs/iam'],
+  ['src/kms/new.ts', 'tagging/tagging', 'system/docs/iam'],
+  ['src/audit-verifier/new.ts', 'system/fixtures/0.7.0', 'system/docs/iam'],
+  ['src/policy/new.ts', 's3/policy-keys', 's3/kill'],
+  ['src/keys/pkcs11/new.ts', 'seal-rotation/device', 'system/docs/iam'],
+  ['src/cli/commands/recover/index.ts', 'recovery/with-repository', 's3/kill'],
+  ['src/cli/setup/plan.ts', 'system/docs/kubernetes-secrets', 's3/kill'],
+  ['src/cli/hsm-client/connect.ts', 'system/docs/hsm', 's3/kill'],
+  ['src/cli/client/approval-signing.ts', 'system/docs/custodians', 's3/kill'],
+  ['src/audit-tree/history/gaps.ts', 'recovery/gate', 's3/kill'],
+  ['docs/storage/ebs-volumes.md', 'ebs/connect', 'system/docs/iam'],
   ['README.md', 'system/docs/readme', 'system/docs/iam'],
   ['test/support/console.ts', 'console/keys', 'system/docs/iam'],
 ] as const;
@@ -118,11 +114,7 @@ test('a service selects less than a quarter of the system tests', () => {
 });
 
 test('shared code and dependencies select all system tests, and no change selects none', () => {
-  for (const path of [
-    'src/base/ids.ts',
-    'src/server/processes/api-process/api-process.ts',
-    'package-lock.json',
-  ])
+  for (const path of ['src/base/ids.ts', 'src/server/api-process/api-process.ts', 'package-lock.json'])
     assert.deepEqual(selectedBy(path), systemTests);
   assert.deepEqual(selectedBy(), []);
 });

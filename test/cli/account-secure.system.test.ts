@@ -9,7 +9,7 @@ import { generateX25519Identity, identityToRecipient } from 'age-encryption';
 import { decryptWithIdentities } from '../../src/base/crypto/age.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
-import { type S3Options, s3Caller } from '../server/services/s3/s3-raw.ts';
+import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved } from '../support/custodians.ts';

@@ -4,11 +4,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
-import { noProfiles } from '../../src/base/aws/profiles/files.ts';
-import { resolveProfile } from '../../src/base/aws/profiles/resolve.ts';
+import { connectProfile } from '../../src/aws-clients/profile.ts';
+import { noProfiles } from '../../src/aws-profiles/files.ts';
+import { resolveProfile } from '../../src/aws-profiles/resolve.ts';
 import { findServer, loadProfile, untrustedAdvice } from '../../src/cli/client/api-profile.ts';
-import { resolveSource } from '../../src/client-tools/migration/source-profile.ts';
-import { connectProfile } from '../../src/client-tools/sdk/profile.ts';
+import { resolveSource } from '../../src/migration/source-profile.ts';
 
 test('the advice for an unknown CA overwrites a file with one certificate, but never a trust store', async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-ca-'));

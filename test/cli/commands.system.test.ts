@@ -6,8 +6,8 @@ import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { lockholmVersion } from '../../src/base/files/version.ts';
 import { requireNode } from '../../src/cli/program/program.ts';
-import { schedule } from '../../src/server/platform/jobs/job-runner.ts';
-import type { OperatorOutput } from '../../src/server/platform/service/operator/api.ts';
+import { schedule } from '../../src/platform/jobs/job-runner.ts';
+import type { OperatorOutput } from '../../src/platform/service/operator/api.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startOperator, type TestOperator } from '../support/operator.ts';
 

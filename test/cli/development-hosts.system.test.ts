@@ -6,7 +6,7 @@ import { lockholm } from '../support/command-line.ts';
 import { contentsOf, copySample } from '../support/development-hosts.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
-// Subjects: src/server/processes/supervisor/development-host.ts src/cli/commands/machine
+// Subjects: src/server/supervisor/development-host.ts src/cli/commands/machine
 // Subjects: src/cli/commands/init
 
 async function setUp(t: TestContext) {

@@ -7,9 +7,9 @@ import { test } from 'node:test';
 import { mountOf } from '../../src/base/files/disks.ts';
 import { checkSwap } from '../../src/cli/doctor/checks/swap.ts';
 import { examine } from '../../src/cli/doctor/examine.ts';
-import { machineKinds } from '../../src/server/platform/machines/kinds.ts';
-import { machineState, serveMachineSocket } from '../../src/server/processes/supervisor/machine-socket.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
+import { machineKinds } from '../../src/platform/machines/kinds.ts';
+import { machineState, serveMachineSocket } from '../../src/server/supervisor/machine-socket.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 
 type Files = Readonly<Record<string, string>>;
 

@@ -7,9 +7,9 @@ import { type TestContext, test } from 'node:test';
 import { registerSet } from '../../src/cli/commands/admin/set.ts';
 import { runChecks } from '../../src/cli/doctor/diagnose.ts';
 import { type DoctorContext, examine } from '../../src/cli/doctor/examine.ts';
-import type { Status } from '../../src/server/operator/operations/get-status.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
-import { both, forbidProbe, startChecksumStore } from '../server/platform/bucket/checksum-store.ts';
+import type { Status } from '../../src/operator/operations/get-status.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
+import { both, forbidProbe, startChecksumStore } from '../platform/bucket/checksum-store.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { certificateFor } from '../support/xks-proxy.ts';
 

@@ -15,7 +15,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { findOperatorSocket } from '../../src/server/operator/socket.ts';
+import { findOperatorSocket } from '../../src/operator/socket.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 

@@ -4,13 +4,13 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { assertDefined, parseAccountId } from '../../src/base/ids.ts';
+import type { ClusterEntry } from '../../src/cloudhsm/directory.ts';
+import { listHsmClusters } from '../../src/cloudhsm/operator/list-hsm-clusters.ts';
 import {
   certificateFingerprint,
   keyFingerprintOf,
   parseCertificate,
 } from '../../src/keys/hsm/protocol/chain.ts';
-import type { ClusterEntry } from '../../src/server/services/cloudhsm/directory.ts';
-import { listHsmClusters } from '../../src/server/services/cloudhsm/operator/list-hsm-clusters.ts';
 import { TestCluster } from '../support/hsm-cluster.ts';
 import { HsmCommands } from '../support/hsm-command.ts';
 import type { HostedHsm } from '../support/hsm-host.ts';

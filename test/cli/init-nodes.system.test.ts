@@ -16,7 +16,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { shellBlocks } from '../support/documents.ts';

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { layoutFor } from '../../src/cli/installation/layout.ts';
 import { draftRestore } from '../../src/cli/restore/plan.ts';
 import { directHosts } from '../../src/cli/setup/proxy.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 
 test('a proxy that is added for SSO does not apply to the other dependencies', () => {
   const settings = {

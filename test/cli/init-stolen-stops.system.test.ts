@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test } from 'node:test';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';

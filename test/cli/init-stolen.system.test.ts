@@ -36,19 +36,15 @@ import {
 } from '@aws-sdk/client-s3';
 import { callOperator, callOperatorIfRunning } from '../../src/cli/client/operator-client.ts';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
-import {
-  type AwsCredentials,
-  credentialsIn,
-  parseSection,
-} from '../../src/server/platform/bucket/aws-files.ts';
+import { type AwsCredentials, credentialsIn, parseSection } from '../../src/platform/bucket/aws-files.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
 import { reservePorts } from '../support/free-address.ts';
 import { rounds } from '../support/random.ts';
 
-// Subjects: src/cli/commands/init src/cli/commands/account src/server/durability/backup/restore/
-// Subjects: src/server/rotation/
+// Subjects: src/cli/commands/init src/cli/commands/account src/backup/restore/
+// Subjects: src/seal-rotation/
 
 const cwd = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-stolen-')));
 const at = (path: string): string => join(cwd, path);

@@ -15,7 +15,7 @@ import {
 import { ApiClient } from '../../src/cli/client/api-client.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { parseJoinFile } from '../../src/cli/commands/login/join.ts';
-import { joinCodeOf } from '../../src/server/operator/accounts/join-file.ts';
+import { joinCodeOf } from '../../src/operator/accounts/join-file.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved } from '../support/custodians.ts';
 import { startServer } from '../support/server.ts';

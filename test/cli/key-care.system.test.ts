@@ -9,7 +9,7 @@ import { after, test } from 'node:test';
 import { buildClient, KmsKeyringNode } from '@aws-crypto/client-node';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { registerKey } from '../../src/cli/commands/key/index.ts';
-import { type S3Options, s3Caller } from '../server/services/s3/s3-raw.ts';
+import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../support/any-service.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { inThisProcess } from '../support/command-line.ts';
@@ -19,7 +19,7 @@ import { startServer } from '../support/server.ts';
 import { oaep } from '../support/wrapping.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 
-// Subjects: src/server/services/lockholm/keys/ src/server/services/kms/inventory.ts
+// Subjects: src/lockholm-api/keys/ src/kms/inventory.ts
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 const server = await startServer();

@@ -16,8 +16,8 @@ import { createCode } from '../../src/keys/hosts/enrollment.ts';
 import { closeSeal, encodeDocument } from '../../src/keys/seal/file/document.ts';
 import { loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
 import { newSealKeys } from '../../src/keys/seal/file/root-keys.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
-import { startHost } from '../server/processes/key-host/site.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
+import { startHost } from '../server/key-host/site.ts';
 import { lockholm } from '../support/command-line.ts';
 import { assertRefused, scriptServer } from './scripted-server.ts';
 

@@ -23,9 +23,9 @@ import {
 } from '../../src/keys/hosts/preshared-key.ts';
 import { ServerListener } from '../../src/keys/hosts/server-listener.ts';
 import { VOLUME_HOST } from '../../src/keys/volume-host/layout.ts';
-import { remoteVolumeHost } from '../../src/server/processes/api-process/hosts.ts';
-import { listenAddress } from '../../src/server/settings/parsers.ts';
-import { temporaryRows } from '../server/platform/database/temporary.ts';
+import { remoteVolumeHost } from '../../src/server/api-process/hosts.ts';
+import { listenAddress } from '../../src/settings/parsers.ts';
+import { temporaryRows } from '../platform/database/temporary.ts';
 import { inThisProcess, lockholm } from '../support/command-line.ts';
 import { freeAddress } from '../support/free-address.ts';
 

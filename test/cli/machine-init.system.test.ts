@@ -8,9 +8,9 @@ import { registerDoctor } from '../../src/cli/commands/doctor/index.ts';
 import { registerInit } from '../../src/cli/commands/init/index.ts';
 import { parseCode } from '../../src/cli/enrollment/redeem-code.ts';
 import { loadSettingsFile } from '../../src/cli/installation/machine-settings.ts';
-import { machineKinds } from '../../src/server/platform/machines/kinds.ts';
-import { kindNames } from '../../src/server/platform/machines/names.ts';
-import { readSealState } from '../../src/server/processes/key-host/commands.ts';
+import { machineKinds } from '../../src/platform/machines/kinds.ts';
+import { kindNames } from '../../src/platform/machines/names.ts';
+import { readSealState } from '../../src/server/key-host/commands.ts';
 import { freeAddress } from '../support/free-address.ts';
 import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 

@@ -9,8 +9,8 @@ import { ApiFailure } from '../../src/cli/client/api-client.ts';
 import { registerHsm } from '../../src/cli/commands/hsm/index.ts';
 import { registerMachines } from '../../src/cli/commands/machine/index.ts';
 import { terminal } from '../../src/cli/terminal/prompt.ts';
-import type { ListedMachine } from '../../src/server/operator/machines/list-machines.ts';
-import type { KindName } from '../../src/server/platform/machines/names.ts';
+import type { ListedMachine } from '../../src/operator/machines/list-machines.ts';
+import type { KindName } from '../../src/platform/machines/names.ts';
 import { type Answers, assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 
 const lost = { HsmId: 'hsm-lost', State: 'DEGRADED' } as const;

@@ -10,18 +10,18 @@ import { text } from 'node:stream/consumers';
 import { after, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { promisify } from 'node:util';
-import { ProfileError } from '../../src/base/aws/profiles/errors.ts';
+import { type AwsProfile, connectProfile, openProfile } from '../../src/aws-clients/profile.ts';
+import { ProfileError } from '../../src/aws-profiles/errors.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
 import { Failure } from '../../src/cli/terminal/failure.ts';
-import { clients, serviceIdOf } from '../../src/client-tools/aws-report/collect/commands.ts';
-import { resolveSource } from '../../src/client-tools/migration/source-profile.ts';
-import { type AwsProfile, connectProfile, openProfile } from '../../src/client-tools/sdk/profile.ts';
+import { clients, serviceIdOf } from '../../src/custody-aws/collect/commands.ts';
+import { resolveSource } from '../../src/migration/source-profile.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 import { aws } from '../system/clients/environment.ts';
 import { CASES, type Case, CONFIG, type Reader, WORK } from './profile-cases.ts';
 
-// Subjects: src/base/aws/profiles/ src/cli/client/profile-credentials.ts
+// Subjects: src/aws-profiles/ src/cli/client/profile-credentials.ts
 await requirePrograms('python-clients');
 
 /** This STS names each session after its role and its caller. */

@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { PreviewRekeyResponse } from '../../src/base/aws/shapes/lockholm.ts';
-import { type S3Options, s3Caller } from '../server/services/s3/s3-raw.ts';
+import { type S3Options, s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { startServer } from '../support/server.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 
-// Subjects: src/server/custody/evaluate/rekey/ src/cli/commands/key/rekey.ts src/cli/commands/key/
+// Subjects: src/custody-report/evaluate/rekey/ src/cli/commands/key/rekey.ts src/cli/commands/key/
 // Subjects: src/base/aws/rekey.ts src/policy/
 await requirePrograms('python-clients', 'bash');
 

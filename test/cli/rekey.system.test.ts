@@ -5,7 +5,7 @@ import { KMS } from '@aws-sdk/client-kms';
 import { type PutObjectCommandInput, S3 } from '@aws-sdk/client-s3';
 import { registerRekey } from '../../src/cli/commands/key/rekey.ts';
 import { registerRemoveStatement } from '../../src/cli/commands/policy/remove-statement.ts';
-import { s3Caller } from '../server/services/s3/s3-raw.ts';
+import { s3Caller } from '../s3/s3-raw.ts';
 import { element, policyOf } from '../support/any-service.ts';
 import { inThisProcess } from '../support/command-line.ts';
 import { startServer } from '../support/server.ts';

@@ -13,10 +13,10 @@ import type * as lockholm from '../../src/base/aws/shapes/lockholm.ts';
 import type { Model, NameIn, OutputOf } from '../../src/base/aws/shapes/operation-model.ts';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
 import { resolveDataFolders } from '../../src/cli/program/program.ts';
-import type { DraftedRequest } from '../../src/server/operator/custodians/gate.ts';
-import { placeOperatorSocket } from '../../src/server/operator/socket.ts';
-import type { OperatorName, OperatorOutput } from '../../src/server/platform/service/operator/api.ts';
-import type { Revocation } from '../../src/server/processes/key-host/operator.ts';
+import type { DraftedRequest } from '../../src/operator/custodians/gate.ts';
+import { placeOperatorSocket } from '../../src/operator/socket.ts';
+import type { OperatorName, OperatorOutput } from '../../src/platform/service/operator/api.ts';
+import type { Revocation } from '../../src/server/key-host/operator.ts';
 import { inThisProcess, type Outcome } from '../support/command-line.ts';
 
 /** An operation without an output answers with an empty object. */

@@ -9,7 +9,7 @@ import { readClusterSecrets } from '../../src/cli/commands/key-store/secrets.ts'
 import { readAnchor } from '../../src/cli/hsm-client/selection.ts';
 import { readSecret } from '../../src/cli/terminal/secret-input.ts';
 import { formatSecrets, parseSecrets } from '../../src/cli/terminal/secrets-file.ts';
-import { HSM_UNLOCK_CODE } from '../../src/server/settings/hsm-variables.ts';
+import { HSM_UNLOCK_CODE } from '../../src/settings/hsm-variables.ts';
 
 const clusterId = 'cluster-aaaaaaaaaaa';
 const trustAnchor = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n';

@@ -7,7 +7,7 @@ import { createIdentity, encryptToRecipient, recipientOf } from '../../src/base/
 import { ApiFailure } from '../../src/cli/client/api-client.ts';
 import { registerAccount } from '../../src/cli/commands/account/index.ts';
 import { registerCustody } from '../../src/cli/commands/custody/index.ts';
-import { OWN_HARDWARE } from '../../src/custody/jurisdictions.ts';
+import { OWN_HARDWARE } from '../../src/custody-rules/jurisdictions.ts';
 import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 
 const SECURE = ['account', 'secure', '--yes'];

@@ -5,8 +5,8 @@ import type { Caller } from '../../src/base/aws/call.ts';
 import type { Clock } from '../../src/base/clock.ts';
 import { FIRST_ACCOUNT as account, rootArn } from '../../src/base/ids.ts';
 import type { Engine } from '../../src/keys/engine/protocol/messages.ts';
-import { ConsoleSessions } from '../../src/server/platform/auth/console-sessions.ts';
-import type { Rows, RowsChange, Stored } from '../../src/server/platform/database/rows-contract.ts';
+import { ConsoleSessions } from '../../src/platform/auth/console-sessions.ts';
+import type { Rows, RowsChange, Stored } from '../../src/platform/database/rows-contract.ts';
 
 const MINUTE = 60_000;
 const root: Caller = {

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HttpHead } from '../../src/base/net/http-head.ts';
-import { pointToConsole } from '../../src/server/processes/api-process/console/listener.ts';
-import { widestHost } from '../../src/server/settings/console.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
+import { pointToConsole } from '../../src/server/api-process/console/listener.ts';
+import { widestHost } from '../../src/settings/console.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 
 const load = (flags: Record<string, string>) => () => loadSettings({ flags, env: {}, cwd: '/' });
 const consoleListen = '0.0.0.0:4567';

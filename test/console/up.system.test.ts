@@ -75,7 +75,7 @@ for (const [name, command, hasTerminal] of [
 function cloneWithConsole(t: TestContext): Clone {
   const clone = new Clone();
   t.after(() => clone.remove());
-  for (const folder of ['console/src', 'console/node_modules', 'src/base', 'src/custody', 'docs'])
+  for (const folder of ['console/src', 'console/node_modules', 'src/base', 'src/custody-rules', 'docs'])
     mkdirSync(join(clone.path, folder), { recursive: true });
   for (const name of ['package-lock.json', 'index.html', 'vite.config.js'])
     clone.write(`console/${name}`, '');

@@ -15,7 +15,7 @@ import { sealData, sealMessage } from '../../src/keys/hsm/keys/message-cipher.ts
 import { publicUnlockKey, wrapToUnlockKey } from '../../src/keys/hsm/unlock/wraps.ts';
 import { Xaes } from '../../src/keys/pkcs11/xaes.ts';
 import { newVersion } from '../../src/keys/volume-host/store/block-map.ts';
-import { newUploadId } from '../../src/server/services/s3/model/multipart/upload-ids.ts';
+import { newUploadId } from '../../src/s3/model/multipart/upload-ids.ts';
 import { createKey, keyBinding } from '../support/bindings.ts';
 import { localEngine } from '../support/local-engine.ts';
 import { failingWith, replaceBuiltin } from '../support/replace-builtin.ts';

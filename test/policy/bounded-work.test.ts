@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { assertDefined } from '../../src/base/ids.ts';
 import { BudgetExceeded, StepBudget } from '../../src/base/scheduling/step-budget.ts';
+import { anonymousCallers } from '../../src/platform/auth/caller-sets.ts';
 import { bounds } from '../../src/policy/bounds.ts';
 import { callerByArn } from '../../src/policy/caller.ts';
 import { compilePolicy } from '../../src/policy/compile.ts';
@@ -12,7 +13,6 @@ import { decide } from '../../src/policy/decide.ts';
 import { readPolicy } from '../../src/policy/document.ts';
 import { operatorNamed } from '../../src/policy/operators.ts';
 import { variablesIn } from '../../src/policy/pattern.ts';
-import { anonymousCallers } from '../../src/server/platform/auth/caller-sets.ts';
 
 const caller = assertDefined(callerByArn('arn:aws:iam::111122223333:user/alice'), 'caller');
 const subject = { resourceAccount: caller.principal.account, policyIsRequired: false };

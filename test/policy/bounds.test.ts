@@ -4,20 +4,20 @@ import { test } from 'node:test';
 import type { Call, Caller, SessionClaims } from '../../src/base/aws/call.ts';
 import { type AccountId, rootArn } from '../../src/base/ids.ts';
 import { StepBudget } from '../../src/base/scheduling/step-budget.ts';
-import { bounds, type CallerSet } from '../../src/policy/bounds.ts';
-import { decide } from '../../src/policy/decide.ts';
-import { anonymous } from '../../src/server/platform/auth/anonymous.ts';
+import { anonymous } from '../../src/platform/auth/anonymous.ts';
 import {
   accountCallers,
   anonymousCallers,
   callersOutside,
   entityCallers,
   rootCallers,
-} from '../../src/server/platform/auth/caller-sets.ts';
-import type { Role, User } from '../../src/server/platform/auth/directory/entity.ts';
-import { compile, compileStored } from '../../src/server/platform/auth/permissions.ts';
-import { principalOf } from '../../src/server/platform/auth/principal-of.ts';
-import { requestContext } from '../../src/server/platform/auth/request-context.ts';
+} from '../../src/platform/auth/caller-sets.ts';
+import type { Role, User } from '../../src/platform/auth/directory/entity.ts';
+import { compile, compileStored } from '../../src/platform/auth/permissions.ts';
+import { principalOf } from '../../src/platform/auth/principal-of.ts';
+import { requestContext } from '../../src/platform/auth/request-context.ts';
+import { bounds, type CallerSet } from '../../src/policy/bounds.ts';
+import { decide } from '../../src/policy/decide.ts';
 import { rounds, seeded } from '../support/random.ts';
 
 const account = '111111111111' as AccountId;

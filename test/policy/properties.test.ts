@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import * as fc from 'fast-check';
 import { StepBudget } from '../../src/base/scheduling/step-budget.ts';
+import { type DecisionResult, decideCase } from '../../src/platform/auth/decision-case.ts';
 import { anonymousCaller } from '../../src/policy/caller.ts';
 import { compileResources } from '../../src/policy/compile.ts';
 import { PolicyError, parsePolicy } from '../../src/policy/document.ts';
 import { compileArnPattern, compileWildcards, matches, matchesArn } from '../../src/policy/pattern.ts';
-import { type DecisionResult, decideCase } from '../../src/server/platform/auth/decision-case.ts';
 
 const ACCOUNT = '123456789012';
 const people = [`arn:aws:iam::${ACCOUNT}:user/alice`, `arn:aws:iam::${ACCOUNT}:root`];

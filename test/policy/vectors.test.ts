@@ -4,9 +4,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ServiceError } from '../../src/base/errors.ts';
+import { requireIdentityPolicy } from '../../src/iam/identity-policy.ts';
+import { type DecisionResult, decideCase } from '../../src/platform/auth/decision-case.ts';
 import { type Attachment, PolicyError, parsePolicy } from '../../src/policy/document.ts';
-import { type DecisionResult, decideCase } from '../../src/server/platform/auth/decision-case.ts';
-import { requireIdentityPolicy } from '../../src/server/services/iam/identity-policy.ts';
 
 const vectors = <Form>(name: string): Form =>
   JSON.parse(readFileSync(join(import.meta.dirname, '../vectors/policy', `${name}.json`), 'utf8')) as Form;

@@ -20,10 +20,10 @@ import { readArchive, waitForArchive } from '../../src/cli/commands/orders/archi
 import { describeOrder } from '../../src/cli/commands/orders/show.ts';
 import { loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
 import { nextSealPath } from '../../src/keys/seal/server-seal.ts';
-import { node as nodeDeployment } from '../../src/server/processes/api-process/node.ts';
-import { openStoreAndJournal } from '../../src/server/processes/api-process/store-and-journal.ts';
-import { LiveSettings } from '../../src/server/settings/live.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
+import { node as nodeDeployment } from '../../src/server/api-process/node.ts';
+import { openStoreAndJournal } from '../../src/server/api-process/store-and-journal.ts';
+import { LiveSettings } from '../../src/settings/live.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { lockholm } from '../support/command-line.ts';
 import { apiOf, type Credentials, consoleUrlOf, credentialsIn, REGION } from '../support/console.ts';
@@ -75,7 +75,7 @@ async function until(isTrue: () => boolean | Promise<boolean>): Promise<void> {
 
 /** The supervisor is frozen too, or it would restart the engines. */
 function freeze({ pid }: TestServer): void {
-  for (const each of [pid, ...processesOf(pid, 'server/processes/api-process/main')]) {
+  for (const each of [pid, ...processesOf(pid, 'server/api-process/main')]) {
     frozen.add(each);
     process.kill(each, 'SIGSTOP');
   }
@@ -158,8 +158,7 @@ test('the key of a bucket leaves the memory of another node when the bucket is d
   const counts = () => [...other.logged().matchAll(/open bucket keys: (\d+)/g)].map(([, count]) => count);
   async function openKeys(): Promise<string | undefined> {
     const { length } = counts();
-    for (const pid of processesOf(other.pid, 'server/processes/api-process/main'))
-      process.kill(pid, 'SIGUSR2');
+    for (const pid of processesOf(other.pid, 'server/api-process/main')) process.kill(pid, 'SIGUSR2');
     await until(() => counts().length > length);
     return counts().at(-1);
   }
@@ -250,7 +249,7 @@ test('a node with other settings obeys the shared ones until a reload, which hol
 });
 
 test('a node whose clock is two minutes ahead is not ready, and refuses calls', async () => {
-  const NODE_OPTIONS = `--import ${import.meta.resolve('./operator/orders/clock-ahead.ts')}`;
+  const NODE_OPTIONS = `--import ${import.meta.resolve('../operator/orders/clock-ahead.ts')}`;
   const data = join(folder, 'ahead');
   // It never becomes healthy, so the start is not awaited.
   const starting = cluster

@@ -5,15 +5,15 @@
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { afterEach, test } from 'node:test';
+import { ArchiveWriter } from '../../src/backup/repository/archive.ts';
+import { copyName } from '../../src/backup/repository/repository.ts';
+import { listSnapshots } from '../../src/backup/write/prune.ts';
 import { assertDefined } from '../../src/base/ids.ts';
-import { ArchiveWriter } from '../../src/server/durability/backup/repository/archive.ts';
-import { copyName } from '../../src/server/durability/backup/repository/repository.ts';
-import { listSnapshots } from '../../src/server/durability/backup/write/prune.ts';
-import type { Table } from '../../src/server/platform/database/table.ts';
-import type { ObjectRow } from '../../src/server/services/s3/model/rows.ts';
-import { sweep } from '../../src/server/services/s3/model/storage/sweep.ts';
-import { setUp } from './durability/backup/fixture.ts';
-import { temporaryFolder } from './platform/audit/sample.ts';
+import type { Table } from '../../src/platform/database/table.ts';
+import type { ObjectRow } from '../../src/s3/model/rows.ts';
+import { sweep } from '../../src/s3/model/storage/sweep.ts';
+import { setUp } from '../backup/fixture.ts';
+import { temporaryFolder } from '../platform/audit/sample.ts';
 
 const SHARDS = 256;
 const PER_SHARD = Math.ceil((Number(process.argv[2] ?? 17) * 1e6) / SHARDS);

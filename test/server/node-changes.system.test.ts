@@ -9,16 +9,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
+import { initRepository } from '../../src/backup/repository/folder.ts';
 import { FIRST_ACCOUNT as AccountId } from '../../src/base/ids.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
-import { initRepository } from '../../src/server/durability/backup/repository/folder.ts';
+import { until } from '../backup/site.ts';
 import { lockholm } from '../support/command-line.ts';
 import { approvedRequest, establishCustodians, runApproved, runFile } from '../support/custodians.ts';
 import { createRootKey } from '../support/nodes.ts';
 import { sql, startPostgres } from '../support/postgres.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { allowOnDemandBackups, startProcess, type TestServer } from '../support/server.ts';
-import { until } from './durability/backup/site.ts';
 
 allowOnDemandBackups();
 

@@ -20,9 +20,9 @@ import {
   S3Client,
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
-import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
-import { apiCertificate } from '../../src/server/operator/tls/tls.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
+import { apiCertificate } from '../../src/operator/tls/tls.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
 import { lockholm } from '../support/command-line.ts';
 import { startServer, type TestServer } from '../support/server.ts';
 import { readCredentials } from '../system/clients/environment.ts';

@@ -9,12 +9,12 @@ import { DAY_MS } from '../../src/base/clock.ts';
 import { distinguishedName, issueCertificate } from '../../src/base/crypto/certificates.ts';
 import { JsonLog } from '../../src/base/log.ts';
 import { newKey, spkiOfKey } from '../../src/keys/hsm/certificates.ts';
-import { serverProblems, type WatchedServer } from '../../src/server/operator/problems.ts';
-import { renewLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
-import { openTrustList, type TrustUse } from '../../src/server/operator/tls/trust-list.ts';
-import { parsePostgresUrl } from '../../src/server/platform/database/postgres/address.ts';
-import { loadSettings } from '../../src/server/settings/settings.ts';
-import { temporaryFolder } from './platform/audit/sample.ts';
+import { serverProblems, type WatchedServer } from '../../src/operator/problems.ts';
+import { renewLocalAuthority } from '../../src/operator/tls/local-authority.ts';
+import { openTrustList, type TrustUse } from '../../src/operator/tls/trust-list.ts';
+import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
+import { loadSettings } from '../../src/settings/settings.ts';
+import { temporaryFolder } from '../platform/audit/sample.ts';
 
 interface Kind {
   /** Returns the settings that name the file, which has a certificate and its key. */

@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
-import { configSection, credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
+import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import { startHsmMachine, withHsmsAt } from './hsm-machine.ts';
 import { joinMachinesFlags, machinesFlag } from './machines-setting.ts';
 import { createRootKey, STORE_SIZE } from './nodes.ts';

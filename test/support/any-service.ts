@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import type { Shape } from '../../src/base/aws/shape.ts';
-import type { ServiceDefinition } from '../../src/server/platform/service/definition.ts';
-import { type Callee, type S3Options, type S3Reply, s3Caller } from '../server/services/s3/s3-raw.ts';
+import type { ServiceDefinition } from '../../src/platform/service/definition.ts';
+import { type Callee, type S3Options, type S3Reply, s3Caller } from '../s3/s3-raw.ts';
 
 const SHAPES = new URL('../../src/base/aws/shapes/', import.meta.url);
 /** The models that are not named after their service. */

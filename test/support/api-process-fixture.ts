@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { exitWithParent } from '../../src/base/wire/parent.ts';
 import { EngineClient } from '../../src/keys/engine/protocol/client.ts';
 import { FATAL_EXIT } from '../../src/keys/engine/protocol/ipc.ts';
-import { listenToSupervisor } from '../../src/server/processes/api-process/supervisor-channel.ts';
+import { listenToSupervisor } from '../../src/server/api-process/supervisor-channel.ts';
 
 const [, , folder = '', mode] = process.argv;
 exitWithParent();

@@ -23,13 +23,9 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3';
 import { NO_PROXIES } from '../../src/base/net/proxy.ts';
-import {
-  type AwsCredentials,
-  credentialsIn,
-  parseSection,
-} from '../../src/server/platform/bucket/aws-files.ts';
-import { BucketClient } from '../../src/server/platform/bucket/client.ts';
-import { type BucketSettings, parseBucketUrl } from '../../src/server/platform/bucket/settings.ts';
+import { type AwsCredentials, credentialsIn, parseSection } from '../../src/platform/bucket/aws-files.ts';
+import { BucketClient } from '../../src/platform/bucket/client.ts';
+import { type BucketSettings, parseBucketUrl } from '../../src/platform/bucket/settings.ts';
 import { reservePorts } from './free-address.ts';
 import { startProcess } from './server.ts';
 

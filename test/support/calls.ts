@@ -5,8 +5,8 @@ import { assertDefined, FIRST_ACCOUNT, parseRegion, rootArn } from '../../src/ba
 import { JsonLog } from '../../src/base/log.ts';
 import { StepBudget } from '../../src/base/scheduling/step-budget.ts';
 import type { Term } from '../../src/base/scheduling/term.ts';
-import type { RowsChange } from '../../src/server/platform/database/rows-contract.ts';
-import type { JobContext } from '../../src/server/platform/jobs/job-runner.ts';
+import type { RowsChange } from '../../src/platform/database/rows-contract.ts';
+import type { JobContext } from '../../src/platform/jobs/job-runner.ts';
 
 export const US_EAST = assertDefined(parseRegion('us-east-1'), 'Region');
 export const silentLog = new JsonLog('error', () => undefined);

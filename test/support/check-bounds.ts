@@ -5,7 +5,8 @@
  */
 import assert from 'node:assert/strict';
 import type { Caller, Target } from '../../src/base/aws/call.ts';
-import { bounds, type CallerSet } from '../../src/policy/bounds.ts';
+import { fixedKeyValues } from '../../src/kms/index.ts';
+import type { KeyTarget } from '../../src/kms/rules/condition-values.ts';
 import {
   accountCallers,
   anonymousCallers,
@@ -13,17 +14,12 @@ import {
   federatedCallers,
   proxyCallers,
   tokenBearers,
-} from '../../src/server/platform/auth/caller-sets.ts';
-import type { OidcProvider, Role, User } from '../../src/server/platform/auth/directory/entity.ts';
-import {
-  CallerPermissions,
-  compileStored,
-  type Permissions,
-} from '../../src/server/platform/auth/permissions.ts';
-import { PolicyAuthorizer } from '../../src/server/platform/auth/policy-authorizer.ts';
-import { principalArnOf } from '../../src/server/platform/auth/principal-of.ts';
-import { fixedKeyValues } from '../../src/server/services/kms/index.ts';
-import type { KeyTarget } from '../../src/server/services/kms/rules/condition-values.ts';
+} from '../../src/platform/auth/caller-sets.ts';
+import type { OidcProvider, Role, User } from '../../src/platform/auth/directory/entity.ts';
+import { CallerPermissions, compileStored, type Permissions } from '../../src/platform/auth/permissions.ts';
+import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
+import { principalArnOf } from '../../src/platform/auth/principal-of.ts';
+import { bounds, type CallerSet } from '../../src/policy/bounds.ts';
 
 /** Returns the nodes of the custody graph that stand for a caller. */
 function nodesOf(caller: Caller, own: Permissions): readonly { callers: CallerSet; own?: Permissions }[] {

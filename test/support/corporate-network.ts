@@ -11,8 +11,8 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
+import { authorityPath } from '../../src/operator/tls/authority-files.ts';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { programEnvironment } from './environment.ts';
 import { reservePorts } from './free-address.ts';
 

@@ -1,8 +1,13 @@
 /** Custodians for tests. They sign in this process, in the format of `ssh-keygen -Y sign`. */
 import { createPrivateKey, createPublicKey, hash, type KeyObject, sign } from 'node:crypto';
+import {
+  coveredActions,
+  type Person,
+  type Role,
+  type Rules,
+} from '../../src/audit-verifier/approvals/rules.ts';
+import { type SignedFile, signedText } from '../../src/audit-verifier/approvals/signed-file.ts';
 import { callUnchecked } from '../../src/cli/client/operator-client.ts';
-import { coveredActions, type Person, type Role, type Rules } from '../../src/verify/approvals/rules.ts';
-import { type SignedFile, signedText } from '../../src/verify/approvals/signed-file.ts';
 
 /** A key depends only on the name, so that tests can sign for the custodians of the fixtures. */
 const privateKeyOf = (name: string): KeyObject =>

@@ -1,9 +1,9 @@
-import type { Store } from '../../src/server/platform/database/contract.ts';
-import { DeletionGuard } from '../../src/server/platform/database/deletion-guard.ts';
-import { recount } from '../../src/server/platform/database/recount.ts';
-import type { ApiProcessRows } from '../../src/server/platform/database/rows-contract.ts';
-import { kmsService } from '../../src/server/services/kms/index.ts';
-import { s3Service } from '../../src/server/services/s3/index.ts';
+import { kmsService } from '../../src/kms/index.ts';
+import type { Store } from '../../src/platform/database/contract.ts';
+import { DeletionGuard } from '../../src/platform/database/deletion-guard.ts';
+import { recount } from '../../src/platform/database/recount.ts';
+import type { ApiProcessRows } from '../../src/platform/database/rows-contract.ts';
+import { s3Service } from '../../src/s3/index.ts';
 
 /** Counts the rows of KMS and S3, as the first start of a server does, and returns a guard for them. */
 export async function openDeletionGuard({

@@ -3,7 +3,7 @@
 import { hash } from 'node:crypto';
 import { http } from '../../src/base/aws/shapes/ebs.ts';
 import { BLOCK_SIZE } from '../../src/keys/volume-host/layout.ts';
-import type { S3Call, S3Options } from '../server/services/s3/s3-raw.ts';
+import type { S3Call, S3Options } from '../s3/s3-raw.ts';
 import { succeeded } from './any-service.ts';
 
 export const blockOf = (fill: string | Buffer): Buffer => Buffer.alloc(BLOCK_SIZE, fill);

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { EngineClient, type EngineClientOptions } from '../../src/keys/engine/protocol/client.ts';
 import type { Lane } from '../../src/keys/engine/protocol/ipc.ts';
 import { createSealFile, loadSeal, openByFile } from '../../src/keys/seal/file/file.ts';
-import { Engines } from '../../src/server/processes/supervisor/engines.ts';
+import { Engines } from '../../src/server/supervisor/engines.ts';
 
 export interface TestEngines {
   readonly engine: EngineClient;

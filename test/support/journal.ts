@@ -1,13 +1,14 @@
 /** A journal in a folder, without a server or a leader. */
+
+import { entryTime } from '../../src/audit-verifier/log/entry.ts';
 import { type Clock, systemClock } from '../../src/base/clock.ts';
-import type { EncodedEvent, ReadFilter } from '../../src/server/platform/audit/contract.ts';
-import { createEncoder } from '../../src/server/platform/audit/event.ts';
-import { BlockJournal } from '../../src/server/platform/audit/journal/journal.ts';
-import { openLocalStore } from '../../src/server/platform/audit/journal/local/store.ts';
-import type { JournalStore } from '../../src/server/platform/audit/journal/store.ts';
-import type { LogAuthenticator } from '../../src/server/platform/database/rows-contract.ts';
-import { entryTime } from '../../src/verify/log/entry.ts';
-import { HmacAuthenticator } from '../server/platform/database/hmac-authenticator.ts';
+import type { EncodedEvent, ReadFilter } from '../../src/platform/audit/contract.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
+import { BlockJournal } from '../../src/platform/audit/journal/journal.ts';
+import { openLocalStore } from '../../src/platform/audit/journal/local/store.ts';
+import type { JournalStore } from '../../src/platform/audit/journal/store.ts';
+import type { LogAuthenticator } from '../../src/platform/database/rows-contract.ts';
+import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
 
 type Database = Parameters<typeof openLocalStore>[1];
 

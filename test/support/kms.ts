@@ -13,31 +13,27 @@ import type { ServiceError } from '../../src/base/errors.ts';
 import { type AccountId, assertDefined, parseAccountId, parseRegion, rootArn } from '../../src/base/ids.ts';
 import { JsonLog } from '../../src/base/log.ts';
 import { coalesceRuns } from '../../src/base/scheduling/coalesce-runs.ts';
-import { Pipeline, type PipelineParts } from '../../src/server/platform/api/pipeline.ts';
-import { bindOperations } from '../../src/server/platform/api/services.ts';
-import type { JournalEntry } from '../../src/server/platform/audit/contract.ts';
-import { createEncoder } from '../../src/server/platform/audit/event.ts';
-import { PolicyAuthorizer } from '../../src/server/platform/auth/policy-authorizer.ts';
-import type { Store } from '../../src/server/platform/database/contract.ts';
-import { engineAuthenticator } from '../../src/server/platform/database/engine-authenticator.ts';
-import { parsePostgresUrl } from '../../src/server/platform/database/postgres/address.ts';
-import { openRows } from '../../src/server/platform/database/rows.ts';
-import type { ApiProcessRows } from '../../src/server/platform/database/rows-contract.ts';
-import { ClockGuard } from '../../src/server/platform/jobs/clock-guard.ts';
-import { jobsDueAt } from '../../src/server/platform/jobs/due-jobs.ts';
-import { JobRunner, type JobRunnerOptions } from '../../src/server/platform/jobs/job-runner.ts';
-import { buildService } from '../../src/server/platform/service/build.ts';
-import { serviceEvents } from '../../src/server/platform/service/events.ts';
-import { kmsService } from '../../src/server/services/kms/index.ts';
-import type { StoreParts } from '../../src/server/services/kms/key-stores/cloudhsm/stores.ts';
-import {
-  bindKeyStores,
-  type KeyStoreParts,
-  keyStoreJobs,
-} from '../../src/server/services/kms/key-stores/start.ts';
-import type { Kms } from '../../src/server/services/kms/kms.ts';
-import { bindKms, kmsJobs } from '../../src/server/services/kms/start.ts';
-import { ERASE } from '../../src/server/services/kms/timers.ts';
+import { kmsService } from '../../src/kms/index.ts';
+import type { StoreParts } from '../../src/kms/key-stores/cloudhsm/stores.ts';
+import { bindKeyStores, type KeyStoreParts, keyStoreJobs } from '../../src/kms/key-stores/start.ts';
+import type { Kms } from '../../src/kms/kms.ts';
+import { bindKms, kmsJobs } from '../../src/kms/start.ts';
+import { ERASE } from '../../src/kms/timers.ts';
+import { Pipeline, type PipelineParts } from '../../src/platform/api/pipeline.ts';
+import { bindOperations } from '../../src/platform/api/services.ts';
+import type { JournalEntry } from '../../src/platform/audit/contract.ts';
+import { createEncoder } from '../../src/platform/audit/event.ts';
+import { PolicyAuthorizer } from '../../src/platform/auth/policy-authorizer.ts';
+import type { Store } from '../../src/platform/database/contract.ts';
+import { engineAuthenticator } from '../../src/platform/database/engine-authenticator.ts';
+import { parsePostgresUrl } from '../../src/platform/database/postgres/address.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import type { ApiProcessRows } from '../../src/platform/database/rows-contract.ts';
+import { ClockGuard } from '../../src/platform/jobs/clock-guard.ts';
+import { jobsDueAt } from '../../src/platform/jobs/due-jobs.ts';
+import { JobRunner, type JobRunnerOptions } from '../../src/platform/jobs/job-runner.ts';
+import { buildService } from '../../src/platform/service/build.ts';
+import { serviceEvents } from '../../src/platform/service/events.ts';
 import { openJournal } from './journal.ts';
 import { openTestStore } from './store-threads.ts';
 import './check-bounds.ts';
@@ -262,7 +258,7 @@ export async function startKms({
 async function openStores(folder: string): Promise<readonly Store[]> {
   if (NODES_DATABASE === undefined) return [await openTestStore(join(folder, 'lockholm.db'))];
   const { createDatabase } = await import('./postgres.ts');
-  const { openPostgresStore } = await import('../../src/server/platform/database/postgres/store.ts');
+  const { openPostgresStore } = await import('../../src/platform/database/postgres/store.ts');
   const address = parsePostgresUrl(await createDatabase(NODES_DATABASE));
   return [await openPostgresStore(address), await openPostgresStore(address)];
 }

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import type { S3Call, S3Options, S3Reply } from '../server/services/s3/s3-raw.ts';
+import type { S3Call, S3Options, S3Reply } from '../s3/s3-raw.ts';
 import { pick, type Step, type Workload } from './linearizability.ts';
 
 const OK = 'ok';

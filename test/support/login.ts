@@ -6,8 +6,8 @@ import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import type { Login } from '../../src/cli/commands/login/state.ts';
-import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
+import { authorityPath } from '../../src/operator/tls/authority-files.ts';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 import { lockholm, type Outcome } from './command-line.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 

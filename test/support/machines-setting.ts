@@ -1,5 +1,5 @@
 /** Builds the setting `machines` for the servers of tests. */
-import type { MachineEntry } from '../../src/server/settings/machine-entries.ts';
+import type { MachineEntry } from '../../src/settings/machine-entries.ts';
 
 /** Returns the flag that lists these machines. Its value has no spaces, unless a path has one. */
 export const machinesFlag = (...entries: readonly MachineEntry[]): readonly string[] => [

@@ -1,13 +1,13 @@
 /** The jobs of a migration's two parts that handle data, for tests that run them without the command. */
 import { hash } from 'node:crypto';
 import type { ListObjectVersionsOutput, S3 } from '@aws-sdk/client-s3';
+import type { Endpoint } from '../../src/aws-clients/clients.ts';
 import * as model from '../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
-import type { CallLockholm, Problem } from '../../src/client-tools/copier/contract.ts';
-import type { UploadSizes } from '../../src/client-tools/copier/objects/copy.ts';
-import type { SyncJob } from '../../src/client-tools/copier/sync/job.ts';
-import { surveyBucket, syncBucket } from '../../src/client-tools/copier/sync.ts';
-import type { Endpoint } from '../../src/client-tools/sdk/clients.ts';
+import type { CallLockholm, Problem } from '../../src/migration/copier/contract.ts';
+import type { UploadSizes } from '../../src/migration/copier/objects/copy.ts';
+import type { SyncJob } from '../../src/migration/copier/sync/job.ts';
+import { surveyBucket, syncBucket } from '../../src/migration/copier/sync.ts';
 import type { Credentials } from '../system/clients/environment.ts';
 import type { Random } from './random.ts';
 

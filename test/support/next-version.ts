@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { lockholmVersion } from '../../src/base/files/version.ts';
-import { newestSchema } from '../../src/server/platform/database/sqlite/migrate.ts';
+import { newestSchema } from '../../src/platform/database/sqlite/migrate.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 import { builtPackage } from './package.ts';
 
@@ -37,7 +37,7 @@ function makeNextVersion(program: string): void {
   writeFileSync(manifest, JSON.stringify({ ...members, version: NEXT_VERSION }, null, 2));
   const file = `${String(newestSchema() + 1).padStart(4, '0')}-test.sql`;
   for (const [store, sql] of Object.entries(MIGRATIONS))
-    writeFileSync(join(program, 'server/platform/database', store, 'migrations', file), sql);
+    writeFileSync(join(program, 'platform/database', store, 'migrations', file), sql);
 }
 
 /** Writes the next version of the tested program into the new folder `folder`, and returns its main file. */

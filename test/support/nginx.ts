@@ -6,8 +6,8 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../src/server/operator/tls/local-authority.ts';
+import { authorityPath } from '../../src/operator/tls/authority-files.ts';
+import { openLocalAuthority } from '../../src/operator/tls/local-authority.ts';
 
 export interface Nginx {
   /** The master process. */

@@ -1,5 +1,5 @@
 import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
-import type { SignInSettings } from '../../src/server/platform/service/platform.ts';
+import type { SignInSettings } from '../../src/platform/service/platform.ts';
 
 /** The settings of a server without SSO. */
 export const NO_SIGN_IN: SignInSettings = {

@@ -5,7 +5,7 @@ export function preloadIntoApiProcess(source: string): void {
   const prototype = ChildProcess.prototype as unknown as { spawn(options: { args: string[] }): unknown };
   const { spawn } = prototype;
   prototype.spawn = function (options) {
-    if (options.args.join().includes('server/processes/api-process/main'))
+    if (options.args.join().includes('server/api-process/main'))
       options.args.splice(1, 0, '--import', `data:text/javascript,${encodeURIComponent(source)}`);
     return spawn.call(this, options);
   };

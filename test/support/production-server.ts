@@ -7,7 +7,7 @@ import { Agent } from 'node:https';
 import type { LookupFunction } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { authorityPath } from '../../src/server/operator/tls/authority-files.ts';
+import { authorityPath } from '../../src/operator/tls/authority-files.ts';
 import { type Credentials, readCredentials } from '../system/clients/environment.ts';
 import { lockholm, type Outcome } from './command-line.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';

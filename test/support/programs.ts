@@ -120,7 +120,7 @@ const sources = {
   micromamba: { command: 'install micromamba' },
   moto: {
     command: 'apt-get install python3 python3-venv, then npm run test:system',
-    requirements: 'test/client-tools/aws-report/requirements.txt',
+    requirements: 'test/custody-aws/requirements.txt',
   },
   nbdcopy: { command: 'apt-get install libnbd-bin' },
   nginx: { command: 'apt-get install nginx-light', file: '/usr/sbin/nginx' },

@@ -3,9 +3,9 @@
  * ones.
  */
 import assert from 'node:assert/strict';
-import type { Store, TableName } from '../../src/server/platform/database/contract.ts';
-import type { ApiProcessRows, Rows } from '../../src/server/platform/database/rows-contract.ts';
-import { untypedTable } from '../../src/server/platform/database/table.ts';
+import type { Store, TableName } from '../../src/platform/database/contract.ts';
+import type { ApiProcessRows, Rows } from '../../src/platform/database/rows-contract.ts';
+import { untypedTable } from '../../src/platform/database/table.ts';
 
 export async function overwriteRow(rows: Rows, name: TableName, id: string, value: object): Promise<void> {
   const table = untypedTable(name);

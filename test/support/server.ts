@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { usersNotePath } from '../../src/keys/seal/owner.ts';
-import { REFUSAL_MESSAGE } from '../../src/server/platform/audit/fresh-rows/fresh-rows.ts';
+import { REFUSAL_MESSAGE } from '../../src/platform/audit/fresh-rows/fresh-rows.ts';
 import { partsOf, survivors } from '../system/chaos/processes.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 import { NODES_DATABASE } from './one-server.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { DatabaseSync } from 'node:sqlite';
-import { PAGE_SIZE } from '../../src/server/platform/database/sqlite/padding.ts';
+import { PAGE_SIZE } from '../../src/platform/database/sqlite/padding.ts';
 
 export const ROW_INDEX = 'sqlite_autoindex_row_1';
 

@@ -5,15 +5,15 @@
 import { pathToFileURL } from 'node:url';
 import { MessageChannel, type MessagePort, Worker } from 'node:worker_threads';
 import { programFile } from '../../src/base/program-file.ts';
-import { KEEP_CHANGES } from '../../src/server/platform/database/contract.ts';
-import { Channel } from '../../src/server/platform/database/sqlite/channel.ts';
-import { Integrity } from '../../src/server/platform/database/sqlite/integrity.ts';
+import { KEEP_CHANGES } from '../../src/platform/database/contract.ts';
+import { Channel } from '../../src/platform/database/sqlite/channel.ts';
+import { Integrity } from '../../src/platform/database/sqlite/integrity.ts';
 import type {
   OperationName,
   Operations,
   WorkerOptions,
-} from '../../src/server/platform/database/sqlite/messages.ts';
-import { type SqliteOptions, SqliteStore } from '../../src/server/platform/database/sqlite/store.ts';
+} from '../../src/platform/database/sqlite/messages.ts';
+import { type SqliteOptions, SqliteStore } from '../../src/platform/database/sqlite/store.ts';
 
 const idle: StoreThread[] = [];
 
@@ -23,7 +23,7 @@ class StoreThread extends Worker {
 
   constructor() {
     const { port1, port2: control } = new MessageChannel();
-    const entryPoint = pathToFileURL(programFile('server/platform/database/sqlite/worker')).href;
+    const entryPoint = pathToFileURL(programFile('platform/database/sqlite/worker')).href;
     super(new URL('./store-thread.mjs', import.meta.url), {
       workerData: { control, entryPoint },
       transferList: [control],

@@ -3,8 +3,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ServerSeal } from '../../src/keys/seal/server-seal.ts';
-import { LocalKeys } from '../../src/server/processes/supervisor/local-keys.ts';
-import { startSupervisor } from '../../src/server/processes/supervisor/supervisor.ts';
+import { LocalKeys } from '../../src/server/supervisor/local-keys.ts';
+import { startSupervisor } from '../../src/server/supervisor/supervisor.ts';
 import { programEnvironment } from './environment.ts';
 
 const [, , folder = '', mode = '', drainMs] = process.argv;

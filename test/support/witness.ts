@@ -14,9 +14,9 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import type { Witness } from '../../src/audit-verifier/log/witnesses.ts';
 import { parseNote, signatureLine, verifierKey } from '../../src/base/tlog/note.ts';
 import { openStoredLog } from '../../src/cli/commands/audit/stored-log.ts';
-import type { Witness } from '../../src/verify/log/witnesses.ts';
 import { freeAddress } from './free-address.ts';
 import { findProgram } from './programs.ts';
 

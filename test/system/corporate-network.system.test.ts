@@ -28,7 +28,7 @@ import { startOidcProvider } from '../support/oidc-provider.ts';
 import { requirePrograms, skipFile } from '../support/programs.ts';
 
 // Subjects: src/base/net/ src/cli/commands/init src/cli/commands/login src/cli/commands/doctor
-// Subjects: src/server/platform/bucket/
+// Subjects: src/platform/bucket/
 await requirePrograms('curl', 'ip', 'nsenter', 'script', 'tinyproxy', 'unshare');
 await skipFile(!canCreateNetwork() && 'it needs user, mount and network namespaces');
 

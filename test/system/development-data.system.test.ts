@@ -10,7 +10,7 @@ import { dirname, join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { after, test } from 'node:test';
 import { databasePath } from '../../src/base/files/data-files.ts';
-import { refuseDevelopmentServer } from '../../src/server/platform/database/development-folder.ts';
+import { refuseDevelopmentServer } from '../../src/platform/database/development-folder.ts';
 import { bucketFlags, startLockholmStore } from '../support/buckets.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
@@ -24,8 +24,8 @@ import { startProcess } from '../support/server.ts';
 import { downloadBucket, unpack, uploadBucket } from './fixtures/archive.ts';
 import { prefixUrl, runPostgresClient } from './fixtures/machines.ts';
 
-// Subjects: src/base/files/ src/server/durability/backup/ src/server/platform/database/
-// Subjects: src/server/processes/supervisor/ src/cli/setup/ src/cli/commands/init/ packaging/lockholm-pull.sh
+// Subjects: src/base/files/ src/backup/ src/platform/database/
+// Subjects: src/server/supervisor/ src/cli/setup/ src/cli/commands/init/ packaging/lockholm-pull.sh
 // Subjects: test/vectors/development/
 await fileNeedsOneServer('starts its own servers on the samples');
 await requirePrograms('postgres', 'bash', 'rsync');

@@ -7,12 +7,12 @@ import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { initRepository } from '../../src/backup/repository/folder.ts';
 import { NO_PROXIES } from '../../src/base/net/proxy.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
-import { initRepository } from '../../src/server/durability/backup/repository/folder.ts';
-import { BucketClient } from '../../src/server/platform/bucket/client.ts';
-import { folderByHand } from '../server/durability/backup/made-by-hand.ts';
-import { filesIn, startSite } from '../server/durability/backup/site.ts';
+import { BucketClient } from '../../src/platform/bucket/client.ts';
+import { folderByHand } from '../backup/made-by-hand.ts';
+import { filesIn, startSite } from '../backup/site.ts';
 import { succeeded } from '../support/any-service.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmFunction, runShell } from '../support/documents.ts';
@@ -20,7 +20,7 @@ import { freeAddress } from '../support/free-address.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
 import { requirePrograms } from '../support/programs.ts';
 
-// Subjects: packaging/lockholm-pull.sh src/cli/commands/backup src/server/durability/backup/repository/
+// Subjects: packaging/lockholm-pull.sh src/cli/commands/backup src/backup/repository/
 await fileNeedsOneServer('copies the repository of one server');
 await requirePrograms('bash', 'rsync', 'rclone');
 const site = await startSite();

@@ -42,7 +42,7 @@ const folders = () => readdirSync(clone.path).filter((name) => /^dist\..*-/.test
 
 beforeEach(() => {
   clone = new Clone();
-  const migrations = ['sqlite', 'postgres'].map((name) => `src/server/platform/database/${name}/migrations`);
+  const migrations = ['sqlite', 'postgres'].map((name) => `src/platform/database/${name}/migrations`);
   for (const folder of ['libexec', 'node_modules/rolldown', ...migrations])
     mkdirSync(inClone(folder), { recursive: true });
   cpSync(join(import.meta.dirname, '../../bin'), inClone('bin'), { recursive: true });

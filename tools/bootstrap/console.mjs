@@ -27,13 +27,13 @@ const filesIn = (folder) =>
 const digestOf = (files) =>
   files.reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256')).digest('hex');
 
-/** The console imports the shapes and helpers of src/base/, the words of src/custody/, and the guides. */
+/** The console imports the shapes and helpers of src/base/, the words of src/custody-rules/, and the guides. */
 const sourceDigest = () =>
   digestOf([
     ...['package-lock.json', 'index.html', 'vite.config.js'].map((name) => inConsole(name)),
     ...filesIn(inConsole('src')).sort(),
     ...filesIn(inRoot('src/base')).sort(),
-    ...filesIn(inRoot('src/custody')).sort(),
+    ...filesIn(inRoot('src/custody-rules')).sort(),
     ...filesIn(inRoot('docs'))
       .filter((file) => !file.startsWith(inRoot('docs/internals')))
       .sort(),

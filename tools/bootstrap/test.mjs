@@ -3,7 +3,7 @@
  *   npm test                            the quick tests, which need only Node
  *   npm run test:system                 the system tests, `*.system.test.ts`
  *   npm run test:platforms              the image, the chart and the units, `*.platform.test.ts`
- *   npm test -- 'test/server/services/kms/*.test.ts'    the named files, of any tier
+ *   npm test -- 'test/kms/*.test.ts'    the named files, of any tier
  * `--isolate` gives each file its own process, and `--file-timeout=SECONDS` limits the time of each file.
  * Options of `node --test` are passed on, in the form `--test-name-pattern=grant`.
  */

@@ -3,9 +3,9 @@
  * against that. The drill and the tests of faults share it.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { parseEnvelope } from '../../src/audit-verifier/log/entry.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { readJournal } from '../../src/cli/commands/audit/journal.ts';
-import { parseEnvelope } from '../../src/verify/log/entry.ts';
 import type { Client } from './client.ts';
 import { prepareWorkloads, type Register, type Reply, type Round, type Workload } from './workloads.ts';
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { lockDataFolder } from '../../src/base/files/data-lock.ts';
 import { freeSpace } from '../../src/base/files/disk-space.ts';
 import { createSealFile } from '../../src/keys/seal/file/file.ts';
-import { configSection, credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
+import { configSection, credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import { bucketFlags, startLockholmStore, startSeaweedFs } from '../../test/support/buckets.ts';
 import { reservePorts } from '../../test/support/free-address.ts';
 import { createRootKey } from '../../test/support/nodes.ts';

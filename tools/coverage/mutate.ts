@@ -47,7 +47,7 @@ function readSources(folders: readonly string[]) {
   const paths = folders.flatMap((folder) => {
     const found = all.filter((path) => isWithin(path, relative(root, folder)));
     if (found.length === 0)
-      throw new Failure(`${folder} has no source. Name a folder or file such as src/server/rotation.`);
+      throw new Failure(`${folder} has no source. Name a folder or file such as src/seal-rotation.`);
     return found;
   });
   return [...new Set(paths)].map((path) => [path, textOf(path)] as const);

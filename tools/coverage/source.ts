@@ -7,23 +7,23 @@ import { inRoot } from '../bootstrap/project.mjs';
 
 /** The folders on which all services rely to decide access and to keep data. */
 export const criticalFolders = [
-  'src/custody/rules',
+  'src/custody-rules/rules',
   'src/keys/algorithms',
   'src/keys/engine',
   'src/keys/hsm',
   'src/keys/seal',
   'src/keys/volume-host/store',
   'src/policy',
-  'src/server/durability/backup',
-  'src/server/log-tree',
-  'src/server/operator/custodians',
-  'src/server/operator/orders',
-  'src/server/platform/audit',
-  'src/server/platform/auth',
-  'src/server/platform/database',
-  'src/server/durability/recovery',
-  'src/server/rotation',
-  'src/verify',
+  'src/backup',
+  'src/audit-tree',
+  'src/operator/custodians',
+  'src/operator/orders',
+  'src/platform/audit',
+  'src/platform/auth',
+  'src/platform/database',
+  'src/recovery',
+  'src/seal-rotation',
+  'src/audit-verifier',
 ];
 
 export type SyntaxNode = ESTree.Node;

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
-import { writtenRows } from '../../src/server/settings/table.ts';
+import { writtenRows } from '../../src/settings/table.ts';
 
 const chart = join(import.meta.dirname, '../../packaging/helm/lockholm');
 const defaults: Record<string, unknown> = parse(readFileSync(join(chart, 'values.yaml'), 'utf8'));

@@ -7,7 +7,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type CommandUnknownOpts as Command, Help, type Option } from 'commander';
 import { assertDefined } from '../../src/base/ids.ts';
-import { writtenRows } from '../../src/server/settings/table.ts';
+import { writtenRows } from '../../src/settings/table.ts';
 import { table, toMarkdown } from './parts/help-markdown.ts';
 
 // The entry runs when it is imported. With this flag it runs no command.

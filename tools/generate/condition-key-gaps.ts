@@ -1,7 +1,7 @@
 /**
  * Lists the condition keys in AWS's service authorization reference that Lockholm never supplies, with the
  * reason for each. The list is printed in docs/reference/compatibility.md, and
- * test/server/platform/auth/condition-keys.system.test.ts compares it with what a running server supplies.
+ * test/platform/auth/condition-keys.system.test.ts compares it with what a running server supplies.
  */
 
 /** Condition keys that have no value in requests for certain actions. */

@@ -5,10 +5,10 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { allTables } from '../../src/server/operator/subsystems.ts';
-import { newestSchema } from '../../src/server/platform/database/sqlite/migrate.ts';
+import { allTables } from '../../src/operator/subsystems.ts';
+import { newestSchema } from '../../src/platform/database/sqlite/migrate.ts';
 
-const folder = join(import.meta.dirname, '../../src/server/platform/database/sqlite/migrations');
+const folder = join(import.meta.dirname, '../../src/platform/database/sqlite/migrations');
 const newest = Math.max(...allTables.map(({ sinceSchema }) => sinceSchema));
 for (let schema = newestSchema() + 1; schema <= newest; schema++) {
   const names = allTables.filter(({ sinceSchema }) => sinceSchema === schema).map(({ name }) => name);

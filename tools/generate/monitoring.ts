@@ -5,9 +5,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { allProblems } from '../../src/server/operator/subsystems.ts';
-import { sharedAlerts } from '../../src/server/platform/service/alerts.ts';
-import type { ProblemText } from '../../src/server/platform/service/problems.ts';
+import { allProblems } from '../../src/operator/subsystems.ts';
+import { sharedAlerts } from '../../src/platform/service/alerts.ts';
+import type { ProblemText } from '../../src/platform/service/problems.ts';
 import { linkPages } from './parts/help-markdown.ts';
 
 const sumRate = (series: string, by: string, range = '$__rate_interval') =>

@@ -1,7 +1,7 @@
 /** Writes docs/reference/operator-operations.md from the declarations of the operator's operations. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { OperatorName } from '../../src/server/platform/service/operator/api.ts';
+import type { OperatorName } from '../../src/platform/service/operator/api.ts';
 import {
   type Declaration,
   type DeclaredName,
@@ -11,7 +11,7 @@ import {
   openlyRevealed,
   openlyWritten,
   tenantLogOf,
-} from '../../src/server/platform/service/operator/declarations.ts';
+} from '../../src/platform/service/operator/declarations.ts';
 
 // This fails to compile if a declaration has outlived its operation. No command calls Reset.
 const names = Object.keys(declarations) as DeclaredName[] satisfies (OperatorName | 'Reset')[];

@@ -2,10 +2,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as lockholm from '../../src/base/aws/shapes/lockholm.ts';
-import { factsSchema } from '../../src/custody/facts-file.ts';
-import { reportSchema } from '../../src/server/custody/format/schema.ts';
-import { initSchema } from '../../src/server/operator/init/schema.ts';
-import { decisionCaseSchema } from '../../src/server/platform/auth/decision-case.ts';
+import { reportSchema } from '../../src/custody-report/format/schema.ts';
+import { factsSchema } from '../../src/custody-rules/facts-file.ts';
+import { initSchema } from '../../src/operator/init/schema.ts';
+import { decisionCaseSchema } from '../../src/platform/auth/decision-case.ts';
 import { botocoreModel } from './parts/botocore-model.ts';
 
 const folder = join(import.meta.dirname, '../../schemas');

@@ -1,7 +1,7 @@
 /** Writes docs/reference/configuration.md from the table of settings. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type WrittenRow, writtenRows } from '../../src/server/settings/table.ts';
+import { type WrittenRow, writtenRows } from '../../src/settings/table.ts';
 import { table, toMarkdown } from './parts/help-markdown.ts';
 
 function cellsOf(row: WrittenRow): readonly string[] {

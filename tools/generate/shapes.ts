@@ -4,7 +4,7 @@
  *   node tools/generate/shapes.ts
  * Each operation gets the types of its input and output and their shapes as data (src/base/aws/shape.ts), in
  * the model's order, which is the order of validation errors. Blobs are Uint8Array and timestamps are
- * milliseconds since the epoch; src/server/platform/api/json/ converts both.
+ * milliseconds since the epoch; src/platform/api/json/ converts both.
  */
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -160,7 +160,7 @@ class Generator {
     if (shape.type === 'map') return `Readonly<Record<string, ${this.#reference(refOf(shape.value))}>>`;
     const type = typeScriptTypes[shape.type];
     if (type === undefined)
-      throw new Error(`shape ${name} has the type ${shape.type}, which server/platform/api/ cannot read`);
+      throw new Error(`shape ${name} has the type ${shape.type}, which platform/api/ cannot read`);
     return type;
   }
 

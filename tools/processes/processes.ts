@@ -10,9 +10,9 @@ export const sensitiveCode = {
   'the seal': 'keys/seal/file/document.ts',
   'HSM files': 'keys/hsm/files/store.ts',
   'PKCS#11 modules': 'keys/pkcs11/module.ts',
-  'S3 objects': 'server/services/s3/envelope/object-key.ts',
+  'S3 objects': 's3/envelope/object-key.ts',
   volumes: 'keys/volume-host/store/cipher.ts',
-  'backups in a bucket': 'server/durability/backup/repository/cipher.ts',
+  'backups in a bucket': 'backup/repository/cipher.ts',
 } as const;
 
 export interface Process {
@@ -28,13 +28,13 @@ export interface Process {
 const SERVE = [
   'main.ts',
   'cli/commands/serve.ts',
-  'server/processes/supervisor/serve.ts',
-  'server/processes/supervisor/temporary-data.ts',
+  'server/supervisor/serve.ts',
+  'server/supervisor/temporary-data.ts',
 ];
 
 export const supervisor: Process = {
   name: 'supervisor (`lockholm serve`)',
-  entries: [...SERVE, 'server/processes/supervisor/local-keys.ts'],
+  entries: [...SERVE, 'server/supervisor/local-keys.ts'],
   secrets:
     'The root key and what is derived from it: the host secrets of HSMs and the backup key. The keys of slots, the shares of a quorum, ' +
     'the settings, and the pre-shared keys of hosts.',
@@ -43,7 +43,7 @@ export const supervisor: Process = {
 
 export const keyHost: Process = {
   name: '`lockholm serve --as key-host`',
-  entries: ['main.ts', 'cli/commands/machine/key-host.ts', 'server/processes/key-host/serve.ts'],
+  entries: ['main.ts', 'cli/commands/machine/key-host.ts', 'server/key-host/serve.ts'],
   secrets:
     'The root key and what is derived from it, the keys of slots, the shares of a quorum, and the pre-shared key of ' +
     '[its servers](decisions/key-host.md). It starts their engines, and relays their calls without parsing them. It records which keys they use.',
@@ -54,7 +54,7 @@ export const processes: readonly Process[] = [
   supervisor,
   {
     name: 'supervisor with a key host',
-    entries: [...SERVE, 'server/processes/key-host/client.ts'],
+    entries: [...SERVE, 'server/key-host/client.ts'],
     secrets:
       'The pre-shared keys of hosts, the settings, the host secrets of HSMs and the backup key. It relays the calls to the ' +
       'engines, with their plaintext. It has no seal to open.',
@@ -63,14 +63,14 @@ export const processes: readonly Process[] = [
   keyHost,
   {
     name: '`lockholm serve --check`',
-    entries: ['main.ts', 'cli/commands/serve.ts', 'server/processes/supervisor/check.ts'],
+    entries: ['main.ts', 'cli/commands/serve.ts', 'server/supervisor/check.ts'],
     secrets:
       "The settings, and the files that they name: the seal's file, TLS keys and the pre-shared keys of hosts. It reads the database, and starts no server.",
     opens: ['the seal'],
   },
   {
     name: 'check of init files',
-    entries: ['server/operator/init/check-main.ts'],
+    entries: ['operator/init/check-main.ts'],
     secrets:
       'The secrets in init files. It loads the services to check those files, and ends before the seal is opened.',
     opens: ['S3 objects'],
@@ -85,13 +85,13 @@ export const processes: readonly Process[] = [
   {
     name: 'API process, with its threads, confined',
     entries: [
-      'server/processes/api-process/main.ts',
-      'server/platform/database/sqlite/worker.ts',
-      'server/platform/database/sqlite/erase-worker.ts',
-      'server/platform/database/sqlite/checkpoint-worker.ts',
-      'server/platform/database/sqlite/integrity-worker.ts',
-      'server/services/s3/content/body-worker.ts',
-      'server/custody/thread/worker.ts',
+      'server/api-process/main.ts',
+      'platform/database/sqlite/worker.ts',
+      'platform/database/sqlite/erase-worker.ts',
+      'platform/database/sqlite/checkpoint-worker.ts',
+      'platform/database/sqlite/integrity-worker.ts',
+      's3/content/body-worker.ts',
+      'custody-report/thread/worker.ts',
     ],
     secrets:
       'Everything in requests and responses: plaintext, data keys, SSE-C keys, new access keys and session secrets. The keys of objects, buckets and ' +
@@ -146,37 +146,28 @@ export const processes: readonly Process[] = [
   },
   {
     name: 'process of a backup repository, confined',
-    entries: ['server/durability/backup/repository/main.ts'],
+    entries: ['backup/repository/main.ts'],
     secrets:
       "For a bucket, the backup key and the bucket's credentials. It reads and writes rows and the audit log; tokens, objects and the blocks of encrypted volumes stay encrypted.",
     opens: ['backups in a bucket'],
   },
   {
     name: '`lockholm serve --as hsm-host`, or `tenant-hsm-host`',
-    entries: ['main.ts', 'cli/commands/machine/hsm-host.ts', 'server/processes/supervisor/serve-hsms.ts'],
+    entries: ['main.ts', 'cli/commands/machine/hsm-host.ts', 'server/supervisor/serve-hsms.ts'],
     secrets:
       "The seal of its own machine, the host secrets of that machine's HSMs, and the pre-shared key of its server. On a tenant's machine, an access key of its account. It starts an HSM host.",
     opens: ['the seal'],
   },
   {
     name: '`lockholm serve --as volume-host`',
-    entries: [
-      'main.ts',
-      'cli/commands/machine/volume-host.ts',
-      'server/processes/supervisor/serve-volumes.ts',
-    ],
+    entries: ['main.ts', 'cli/commands/machine/volume-host.ts', 'server/supervisor/serve-volumes.ts'],
     secrets:
       'The pre-shared key of [its nodes](decisions/volumes.md). It starts a volume host and relays their calls to it, with data keys and blocks in plaintext.',
     opens: [],
   },
   {
     name: '`lockholm backup drill` and `retrieve`',
-    entries: [
-      'main.ts',
-      'cli/commands/backup/index.ts',
-      'server/processes/drill/run.ts',
-      'server/processes/drill/retrieval.ts',
-    ],
+    entries: ['main.ts', 'cli/commands/backup/index.ts', 'server/drill/run.ts', 'server/drill/retrieval.ts'],
     secrets:
       "The root key, the backup key and the credentials of the backup's bucket. It is the supervisor of [a restored copy](decisions/continuous-backup.md#drills), whose API process sends a drill only counts. [A retrieval](decisions/retrieval.md) also has the selected objects in plaintext, and a tenant's credentials.",
     opens: ['the seal', 'S3 objects', 'volumes', 'backups in a bucket'],
@@ -191,7 +182,7 @@ export const processes: readonly Process[] = [
     name: 'all other commands together',
     entries: [
       'main.ts',
-      'server/processes/key-host/commands.ts',
+      'server/key-host/commands.ts',
       ...parseFile('main.ts').onDemand.filter((path) => !path.startsWith('server/')),
     ],
     secrets:

@@ -7,9 +7,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { assertDefined } from '../../src/base/ids.ts';
-import { services } from '../../src/server/services/index.ts';
-import { operationTable } from '../../src/server/services/s3/operation-table.ts';
-import { refusedSettings } from '../../src/server/services/s3/operations/refused-settings.ts';
+import { operationTable } from '../../src/s3/operation-table.ts';
+import { refusedSettings } from '../../src/s3/operations/refused-settings.ts';
+import { services } from '../../src/service-registry/index.ts';
 import { readArguments } from '../bootstrap/arguments.ts';
 import { Failure, main, run } from '../bootstrap/project.mjs';
 import reviewed from './botocore-gaps.json' with { type: 'json' };
@@ -33,7 +33,7 @@ function listImplemented(): ReadonlyMap<string, Implemented> {
         name,
         new Map(operations.map(({ name }) => [name, assertDefined(model.operations[name], name)])),
       );
-  // S3 has no shapes. test/server/services/s3/model.system.test.ts compares its parameters and headers.
+  // S3 has no shapes. test/s3/model.system.test.ts compares its parameters and headers.
   const rows = operationTable.filter((row) => !refusedSettings.includes(row));
   const { s3 = [], control = [] } = Object.groupBy(rows, ({ on }) => (on === 'account' ? 'control' : 's3'));
   all.set('s3', new Map(s3.map(({ name }) => [name, {}])));

@@ -6,7 +6,7 @@ import { chmodSync, cpSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Failure, inRoot, main, run } from '../bootstrap/project.mjs';
 
-const migrations = ['sqlite', 'postgres'].map((store) => `server/platform/database/${store}/migrations`);
+const migrations = ['sqlite', 'postgres'].map((store) => `platform/database/${store}/migrations`);
 
 /**
  * Returns the path of the built `lockholm`. Each build uses its own temporary folder, so concurrent ones do

@@ -15,7 +15,7 @@ if (!dir) throw new Error('Give a folder for the bundles.');
 const addToApiProcess: Plugin = {
   name: 'add-to-api-process',
   transform: {
-    filter: { id: /src\/server\/processes\/api-process\/main\.ts$/ },
+    filter: { id: /src\/server\/api-process\/main\.ts$/ },
     handler: (code) => ({ map: null, code: `${code}\nimport ${JSON.stringify(apiProcessModule)};` }),
   },
 };
@@ -74,11 +74,7 @@ const bundle = async (
 /** These programs cannot use shared modules, because their sandbox lets them read only their own folder. */
 const sandboxed = ['keys/engine/main', 'keys/hsm/main'];
 /** These programs have most of their code in common. */
-const apiProcess = [
-  'server/processes/api-process/main',
-  'server/custody/thread/worker',
-  'server/operator/init/check-main',
-];
+const apiProcess = ['server/api-process/main', 'custody-report/thread/worker', 'operator/init/check-main'];
 /**
  * The other programs are small, and each gets its own copy of common modules. Sharing would split them into
  * dozens of files, and Node takes about a millisecond to load each file.

@@ -33,7 +33,7 @@ function describeSize(files: readonly string[]): string {
 }
 
 function describeEntryFiles(directory: string): string {
-  if (directory.startsWith('server/services/')) return '`index.ts`';
+  if (directory.startsWith('service-registry/')) return '`index.ts`';
   const files = entryFiles.get(directory);
   if (files === undefined) return 'not listed';
   if (files.length > MAX_LISTED) return `[${files.length} files](src/${directory}README.md#entry-files)`;

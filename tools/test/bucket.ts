@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { startLockholmStore } from '../../test/support/buckets.ts';
 
 const args = process.argv.slice(2);
-const files = args.every((arg) => arg.startsWith('--')) ? ['test/server/services/s3/*.test.ts'] : [];
+const files = args.every((arg) => arg.startsWith('--')) ? ['test/s3/*.test.ts'] : [];
 const store = await startLockholmStore();
 const env = { ...process.env, TEST_OBJECT_STORE: `${store.endpoint} ${store.newPrefix().credentials}` };
 const tests = spawn(

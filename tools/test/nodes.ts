@@ -13,11 +13,11 @@ import { skipWithout } from '../../test/support/programs.ts';
  * Tests in these files that cannot run on nodes are skipped, with their reason: test/support/one-server.ts.
  */
 const API_TESTS = [
-  'test/{server/platform/auth,system/clients}/*.test.ts',
-  'test/server/services/**/*.test.ts',
-  'test/{server/platform/audit,verify}/tenant-*.system.test.ts',
-  'test/server/custody/tenant.system.test.ts',
-  'test/server/platform/database/races.system.test.ts',
+  'test/{platform/auth,system/clients}/*.test.ts',
+  'test/service-registry/**/*.test.ts',
+  'test/{platform/audit,verify}/tenant-*.system.test.ts',
+  'test/custody-report/tenant.system.test.ts',
+  'test/platform/database/races.system.test.ts',
 ];
 
 const missing = skipWithout('postgres');

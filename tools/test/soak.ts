@@ -9,7 +9,7 @@ const hasRounds = (file: string) => /\brounds\(\d/.test(readFileSync(inRoot(file
 
 const soaks: NamedPrograms = {
   backup: {
-    file: 'test/server/durability/backup/soak.ts',
+    file: 'test/backup/soak.ts',
     about: 'kills a busy server, deletes its folder and restores it',
   },
   digests: {
@@ -17,7 +17,7 @@ const soaks: NamedPrograms = {
     about: 'signs 100,000 digests with OpenSSL, and checks that no memory leaks: [ROUNDS]',
   },
   failovers: {
-    file: 'test/server/durability/recovery/with-repository.system.test.ts',
+    file: 'test/recovery/with-repository.system.test.ts',
     about: 'measures how long two nodes take to recover from failovers to a lagging standby, FAILOVERS times',
     needsBuild: true,
     defaults: { FAILOVERS: '20' },
@@ -50,12 +50,12 @@ const soaks: NamedPrograms = {
     about: 'sweeps and prunes 17 million simulated files in under 512 MiB: [MILLIONS]',
   },
   pages: {
-    file: 'test/server/durability/scrub/page-soak.ts',
+    file: 'test/scrub/page-soak.ts',
     about: 'damages a raw page of the database 200 times, and recovers: [--rounds N] [--first N] [--seed N]',
     needsBuild: true,
   },
   scrub: {
-    file: 'test/server/durability/scrub/soak.ts',
+    file: 'test/scrub/soak.ts',
     about: 'damages a server or its backup 500 times, and restores it: [--hits N] [--seed N] [--kind TEXT]',
     needsBuild: true,
   },

@@ -3,7 +3,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand } from '@aws-sdk/client-s3';
 import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
-import { credentialsSection } from '../../src/server/operator/accounts/aws-files.ts';
+import { credentialsSection } from '../../src/operator/accounts/aws-files.ts';
 import { PROVIDERS_BUCKET } from './common/arrangement.ts';
 import { freePort, type Server, serve, startHsmHost } from './common/server.ts';
 import { clientsOf } from './tenant/clients.ts';

@@ -11,10 +11,10 @@ const LONG_STAGES = ['two nodes'];
 const LONG_FILES = [
   'test/console/large-bucket.system.test.ts',
   'test/console/tour.system.test.ts',
-  'test/server/custody/set-ups.system.test.ts',
-  'test/server/durability/backup/bucket.system.test.ts',
-  'test/server/durability/backup/volume-host.system.test.ts',
-  'test/server/platform/bucket/objects.system.test.ts',
+  'test/custody-report/set-ups.system.test.ts',
+  'test/backup/bucket.system.test.ts',
+  'test/backup/volume-host.system.test.ts',
+  'test/platform/bucket/objects.system.test.ts',
   'test/system/clients/bun-and-cli-v2.system.test.ts',
   'test/system/docs/install.system.test.ts',
   'test/system/docs/new-service.system.test.ts',
@@ -23,7 +23,7 @@ const LONG_FILES = [
   'test/system/examples/terraform.system.test.ts',
   'test/system/fixtures/0.7.0.system.test.ts',
   'test/tools/cluster/command.system.test.ts',
-  'test/verify/verify-log.system.test.ts',
+  'test/audit-verifier/verify-log.system.test.ts',
 ];
 
 export const isLong = ({ stage, name }: Job): boolean =>

@@ -40,7 +40,7 @@ const after =
     touches(changes, subjects);
 
 const RUNNER = 'tools/bootstrap/test.mjs';
-const S3 = 'test/server/services/s3';
+const S3 = 'test/s3';
 
 /**
  * The production setup under systemd runs only with `--all`, and is skipped without root or namespaces. The
@@ -87,7 +87,7 @@ export const stages: readonly Stage[] = [
   {
     // Some tests of S3 run a second time, with the objects in a bucket.
     name: 'objects in a bucket',
-    selects: after('src/server/platform/bucket/', 'src/server/services/s3/content/', 'tools/test/bucket.ts'),
+    selects: after('src/platform/bucket/', 'src/s3/content/', 'tools/test/bucket.ts'),
     command: ['tools/test/bucket.ts'],
     files: () =>
       ['copy', 'encryption-modes', 'multipart', 'versions'].map((name) => `${S3}/${name}.system.test.ts`),
@@ -95,29 +95,25 @@ export const stages: readonly Stage[] = [
   {
     // The tests of the APIs with the most shared state run again, against two nodes on PostgreSQL.
     name: 'two nodes',
-    selects: after(
-      'src/server/platform/database/',
-      'src/server/processes/api-process/node',
-      'tools/test/nodes.ts',
-    ),
+    selects: after('src/platform/database/', 'src/server/api-process/node', 'tools/test/nodes.ts'),
     command: ['tools/test/nodes.ts'],
     env: { RACE_ROUNDS: '5' },
     files: () => [
-      'test/server/platform/database/races.system.test.ts',
-      'test/server/services/acceptance.system.test.ts',
-      'test/server/services/cloudhsm/life.system.test.ts',
-      'test/server/services/ec2/attacks.system.test.ts',
-      'test/server/services/iam/iam.system.test.ts',
-      'test/server/services/kms/concurrent-changes.test.ts',
-      'test/server/services/kms/grants.test.ts',
-      'test/server/services/kms/rotation.test.ts',
+      'test/platform/database/races.system.test.ts',
+      'test/service-registry/acceptance.system.test.ts',
+      'test/cloudhsm/life.system.test.ts',
+      'test/ebs/attacks.system.test.ts',
+      'test/iam/iam.system.test.ts',
+      'test/kms/concurrent-changes.test.ts',
+      'test/kms/grants.test.ts',
+      'test/kms/rotation.test.ts',
       `${S3}/endpoint.system.test.ts`,
       `${S3}/lock.system.test.ts`,
       `${S3}/multipart.system.test.ts`,
       `${S3}/public-access.system.test.ts`,
       `${S3}/versions.system.test.ts`,
-      'test/server/services/sts/sessions.system.test.ts',
-      'test/server/services/tagging/tagging.system.test.ts',
+      'test/iam/sts/sessions.system.test.ts',
+      'test/tagging/tagging.system.test.ts',
       'test/system/clients/key-store.system.test.ts',
     ],
   },

@@ -2,7 +2,7 @@
  * Loads the server's public configuration, and takes the initial Region from the first segment of the URL's
  * path. If the URL has no Region, importing this module inserts one.
  */
-import type { ConsoleConfig } from '../../../src/server/processes/api-process/console/config.ts';
+import type { ConsoleConfig } from '../../../src/server/api-process/console/config.ts';
 
 export const server: ConsoleConfig = await (await fetch('/console.json')).json();
 

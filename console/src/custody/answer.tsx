@@ -11,7 +11,7 @@ import SegmentedControl from '@cloudscape-design/components/segmented-control';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
 import { parseStep } from '../../../src/base/text/next-step.ts';
-import { ALL_LIMITS } from '../../../src/custody/limits.ts';
+import { ALL_LIMITS } from '../../../src/custody-rules/limits.ts';
 import type { AskCustodyResponse, Question } from '../api/lockholm.ts';
 import { server } from '../api/server.ts';
 import { RekeyStep } from '../buckets/rekey.tsx';

@@ -5,7 +5,7 @@
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
 import { useRef, useState } from 'react';
-import { firstConcern, rowSpanOf, WHY_HSMS_DO_NOT_HELP } from '../../../src/custody/levels.ts';
+import { firstConcern, rowSpanOf, WHY_HSMS_DO_NOT_HELP } from '../../../src/custody-rules/levels.ts';
 import type { CompareEncryptionResponse, SetUp } from '../api/lockholm.ts';
 import { LinkButton } from '../components/link.tsx';
 import { Loaded } from '../components/loaded.tsx';

@@ -5,7 +5,7 @@
  */
 import Popover from '@cloudscape-design/components/popover';
 import { Fragment } from 'react';
-import { optionGroups, rowSpanOf } from '../../../src/custody/levels.ts';
+import { optionGroups, rowSpanOf } from '../../../src/custody-rules/levels.ts';
 import type { CompareEncryptionResponse, EncryptionOption, OptionId } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
 import { StepList } from './answer.tsx';

@@ -5,7 +5,7 @@
 import Button from '@cloudscape-design/components/button';
 import Select from '@cloudscape-design/components/select';
 import { useState } from 'react';
-import { allJurisdictions, jurisdictionName } from '../../../src/custody/jurisdictions.ts';
+import { allJurisdictions, jurisdictionName } from '../../../src/custody-rules/jurisdictions.ts';
 import type { Reader } from '../api/lockholm.ts';
 import { Abilities, toneOf, Verdict } from './verdict.tsx';
 

@@ -3,8 +3,8 @@
  */
 import Button from '@cloudscape-design/components/button';
 import { useIsFetching } from '@tanstack/react-query';
-import { terms } from '../../../src/custody/levels.ts';
-import { setUpText } from '../../../src/custody/set-up-text.ts';
+import { terms } from '../../../src/custody-rules/levels.ts';
+import { setUpText } from '../../../src/custody-rules/set-up-text.ts';
 import type { CompareEncryptionResponse, ListCustodyFindingsResponse } from '../api/lockholm.ts';
 import type { List } from '../api/queries.ts';
 import { useIdentity } from '../api/session.ts';

@@ -12,13 +12,13 @@ import {
   COMPANY_COUNTRIES,
   jurisdictionName,
   YOUR_COUNTRIES,
-} from '../../../src/custody/jurisdictions.ts';
+} from '../../../src/custody-rules/jurisdictions.ts';
 import {
   hasProvider,
   isUndeclared,
   jurisdictionListText,
   providerJurisdictions,
-} from '../../../src/custody/set-up-text.ts';
+} from '../../../src/custody-rules/set-up-text.ts';
 import type { SetUp } from '../api/lockholm.ts';
 
 /** The options for the choice of a jurisdiction. */

@@ -12,7 +12,7 @@ import StatusIndicator from '@cloudscape-design/components/status-indicator';
 import TextFilter from '@cloudscape-design/components/text-filter';
 import { useMemo, useState } from 'react';
 import { partyGroupValues } from '../../../src/base/aws/shapes/lockholm.ts';
-import { groupByAnswers } from '../../../src/custody/levels.ts';
+import { groupByAnswers } from '../../../src/custody-rules/levels.ts';
 import type { CustodySubject, ListCustodyFindingsResponse, Reader } from '../api/lockholm.ts';
 import type { List } from '../api/queries.ts';
 import { Link, LinkButton } from '../components/link.tsx';

@@ -4,7 +4,7 @@ import Container from '@cloudscape-design/components/container';
 import Header from '@cloudscape-design/components/header';
 import KeyValuePairs from '@cloudscape-design/components/key-value-pairs';
 import { counted } from '../../../src/base/text/counted.ts';
-import { levels, levelText } from '../../../src/custody/levels.ts';
+import { levels, levelText } from '../../../src/custody-rules/levels.ts';
 import type { CustodySubject } from '../api/lockholm.ts';
 import { ErrorAlert } from '../components/error-alert.tsx';
 import { LinkButton } from '../components/link.tsx';

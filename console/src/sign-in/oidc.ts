@@ -4,7 +4,7 @@
  * token when it is exchanged for a role's credentials.
  */
 import { noRoleMessage } from '../../../src/base/aws/no-role-message.ts';
-import type { OidcConfig } from '../../../src/server/processes/api-process/console/config.ts';
+import type { OidcConfig } from '../../../src/server/api-process/console/config.ts';
 import { fromBase64, toBase64 } from '../api/codecs.ts';
 import { sts } from '../api/sts.ts';
 import { credentialsOf, signIn } from './sign-in.ts';
@@ -27,7 +27,7 @@ export function finishCallback(): void {
 
 /**
  * The server's list of the roles that an ID token may assume
- * (src/server/processes/api-process/sign-in/documents.ts).
+ * (src/server/api-process/sign-in/documents.ts).
  */
 interface Roles {
   readonly person: { readonly name: string };

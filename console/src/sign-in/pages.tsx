@@ -14,7 +14,7 @@ import Input from '@cloudscape-design/components/input';
 import Modal from '@cloudscape-design/components/modal';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
-import type { OidcConfig } from '../../../src/server/processes/api-process/console/config.ts';
+import type { OidcConfig } from '../../../src/server/api-process/console/config.ts';
 import { runnable } from '../api/command.ts';
 import { server } from '../api/server.ts';
 import { cancelRenewal, useIdentity } from '../api/session.ts';

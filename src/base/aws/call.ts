@@ -1,6 +1,6 @@
 /**
  * Defines an authenticated call, independent of its protocol, and the contract between the request pipeline
- * (`server/platform/api/`) and the services (`server/services/kms/`, ...).
+ * (`platform/api/`) and the services (`kms/`, ...).
  */
 
 import type { AccountId, Region } from '../ids.ts';
@@ -59,7 +59,7 @@ export interface Caller {
   readonly session?: SessionClaims;
   /**
    * The id of the console's sign-in link or session, if the caller used that in place of the credential
-   * itself (server/platform/auth/console-sessions.ts).
+   * itself (platform/auth/console-sessions.ts).
    */
   readonly consoleKey?: string;
   /** The id of the database row of `consoleKey`, which is deleted when the user signs out. */
@@ -129,7 +129,7 @@ export interface SessionClaims {
   readonly personVia?: PersonVia;
   /**
    * Present with `person`: the value of the person's revocation counter when the first session was created.
-   * Removing the person raises the counter, which ends the session (server/platform/auth/people.ts).
+   * Removing the person raises the counter, which ends the session (platform/auth/people.ts).
    */
   readonly generation?: number;
   /**
@@ -210,7 +210,7 @@ export interface CallRecord {
   additionalEventData: JsonObject | null;
 }
 
-/** Commits database writes together with the call's audit event. See server/platform/database/contract.ts. */
+/** Commits database writes together with the call's audit event. See platform/database/contract.ts. */
 type Commit<Change> = (change: Change) => Promise<void>;
 
 /**

@@ -1,6 +1,6 @@
 /**
  * The types that describe AWS service models as data. The files in `base/aws/shapes/` contain such shapes,
- * and `server/platform/api/` uses them to decode, validate and encode messages.
+ * and `platform/api/` uses them to decode, validate and encode messages.
  */
 export type Shape =
   | StringShape

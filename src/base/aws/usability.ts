@@ -3,7 +3,7 @@
  *
  * AWS's states do not answer that: a key stays Enabled, and its store stays CONNECTED, while their HSMs are
  * locked or erased. So a store inherits the fault of its cluster, and a key inherits that of its store
- * (server/services/lockholm/keys/usability.ts). The console applies these functions to stores and clusters.
+ * (lockholm-api/keys/usability.ts). The console applies these functions to stores and clusters.
  */
 import { quoteLinesForShell as quote } from '../text/printable.ts';
 import type { Cluster, Hsm, HsmStateCode } from './shapes/cloudhsmv2.ts';

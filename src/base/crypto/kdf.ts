@@ -10,7 +10,7 @@ const NUMBER_SIZE = 4;
 
 /**
  * The purposes for which keys are derived. Each needs an entry in
- * server/custody/sources/records/inventory.ts.
+ * custody-report/sources/records/inventory.ts.
  */
 export type KdfPurpose =
   | 'admission'

@@ -3,23 +3,23 @@
  * signed with a tenant's credentials, and are not retried.
  */
 import type { Agent, IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import aws4 from 'aws4';
-import { ApiFailure } from '../../base/aws/api-failure.ts';
+import { ApiFailure } from '@lockholm/base/aws/api-failure';
 import {
   type ApiKind,
   describesObject,
   describeUnexpected,
   isFromService,
   isTransientStatus,
-} from '../../base/aws/evidence.ts';
-import type { InputOf, Model, NameIn, OutputOf } from '../../base/aws/shapes/operation-model.ts';
-import { type AccountId, assertDefined, parseAccountId } from '../../base/ids.ts';
-import { asConnectionError } from '../../base/net/connection-error.ts';
-import { commandRoute, createAgent, type Route, readBody, startRequest } from '../../base/net/outgoing.ts';
-import { compileDecoder } from '../../server/platform/api/json/decode.ts';
-import { compileEncoder } from '../../server/platform/api/json/encode.ts';
-import { parseXml, type XmlNode } from '../../server/platform/api/rest-xml/xml.ts';
-import { parseXmlError, type S3Query, s3Path } from '../../server/platform/bucket/s3-wire.ts';
+} from '@lockholm/base/aws/evidence';
+import type { InputOf, Model, NameIn, OutputOf } from '@lockholm/base/aws/shapes/operation-model';
+import { type AccountId, assertDefined, parseAccountId } from '@lockholm/base/ids';
+import { asConnectionError } from '@lockholm/base/net/connection-error';
+import { commandRoute, createAgent, type Route, readBody, startRequest } from '@lockholm/base/net/outgoing';
+import { compileDecoder } from '@lockholm/platform/api/json/decode';
+import { compileEncoder } from '@lockholm/platform/api/json/encode';
+import { parseXml, type XmlNode } from '@lockholm/platform/api/rest-xml/xml';
+import { parseXmlError, type S3Query, s3Path } from '@lockholm/platform/bucket/s3-wire';
+import aws4 from 'aws4';
 import { Failure } from '../terminal/failure.ts';
 import { loadProfile, type Profile, type ProfileOptions, untrustedAdvice } from './api-profile.ts';
 

@@ -10,8 +10,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ConnectionOptions } from 'node:tls';
-import type { AwsCredentials } from '../../base/aws/credentials.ts';
-import { ProfileError } from '../../base/aws/profiles/errors.ts';
+import { ProfileError } from '@lockholm/aws-profiles/errors';
 import {
   awsFiles,
   type Environment,
@@ -19,7 +18,7 @@ import {
   readProfiles,
   type Section,
   settingsOf,
-} from '../../base/aws/profiles/files.ts';
+} from '@lockholm/aws-profiles/files';
 import {
   endpointVariable,
   hasProfileVariable,
@@ -28,11 +27,12 @@ import {
   readCaBundle,
   resolveProfile,
   withoutVariables,
-} from '../../base/aws/profiles/resolve.ts';
-import { type CredentialSource, firstSourceOf, noCredentials } from '../../base/aws/profiles/source.ts';
-import { requireTrustedFiles } from '../../base/aws/profiles/trust.ts';
-import { FIRST_ACCOUNT } from '../../base/ids.ts';
-import { isUntrusted } from '../../base/net/connection-error.ts';
+} from '@lockholm/aws-profiles/resolve';
+import { type CredentialSource, firstSourceOf, noCredentials } from '@lockholm/aws-profiles/source';
+import { requireTrustedFiles } from '@lockholm/aws-profiles/trust';
+import type { AwsCredentials } from '@lockholm/base/aws/credentials';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { isUntrusted } from '@lockholm/base/net/connection-error';
 import type { ServerOptions } from '../program/program.ts';
 import { Failure } from '../terminal/failure.ts';
 import { type OptionsOf, type OrUndefined, optionGroup } from '../terminal/options.ts';

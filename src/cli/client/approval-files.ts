@@ -5,8 +5,8 @@
 
 import { createReadStream } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
-import { printableJson } from '../../base/text/printable.ts';
-import type { SignedFile } from '../../verify/approvals/signed-file.ts';
+import type { SignedFile } from '@lockholm/audit-verifier/approvals/signed-file';
+import { printableJson } from '@lockholm/base/text/printable';
 import { Failure } from '../terminal/failure.ts';
 import { printJson } from '../terminal/output.ts';
 

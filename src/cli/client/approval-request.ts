@@ -5,11 +5,11 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { unpadded } from '../../base/text/printable.ts';
-import type { DraftedRequest } from '../../server/operator/custodians/gate.ts';
-import type { Custodians } from '../../server/operator/custodians/operations/describe-custodians.ts';
-import type { ExactInput, OperatorName } from '../../server/platform/service/operator/api.ts';
-import type { SignedFile } from '../../verify/approvals/signed-file.ts';
+import type { SignedFile } from '@lockholm/audit-verifier/approvals/signed-file';
+import { unpadded } from '@lockholm/base/text/printable';
+import type { DraftedRequest } from '@lockholm/operator/custodians/gate';
+import type { Custodians } from '@lockholm/operator/custodians/operations/describe-custodians';
+import type { ExactInput, OperatorName } from '@lockholm/platform/service/operator/api';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { FOR_PROVIDERS } from '../terminal/help-layout.ts';
 import { type OptionsOf, optionGroup } from '../terminal/options.ts';

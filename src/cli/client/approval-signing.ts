@@ -4,10 +4,10 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { findSshSigner, sshFingerprint } from '../../base/crypto/ssh-signature.ts';
-import { dateProblem } from '../../verify/approvals/actions.ts';
-import { accountProblem } from '../../verify/approvals/approved-operations.ts';
-import { type SignedFile, signedText } from '../../verify/approvals/signed-file.ts';
+import { dateProblem } from '@lockholm/audit-verifier/approvals/actions';
+import { accountProblem } from '@lockholm/audit-verifier/approvals/approved-operations';
+import { type SignedFile, signedText } from '@lockholm/audit-verifier/approvals/signed-file';
+import { findSshSigner, sshFingerprint } from '@lockholm/base/crypto/ssh-signature';
 import { Failure } from '../terminal/failure.ts';
 import { printNotice } from '../terminal/output.ts';
 import { askYesOrNo } from '../terminal/prompt.ts';

@@ -1,7 +1,7 @@
 /** Connects the object copier to profiles and the terminal, for `lockholm migrate` and `backup retrieve`. */
-import * as model from '../../base/aws/shapes/lockholm.ts';
-import type { CallLockholm } from '../../client-tools/copier/contract.ts';
-import { type Destination, openDestination } from '../../client-tools/copier/destination.ts';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import type { CallLockholm } from '@lockholm/migration/copier/contract';
+import { type Destination, openDestination } from '@lockholm/migration/copier/destination';
 import { printNotice } from '../terminal/output.ts';
 import { progressLine } from '../terminal/progress.ts';
 import { ApiClient } from './api-client.ts';

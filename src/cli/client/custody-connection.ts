@@ -5,10 +5,10 @@
 
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
-import * as model from '../../base/aws/shapes/lockholm.ts';
-import type { SharedApi } from '../../server/custody/index.ts';
-import type { ExactInput } from '../../server/platform/service/operator/api.ts';
-import type { CustodyInput, CustodyOutput } from '../../server/services/lockholm/index.ts';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import type { SharedApi } from '@lockholm/custody-report';
+import type { CustodyInput, CustodyOutput } from '@lockholm/lockholm-api';
+import type { ExactInput } from '@lockholm/platform/service/operator/api';
 import { addServerOptions } from '../program/program.ts';
 import { Failure } from '../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../terminal/options.ts';

@@ -1,14 +1,14 @@
 /** Fetches the custody report from the server, and optionally saves its signed pages. */
 import { resolve } from 'node:path';
-import type { ReportCustodyResponse } from '../../base/aws/shapes/lockholm.ts';
-import { replaceFileDurably } from '../../base/files/durable-file.ts';
+import type { ReportCustodyResponse } from '@lockholm/base/aws/shapes/lockholm';
+import { replaceFileDurably } from '@lockholm/base/files/durable-file';
 import {
   mergePages,
   type PackedReport,
   type Report,
   signedReportFile,
   unpackReport,
-} from '../../server/custody/report-format.ts';
+} from '@lockholm/custody-report/report-format';
 import { Failure } from '../terminal/failure.ts';
 import { printNotice } from '../terminal/output.ts';
 import { progressLine } from '../terminal/progress.ts';

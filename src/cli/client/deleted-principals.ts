@@ -3,7 +3,7 @@
  * its unique id, and refuses to save a policy that contains such an id. No caller has these ids, so removing
  * them changes no authorization decision.
  */
-import { isUniqueId } from '../../base/ids.ts';
+import { isUniqueId } from '@lockholm/base/ids';
 
 type Principal = '*' | { readonly AWS?: string | readonly string[] };
 export interface WithPrincipals {

@@ -1,8 +1,8 @@
 /** Selects the configuration file for the commands that change it, and that create it if it is missing. */
 import { readFileSync } from 'node:fs';
 import { basename, dirname, resolve } from 'node:path';
+import { writtenRows } from '@lockholm/settings/table';
 import { parse } from 'yaml';
-import { writtenRows } from '../../server/settings/table.ts';
 import {
   DEFAULT_FILE,
   findFileBeside,

@@ -3,8 +3,8 @@
  * validates ids too, but its error messages only show a regular expression.
  */
 
+import { parseAccountId } from '@lockholm/base/ids';
 import { type Command, type CommandUnknownOpts, InvalidArgumentError } from 'commander';
-import { parseAccountId } from '../../base/ids.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import type { Target } from './command-line.ts';
 import type * as operatorClient from './operator-client.ts';

@@ -5,8 +5,8 @@
 
 import { hash } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
-import { awsFiles } from '../../base/aws/profiles/files.ts';
-import { readFileIfExists } from '../../base/files/durable-file.ts';
+import { awsFiles } from '@lockholm/aws-profiles/files';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
 import {
   caBundleLine,
   configSection,
@@ -14,8 +14,8 @@ import {
   hasProfile,
   isProfileName,
   s3ControlSection,
-} from '../../server/operator/accounts/aws-files.ts';
-import type { JoinFile } from '../../server/operator/accounts/join-file.ts';
+} from '@lockholm/operator/accounts/aws-files';
+import type { JoinFile } from '@lockholm/operator/accounts/join-file';
 import { createPrivateFolder, writePrivateFile } from '../installation/user-state.ts';
 import { Failure } from '../terminal/failure.ts';
 import { printNotice } from '../terminal/output.ts';

@@ -1,7 +1,7 @@
 /** Parses the command-line arguments that name a KMS key or a new alias. */
 
+import { parseKeyId } from '@lockholm/base/ids';
 import { InvalidArgumentError } from 'commander';
-import { parseKeyId } from '../../base/ids.ts';
 
 export const KEY_HELP = 'the alias, ID or ARN of the KMS key';
 

@@ -1,7 +1,7 @@
 /** Calls the operator socket of a key host, HSM host or volume host. */
-import type { KeyHostState, Revocation } from '../../server/processes/key-host/operator.ts';
-import type { UseQuestion, UseReport } from '../../server/processes/key-host/use-report.ts';
-import type { DescribedMachine } from '../../server/processes/supervisor/machine-socket.ts';
+import type { KeyHostState, Revocation } from '@lockholm/server/key-host/operator';
+import type { UseQuestion, UseReport } from '@lockholm/server/key-host/use-report';
+import type { DescribedMachine } from '@lockholm/server/supervisor/machine-socket';
 import { callUnchecked } from './operator-client.ts';
 
 /** The result of each operation of a key host. */

@@ -1,10 +1,10 @@
 /** Reads key material, and imports it into KMS. */
 
-import { isKeyPair } from '../../base/aws/key-specs.ts';
-import * as kms from '../../base/aws/shapes/kms.ts';
-import { wrapMaterial } from '../../base/crypto/import-wrapping.ts';
-import { assertDefined } from '../../base/ids.ts';
-import { crossesNetworkInPlaintext } from '../../base/net/loopback.ts';
+import { isKeyPair } from '@lockholm/base/aws/key-specs';
+import * as kms from '@lockholm/base/aws/shapes/kms';
+import { wrapMaterial } from '@lockholm/base/crypto/import-wrapping';
+import { assertDefined } from '@lockholm/base/ids';
+import { crossesNetworkInPlaintext } from '@lockholm/base/net/loopback';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { readInput } from '../terminal/file-arguments.ts';
 import { quoteForShell } from '../terminal/output.ts';

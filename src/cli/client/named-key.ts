@@ -3,11 +3,11 @@
  * applications never find a key that is half set up.
  */
 import { rm } from 'node:fs/promises';
-import { keySpecs } from '../../base/aws/key-specs.ts';
-import * as kms from '../../base/aws/shapes/kms.ts';
-import * as lockholm from '../../base/aws/shapes/lockholm.ts';
-import { assertDefined } from '../../base/ids.ts';
-import { wrapText } from '../../base/text/text-layout.ts';
+import { keySpecs } from '@lockholm/base/aws/key-specs';
+import * as kms from '@lockholm/base/aws/shapes/kms';
+import * as lockholm from '@lockholm/base/aws/shapes/lockholm';
+import { assertDefined } from '@lockholm/base/ids';
+import { wrapText } from '@lockholm/base/text/text-layout';
 import { readState, writeState } from '../installation/user-state.ts';
 import { Failure } from '../terminal/failure.ts';
 import { recordChange } from '../terminal/partial-changes.ts';

@@ -6,17 +6,17 @@
 import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { printable } from '../../base/text/printable.ts';
-import type { AccessKeySecret } from '../../server/operator/accounts/access-key-secret.ts';
+import { printable } from '@lockholm/base/text/printable';
+import type { AccessKeySecret } from '@lockholm/operator/accounts/access-key-secret';
 import {
   caBundleLine,
   configSection,
   credentialsSection,
   s3ControlSection,
-} from '../../server/operator/accounts/aws-files.ts';
-import { type JoinFile, onlyCertificates } from '../../server/operator/accounts/join-file.ts';
-import { authorityPath } from '../../server/operator/tls/authority-files.ts';
-import { newRootProfile } from '../../server/platform/auth/root-key-steps.ts';
+} from '@lockholm/operator/accounts/aws-files';
+import { type JoinFile, onlyCertificates } from '@lockholm/operator/accounts/join-file';
+import { authorityPath } from '@lockholm/operator/tls/authority-files';
+import { newRootProfile } from '@lockholm/platform/auth/root-key-steps';
 import type { ServerOptions } from '../program/program.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import type { OptionsOf } from '../terminal/options.ts';

@@ -4,12 +4,12 @@
  */
 
 import { stat } from 'node:fs/promises';
-import { refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
-import { createAgent, DIRECT, readBody, startRequest } from '../../base/net/outgoing.ts';
-import { type SealState, waitingFor } from '../../keys/seal/state.ts';
-import { RECOVERY_MODE_ERROR, type RecoveryMode } from '../../server/durability/recovery/recovery-mode.ts';
-import { findOperatorSocket } from '../../server/operator/socket.ts';
-import type { ExactInput, OperatorName, OperatorOutput } from '../../server/platform/service/operator/api.ts';
+import { refuseDevelopmentFolder } from '@lockholm/base/files/data-folder';
+import { createAgent, DIRECT, readBody, startRequest } from '@lockholm/base/net/outgoing';
+import { type SealState, waitingFor } from '@lockholm/keys/seal/state';
+import { findOperatorSocket } from '@lockholm/operator/socket';
+import type { ExactInput, OperatorName, OperatorOutput } from '@lockholm/platform/service/operator/api';
+import { RECOVERY_MODE_ERROR, type RecoveryMode } from '@lockholm/recovery/recovery-mode';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 import { permitChange, sealChangeOf } from './seal-permit.ts';

@@ -1,5 +1,5 @@
-import { didYouMean } from '../../base/text/did-you-mean.ts';
-import { isPerson, PERSON_HELP, parsePerson } from '../../custody/person-name.ts';
+import { didYouMean } from '@lockholm/base/text/did-you-mean';
+import { isPerson, PERSON_HELP, parsePerson } from '@lockholm/custody-rules/person-name';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { callOperatorIfRunning } from './operator-client.ts';
 

@@ -1,7 +1,7 @@
 /** Parses the file of a private key that a user imports into KMS. */
 import { createPrivateKey, type KeyObject } from 'node:crypto';
-import { type KeySpecProperties, keySpecs } from '../../base/aws/key-specs.ts';
-import type { KeySpec } from '../../base/aws/shapes/kms.ts';
+import { type KeySpecProperties, keySpecs } from '@lockholm/base/aws/key-specs';
+import type { KeySpec } from '@lockholm/base/aws/shapes/kms';
 
 export interface PrivateKeyFile {
   /** The key in unencrypted PKCS #8 and DER. The caller erases it. */

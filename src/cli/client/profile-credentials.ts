@@ -2,12 +2,13 @@
  * Gets temporary credentials for commands that call a Lockholm server. Roles are assumed at that server's
  * STS. AWS's SDK is loaded only for credential sources at AWS itself, such as IAM Identity Center.
  */
-import type { AwsCredentials } from '../../base/aws/credentials.ts';
-import { ProfileError } from '../../base/aws/profiles/errors.ts';
-import type { ResolvedProfile } from '../../base/aws/profiles/resolve.ts';
-import { openSession, renewing, type Session } from '../../base/aws/profiles/session.ts';
-import type { CredentialSource, SdkSource } from '../../base/aws/profiles/source.ts';
-import { messageOf } from '../../base/errors.ts';
+
+import { ProfileError } from '@lockholm/aws-profiles/errors';
+import type { ResolvedProfile } from '@lockholm/aws-profiles/resolve';
+import { openSession, renewing, type Session } from '@lockholm/aws-profiles/session';
+import type { CredentialSource, SdkSource } from '@lockholm/aws-profiles/source';
+import type { AwsCredentials } from '@lockholm/base/aws/credentials';
+import { messageOf } from '@lockholm/base/errors';
 import { Failure } from '../terminal/failure.ts';
 import { askMfaCode } from '../terminal/mfa-prompt.ts';
 import { assumeRole, assumeRoleWithWebIdentity, type StsServer } from './sts-client.ts';
@@ -40,8 +41,8 @@ export function renewingCredentials(
  * must not receive a token of IAM Identity Center.
  */
 async function openAtAws(profile: ResolvedProfile, source: SdkSource): Promise<Session> {
-  const { readSdkSettings } = await import('../../base/aws/sdk/settings.ts');
-  const { openSdkSession } = await import('../../base/aws/sdk/credential-sources.ts');
+  const { readSdkSettings } = await import('@lockholm/aws-profiles/sdk/settings');
+  const { openSdkSession } = await import('@lockholm/aws-profiles/sdk/credential-sources');
   const { clientSettings } = await readSdkSettings({ ...profile, endpointOf: () => undefined });
   return openSdkSession(source, profile, clientSettings).catch((error: unknown) => {
     throw new Failure(`The profile ${source.profile} gave no credentials: ${messageOf(error)}`);

@@ -5,16 +5,16 @@
 
 import { access, constants, open, realpath, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { areWellFormed } from '../../base/aws/credentials.ts';
-import { readFileIfExists } from '../../base/files/durable-file.ts';
-import { rewriteFile } from '../../base/files/rewrite-file.ts';
+import { areWellFormed } from '@lockholm/base/aws/credentials';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { rewriteFile } from '@lockholm/base/files/rewrite-file';
 import {
   credentialsSection,
   hasProfile,
   isProfileName,
   isProfileValue,
   type ProfileKey,
-} from '../../server/operator/accounts/aws-files.ts';
+} from '@lockholm/operator/accounts/aws-files';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 

@@ -1,7 +1,7 @@
 /** The printed steps that secure an account after a compromise, and resume it after a restore. */
 
-import { FIRST_ACCOUNT } from '../../base/ids.ts';
-import { secureWithNewKeyCommands } from '../../server/platform/auth/root-key-steps.ts';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { secureWithNewKeyCommands } from '@lockholm/platform/auth/root-key-steps';
 import { quoteForShell } from '../terminal/output.ts';
 import { fetchCustodians } from './approval-request.ts';
 import { withTarget } from './command-line.ts';

@@ -6,10 +6,10 @@
 
 import { rmSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { messageOf } from '../../base/errors.ts';
-import { actAsOwner } from '../../base/files/folder-owner.ts';
-import { writePermit } from '../../keys/seal/permit.ts';
-import type { NewSlot, SealChange } from '../../keys/seal/state.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { actAsOwner } from '@lockholm/base/files/folder-owner';
+import { writePermit } from '@lockholm/keys/seal/permit';
+import type { NewSlot, SealChange } from '@lockholm/keys/seal/state';
 import { Failure } from '../terminal/failure.ts';
 
 /** Returns the change of the seal that a call of the operator API asks for, if any. */

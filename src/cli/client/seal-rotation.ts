@@ -1,7 +1,7 @@
 /** Waits for the phases of a seal rotation on a running server. */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
+import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import { Failure } from '../terminal/failure.ts';
 import { progressLine } from '../terminal/progress.ts';
 import { callOperator, callOperatorIfRunning } from './operator-client.ts';

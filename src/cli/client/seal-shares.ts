@@ -2,8 +2,8 @@
  * Decrypts Shamir shares for unsealing the server. The seal stores each share encrypted to its holder's age
  * key.
  */
-import { decryptWithIdentities } from '../../base/crypto/age.ts';
-import type { SealState } from '../../keys/seal/state.ts';
+import { decryptWithIdentities } from '@lockholm/base/crypto/age';
+import type { SealState } from '@lockholm/keys/seal/state';
 import { Failure } from '../terminal/failure.ts';
 
 /** The command for an age key that this file cannot use, such as one with a passphrase. */

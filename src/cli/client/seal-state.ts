@@ -1,6 +1,6 @@
 /** Reads the state of a running machine's seal, and derives advice for the operator from it. */
 
-import type { SealState } from '../../keys/seal/state.ts';
+import type { SealState } from '@lockholm/keys/seal/state';
 import { callOperator } from './operator-client.ts';
 
 export const describeSeal = (data: string): Promise<SealState> => callOperator(data, 'DescribeSeal', {});

@@ -1,13 +1,14 @@
 /** A small STS client, with which CLI commands assume a role on a Lockholm server. */
+
+import type { Session } from '@lockholm/aws-profiles/session';
+import { areWellFormed } from '@lockholm/base/aws/credentials';
+import { messageOf } from '@lockholm/base/errors';
+import { createFetch } from '@lockholm/base/net/fetch';
+import { commandRoute } from '@lockholm/base/net/outgoing';
+import { parseXml } from '@lockholm/platform/api/rest-xml/xml';
+import type { AwsCredentials } from '@lockholm/platform/bucket/aws-files';
+import { parseXmlError } from '@lockholm/platform/bucket/s3-wire';
 import aws4 from 'aws4';
-import { areWellFormed } from '../../base/aws/credentials.ts';
-import type { Session } from '../../base/aws/profiles/session.ts';
-import { messageOf } from '../../base/errors.ts';
-import { createFetch } from '../../base/net/fetch.ts';
-import { commandRoute } from '../../base/net/outgoing.ts';
-import { parseXml } from '../../server/platform/api/rest-xml/xml.ts';
-import type { AwsCredentials } from '../../server/platform/bucket/aws-files.ts';
-import { parseXmlError } from '../../server/platform/bucket/s3-wire.ts';
 import { Failure } from '../terminal/failure.ts';
 
 export interface StsServer {

@@ -6,7 +6,7 @@
 import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { lockFile } from '../../base/files/exclusive-file.ts';
+import { lockFile } from '@lockholm/base/files/exclusive-file';
 import { createPrivateFolder, statePath } from '../installation/user-state.ts';
 import { addServerOptions, type ServerOptions } from '../program/program.ts';
 import { Failure } from '../terminal/failure.ts';

@@ -8,11 +8,11 @@
  */
 import { lstat } from 'node:fs/promises';
 import { dirname, relative, resolve } from 'node:path';
-import { isAwsHost } from '../../base/aws/hosts.ts';
-import { awsFiles, type Environment, type Profiles, settingsOf } from '../../base/aws/profiles/files.ts';
-import { endpointInEnvironment, profileNameOf, resolveProfile } from '../../base/aws/profiles/resolve.ts';
-import { printable } from '../../base/text/printable.ts';
-import { findOperatorSocket } from '../../server/operator/socket.ts';
+import { awsFiles, type Environment, type Profiles, settingsOf } from '@lockholm/aws-profiles/files';
+import { endpointInEnvironment, profileNameOf, resolveProfile } from '@lockholm/aws-profiles/resolve';
+import { isAwsHost } from '@lockholm/base/aws/hosts';
+import { printable } from '@lockholm/base/text/printable';
+import { findOperatorSocket } from '@lockholm/operator/socket';
 import { isUnnamedFolder } from '../program/program.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';

@@ -1,8 +1,8 @@
 /** `lockholm console`: prints a single-use sign-in link for the web console. */
 
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { isLoopback } from '@lockholm/base/net/loopback';
 import type { Command } from 'commander';
-import * as model from '../../base/aws/shapes/lockholm.ts';
-import { isLoopback } from '../../base/net/loopback.ts';
 import { ApiClient } from '../client/api-client.ts';
 import { addTaskOptions } from '../client/task.ts';
 import { Failure } from '../terminal/failure.ts';

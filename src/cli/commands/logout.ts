@@ -1,7 +1,7 @@
 /** `lockholm logout`: deletes and revokes the single sign-on tokens that `lockholm login` saved. */
 
+import { messageOf } from '@lockholm/base/errors';
 import type { Command } from 'commander';
-import { messageOf } from '../../base/errors.ts';
 import { EXIT_FAILURE } from '../terminal/failure.ts';
 import { print, printNotice } from '../terminal/output.ts';
 import { originOf } from './login/origin.ts';

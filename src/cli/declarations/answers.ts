@@ -10,15 +10,15 @@
  * A *fact* is one declared statement, and a *party* is a person or company that facts refer to.
  */
 import { hostname } from 'node:os';
-import { FIRST_ACCOUNT } from '../../base/ids.ts';
-import { listOf } from '../../base/text/comma-list.ts';
-import { isAttacker, OPERATOR, partyKinds, TENANT } from '../../custody/facts.ts';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { listOf } from '@lockholm/base/text/comma-list';
+import { isAttacker, OPERATOR, partyKinds, TENANT } from '@lockholm/custody-rules/facts';
 import {
   type Jurisdiction,
   OWN_HARDWARE,
   parseJurisdiction,
   unknownJurisdiction,
-} from '../../custody/jurisdictions.ts';
+} from '@lockholm/custody-rules/jurisdictions';
 import {
   API_PROCESS,
   DATABASE,
@@ -30,7 +30,7 @@ import {
   SEAL_FILE,
   THIS,
   TLS_ENDPOINT,
-} from '../../custody/names.ts';
+} from '@lockholm/custody-rules/names';
 import {
   DeclarationsFile,
   type DeclaredBy,

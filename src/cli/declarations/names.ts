@@ -3,14 +3,14 @@
  * custody declare`, using the configuration file and, if it is running, the server.
  */
 
-import { providerName } from '../../base/aws/issuers.ts';
-import { parseAccountId } from '../../base/ids.ts';
-import { didYouMean } from '../../base/text/did-you-mean.ts';
-import { OPERATOR, TENANT } from '../../custody/facts.ts';
-import { builtInParties, issuerOfParty, issuerParty, OWNER } from '../../custody/names.ts';
-import { partyText } from '../../custody/party-names.ts';
-import { canHaveJurisdiction, isPlaceholder } from '../../custody/placeholders.ts';
-import type { Custodians } from '../../server/operator/custodians/operations/describe-custodians.ts';
+import { providerName } from '@lockholm/base/aws/issuers';
+import { parseAccountId } from '@lockholm/base/ids';
+import { didYouMean } from '@lockholm/base/text/did-you-mean';
+import { OPERATOR, TENANT } from '@lockholm/custody-rules/facts';
+import { builtInParties, issuerOfParty, issuerParty, OWNER } from '@lockholm/custody-rules/names';
+import { partyText } from '@lockholm/custody-rules/party-names';
+import { canHaveJurisdiction, isPlaceholder } from '@lockholm/custody-rules/placeholders';
+import type { Custodians } from '@lockholm/operator/custodians/operations/describe-custodians';
 import { fetchReport } from '../client/custody-report.ts';
 import { callOperatorIfRunning } from '../client/operator-client.ts';
 import type { DeclaredItem } from '../installation/declarations-file.ts';

@@ -1,13 +1,13 @@
 /**
  * Converts `--off-site-backup` and `--off-site-since` of `lockholm custody declare` into facts (statements
  * for the custody report) about the off-site backup: who holds it, and how old its data is.
- * server/custody/sources/records/off-site-backup.ts reads those facts.
+ * custody-report/sources/records/off-site-backup.ts reads those facts.
  */
 
-import { joinList, listOf } from '../../base/text/comma-list.ts';
-import { OPERATOR, TENANT } from '../../custody/facts.ts';
-import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
-import { backupName, OFF_SITE_BACKUP } from '../../custody/names.ts';
+import { joinList, listOf } from '@lockholm/base/text/comma-list';
+import { OPERATOR, TENANT } from '@lockholm/custody-rules/facts';
+import { OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { backupName, OFF_SITE_BACKUP } from '@lockholm/custody-rules/names';
 import type { DeclaredItem, Replacement } from '../installation/declarations-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { type DeclaredNames, OURSELVES } from './names.ts';

@@ -1,6 +1,6 @@
 /** The hosting provider that a tenant declares for its own HSM host. */
 
-import { OWN_HARDWARE } from '../../custody/jurisdictions.ts';
+import { OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { type Answers, jurisdictionsIn } from './answers.ts';
 

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { messageOf } from '../../base/errors.ts';
+import { messageOf } from '@lockholm/base/errors';
 import { findSettingsFile } from '../installation/settings-file.ts';
 import type { Flags } from '../program/program.ts';
 import { type Check, type Finding, type Findings, fault } from './check.ts';

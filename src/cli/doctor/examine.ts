@@ -2,14 +2,14 @@
 
 import { spawnSync } from 'node:child_process';
 import { resolve } from 'node:path';
-import { messageOf } from '../../base/errors.ts';
-import type { SealState } from '../../keys/seal/state.ts';
-import type { Dependency } from '../../server/operator/dependencies.ts';
-import type { Status } from '../../server/operator/operations/get-status.ts';
-import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
-import { machineKinds } from '../../server/platform/machines/kinds.ts';
-import type { KindName } from '../../server/platform/machines/names.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+import { messageOf } from '@lockholm/base/errors';
+import type { SealState } from '@lockholm/keys/seal/state';
+import type { Dependency } from '@lockholm/operator/dependencies';
+import type { Status } from '@lockholm/operator/operations/get-status';
+import { connectToStore } from '@lockholm/platform/database/postgres/connect';
+import { machineKinds } from '@lockholm/platform/machines/kinds';
+import type { KindName } from '@lockholm/platform/machines/names';
+import type { Settings } from '@lockholm/settings/settings';
 import {
   callOperator,
   findKeyHostOutage,
@@ -140,10 +140,10 @@ async function askDependencies(
 ): Promise<DoctorContext['dependencies']> {
   const { data, store, storePasswordFile } = settings;
   if (status !== undefined) return askRunningServer(data).catch(() => undefined);
-  const { testDependencies } = await import('../../server/operator/dependencies.ts');
+  const { testDependencies } = await import('@lockholm/operator/dependencies');
   const testDatabase = (url: string) =>
     connectToStore(url, storePasswordFile, async (address) =>
-      (await import('../../server/platform/database/postgres/index.ts')).isNewDatabase(address),
+      (await import('@lockholm/platform/database/postgres')).isNewDatabase(address),
     );
   return testDependencies(
     settings,

@@ -1,12 +1,12 @@
 /** The host's side of an enrollment: issues the one-time code that a server redeems (redeem-code.ts). */
 
 import { hostname } from 'node:os';
-import { actAsOwner } from '../../base/files/folder-owner.ts';
-import { addressText } from '../../base/net/address.ts';
-import { createCode } from '../../keys/hosts/enrollment.ts';
-import type { KindName } from '../../server/platform/machines/names.ts';
-import { listenAddress } from '../../server/settings/parsers.ts';
-import type { ListenAddress, Settings } from '../../server/settings/settings.ts';
+import { actAsOwner } from '@lockholm/base/files/folder-owner';
+import { addressText } from '@lockholm/base/net/address';
+import { createCode } from '@lockholm/keys/hosts/enrollment';
+import type { KindName } from '@lockholm/platform/machines/names';
+import { listenAddress } from '@lockholm/settings/parsers';
+import type { ListenAddress, Settings } from '@lockholm/settings/settings';
 import { describeMachine } from '../client/key-host-client.ts';
 import { quoteForShell } from '../terminal/output.ts';
 

@@ -6,19 +6,24 @@
 import { accessSync, constants, mkdirSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { messageOf } from '../../base/errors.ts';
-import { replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
-import { actAsOwner } from '../../base/files/folder-owner.ts';
-import { ignoreMissing } from '../../base/files/missing-files.ts';
-import { addressText } from '../../base/net/address.ts';
-import { isCodeSecret, isCurrentKey, redeemCode } from '../../keys/hosts/enrollment.ts';
-import { type KeyFile, keyFileText, parseKeyFile, readPresharedKey } from '../../keys/hosts/preshared-key.ts';
-import { VOLUME_HOST } from '../../keys/volume-host/layout.ts';
-import { machineKinds } from '../../server/platform/machines/kinds.ts';
-import { type KindName, kindNames } from '../../server/platform/machines/names.ts';
-import type { HostEntry } from '../../server/settings/machine-entries.ts';
-import { listenAddress } from '../../server/settings/parsers.ts';
-import type { ListenAddress } from '../../server/settings/settings.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
+import { actAsOwner } from '@lockholm/base/files/folder-owner';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import { addressText } from '@lockholm/base/net/address';
+import { isCodeSecret, isCurrentKey, redeemCode } from '@lockholm/keys/hosts/enrollment';
+import {
+  type KeyFile,
+  keyFileText,
+  parseKeyFile,
+  readPresharedKey,
+} from '@lockholm/keys/hosts/preshared-key';
+import { VOLUME_HOST } from '@lockholm/keys/volume-host/layout';
+import { machineKinds } from '@lockholm/platform/machines/kinds';
+import { type KindName, kindNames } from '@lockholm/platform/machines/names';
+import type { HostEntry } from '@lockholm/settings/machine-entries';
+import { listenAddress } from '@lockholm/settings/parsers';
+import type { ListenAddress } from '@lockholm/settings/settings';
 import { readText } from '../client/approval-files.ts';
 import { defaultInstallPaths, type Layout } from '../installation/layout.ts';
 import { EXIT_FAILURE, Failure } from '../terminal/failure.ts';

@@ -1,9 +1,9 @@
 /** Converts an HSM's errors to messages with advice for the user. */
 
-import { RENEW_COMMAND } from '../../base/text/hsm-commands.ts';
-import type { HsmErrorDetail } from '../../keys/hsm/client/index.ts';
-import { HsmError, type HsmErrorCode } from '../../keys/hsm/protocol/errors.ts';
-import type { HsmState } from '../../keys/hsm/protocol/values.ts';
+import { RENEW_COMMAND } from '@lockholm/base/text/hsm-commands';
+import type { HsmErrorDetail } from '@lockholm/keys/hsm/client';
+import { HsmError, type HsmErrorCode } from '@lockholm/keys/hsm/protocol/errors';
+import type { HsmState } from '@lockholm/keys/hsm/protocol/values';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 

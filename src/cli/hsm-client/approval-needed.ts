@@ -1,4 +1,4 @@
-import type { HsmError } from '../../keys/hsm/protocol/errors.ts';
+import type { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 

@@ -1,6 +1,6 @@
 /** Shows a tenant when the certificate of a cluster or of its CA expires. Times are in ms since the epoch. */
-import { DAY_MS } from '../../base/clock.ts';
-import { RENEW_COMMAND } from '../../base/text/hsm-commands.ts';
+import { DAY_MS } from '@lockholm/base/clock';
+import { RENEW_COMMAND } from '@lockholm/base/text/hsm-commands';
 
 const WARNING_DAYS = 90;
 

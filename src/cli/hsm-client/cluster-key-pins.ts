@@ -10,8 +10,8 @@
  * cluster's file must not stop an emergency command.
  */
 import { readdir, readFile } from 'node:fs/promises';
-import type { HsmPeer } from '../../keys/hsm/client/index.ts';
-import { untrustedBecause } from '../../keys/hsm/protocol/chain.ts';
+import type { HsmPeer } from '@lockholm/keys/hsm/client';
+import { untrustedBecause } from '@lockholm/keys/hsm/protocol/chain';
 import { statePath, writePrivateFile } from '../installation/user-state.ts';
 import { Failure } from '../terminal/failure.ts';
 import { printNotice } from '../terminal/output.ts';

@@ -5,9 +5,9 @@
  */
 import { existsSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
-import { readFileIfExists } from '../../base/files/durable-file.ts';
-import { ignoreMissing } from '../../base/files/missing-files.ts';
-import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import type { HsmClusters } from '@lockholm/cloudhsm/operator/list-hsm-clusters';
 import { callOperator } from '../client/operator-client.ts';
 import { readState, statePath, writePrivateFile, writeState } from '../installation/user-state.ts';
 import { Failure } from '../terminal/failure.ts';

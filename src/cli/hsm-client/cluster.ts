@@ -3,12 +3,12 @@
  * and log in to its HSMs as their administrator.
  */
 
-import { DEVICE_TAG } from '../../base/aws/device-tag.ts';
-import * as cloudhsm from '../../base/aws/shapes/cloudhsmv2.ts';
-import type { TcpAddress } from '../../base/net/address.ts';
-import { splitList } from '../../base/text/comma-list.ts';
-import { userRoles } from '../../keys/hsm/protocol/values.ts';
-import { isOwnAddress } from '../../keys/hsm-host/own-address.ts';
+import { DEVICE_TAG } from '@lockholm/base/aws/device-tag';
+import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
+import type { TcpAddress } from '@lockholm/base/net/address';
+import { splitList } from '@lockholm/base/text/comma-list';
+import { userRoles } from '@lockholm/keys/hsm/protocol/values';
+import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
 import type { ApiClient } from '../client/api-client.ts';
 import { allPages, poll, showStep, type TaskOptions } from '../client/task.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';

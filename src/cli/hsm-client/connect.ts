@@ -2,11 +2,11 @@
  * Connects a `lockholm hsm` command to all selected HSMs, or to the first one that is unlocked. After a
  * restart, an HSM may be *locked*: it cannot use its keys until it gets its unlock code.
  */
-import { addressText } from '../../base/net/address.ts';
-import type { Trust } from '../../keys/hsm/client/index.ts';
-import { HsmConnection } from '../../keys/hsm/client/index.ts';
-import { HsmError } from '../../keys/hsm/protocol/errors.ts';
-import { hsmStates } from '../../keys/hsm/protocol/values.ts';
+import { addressText } from '@lockholm/base/net/address';
+import type { Trust } from '@lockholm/keys/hsm/client';
+import { HsmConnection } from '@lockholm/keys/hsm/client';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { hsmStates } from '@lockholm/keys/hsm/protocol/values';
 import { Failure } from '../terminal/failure.ts';
 import { adviseOnError, type HsmCondition } from './advice.ts';
 import { approvalNeeded } from './approval-needed.ts';

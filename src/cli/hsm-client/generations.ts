@@ -4,8 +4,8 @@
  * restore has brought back old files, in which deleted users and keys may still exist.
  */
 
-import { readFileIfExists } from '../../base/files/durable-file.ts';
-import type { HsmConnection } from '../../keys/hsm/client/index.ts';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
 import { statePath, writePrivateFile } from '../installation/user-state.ts';
 
 const HSM_ID = /^hsm-[0-9a-zA-Z]+$/;

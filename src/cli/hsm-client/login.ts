@@ -3,12 +3,12 @@
  * Sessions end with the command, and are never stored.
  */
 
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
+import { checkUnlockCode, proveUnlockCode } from '@lockholm/keys/hsm/client/unlock';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { type UserRole, userRoles } from '@lockholm/keys/hsm/protocol/values';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '@lockholm/settings/hsm-variables';
 import { Option } from 'commander';
-import type { HsmConnection } from '../../keys/hsm/client/index.ts';
-import { checkUnlockCode, proveUnlockCode } from '../../keys/hsm/client/unlock.ts';
-import { HsmError } from '../../keys/hsm/protocol/errors.ts';
-import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';
-import { HSM_PASSWORD, HSM_UNLOCK_CODE, HSM_USER } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { type OptionsOf, optionGroup, setElsewhere } from '../terminal/options.ts';
 import { readSecret, readSecretWithSource } from '../terminal/secret-input.ts';

@@ -1,7 +1,7 @@
 /** Reads the new password of an HSM user. */
 
-import { PASSWORD } from '../../keys/hsm/protocol/values.ts';
-import { HSM_NEW_PASSWORD } from '../../server/settings/hsm-variables.ts';
+import { PASSWORD } from '@lockholm/keys/hsm/protocol/values';
+import { HSM_NEW_PASSWORD } from '@lockholm/settings/hsm-variables';
 import { type OptionsOf, optionGroup } from '../terminal/options.ts';
 import { passwordOption, readSecret } from '../terminal/secret-input.ts';
 

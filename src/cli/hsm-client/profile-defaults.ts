@@ -1,11 +1,12 @@
 /**
  * Fills in the options that a `lockholm hsm` command was not given, from the saved profile of its cluster.
  */
+
+import type { TcpAddress } from '@lockholm/base/net/address';
+import { addressText } from '@lockholm/base/net/address';
+import type { HsmClusters } from '@lockholm/cloudhsm/operator/list-hsm-clusters';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '@lockholm/settings/hsm-variables';
 import type { CommandUnknownOpts } from 'commander';
-import type { TcpAddress } from '../../base/net/address.ts';
-import { addressText } from '../../base/net/address.ts';
-import type { HsmClusters } from '../../server/services/cloudhsm/operator/list-hsm-clusters.ts';
-import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import {
   ADMIN,

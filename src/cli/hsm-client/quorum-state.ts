@@ -1,6 +1,6 @@
 /** Helpers for commands whose behaviour depends on a cluster's quorum (approval by M of N administrators). */
 
-import type { HsmConnection } from '../../keys/hsm/client/index.ts';
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
 
 /** Whether the cluster has a quorum. The user MUST be logged in. */
 export const hasQuorum = async (connection: HsmConnection): Promise<boolean> =>

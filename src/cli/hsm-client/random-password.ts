@@ -1,4 +1,4 @@
-import { randomBytes } from '../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 
 /**
  * Returns a random HSM password of 32 characters. An HSM checks passwords of this length without rate

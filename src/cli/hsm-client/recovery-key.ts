@@ -5,7 +5,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { createIdentity, identitiesIn, recipientOf } from '../../base/crypto/age.ts';
+import { createIdentity, identitiesIn, recipientOf } from '@lockholm/base/crypto/age';
 import { writePrivateFile } from '../installation/user-state.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 

@@ -1,7 +1,8 @@
 /** The roles of HSM users, named as in cloudhsm-cli. */
+
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
+import { type UserRole, userRoles } from '@lockholm/keys/hsm/protocol/values';
 import { Option } from 'commander';
-import type { HsmConnection } from '../../keys/hsm/client/index.ts';
-import { type UserRole, userRoles } from '../../keys/hsm/protocol/values.ts';
 import { Failure } from '../terminal/failure.ts';
 
 const shown: Readonly<Record<UserRole, string>> = {

@@ -2,16 +2,16 @@
 
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { InvalidArgumentError, Option } from 'commander';
-import type { TcpAddress } from '../../base/net/address.ts';
-import { splitList } from '../../base/text/comma-list.ts';
-import { CLOUDHSM_PORT } from '../../keys/hsm/protocol/values.ts';
+import type { TcpAddress } from '@lockholm/base/net/address';
+import { splitList } from '@lockholm/base/text/comma-list';
+import { CLOUDHSM_PORT } from '@lockholm/keys/hsm/protocol/values';
 import {
   HSM_ADDRESSES,
   HSM_CLUSTER_ID,
   HSM_CLUSTER_KEY,
   HSM_TRUST_ANCHOR,
-} from '../../server/settings/hsm-variables.ts';
+} from '@lockholm/settings/hsm-variables';
+import { InvalidArgumentError, Option } from 'commander';
 import { callOperator } from '../client/operator-client.ts';
 import { addServerOptions } from '../program/program.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';

@@ -1,5 +1,5 @@
 /** Finds and reports the HSMs of a cluster that have not confirmed a change. */
-import type { HsmConnection } from '../../keys/hsm/client/index.ts';
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
 
 /**
  * The HSMs (*members* of the cluster) that have not confirmed a command's change. If there are any, the

@@ -4,10 +4,10 @@
  */
 import { once } from 'node:events';
 import { connect } from 'node:tls';
-import type { TcpAddress } from '../../base/net/address.ts';
-import { ALPN } from '../../keys/hsm/client/index.ts';
-import { spkiOf } from '../../keys/hsm/protocol/chain.ts';
-import { HsmError } from '../../keys/hsm/protocol/errors.ts';
+import type { TcpAddress } from '@lockholm/base/net/address';
+import { ALPN } from '@lockholm/keys/hsm/client';
+import { spkiOf } from '@lockholm/keys/hsm/protocol/chain';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 
 const DEADLINE_MS = 10_000;
 

@@ -1,7 +1,7 @@
 /** Finds out whether a file is on the same disk as the server's data. */
-import { shareDisk } from '../../base/files/disks.ts';
-import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+import { shareDisk } from '@lockholm/base/files/disks';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
+import type { Settings } from '@lockholm/settings/settings';
 
 /**
  * Returns a folder that is on the same disk as `path`, and whose data could be decrypted with the seal (the

@@ -9,11 +9,11 @@
 
 import { readFile } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { replaceFileDurably } from '@lockholm/base/files/durable-file';
+import { rewriteFile } from '@lockholm/base/files/rewrite-file';
+import { checkEachSetting, loadSettings, SettingsError } from '@lockholm/settings/settings';
+import { isEmptyDocument, type SettingSources } from '@lockholm/settings/sources';
 import { type Document, isMap, isSeq, parseDocument } from 'yaml';
-import { replaceFileDurably } from '../../base/files/durable-file.ts';
-import { rewriteFile } from '../../base/files/rewrite-file.ts';
-import { checkEachSetting, loadSettings, SettingsError } from '../../server/settings/settings.ts';
-import { isEmptyDocument, type SettingSources } from '../../server/settings/sources.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
 /** An item of the setting `facts`, without its author and date. */

@@ -5,7 +5,7 @@
 import { accessSync, constants, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { programFolder } from '../../base/program-file.ts';
+import { programFolder } from '@lockholm/base/program-file';
 import { DEFAULT_FILE, installedPlaces, isOwnFile, SYSTEM_FILE } from './settings-file.ts';
 
 export const LAUNCHER = join(programFolder, '..', 'bin', 'lockholm');

@@ -4,13 +4,8 @@
  */
 
 import { dirname, resolve } from 'node:path';
-import {
-  type HostEntry,
-  hostsIn,
-  type MachineEntry,
-  machinesIn,
-} from '../../server/settings/machine-entries.ts';
-import { loadSettings, type Settings } from '../../server/settings/settings.ts';
+import { type HostEntry, hostsIn, type MachineEntry, machinesIn } from '@lockholm/settings/machine-entries';
+import { loadSettings, type Settings } from '@lockholm/settings/settings';
 import type { DeclarationsFile } from './declarations-file.ts';
 import { asUsageError } from './settings-file.ts';
 

@@ -1,12 +1,12 @@
 /**
  * Determines how an outdated copy of the configuration file would affect a restore. The consequence for each
- * setting is declared as described in server/settings/outdated.ts.
+ * setting is declared as described in settings/outdated.ts.
  */
 import { dirname } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { type Consequence, consequenceOf } from '../../server/settings/outdated.ts';
-import { loadSettings, type Settings, SettingsError } from '../../server/settings/settings.ts';
-import { settingRows } from '../../server/settings/table.ts';
+import { type Consequence, consequenceOf } from '@lockholm/settings/outdated';
+import { loadSettings, type Settings, SettingsError } from '@lockholm/settings/settings';
+import { settingRows } from '@lockholm/settings/table';
 
 /** How a restore would suffer from an outdated setting. */
 export interface Harm {

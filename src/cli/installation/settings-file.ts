@@ -7,10 +7,10 @@ import { lstatSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
+import { isWithin } from '@lockholm/base/files/disks';
+import { SettingsError } from '@lockholm/settings/problems';
+import { writtenRows } from '@lockholm/settings/table';
 import { parse } from 'yaml';
-import { isWithin } from '../../base/files/disks.ts';
-import { SettingsError } from '../../server/settings/problems.ts';
-import { writtenRows } from '../../server/settings/table.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 
 export const DEFAULT_FILE = 'lockholm.yaml';

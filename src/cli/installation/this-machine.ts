@@ -5,9 +5,9 @@
 import { lookup } from 'node:dns/promises';
 import { existsSync, readFileSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
+import { isLoopback } from '@lockholm/base/net/loopback';
+import { type KindName, kindNames } from '@lockholm/platform/machines/names';
 import { parseDocument } from 'yaml';
-import { isLoopback } from '../../base/net/loopback.ts';
-import { type KindName, kindNames } from '../../server/platform/machines/names.ts';
 
 /** The caveat that ends every message about the protection that a key host provides. */
 export const LIMIT_OF_KEY_HOST =

@@ -2,8 +2,8 @@
 import { mkdir } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { readFileIfExists, replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
-import { retry } from '../../base/scheduling/retry.ts';
+import { readFileIfExists, replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
+import { retry } from '@lockholm/base/scheduling/retry';
 import { Failure } from '../terminal/failure.ts';
 
 /** Returns a path in the user's state folder. See the XDG Base Directory Specification, "XDG_STATE_HOME". */

@@ -7,11 +7,11 @@
  */
 import { userInfo } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { isWithin } from '../../base/files/disks.ts';
-import { readFileIfExists } from '../../base/files/durable-file.ts';
-import { findOtherOwner } from '../../base/files/folder-owner.ts';
-import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+import { isWithin } from '@lockholm/base/files/disks';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { findOtherOwner } from '@lockholm/base/files/folder-owner';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
+import type { Settings } from '@lockholm/settings/settings';
 import { callOperator } from '../client/operator-client.ts';
 import { loadSettingsFile } from '../installation/machine-settings.ts';
 import { realPathOf } from '../installation/settings-file.ts';

@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { readFileIfExists, replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
+import { readFileIfExists, replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
 import { PRIVATE } from '../setup/steps.ts';
 import { EXIT_INCOMPLETE, Failure } from '../terminal/failure.ts';
 import { print } from '../terminal/output.ts';

@@ -4,7 +4,7 @@
  */
 import { mkdir, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { readFileIfExists, syncFolder } from '../../base/files/durable-file.ts';
+import { readFileIfExists, syncFolder } from '@lockholm/base/files/durable-file';
 import { quoteForShell } from '../terminal/output.ts';
 import { refusal } from '../terminal/refusal.ts';
 import { SSH_KEY_TYPE } from './code.ts';

@@ -7,7 +7,7 @@
  * key again. The label only guards against mix-ups: the command that the operator types decides which label
  * is accepted.
  */
-import { parseSshKey } from '../../base/crypto/ssh-signature.ts';
+import { parseSshKey } from '@lockholm/base/crypto/ssh-signature';
 import { Failure } from '../terminal/failure.ts';
 
 /** The value of `init --as`, and the argument of `machine add` on the server. */

@@ -4,12 +4,12 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { messageOf } from '../../base/errors.ts';
-import { processUser } from '../../base/processes/process-user.ts';
-import { joinList, listOf } from '../../base/text/comma-list.ts';
-import { COMPANY_COUNTRIES, OWN_HARDWARE } from '../../custody/jurisdictions.ts';
-import { backupName, OFF_SITE_BACKUP } from '../../custody/names.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { processUser } from '@lockholm/base/processes/process-user';
+import { joinList, listOf } from '@lockholm/base/text/comma-list';
+import { COMPANY_COUNTRIES, OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { backupName, OFF_SITE_BACKUP } from '@lockholm/custody-rules/names';
+import type { Settings } from '@lockholm/settings/settings';
 import { callOperator, OperatorFailure } from '../client/operator-client.ts';
 import { jurisdictionsIn } from '../declarations/answers.ts';
 import { DeclaredNames, OURSELVES } from '../declarations/names.ts';

@@ -1,5 +1,5 @@
 /** Reads the input of the three commands that enroll an off-site backup machine. */
-import { messageOf } from '../../base/errors.ts';
+import { messageOf } from '@lockholm/base/errors';
 import { readText } from '../client/approval-files.ts';
 import { completeAnswers } from '../setup/answers.ts';
 import type { Answers, Question } from '../setup/questions.ts';

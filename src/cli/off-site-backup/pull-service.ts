@@ -1,7 +1,7 @@
 /** The files and the service of an off-site backup machine. The service runs packaging/lockholm-pull.sh. */
 import { spawnSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
-import { readFileIfExists } from '../../base/files/durable-file.ts';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
 import { Failure } from '../terminal/failure.ts';
 
 /** The name of the user, of the service and of its timer. */

@@ -4,11 +4,11 @@
  * sessions and passwords, but no keys: the HSMs enforce every rule about keys.
  */
 import type { Readable, Writable } from 'node:stream';
-import { messageOf } from '../../base/errors.ts';
-import { TaskQueue } from '../../base/scheduling/task-queue.ts';
-import { FrameError, Reader, Writer } from '../../base/wire/codec.ts';
-import { HsmError } from '../../keys/hsm/protocol/errors.ts';
-import { results } from '../../keys/pkcs11/constants.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
+import { FrameError, Reader, Writer } from '@lockholm/base/wire/codec';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { results } from '@lockholm/keys/pkcs11/constants';
 import { Application, type OperationKind } from './application.ts';
 import type { BridgedCluster } from './cluster.ts';
 import { CallError, type ResultName } from './errors.ts';

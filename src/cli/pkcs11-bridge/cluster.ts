@@ -1,8 +1,8 @@
 /** Chooses the HSM of a cluster to which the PKCS #11 bridge logs in, with load balancing and failover. */
-import { messageOf } from '../../base/errors.ts';
-import type { HsmConnection } from '../../keys/hsm/client/index.ts';
-import { HsmError } from '../../keys/hsm/protocol/errors.ts';
-import { userRoles } from '../../keys/hsm/protocol/values.ts';
+import { messageOf } from '@lockholm/base/errors';
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { userRoles } from '@lockholm/keys/hsm/protocol/values';
 import { CallError } from './errors.ts';
 
 /** An HSM of the cluster. */

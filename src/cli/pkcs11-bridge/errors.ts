@@ -1,4 +1,4 @@
-import type { results } from '../../keys/pkcs11/constants.ts';
+import type { results } from '@lockholm/keys/pkcs11/constants';
 
 export type ResultName = keyof typeof results;
 

@@ -1,5 +1,5 @@
-import type { HsmErrorCode } from '../../keys/hsm/protocol/errors.ts';
-import type { results } from '../../keys/pkcs11/constants.ts';
+import type { HsmErrorCode } from '@lockholm/keys/hsm/protocol/errors';
+import type { results } from '@lockholm/keys/pkcs11/constants';
 
 /**
  * The return value of PKCS #11 for each error code of an HSM. For the key of an operation, `not-found` is

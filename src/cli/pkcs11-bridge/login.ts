@@ -1,8 +1,8 @@
 /** The connection through which one PKCS #11 application calls the HSM cluster. */
 
-import type { MessageName, ReplyOf, RequestOf } from '../../keys/hsm/client/index.ts';
-import { HsmError } from '../../keys/hsm/protocol/errors.ts';
-import { CKA } from '../../keys/pkcs11/constants.ts';
+import type { MessageName, ReplyOf, RequestOf } from '@lockholm/keys/hsm/client';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { CKA } from '@lockholm/keys/pkcs11/constants';
 import type { BridgedCluster, Credentials, Route } from './cluster.ts';
 import { CallError } from './errors.ts';
 import type { RequestedAttribute } from './rpc/attributes.ts';

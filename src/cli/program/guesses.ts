@@ -80,12 +80,12 @@ export const GUESSES: readonly (readonly [guesses: readonly string[], hint: stri
 
 /** The API models, by their names in the AWS CLI. */
 const MODELS = {
-  kms: () => import('../../base/aws/shapes/kms.ts'),
-  cloudhsmv2: () => import('../../base/aws/shapes/cloudhsmv2.ts'),
-  ec2: () => import('../../base/aws/shapes/ec2.ts'),
-  sts: () => import('../../base/aws/shapes/sts.ts'),
-  iam: () => import('../../base/aws/shapes/iam.ts'),
-  cloudtrail: () => import('../../base/aws/shapes/cloudtrail.ts'),
+  kms: () => import('@lockholm/base/aws/shapes/kms'),
+  cloudhsmv2: () => import('@lockholm/base/aws/shapes/cloudhsmv2'),
+  ec2: () => import('@lockholm/base/aws/shapes/ec2'),
+  sts: () => import('@lockholm/base/aws/shapes/sts'),
+  iam: () => import('@lockholm/base/aws/shapes/iam'),
+  cloudtrail: () => import('@lockholm/base/aws/shapes/cloudtrail'),
 };
 type Service = keyof typeof MODELS;
 

@@ -5,8 +5,8 @@
 
 import { lstatSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
+import { refuseDevelopmentFolder } from '@lockholm/base/files/data-folder';
 import { Command, CommanderError, type CommandUnknownOpts } from 'commander';
-import { refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
 import { findInstalledFile } from '../installation/layout.ts';
 import {
   findFileBeside,

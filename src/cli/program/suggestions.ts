@@ -1,6 +1,7 @@
 /** Suggests a flag for a mistyped one, in commands whose help leaves out most settings. */
+
+import { nearest } from '@lockholm/base/text/did-you-mean';
 import type { CommandUnknownOpts } from 'commander';
-import { nearest } from '../../base/text/did-you-mean.ts';
 
 /** Matches commander's error for an unknown flag. Commander offers the flag's name in no other form. */
 const UNKNOWN_OPTION = /^error: unknown option '(--[^=']+)/;

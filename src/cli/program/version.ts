@@ -1,5 +1,5 @@
+import { lockholmVersion } from '@lockholm/base/files/version';
 import type { Command } from 'commander';
-import { lockholmVersion } from '../../base/files/version.ts';
 
 /**
  * Adds `--version`. Commander prints the version as soon as it reads the flag, so `--json` is taken from

@@ -3,18 +3,18 @@
  */
 
 import { dirname, resolve } from 'node:path';
-import type { SealedRecoveryPoint } from '../../keys/seal/state.ts';
 import {
   bucketRepository,
   isOffSiteRun,
   type ObjectStore,
   type RepositoryCipher,
-} from '../../server/durability/backup/repositories.ts';
-import type { RestoreOptions, RestoreResult } from '../../server/durability/backup/restore/index.ts';
-import { checkStoreHosts, type StoreHostSettings } from '../../server/operator/unlisted-hosts.ts';
-import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
-import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+} from '@lockholm/backup/repositories';
+import type { RestoreOptions, RestoreResult } from '@lockholm/backup/restore';
+import type { SealedRecoveryPoint } from '@lockholm/keys/seal/state';
+import { checkStoreHosts, type StoreHostSettings } from '@lockholm/operator/unlisted-hosts';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
+import { connectToStore } from '@lockholm/platform/database/postgres/connect';
+import type { Settings } from '@lockholm/settings/settings';
 import { findKnownTheft } from '../setup/recovery-folder.ts';
 import { printNotice } from '../terminal/output.ts';
 
@@ -61,8 +61,8 @@ export async function restoreDataFolder(
   const seal = source.findSeal();
   const repository = encrypted && bucketRepository(encrypted, await source.openCipher());
   // These modules are imported late because they load the services, which other commands do not need.
-  const { restoreBackup } = await import('../../server/durability/backup/restore/index.ts');
-  const { allTables } = await import('../../server/operator/subsystems.ts');
+  const { restoreBackup } = await import('@lockholm/backup/restore');
+  const { allTables } = await import('@lockholm/operator/subsystems');
   const result = await restoreBackup({
     ...target,
     backup: encrypted?.url ?? resolve(location),
@@ -88,5 +88,5 @@ export async function showUnlistedHosts(settings: StoreHostSettings): Promise<vo
 /** Opens the database that a restore fills, and creates its schema. */
 export const connectToRestore = (url: string, passwordFile: string | null) =>
   connectToStore(url, passwordFile, async (address) =>
-    (await import('../../server/platform/database/postgres/index.ts')).openPostgresStore(address),
+    (await import('@lockholm/platform/database/postgres')).openPostgresStore(address),
   );

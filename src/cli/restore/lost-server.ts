@@ -11,29 +11,25 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isoTime } from '../../base/aws/operator-shapes.ts';
-import { printable } from '../../base/text/printable.ts';
-import { SealError } from '../../keys/seal/file/error.ts';
-import { type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../keys/seal/state.ts';
-import { BackupError } from '../../server/durability/backup/errors.ts';
-import type { Repository } from '../../server/durability/backup/repositories.ts';
+import { BackupError } from '@lockholm/backup/errors';
+import type { Repository } from '@lockholm/backup/repositories';
 import {
   bucketRepository,
   type ObjectStore,
   openCopyOfBucket,
   RepositoryCipher,
-} from '../../server/durability/backup/repositories.ts';
-import {
-  type PendingRestore,
-  readPendingRestore,
-  restoreBackup,
-} from '../../server/durability/backup/restore/index.ts';
-import { allTables } from '../../server/operator/subsystems.ts';
-import { BucketClient } from '../../server/platform/bucket/client.ts';
-import { checkSealOpens, fetchBackupKey } from '../../server/processes/key-host/commands.ts';
-import { contentBucketOf } from '../../server/services/s3/index.ts';
-import { backupBucket } from '../../server/settings/backup.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+} from '@lockholm/backup/repositories';
+import { type PendingRestore, readPendingRestore, restoreBackup } from '@lockholm/backup/restore';
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import { printable } from '@lockholm/base/text/printable';
+import { SealError } from '@lockholm/keys/seal/file/error';
+import { type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '@lockholm/keys/seal/state';
+import { allTables } from '@lockholm/operator/subsystems';
+import { BucketClient } from '@lockholm/platform/bucket/client';
+import { contentBucketOf } from '@lockholm/s3';
+import { checkSealOpens, fetchBackupKey } from '@lockholm/server/key-host/commands';
+import { backupBucket } from '@lockholm/settings/backup';
+import type { Settings } from '@lockholm/settings/settings';
 import type { FindShares } from '../client/seal-shares.ts';
 import { fetchKey } from '../enrollment/redeem-code.ts';
 import { DeclarationsFile } from '../installation/declarations-file.ts';

@@ -7,21 +7,17 @@
 
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { databasePath } from '../../base/files/data-files.ts';
-import { isMountPoint } from '../../base/files/disks.ts';
-import { IDENTITY_FILE } from '../../server/durability/backup/inspect.ts';
-import {
-  isOffSiteRun,
-  openCopyOfBucket,
-  refuseDevelopmentBackup,
-} from '../../server/durability/backup/repositories.ts';
-import { partialFolder, readPendingRestore } from '../../server/durability/backup/restore/index.ts';
-import { BucketClient } from '../../server/platform/bucket/client.ts';
-import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
-import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
-import { backupBucket } from '../../server/settings/backup.ts';
-import { hostsIn } from '../../server/settings/machine-entries.ts';
-import { loadSettings, type Settings } from '../../server/settings/settings.ts';
+import { IDENTITY_FILE } from '@lockholm/backup/inspect';
+import { isOffSiteRun, openCopyOfBucket, refuseDevelopmentBackup } from '@lockholm/backup/repositories';
+import { partialFolder, readPendingRestore } from '@lockholm/backup/restore';
+import { databasePath } from '@lockholm/base/files/data-files';
+import { isMountPoint } from '@lockholm/base/files/disks';
+import { BucketClient } from '@lockholm/platform/bucket/client';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
+import { connectToStore } from '@lockholm/platform/database/postgres/connect';
+import { backupBucket } from '@lockholm/settings/backup';
+import { hostsIn } from '@lockholm/settings/machine-entries';
+import { loadSettings, type Settings } from '@lockholm/settings/settings';
 import { layoutFor } from '../installation/layout.ts';
 import { asUsageError } from '../installation/settings-file.ts';
 import { refuseDevelopmentData } from '../setup/development-data.ts';
@@ -236,8 +232,8 @@ async function findSource(settings: Settings): Promise<RestorePlan['source']> {
  */
 const isInUse = (url: string, passwordFile: string | null, data: string): Promise<boolean> =>
   connectToStore(url, passwordFile, async (address) => {
-    const { Database, isNewDatabase } = await import('../../server/platform/database/postgres/index.ts');
-    const { hasData } = await import('../../server/platform/database/restore.ts');
+    const { Database, isNewDatabase } = await import('@lockholm/platform/database/postgres');
+    const { hasData } = await import('@lockholm/platform/database/restore');
     if (existsSync(partialFolder(data)) || (await isNewDatabase(address))) return false;
     const database = new Database(address);
     return hasData(database).finally(() => database.close());

@@ -1,9 +1,9 @@
 /** The commands and advice for *promoting* a restored server, which puts it into production. */
 
-import { restoreCommand } from '../../base/text/hsm-commands.ts';
-import { printable } from '../../base/text/printable.ts';
-import type { PendingRestore } from '../../server/durability/backup/restore/index.ts';
-import type { OperatorOutput } from '../../server/platform/service/operator/api.ts';
+import type { PendingRestore } from '@lockholm/backup/restore';
+import { restoreCommand } from '@lockholm/base/text/hsm-commands';
+import { printable } from '@lockholm/base/text/printable';
+import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import { quoteForShell } from '../terminal/output.ts';
 
 /**

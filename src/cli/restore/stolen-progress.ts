@@ -7,7 +7,7 @@
  * whether it has been promoted, and whether its seal has been rotated.
  */
 import { mkdir } from 'node:fs/promises';
-import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '@lockholm/base/files/durable-file';
 import { filesBeside, type Layout } from '../installation/layout.ts';
 
 export interface Progress {

@@ -1,5 +1,5 @@
 /** Parses `--administrators` of `lockholm init`: the groups and users whom the first role trusts. */
-import { listOf } from '../../base/text/comma-list.ts';
+import { listOf } from '@lockholm/base/text/comma-list';
 
 const KINDS = ['group', 'user'] as const;
 

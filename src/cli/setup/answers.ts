@@ -1,8 +1,8 @@
 /** Collects the answers of `lockholm init` from flags, a file and the terminal. */
 import { homedir } from 'node:os';
-import { messageOf } from '../../base/errors.ts';
-import { joinList } from '../../base/text/comma-list.ts';
-import { readYaml, type SettingInput, settingInput } from '../../server/settings/sources.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { joinList } from '@lockholm/base/text/comma-list';
+import { readYaml, type SettingInput, settingInput } from '@lockholm/settings/sources';
 import { asUsageError } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { ask, type Terminal } from '../terminal/prompt.ts';

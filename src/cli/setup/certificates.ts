@@ -5,10 +5,10 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { messageOf } from '../../base/errors.ts';
-import { certificatesIn, Validity } from '../../base/files/trust/validity.ts';
-import { serverFiles } from '../../server/operator/tls/tls.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { certificatesIn, Validity } from '@lockholm/base/files/trust/validity';
+import { serverFiles } from '@lockholm/operator/tls/tls';
+import type { Settings } from '@lockholm/settings/settings';
 import { type NamedFile, recoveryFiles } from './recovery-folder.ts';
 
 /** The settings that name a server certificate and its private key. */

@@ -4,8 +4,8 @@
  */
 import { type StdioOptions, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { hardened } from '../../base/processes/hardening.ts';
-import { programFile } from '../../base/program-file.ts';
+import { hardened } from '@lockholm/base/processes/hardening';
+import { programFile } from '@lockholm/base/program-file';
 import { EXIT_INCOMPLETE, Failure } from '../terminal/failure.ts';
 import type { Site } from './plan.ts';
 import { findServiceUser } from './service.ts';

@@ -5,15 +5,15 @@
 import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
-import { assertDefined, FIRST_ACCOUNT } from '../../base/ids.ts';
-import { DIRECT } from '../../base/net/outgoing.ts';
-import type { AccessKeySecret } from '../../server/operator/accounts/access-key-secret.ts';
-import { credentialsSection, hasProfile } from '../../server/operator/accounts/aws-files.ts';
-import { authorityPath } from '../../server/operator/tls/authority-files.ts';
-import { COMPANY } from '../../server/platform/auth/accounts.ts';
-import { credentialsIn, parseSection } from '../../server/platform/bucket/aws-files.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+import { readFileIfExists, replaceFileDurably } from '@lockholm/base/files/durable-file';
+import { assertDefined, FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { DIRECT } from '@lockholm/base/net/outgoing';
+import type { AccessKeySecret } from '@lockholm/operator/accounts/access-key-secret';
+import { credentialsSection, hasProfile } from '@lockholm/operator/accounts/aws-files';
+import { authorityPath } from '@lockholm/operator/tls/authority-files';
+import { COMPANY } from '@lockholm/platform/auth/accounts';
+import { credentialsIn, parseSection } from '@lockholm/platform/bucket/aws-files';
+import type { Settings } from '@lockholm/settings/settings';
 import { ApiClient } from '../client/api-client.ts';
 import { callOperator } from '../client/operator-client.ts';
 

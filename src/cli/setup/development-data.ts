@@ -1,15 +1,15 @@
 /** Makes `lockholm init` refuse the data of a development version, before it writes the first file. */
 
 import { join } from 'node:path';
-import { refuseDevelopmentHsmHome } from '../../keys/hsm-host/home.ts';
-import { refuseSealOfOtherVersion } from '../../keys/seal/other-version.ts';
-import { refuseDevelopmentBackup } from '../../server/durability/backup/repositories.ts';
-import { BucketClient } from '../../server/platform/bucket/client.ts';
-import { StoreError } from '../../server/platform/database/contract.ts';
-import { refuseDevelopmentServer } from '../../server/platform/database/development-folder.ts';
-import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
-import { backupBucket } from '../../server/settings/backup.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+import { refuseDevelopmentBackup } from '@lockholm/backup/repositories';
+import { refuseDevelopmentHsmHome } from '@lockholm/keys/hsm-host/home';
+import { refuseSealOfOtherVersion } from '@lockholm/keys/seal/other-version';
+import { BucketClient } from '@lockholm/platform/bucket/client';
+import { StoreError } from '@lockholm/platform/database/contract';
+import { refuseDevelopmentServer } from '@lockholm/platform/database/development-folder';
+import { connectToStore } from '@lockholm/platform/database/postgres/connect';
+import { backupBucket } from '@lockholm/settings/backup';
+import type { Settings } from '@lockholm/settings/settings';
 import { SEAL_COPY } from './recovery-folder.ts';
 
 /**
@@ -27,16 +27,14 @@ export async function refuseDevelopmentData(settings: Settings): Promise<void> {
 }
 
 async function refuseDevelopmentDatabase(url: string, { storePasswordFile }: Settings): Promise<void> {
-  const { isNewDatabase } = await import('../../server/platform/database/postgres/index.ts');
+  const { isNewDatabase } = await import('@lockholm/platform/database/postgres');
   await connectToStore(url, storePasswordFile, isNewDatabase).catch((error: unknown) => {
     if (error instanceof StoreError && error.code === 'development') throw error;
   });
 }
 
 async function refuseDevelopmentObjects(settings: Settings): Promise<void> {
-  const { contentBucketOf, OtherFormatError, refuseOtherFormat } = await import(
-    '../../server/services/s3/index.ts'
-  );
+  const { contentBucketOf, OtherFormatError, refuseOtherFormat } = await import('@lockholm/s3');
   const bucket = contentBucketOf(settings);
   if (bucket === undefined) return;
   const client = new BucketClient(bucket, { attempts: 1 });

@@ -5,9 +5,9 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { isWithin } from '../../base/files/disks.ts';
-import { listOf } from '../../base/text/comma-list.ts';
-import { type HostEntry, hostsIn } from '../../server/settings/machine-entries.ts';
+import { isWithin } from '@lockholm/base/files/disks';
+import { listOf } from '@lockholm/base/text/comma-list';
+import { type HostEntry, hostsIn } from '@lockholm/settings/machine-entries';
 import {
   entryFor,
   fetchKey,

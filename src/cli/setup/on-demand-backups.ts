@@ -4,9 +4,9 @@
  */
 import { accessSync, constants } from 'node:fs';
 import { dirname } from 'node:path';
-import { existingPart, shareDisk } from '../../base/files/disks.ts';
-import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+import { existingPart, shareDisk } from '@lockholm/base/files/disks';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
+import type { Settings } from '@lockholm/settings/settings';
 
 const besideBackup = (backup: string): string => `${backup}-on-demand`;
 

@@ -4,16 +4,16 @@
  * this file changes the machine.
  */
 import { hostname } from 'node:os';
+import { coveredActions, type Rules } from '@lockholm/audit-verifier/approvals/rules';
+import { parseRules } from '@lockholm/audit-verifier/approvals/rules-file';
+import { messageOf } from '@lockholm/base/errors';
+import { assertDefined, FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { isLoopback } from '@lockholm/base/net/loopback';
+import { processUser } from '@lockholm/base/processes/process-user';
+import { THIS } from '@lockholm/custody-rules/names';
+import { hostNameOf } from '@lockholm/platform/api/bucket-host';
+import { loadSettings, type Settings } from '@lockholm/settings/settings';
 import { Document } from 'yaml';
-import { messageOf } from '../../base/errors.ts';
-import { assertDefined, FIRST_ACCOUNT } from '../../base/ids.ts';
-import { isLoopback } from '../../base/net/loopback.ts';
-import { processUser } from '../../base/processes/process-user.ts';
-import { THIS } from '../../custody/names.ts';
-import { hostNameOf } from '../../server/platform/api/bucket-host.ts';
-import { loadSettings, type Settings } from '../../server/settings/settings.ts';
-import { coveredActions, type Rules } from '../../verify/approvals/rules.ts';
-import { parseRules } from '../../verify/approvals/rules-file.ts';
 import { requireProfilePath } from '../client/profile-file.ts';
 import { declareAnswers, jurisdictionsOf } from '../declarations/answers.ts';
 import { DeclaredNames } from '../declarations/names.ts';

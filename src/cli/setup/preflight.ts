@@ -13,22 +13,22 @@ import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { messageOf } from '@lockholm/base/errors';
+import { refuseDevelopmentFolder } from '@lockholm/base/files/data-folder';
+import { existingPart, isInMemory, isWithin } from '@lockholm/base/files/disks';
+import { listenOptions } from '@lockholm/base/net/dual-stack';
+import { isFor } from '@lockholm/operator/tls/remote-endpoint';
+import { checkServerFiles } from '@lockholm/operator/tls/tls';
+import { BucketClient } from '@lockholm/platform/bucket/client';
+import { type BucketSettings, isBucketUrl } from '@lockholm/platform/bucket/settings';
+import { connectToStore } from '@lockholm/platform/database/postgres/connect';
+import { useKeyHost } from '@lockholm/server/key-host/commands';
+import { isNewServer } from '@lockholm/server/supervisor/preflight';
+import { backupBucket } from '@lockholm/settings/backup';
+import { loadSettings, namedFiles, type Settings } from '@lockholm/settings/settings';
+import { settingRows } from '@lockholm/settings/table';
+import { volumeAddress } from '@lockholm/settings/volumes';
 import { parse } from 'yaml';
-import { messageOf } from '../../base/errors.ts';
-import { refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
-import { existingPart, isInMemory, isWithin } from '../../base/files/disks.ts';
-import { listenOptions } from '../../base/net/dual-stack.ts';
-import { isFor } from '../../server/operator/tls/remote-endpoint.ts';
-import { checkServerFiles } from '../../server/operator/tls/tls.ts';
-import { BucketClient } from '../../server/platform/bucket/client.ts';
-import { type BucketSettings, isBucketUrl } from '../../server/platform/bucket/settings.ts';
-import { connectToStore } from '../../server/platform/database/postgres/connect.ts';
-import { useKeyHost } from '../../server/processes/key-host/commands.ts';
-import { isNewServer } from '../../server/processes/supervisor/preflight.ts';
-import { backupBucket } from '../../server/settings/backup.ts';
-import { loadSettings, namedFiles, type Settings } from '../../server/settings/settings.ts';
-import { settingRows } from '../../server/settings/table.ts';
-import { volumeAddress } from '../../server/settings/volumes.ts';
 import { findDataBeside } from '../installation/data-disk.ts';
 import { LAUNCHER, type Layout } from '../installation/layout.ts';
 import { asUsageError } from '../installation/settings-file.ts';
@@ -91,8 +91,7 @@ export async function checkPlan(plan: Plan, isDryRun: boolean): Promise<void> {
   const precedesData = settings.keyHost === null ? settings.seal : join(plan.recovery, SETTINGS_COPY);
   if (settings.store !== null && !existsSync(precedesData))
     await requireNewDatabase(settings.store, settings);
-  const objects =
-    settings.objects && (await import('../../server/services/s3/index.ts')).contentBucketOf(settings);
+  const objects = settings.objects && (await import('@lockholm/s3')).contentBucketOf(settings);
   for (const bucket of [backupBucket(settings), objects])
     if (isNew && bucket) await checkBucket(bucket, isDryRun);
 }
@@ -265,7 +264,7 @@ function checkCertificate({ settings, url }: Plan): void {
 
 const requireNewDatabase = (url: string, { storePasswordFile }: Settings): Promise<void> =>
   connectToStore(url, storePasswordFile, async (address) => {
-    const { isNewDatabase } = await import('../../server/platform/database/postgres/index.ts');
+    const { isNewDatabase } = await import('@lockholm/platform/database/postgres');
     if (!(await isNewDatabase(address)))
       throw refusal(`${url} already belongs to a server. To add a node to it, use --another-node.`);
   });

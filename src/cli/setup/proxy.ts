@@ -11,8 +11,8 @@ import {
   PROXY_URL_FORM,
   type Proxies,
   parseProxyUrl,
-} from '../../base/net/proxy.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+} from '@lockholm/base/net/proxy';
+import type { Settings } from '@lockholm/settings/settings';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 import type { Answers } from './questions.ts';

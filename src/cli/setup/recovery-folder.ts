@@ -8,10 +8,10 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { findUntrustedPart } from '../../base/files/trusted-path.ts';
-import { kebabCase } from '../../server/settings/row.ts';
-import type { Settings } from '../../server/settings/settings.ts';
-import { settingRows } from '../../server/settings/table.ts';
+import { findUntrustedPart } from '@lockholm/base/files/trusted-path';
+import { kebabCase } from '@lockholm/settings/row';
+import type { Settings } from '@lockholm/settings/settings';
+import { settingRows } from '@lockholm/settings/table';
 import { DEFAULT_FILE } from '../installation/settings-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { namesIn } from './service.ts';

@@ -3,8 +3,8 @@
  * README is for an operator who opens that folder after a disaster. It contains no secret and no value of a
  * setting. No command reads it, so a recovery folder without it is complete.
  */
-import type { MachineKind } from '../../server/platform/machines/kinds.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+import type { MachineKind } from '@lockholm/platform/machines/kinds';
+import type { Settings } from '@lockholm/settings/settings';
 import { kindOf } from './service.ts';
 
 export const RECOVERY_README = 'README.txt';

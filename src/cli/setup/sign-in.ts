@@ -7,22 +7,22 @@
  */
 import { hostname } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
-import { providerName } from '../../base/aws/issuers.ts';
+import { providerName } from '@lockholm/base/aws/issuers';
 import {
   ADMINISTRATOR_POLICY,
   type SignInProvider,
   signInProviderArn,
   signInTrust,
-} from '../../base/aws/sign-in-trust.ts';
-import { messageOf } from '../../base/errors.ts';
-import { assertDefined } from '../../base/ids.ts';
-import { isLoopback } from '../../base/net/loopback.ts';
-import { asWord, printable } from '../../base/text/printable.ts';
-import { normalisePolicy } from '../../policy/normalise.ts';
-import { isIdentifying } from '../../policy/sso-trust.ts';
-import { loginLine } from '../../server/operator/tls/login-line.ts';
-import { CONSOLE_ADDRESS } from '../../server/settings/console.ts';
-import type { Settings } from '../../server/settings/settings.ts';
+} from '@lockholm/base/aws/sign-in-trust';
+import { messageOf } from '@lockholm/base/errors';
+import { assertDefined } from '@lockholm/base/ids';
+import { isLoopback } from '@lockholm/base/net/loopback';
+import { asWord, printable } from '@lockholm/base/text/printable';
+import { loginLine } from '@lockholm/operator/tls/login-line';
+import { normalisePolicy } from '@lockholm/policy/normalise';
+import { isIdentifying } from '@lockholm/policy/sso-trust';
+import { CONSOLE_ADDRESS } from '@lockholm/settings/console';
+import type { Settings } from '@lockholm/settings/settings';
 import { type ApiClient, ApiFailure } from '../client/api-client.ts';
 import { redirectFor } from '../client/login-redirect.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';

@@ -1,7 +1,7 @@
 /** Starts the systemd service of a server or host, and waits until it answers on its operator socket. */
 import { spawnSync } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
-import { processUser } from '../../base/processes/process-user.ts';
+import { processUser } from '@lockholm/base/processes/process-user';
 import { describeMachine } from '../client/key-host-client.ts';
 import { OperatorFailure } from '../client/operator-client.ts';
 import type { Layout } from '../installation/layout.ts';

@@ -2,15 +2,15 @@
 
 import { existsSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
-import { shareDisk } from '../../base/files/disks.ts';
-import { FIRST_ACCOUNT } from '../../base/ids.ts';
-import { parseStep } from '../../base/text/next-step.ts';
-import { COMPANY_COUNTRIES, OWN_HARDWARE } from '../../custody/jurisdictions.ts';
-import { SLOT_HOLDERS } from '../../custody/names.ts';
-import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '../../custody/seal-steps.ts';
-import { COMPANY } from '../../server/platform/auth/accounts.ts';
-import { isBucketUrl } from '../../server/platform/bucket/settings.ts';
-import { REQUEST_DAYS } from '../../verify/approvals/actions.ts';
+import { REQUEST_DAYS } from '@lockholm/audit-verifier/approvals/actions';
+import { shareDisk } from '@lockholm/base/files/disks';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { parseStep } from '@lockholm/base/text/next-step';
+import { COMPANY_COUNTRIES, OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { SLOT_HOLDERS } from '@lockholm/custody-rules/names';
+import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '@lockholm/custody-rules/seal-steps';
+import { COMPANY } from '@lockholm/platform/auth/accounts';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { findDataBeside } from '../installation/data-disk.ts';
 import { findInstalledFile, type Layout } from '../installation/layout.ts';
 import { findSettingsFile } from '../installation/settings-file.ts';

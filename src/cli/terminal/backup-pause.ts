@@ -1,5 +1,5 @@
 /** Tells the user that bulk work, such as a migration, waits for the server's backup to catch up. */
-import { printable } from '../../base/text/printable.ts';
+import { printable } from '@lockholm/base/text/printable';
 import { printNotice } from './output.ts';
 import { progressLine } from './progress.ts';
 

@@ -1,5 +1,5 @@
-import { printable, unpadded } from '../../base/text/printable.ts';
-import type { ProblemGroup } from '../../client-tools/copier/problems.ts';
+import { printable, unpadded } from '@lockholm/base/text/printable';
+import type { ProblemGroup } from '@lockholm/migration/copier/problems';
 
 const SHOWN_SUBJECTS = 5;
 

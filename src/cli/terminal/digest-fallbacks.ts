@@ -1,5 +1,5 @@
 /** Lists the processes that sign digests in JavaScript, for `lockholm status` and `lockholm doctor`. */
-import type { Status } from '../../server/operator/operations/get-status.ts';
+import type { Status } from '@lockholm/operator/operations/get-status';
 
 /** Returns a sentence for the engine and for each HSM that cannot use OpenSSL for digests. */
 export function describeDigestFallbacks({ DigestFallback, HsmClusters }: Status): readonly string[] {

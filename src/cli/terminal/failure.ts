@@ -1,9 +1,9 @@
 /** The errors of CLI commands. Each has a message with the next step for the user, and an exit code. */
 import { getSystemErrorMessage, inspect } from 'node:util';
-import { messageOf } from '../../base/errors.ts';
-import { printableLines } from '../../base/text/printable.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { printableLines } from '@lockholm/base/text/printable';
 
-export { EXIT_FAILURE, EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../base/failure.ts';
+export { EXIT_FAILURE, EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '@lockholm/base/failure';
 
 /** Prints an error to standard error. `debug` (LOCKHOLM_DEBUG=1) adds its stack and causes. */
 export function report(error: unknown, debug: boolean): void {

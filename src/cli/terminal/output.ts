@@ -7,8 +7,8 @@ import {
   printableJson,
   printableLines,
   quoteForShell as quoteForPosix,
-} from '../../base/text/printable.ts';
-import { textTable } from '../../base/text/text-layout.ts';
+} from '@lockholm/base/text/printable';
+import { textTable } from '@lockholm/base/text/text-layout';
 
 /** Prints text and a line feed. Line breaks in the text are preserved. */
 export const print = (text: string): void => console.log(printableLines(text));

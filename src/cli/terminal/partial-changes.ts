@@ -4,8 +4,9 @@
  * A step calls `recordChange` as soon as its change has taken effect. The records are printed after
  * the error, whichever later step failed. A command that succeeds prints none of them.
  */
+
+import { printable } from '@lockholm/base/text/printable';
 import type { Command } from 'commander';
-import { printable } from '../../base/text/printable.ts';
 import { printNotice } from './output.ts';
 
 const changes = new Map<string, string>();

@@ -3,8 +3,8 @@ import { openSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { ReadStream } from 'node:tty';
-import { messageOf } from '../../base/errors.ts';
-import { printableLines } from '../../base/text/printable.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { printableLines } from '@lockholm/base/text/printable';
 import { EXIT_USAGE, Failure } from './failure.ts';
 
 export interface Terminal {

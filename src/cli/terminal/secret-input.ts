@@ -5,8 +5,8 @@
  */
 import { readFile } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '@lockholm/settings/hsm-variables';
 import { Option } from 'commander';
-import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../server/settings/hsm-variables.ts';
 import { EXIT_USAGE, Failure } from './failure.ts';
 import { printNotice } from './output.ts';
 import { askHidden } from './prompt.ts';

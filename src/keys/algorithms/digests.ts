@@ -3,8 +3,8 @@
  * are slower and not constant-time: docs/internals/decisions/digests-in-openssl.md.
  */
 
-import type { DigestFallback } from '../../base/wire/digest-fallback.ts';
-import { errorOrigin, type Log, type ProcessLogFields } from '../../base/wire/process-log.ts';
+import type { DigestFallback } from '@lockholm/base/wire/digest-fallback';
+import { errorOrigin, type Log, type ProcessLogFields } from '@lockholm/base/wire/process-log';
 import { passesSelfTest } from './digest-self-test.ts';
 import type { DigestSigner } from './digest-signer.ts';
 import { bindOpenSsl } from './openssl.ts';

@@ -3,10 +3,10 @@
  * cannot use OpenSSL (digests.ts). It also converts between the two encodings of a signature.
  */
 import type { KeyObject } from 'node:crypto';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import type { ECDSA } from '@noble/curves/abstract/weierstrass.js';
 import { p256, p384, p521 } from '@noble/curves/nist.js';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
-import { randomBytes } from '../../base/crypto/random.ts';
 import type { DigestSigner } from './digest-signer.ts';
 
 const curves: Readonly<Record<string, ECDSA>> = {

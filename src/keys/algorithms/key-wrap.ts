@@ -15,7 +15,7 @@ import {
   publicEncrypt,
   timingSafeEqual,
 } from 'node:crypto';
-import { randomBytes } from '../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import { modulusSize } from './rsa-signatures.ts';
 
 /** The hash and label of RSAES-OAEP. MGF1 uses the same hash. */

@@ -10,7 +10,7 @@
  * EVP_SIGNATURE-ED25519(7) and EVP_SIGNATURE-ML-DSA(7), of OpenSSL 3.5.
  */
 import type { KeyObject } from 'node:crypto';
-import { loadFfi } from '../../base/ffi.ts';
+import { loadFfi } from '@lockholm/base/ffi';
 import type { DigestSigner } from './digest-signer.ts';
 
 interface Algorithm {

@@ -18,8 +18,8 @@ import {
   parseBer,
   primitive,
   tags,
-} from '../../base/crypto/ber.ts';
-import { algorithmIds } from '../../base/crypto/untrusted.ts';
+} from '@lockholm/base/crypto/ber';
+import { algorithmIds } from '@lockholm/base/crypto/untrusted';
 
 /** The contents of the object identifiers of the supported curves, in hexadecimal. */
 const curveIds: Readonly<Record<string, string>> = {

@@ -3,7 +3,7 @@
  * encoded message is as long as the modulus and its first bit is 0.
  */
 import { createHash } from 'node:crypto';
-import { randomBytes } from '../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 
 /**
  * The parameters of PSS. Hashes are named as in node:crypto. Digest and salt together MUST be at least two

@@ -3,10 +3,10 @@
  * engine's lane (`fast` for symmetric cryptography, `slow` for the rest), and sends the replies.
  */
 import type { Socket } from 'node:net';
-import { type Field, FrameError, type Reader, text, u8 } from '../../base/wire/codec.ts';
-import { FrameSocket } from '../../base/wire/frame-socket.ts';
-import { ERROR_CODE } from '../../base/wire/frames.ts';
-import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { type Field, FrameError, type Reader, text, u8 } from '@lockholm/base/wire/codec';
+import { FrameSocket } from '@lockholm/base/wire/frame-socket';
+import { ERROR_CODE } from '@lockholm/base/wire/frames';
+import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import type { Domain } from './domain.ts';
 import type { Handlers } from './handlers.ts';
 import { type Lane, lanes } from './protocol/ipc.ts';

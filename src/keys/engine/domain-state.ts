@@ -15,8 +15,8 @@
  */
 
 import { createSecretKey, type KeyObject } from 'node:crypto';
-import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../base/crypto/gcm.ts';
-import { derive, kdfLabel } from '../../base/crypto/kdf.ts';
+import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '@lockholm/base/crypto/gcm';
+import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
 import { KEY_SIZE, newSecret } from './key-handle.ts';
 
 /** A key that encrypts stored secrets (tokens.ts). */

@@ -9,8 +9,8 @@
  * *The seal* is the file that protects the root key. To *seal* a state is to encrypt it under the root key.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
-import { GCM_NONCE_SIZE } from '../../base/crypto/gcm.ts';
-import { randomBytes } from '../../base/crypto/random.ts';
+import { GCM_NONCE_SIZE } from '@lockholm/base/crypto/gcm';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import {
   type DomainState,
   newDomainState,

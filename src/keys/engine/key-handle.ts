@@ -1,6 +1,6 @@
 /** Keeps secret keys in KeyObjects, and erases their raw bytes. */
 import { createSecretKey, type KeyObject } from 'node:crypto';
-import { randomBytes } from '../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 
 /** The size in bytes of the root key, and of each of the server's internal keys (domain-state.ts). */
 export const KEY_SIZE = 32;

@@ -8,7 +8,7 @@ import {
   parseCheckpoint,
   statementMessage,
   statementPurposes,
-} from '../../base/tlog/checkpoint.ts';
+} from '@lockholm/base/tlog/checkpoint';
 import type { Domain } from './domain.ts';
 import type { Handlers } from './handlers.ts';
 import { EngineError } from './protocol/messages.ts';

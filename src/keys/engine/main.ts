@@ -9,10 +9,10 @@
  */
 import { closeSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { repeat } from '../../base/scheduling/repeat.ts';
-import { exitWithParent } from '../../base/wire/parent.ts';
-import { PendingCalls } from '../../base/wire/pending-calls.ts';
-import { createLog } from '../../base/wire/process-log.ts';
+import { repeat } from '@lockholm/base/scheduling/repeat';
+import { exitWithParent } from '@lockholm/base/wire/parent';
+import { PendingCalls } from '@lockholm/base/wire/pending-calls';
+import { createLog } from '@lockholm/base/wire/process-log';
 import { startDigestSigning } from '../algorithms/digests.ts';
 import { rsaKeyPairPool } from './algorithms/rsa/key-pair-pool.ts';
 import { helloHandler, routesOf, serveApiProcess } from './api-process-connection.ts';

@@ -4,7 +4,7 @@
  * (its owner and purpose) to match, so the cache accepts nothing that decryption would refuse.
  */
 import type { KeyObject } from 'node:crypto';
-import { LruCache, MIB } from '../../base/lru-cache.ts';
+import { LruCache, MIB } from '@lockholm/base/lru-cache';
 import type { DomainState } from './domain-state.ts';
 import { keyHandle } from './key-handle.ts';
 import type { Binding } from './protocol/binding.ts';

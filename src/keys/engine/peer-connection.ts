@@ -6,9 +6,9 @@
  * internal keys.
  */
 import type { Socket } from 'node:net';
-import { type FieldType, FrameError, type Reader } from '../../base/wire/codec.ts';
-import { FrameSocket } from '../../base/wire/frame-socket.ts';
-import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { type FieldType, FrameError, type Reader } from '@lockholm/base/wire/codec';
+import { FrameSocket } from '@lockholm/base/wire/frame-socket';
+import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import type { Domain } from './domain.ts';
 import { EngineError } from './protocol/messages.ts';
 import { peerMessages } from './protocol/peer.ts';

@@ -1,4 +1,4 @@
-import { randomBytes } from '../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import { EngineError } from './protocol/messages.ts';
 
 /** KMS API reference, "GenerateDataKey" and "GenerateRandom": 1 to 1,024 bytes. */

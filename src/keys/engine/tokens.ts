@@ -11,7 +11,7 @@
  *   n   AES-256-GCM of the secret, AAD = the 6 bytes before the nonce, then the encoded binding
  *   16  tag
  */
-import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../base/crypto/gcm.ts';
+import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '@lockholm/base/crypto/gcm';
 import type { DomainKey, DomainState } from './domain-state.ts';
 import { type Binding, decodeBinding, type TokenKind, tokenKinds } from './protocol/binding.ts';
 import { EngineError } from './protocol/messages.ts';

@@ -10,9 +10,9 @@
  * key in each minute waits. The rest are counted in memory, and added to that minute's total later.
  */
 import { hash } from 'node:crypto';
-import { messageSize } from '../../base/aws/signing-algorithms.ts';
-import { PARTITION } from '../../base/ids.ts';
-import type { Field } from '../../base/wire/codec.ts';
+import { messageSize } from '@lockholm/base/aws/signing-algorithms';
+import { PARTITION } from '@lockholm/base/ids';
+import type { Field } from '@lockholm/base/wire/codec';
 import type { Handlers } from './handlers.ts';
 import type { OpenToken } from './opened-tokens.ts';
 import type { Binding } from './protocol/binding.ts';

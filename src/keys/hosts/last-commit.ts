@@ -9,7 +9,7 @@
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
-import { TaskQueue } from '../../base/scheduling/task-queue.ts';
+import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
 
 /**
  * A node's view of its database's commits. A commit is described by one line, which the host does not parse.

@@ -8,8 +8,8 @@
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { randomBytes } from '../../base/crypto/random.ts';
-import { replaceFileDurably } from '../../base/files/durable-file.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
+import { replaceFileDurably } from '@lockholm/base/files/durable-file';
 
 /**
  * Describes a kind of host. The values differ between kinds, so that a key file or an address of one kind is

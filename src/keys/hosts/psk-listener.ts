@@ -5,10 +5,10 @@
 import { constants } from 'node:crypto';
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
-import type { TcpAddress } from '../../base/net/address.ts';
-import { listenOptions, peerAddress } from '../../base/net/dual-stack.ts';
-import { LISTENER_GROUPS } from '../../base/net/tls-options.ts';
-import type { Log } from '../../base/wire/process-log.ts';
+import type { TcpAddress } from '@lockholm/base/net/address';
+import { listenOptions, peerAddress } from '@lockholm/base/net/dual-stack';
+import { LISTENER_GROUPS } from '@lockholm/base/net/tls-options';
+import type { Log } from '@lockholm/base/wire/process-log';
 import { type Enrollments, isEnrollmentIdentity } from './enrollment.ts';
 import type { HostKind } from './preshared-key.ts';
 import { keepAlive, OTHER_VERSION, tlsOptionsFor } from './tls.ts';

@@ -2,9 +2,9 @@
 
 import type { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { TcpAddress } from '../../base/net/address.ts';
-import { addressText } from '../../base/net/address.ts';
-import { Backoff, defaultBackoff } from '../../base/processes/backoff.ts';
+import type { TcpAddress } from '@lockholm/base/net/address';
+import { addressText } from '@lockholm/base/net/address';
+import { Backoff, defaultBackoff } from '@lockholm/base/processes/backoff';
 import { type Commits, EXCHANGE_PREFIX, exchangeCommit } from './last-commit.ts';
 import { type HostKind, HSM_HOST } from './preshared-key.ts';
 import { connectToHost, peerIdentity, peerKey } from './tls.ts';

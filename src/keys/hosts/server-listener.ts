@@ -5,10 +5,10 @@
  */
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import type { TcpAddress } from '../../base/net/address.ts';
-import { peerAddress } from '../../base/net/dual-stack.ts';
-import { addressMatcher } from '../../base/net/trusted-proxies.ts';
-import type { Log } from '../../base/wire/process-log.ts';
+import type { TcpAddress } from '@lockholm/base/net/address';
+import { peerAddress } from '@lockholm/base/net/dual-stack';
+import { addressMatcher } from '@lockholm/base/net/trusted-proxies';
+import type { Log } from '@lockholm/base/wire/process-log';
 import { Enrollments } from './enrollment.ts';
 import { EXCHANGE_PREFIX, type LastCommit } from './last-commit.ts';
 import { type HostKind, HSM_HOST, isServerIdentity } from './preshared-key.ts';

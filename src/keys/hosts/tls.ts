@@ -8,8 +8,8 @@ import { createHash } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { addAbortSignal } from 'node:stream';
 import { connect, type PSKCallbackNegotation, type TLSSocket, type TlsOptions } from 'node:tls';
-import { deriveBlocks } from '../../base/crypto/kdf.ts';
-import type { TcpAddress } from '../../base/net/address.ts';
+import { deriveBlocks } from '@lockholm/base/crypto/kdf';
+import type { TcpAddress } from '@lockholm/base/net/address';
 import { type HostKind, HSM_HOST } from './preshared-key.ts';
 
 /** Returns the ALPN name of a version of the messages. */

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncFolder } from '../../base/files/durable-file.ts';
+import { syncFolder } from '@lockholm/base/files/durable-file';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { modes } from '../hsm/protocol/values.ts';
 import { hsmBackupsPath } from './files.ts';

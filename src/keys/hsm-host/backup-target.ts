@@ -3,7 +3,7 @@
  * backups that it makes for disaster recovery (docs/internals/formats/hsm-image.md).
  */
 import { join } from 'node:path';
-import { readFileIfExists, replaceFileDurably } from '../../base/files/durable-file.ts';
+import { readFileIfExists, replaceFileDurably } from '@lockholm/base/files/durable-file';
 
 /** The kinds of target. The protocol identifies a kind by its index, so the order must not change. */
 export const backupTargets = ['none', 'recovery-key', 'server', 'folder'] as const;

@@ -3,7 +3,7 @@
  * them.
  */
 import { createServer, type Server, type Socket } from 'node:net';
-import { listenOptions } from '../../base/net/dual-stack.ts';
+import { listenOptions } from '@lockholm/base/net/dual-stack';
 
 export interface ClientPortOptions {
   readonly address: string;

@@ -3,10 +3,10 @@
  * sends the requests of messages.ts, and caches the last reported status of each HSM.
  */
 import type { Socket } from 'node:net';
-import type { DiskSpace } from '../../base/files/disk-gauge.ts';
-import type { Term } from '../../base/scheduling/term.ts';
-import type { FieldType } from '../../base/wire/codec.ts';
-import { routesOf } from '../../base/wire/link.ts';
+import type { DiskSpace } from '@lockholm/base/files/disk-gauge';
+import type { Term } from '@lockholm/base/scheduling/term';
+import type { FieldType } from '@lockholm/base/wire/codec';
+import { routesOf } from '@lockholm/base/wire/link';
 import type { Commits } from '../hosts/last-commit.ts';
 import { HsmLink } from '../hsm/host.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';

@@ -5,10 +5,10 @@
 import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
+import { DEVICE_NAME } from '@lockholm/base/aws/device-tag';
+import { parseAccountId } from '@lockholm/base/ids';
+import { didYouMean } from '@lockholm/base/text/did-you-mean';
 import { parse } from 'yaml';
-import { DEVICE_NAME } from '../../base/aws/device-tag.ts';
-import { parseAccountId } from '../../base/ids.ts';
-import { didYouMean } from '../../base/text/did-you-mean.ts';
 import type { TokenSettings } from '../pkcs11/token.ts';
 
 export interface Device extends TokenSettings {

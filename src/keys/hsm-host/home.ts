@@ -6,7 +6,7 @@
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
-import { refuseDevelopmentFolder } from '../../base/files/data-folder.ts';
+import { refuseDevelopmentFolder } from '@lockholm/base/files/data-folder';
 import { hsmsPath } from './files.ts';
 
 /** The server settings that determine the home. */

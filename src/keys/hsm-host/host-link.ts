@@ -1,6 +1,6 @@
 /** The HSM host's end of its connection with one HSM process (../hsm/protocol/host-messages.ts). */
 import type { Socket } from 'node:net';
-import { routesOf } from '../../base/wire/link.ts';
+import { routesOf } from '@lockholm/base/wire/link';
 import {
   type HostMessageName,
   type HostReply,

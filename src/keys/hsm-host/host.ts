@@ -13,10 +13,10 @@
  */
 
 import type { Socket } from 'node:net';
-import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
-import { TaskQueue } from '../../base/scheduling/task-queue.ts';
-import { type Route, routesOf } from '../../base/wire/link.ts';
-import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { DiskGauge, measureFolders } from '@lockholm/base/files/disk-gauge';
+import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
+import { type Route, routesOf } from '@lockholm/base/wire/link';
+import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import { HsmLink } from '../hsm/host.ts';
 import { identityFingerprint } from '../hsm/protocol/chain.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';

@@ -7,17 +7,17 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
-import { DiskSpaceMonitor } from '../../base/files/disk-monitor.ts';
-import { freeSpace, isReserveLow, SHARE_RATIO, spaceForRows } from '../../base/files/disk-space.ts';
-import { peerAddress } from '../../base/net/dual-stack.ts';
-import { addressMatcher } from '../../base/net/trusted-proxies.ts';
-import { Backoff, defaultBackoff } from '../../base/processes/backoff.ts';
-import { Child } from '../../base/processes/child.ts';
-import { hsmFlags, startSigner } from '../../base/processes/sandbox.ts';
-import { makePair } from '../../base/processes/socket-pair.ts';
-import { programFile } from '../../base/program-file.ts';
-import { repeat } from '../../base/scheduling/repeat.ts';
-import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { DiskSpaceMonitor } from '@lockholm/base/files/disk-monitor';
+import { freeSpace, isReserveLow, SHARE_RATIO, spaceForRows } from '@lockholm/base/files/disk-space';
+import { peerAddress } from '@lockholm/base/net/dual-stack';
+import { addressMatcher } from '@lockholm/base/net/trusted-proxies';
+import { Backoff, defaultBackoff } from '@lockholm/base/processes/backoff';
+import { Child } from '@lockholm/base/processes/child';
+import { hsmFlags, startSigner } from '@lockholm/base/processes/sandbox';
+import { makePair } from '@lockholm/base/processes/socket-pair';
+import { programFile } from '@lockholm/base/program-file';
+import { repeat } from '@lockholm/base/scheduling/repeat';
+import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import type { FromHsm, HostReply, RollbackMark, ToHsm } from '../hsm/host.ts';
 import { CHANGE_SPACE, DISK_FULL, HsmError } from '../hsm/protocol/errors.ts';

@@ -3,7 +3,7 @@
  * and routes requests (docs/internals/decisions/hsm-hosts.md).
  */
 
-import type { Term } from '../../base/scheduling/term.ts';
+import type { Term } from '@lockholm/base/scheduling/term';
 import type { Commits } from '../hosts/last-commit.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { CLOUDHSM_PORT, type HsmState, hsmStates } from '../hsm/protocol/values.ts';

@@ -4,8 +4,8 @@
  * folder, and the environment variable SETTINGS has its other options as JSON.
  */
 import type { Socket } from 'node:net';
-import { exitWithParent } from '../../base/wire/parent.ts';
-import { createLog, errorOrigin } from '../../base/wire/process-log.ts';
+import { exitWithParent } from '@lockholm/base/wire/parent';
+import { createLog, errorOrigin } from '@lockholm/base/wire/process-log';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import { Host, type HostOptions } from './host.ts';
 import type { FromHsmHost, ToHsmHost } from './ipc.ts';

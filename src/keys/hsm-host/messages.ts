@@ -8,8 +8,8 @@
  * makes for the server's backup, and the host's *target* says where images go.
  */
 
-import { diskReport } from '../../base/files/disk-gauge.ts';
-import { isNetwork } from '../../base/net/trusted-proxies.ts';
+import { diskReport } from '@lockholm/base/files/disk-gauge';
+import { isNetwork } from '@lockholm/base/net/trusted-proxies';
 import {
   bytes,
   checked,
@@ -24,9 +24,9 @@ import {
   u8,
   u32,
   u64,
-} from '../../base/wire/codec.ts';
-import { digestFallbackField } from '../../base/wire/digest-fallback.ts';
-import { define, empty } from '../../base/wire/link.ts';
+} from '@lockholm/base/wire/codec';
+import { digestFallbackField } from '@lockholm/base/wire/digest-fallback';
+import { define, empty } from '@lockholm/base/wire/link';
 import { auditHead, exportList, unwrappedList } from '../hsm/host.ts';
 import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH } from '../hsm/protocol/chain.ts';
 import { quorumStatus } from '../hsm/protocol/values.ts';

@@ -3,7 +3,7 @@
  * members. The HSMs authenticate each other over these sockets.
  */
 
-import { makePair } from '../../base/processes/socket-pair.ts';
+import { makePair } from '@lockholm/base/processes/socket-pair';
 import type { HsmState } from '../hsm/protocol/values.ts';
 import type { HostedHsm } from './hosted-hsm.ts';
 

@@ -6,8 +6,8 @@
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Backoff } from '../../base/processes/backoff.ts';
-import { makePair } from '../../base/processes/socket-pair.ts';
+import { Backoff } from '@lockholm/base/processes/backoff';
+import { makePair } from '@lockholm/base/processes/socket-pair';
 import { splice } from '../hosts/splice.ts';
 import { connectToHost, peerIdentity } from '../hosts/tls.ts';
 import type { ToHsm } from '../hsm/host.ts';

@@ -5,9 +5,9 @@
  */
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { replaceFileDurably, syncFolder } from '../../base/files/durable-file.ts';
-import { isDiskFull } from '../../base/outage.ts';
-import { TaskQueue } from '../../base/scheduling/task-queue.ts';
+import { replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
+import { isDiskFull } from '@lockholm/base/outage';
+import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
 import type { RollbackMark } from '../hsm/host.ts';
 import { diskFull } from '../hsm/protocol/errors.ts';
 import { hsmMarksPath } from './files.ts';

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { AccountId } from '../../base/ids.ts';
+import type { AccountId } from '@lockholm/base/ids';
 
 /**
  * The prefix of the ids of machines that tenants add. It has an underscore, which cannot occur in the id that

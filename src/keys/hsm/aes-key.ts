@@ -1,6 +1,6 @@
 /** Generates the AES keys of an HSM's users, of its store and of its backups. */
 import { createSecretKey, type KeyObject } from 'node:crypto';
-import { randomBytes } from '../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 
 export const AES_KEY_SIZE = 32;
 

@@ -10,7 +10,7 @@
  */
 
 import { createHash, type KeyObject } from 'node:crypto';
-import { parseX509 } from '../../base/crypto/untrusted.ts';
+import { parseX509 } from '@lockholm/base/crypto/untrusted';
 import {
   type CertificateSubject,
   checkClusterCertificate,

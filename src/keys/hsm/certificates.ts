@@ -11,6 +11,15 @@ import {
   type X509Certificate,
 } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
+import { DAY_MS } from '@lockholm/base/clock';
+import {
+  distinguishedName,
+  ECDSA_WITH_SHA256,
+  issueCertificate,
+  pemOf,
+  signStructure,
+} from '@lockholm/base/crypto/certificates';
+import { parseX509 } from '@lockholm/base/crypto/untrusted';
 import { CertificationRequest, CertificationRequestInfo } from '@peculiar/asn1-csr';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
 import {
@@ -23,15 +32,6 @@ import {
   SubjectAlternativeName,
   SubjectPublicKeyInfo,
 } from '@peculiar/asn1-x509';
-import { DAY_MS } from '../../base/clock.ts';
-import {
-  distinguishedName,
-  ECDSA_WITH_SHA256,
-  issueCertificate,
-  pemOf,
-  signStructure,
-} from '../../base/crypto/certificates.ts';
-import { parseX509 } from '../../base/crypto/untrusted.ts';
 import {
   type CertificateUse,
   type Certification,

@@ -10,11 +10,11 @@
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
-import { ConnectionLimit, sourceOf } from '../../base/net/connection-limit.ts';
-import { LISTENER_GROUPS } from '../../base/net/tls-options.ts';
-import { MAX_FRAME } from '../../base/wire/frames.ts';
-import { type Handlers, routesOf } from '../../base/wire/link.ts';
-import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { ConnectionLimit, sourceOf } from '@lockholm/base/net/connection-limit';
+import { LISTENER_GROUPS } from '@lockholm/base/net/tls-options';
+import { MAX_FRAME } from '@lockholm/base/wire/frames';
+import { type Handlers, routesOf } from '@lockholm/base/wire/link';
+import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import { AES_KEY_SIZE } from './aes-key.ts';
 import { keyFingerprint, spkiOfKey } from './certificates.ts';
 import { RsaGenerator } from './objects/generate.ts';

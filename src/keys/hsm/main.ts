@@ -6,8 +6,8 @@
 import { createSecretKey, type KeyObject } from 'node:crypto';
 import { closeSync, readSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { routesOf } from '../../base/wire/link.ts';
-import { createLog, errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { routesOf } from '@lockholm/base/wire/link';
+import { createLog, errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import { startDigestSigning } from '../algorithms/digests.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import { ClientConnections } from './client-connections.ts';

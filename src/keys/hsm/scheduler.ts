@@ -3,7 +3,7 @@
  * requests run in short time slices, so that key stores are served between them. While a key store is busy,
  * applications get a fifth of the main thread. Sessions take turns.
  */
-import { RoundRobin } from '../../base/scheduling/fair-queue.ts';
+import { RoundRobin } from '@lockholm/base/scheduling/fair-queue';
 import { HsmError } from './protocol/errors.ts';
 
 const SLICE_MS = 1;

@@ -13,7 +13,7 @@
  */
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
-import type { Log } from '../../base/wire/process-log.ts';
+import type { Log } from '@lockholm/base/wire/process-log';
 import { openBackup, type SealedBackup } from './backup/backup.ts';
 import { BackupTransfer } from './backup/transfer.ts';
 import {

@@ -6,7 +6,7 @@
  * *receipt* is a signed record of an operation.
  */
 import type { KeyObject } from 'node:crypto';
-import { canonicalJson } from '../../base/text/canonical-json.ts';
+import { canonicalJson } from '@lockholm/base/text/canonical-json';
 import { signWith } from './certificates.ts';
 import { certificationOf } from './cluster-key.ts';
 import type { AuditLog } from './files/audit-log.ts';

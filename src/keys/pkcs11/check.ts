@@ -4,7 +4,7 @@
  * to the seal as an unseal method.
  */
 
-import { randomUUID } from '../../base/crypto/random.ts';
+import { randomUUID } from '@lockholm/base/crypto/random';
 import type { Cipher } from './cipher.ts';
 import { Pkcs11Error } from './errors.ts';
 import { CANNOT_GENERATE, type Derivation, type TokenSession } from './session.ts';

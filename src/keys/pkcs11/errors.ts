@@ -1,5 +1,5 @@
 /** The error type for failures of PKCS #11 modules and tokens. */
-import { CodedError } from '../../base/errors.ts';
+import { CodedError } from '@lockholm/base/errors';
 import type { Result } from './constants.ts';
 
 /**

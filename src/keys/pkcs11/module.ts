@@ -4,7 +4,7 @@
  * its process, so only a process that holds no other secret may load a module. All calls are synchronous:
  * many modules are not thread-safe.
  */
-import { messageOf } from '../../base/errors.ts';
+import { messageOf } from '@lockholm/base/errors';
 import { CKF, resultName } from './constants.ts';
 import { Pkcs11Error } from './errors.ts';
 

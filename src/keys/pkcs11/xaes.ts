@@ -6,8 +6,8 @@
  * AES-GCM with that key.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
-import { GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../base/crypto/gcm.ts';
-import { randomBytes } from '../../base/crypto/random.ts';
+import { GCM_TAG_SIZE, gcmOpen, gcmSeal } from '@lockholm/base/crypto/gcm';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import type { Cipher } from './cipher.ts';
 import { Pkcs11Error } from './errors.ts';
 

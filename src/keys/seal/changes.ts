@@ -10,7 +10,7 @@
  * rotation.
  */
 import { timingSafeEqual } from 'node:crypto';
-import { messageOf } from '../../base/errors.ts';
+import { messageOf } from '@lockholm/base/errors';
 import {
   closeSeal,
   newFileSlot,

@@ -10,9 +10,9 @@
  * wrapped. For `create`, the slot argument is the slot to be replaced, if any.
  */
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { parseKeyUri } from '../../base/crypto/pkcs11-uri.ts';
-import { messageOf } from '../../base/errors.ts';
-import { assertDefined } from '../../base/ids.ts';
+import { parseKeyUri } from '@lockholm/base/crypto/pkcs11-uri';
+import { messageOf } from '@lockholm/base/errors';
+import { assertDefined } from '@lockholm/base/ids';
 import { checkToken } from '../pkcs11/check.ts';
 import { Pkcs11Error } from '../pkcs11/errors.ts';
 import type { TokenSession } from '../pkcs11/session.ts';

@@ -10,7 +10,7 @@
 
 import { appendFileSync, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { databasePath } from '../../base/files/data-files.ts';
+import { databasePath } from '@lockholm/base/files/data-files';
 import { SealError } from './file/error.ts';
 
 /**

@@ -16,7 +16,7 @@
 import { lstatSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { randomUUID } from '../../base/crypto/random.ts';
+import { randomUUID } from '@lockholm/base/crypto/random';
 import type { SealPlace } from './changes.ts';
 import { SealError } from './file/error.ts';
 import type { SealChange } from './state.ts';

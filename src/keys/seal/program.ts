@@ -7,10 +7,10 @@
 import { spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { Readable } from 'node:stream';
-import { isWithin } from '../../base/files/disks.ts';
-import { hardened } from '../../base/processes/hardening.ts';
-import { programFile } from '../../base/program-file.ts';
-import { printable } from '../../base/text/printable.ts';
+import { isWithin } from '@lockholm/base/files/disks';
+import { hardened } from '@lockholm/base/processes/hardening';
+import { programFile } from '@lockholm/base/program-file';
+import { printable } from '@lockholm/base/text/printable';
 import type { ProgramSlot } from './file/document.ts';
 import { SealError } from './file/error.ts';
 

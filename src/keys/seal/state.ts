@@ -4,7 +4,15 @@
  * one unseal method.
  */
 import { dirname } from 'node:path';
-import { count, flag, listOf, oneOf, structure, text, type ValueOf } from '../../base/aws/operator-shapes.ts';
+import {
+  count,
+  flag,
+  listOf,
+  oneOf,
+  structure,
+  text,
+  type ValueOf,
+} from '@lockholm/base/aws/operator-shapes';
 
 const kind = oneOf('file', 'command', 'pkcs11', 'quorum');
 const formerSlot = structure({ Id: text, Kind: kind, Generation: count, OffDisk: flag });

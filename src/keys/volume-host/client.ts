@@ -4,11 +4,11 @@
  */
 
 import type { Socket } from 'node:net';
-import { messageOf } from '../../base/errors.ts';
-import type { DiskSpace } from '../../base/files/disk-gauge.ts';
-import { FairQueue } from '../../base/scheduling/fair-queue.ts';
-import { currentParty } from '../../base/scheduling/party.ts';
-import { Link } from '../../base/wire/link.ts';
+import { messageOf } from '@lockholm/base/errors';
+import type { DiskSpace } from '@lockholm/base/files/disk-gauge';
+import { FairQueue } from '@lockholm/base/scheduling/fair-queue';
+import { currentParty } from '@lockholm/base/scheduling/party';
+import { Link } from '@lockholm/base/wire/link';
 import type { VolumeErrorCode } from './errors.ts';
 import { VolumeError, volumeErrors } from './errors.ts';
 import { toVolumeHost, type VolumeMessageName, type VolumeReply, type VolumeRequest } from './messages.ts';

@@ -1,6 +1,6 @@
 /** The errors of the volume host, the process that stores EBS volumes, and their numbers on the wire. */
-import { CodedError } from '../../base/errors.ts';
-import type { LinkErrors } from '../../base/wire/link.ts';
+import { CodedError } from '@lockholm/base/errors';
+import type { LinkErrors } from '@lockholm/base/wire/link';
 
 /**
  * Why a request to the volume host failed.

@@ -7,8 +7,8 @@
  * that is charged for the space.
  */
 import { hash } from 'node:crypto';
-import { yieldIfDue } from '../../base/scheduling/time-slice.ts';
-import type { Handlers } from '../../base/wire/link.ts';
+import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
+import type { Handlers } from '@lockholm/base/wire/link';
 import { VolumeError } from './errors.ts';
 import { BLOCK_SIZE } from './layout.ts';
 import { MAX_PAGE, type toVolumeHost, type VolumeReply, type VolumeRequest } from './messages.ts';

@@ -3,15 +3,15 @@
  * the socket pairs that connect the API process to it.
  */
 import type { Socket } from 'node:net';
-import { messageOf } from '../../base/errors.ts';
-import type { BackoffOptions } from '../../base/processes/backoff.ts';
-import { Child } from '../../base/processes/child.ts';
-import { type LaunchPlan, spawnConfined } from '../../base/processes/confinement.ts';
-import { childEnvironment } from '../../base/processes/environment.ts';
-import { killHung, type Liveness } from '../../base/processes/liveness.ts';
-import { makePair } from '../../base/processes/socket-pair.ts';
-import { programFile } from '../../base/program-file.ts';
-import type { Log } from '../../base/wire/process-log.ts';
+import { messageOf } from '@lockholm/base/errors';
+import type { BackoffOptions } from '@lockholm/base/processes/backoff';
+import { Child } from '@lockholm/base/processes/child';
+import { type LaunchPlan, spawnConfined } from '@lockholm/base/processes/confinement';
+import { childEnvironment } from '@lockholm/base/processes/environment';
+import { killHung, type Liveness } from '@lockholm/base/processes/liveness';
+import { makePair } from '@lockholm/base/processes/socket-pair';
+import { programFile } from '@lockholm/base/program-file';
+import type { Log } from '@lockholm/base/wire/process-log';
 
 /** The IPC messages. `api-process` carries the host's end of a new connection with an API process. */
 export type ToVolumeProcess = 'api-process' | 'ping';

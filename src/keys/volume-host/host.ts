@@ -5,12 +5,12 @@
  */
 
 import type { Socket } from 'node:net';
-import { lockDataFolder } from '../../base/files/data-lock.ts';
-import { DiskGauge, measureFolders } from '../../base/files/disk-gauge.ts';
-import { readFileIfExists } from '../../base/files/durable-file.ts';
-import { isDiskFull } from '../../base/outage.ts';
-import { Link, type Route, type Routes, routesOf } from '../../base/wire/link.ts';
-import { errorOrigin, type Log } from '../../base/wire/process-log.ts';
+import { lockDataFolder } from '@lockholm/base/files/data-lock';
+import { DiskGauge, measureFolders } from '@lockholm/base/files/disk-gauge';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { isDiskFull } from '@lockholm/base/outage';
+import { Link, type Route, type Routes, routesOf } from '@lockholm/base/wire/link';
+import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import { Attachments } from './attachments.ts';
 import { VolumeError, volumeErrors } from './errors.ts';
 import { imageHandlers } from './handlers.ts';

@@ -3,8 +3,8 @@
  * server.
  */
 
-import { makePair } from '../../base/processes/socket-pair.ts';
-import { createLog, errorOrigin } from '../../base/wire/process-log.ts';
+import { makePair } from '@lockholm/base/processes/socket-pair';
+import { createLog, errorOrigin } from '@lockholm/base/wire/process-log';
 import { VolumeClient } from './client.ts';
 import { openVolumeHost } from './host.ts';
 

@@ -4,9 +4,9 @@
  * previous process.
  */
 import type { Socket } from 'node:net';
-import { messageOf } from '../../base/errors.ts';
-import { exitWithParent } from '../../base/wire/parent.ts';
-import { createLog } from '../../base/wire/process-log.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { exitWithParent } from '@lockholm/base/wire/parent';
+import { createLog } from '@lockholm/base/wire/process-log';
 import { openVolumeHost } from './host.ts';
 import type { FromVolumeProcess, ToVolumeProcess } from './host-process.ts';
 

@@ -6,8 +6,8 @@
 import { constants } from 'node:fs';
 import { mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncFolder } from '../../base/files/durable-file.ts';
-import { ignoreMissing } from '../../base/files/missing-files.ts';
+import { syncFolder } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { VolumeError } from './errors.ts';
 import { BLOCK_SIZE, CAPTURES_FOLDER, isId } from './layout.ts';
 import { MAX_PAGE, type VolumeRequest } from './messages.ts';

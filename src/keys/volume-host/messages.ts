@@ -11,7 +11,7 @@
  * *manifest* lists a capture's blocks. A *holder* is a client that may open an attached image.
  */
 
-import { diskReport } from '../../base/files/disk-gauge.ts';
+import { diskReport } from '@lockholm/base/files/disk-gauge';
 import {
   bytes,
   type Field,
@@ -24,8 +24,8 @@ import {
   text,
   u32,
   u64,
-} from '../../base/wire/codec.ts';
-import { define, empty } from '../../base/wire/link.ts';
+} from '@lockholm/base/wire/codec';
+import { define, empty } from '@lockholm/base/wire/link';
 import { isId } from './layout.ts';
 
 function checkId(value: string): string {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encodedSize, PAGE_BYTES, takePage } from '../../../src/base/aws/paging.ts';
-import { writeXml } from '../../../src/server/platform/api/rest-xml/xml.ts';
+import { writeXml } from '../../../src/platform/api/rest-xml/xml.ts';
 
 test('a page ends by count or by bytes, and always has an item', () => {
   const lengthsOf = (size: number, limit: number) => {

@@ -21,7 +21,7 @@ import {
 } from '../../../src/base/files/data-folder.ts';
 import { lockDataFolder } from '../../../src/base/files/data-lock.ts';
 import { replaceFileDurably } from '../../../src/base/files/durable-file.ts';
-import { temporaryFolder } from '../../server/platform/database/temporary.ts';
+import { temporaryFolder } from '../../platform/database/temporary.ts';
 
 let temporary: Awaited<ReturnType<typeof temporaryFolder>>;
 let path: string;

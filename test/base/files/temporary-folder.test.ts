@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import { test } from 'node:test';
 import { findTemporaryFolder } from '../../../src/base/files/temporary-folder.ts';
-import { temporaryFolder } from '../../server/platform/audit/sample.ts';
+import { temporaryFolder } from '../../platform/audit/sample.ts';
 import { failingWith, replaceBuiltin } from '../../support/replace-builtin.ts';
 
 test('TMPDIR is used if it is a writable folder', async (t) => {

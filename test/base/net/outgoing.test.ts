@@ -15,8 +15,8 @@ import { createFetch } from '../../../src/base/net/fetch.ts';
 import { createAgent, type Route, readBody, startRequest } from '../../../src/base/net/outgoing.ts';
 import { environmentProxies } from '../../../src/base/net/proxy.ts';
 import { proxyFor } from '../../../src/base/net/proxy-choice.ts';
-import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../../src/server/operator/tls/local-authority.ts';
+import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
+import { openLocalAuthority } from '../../../src/operator/tls/local-authority.ts';
 
 const isProxied = (url: string, env: NodeJS.ProcessEnv) =>
   proxyFor(new URL(url), environmentProxies(env)) !== undefined;

@@ -9,9 +9,9 @@ import { type ConnectionOptions, connect, TLSSocket } from 'node:tls';
 import { createFetch } from '../../../src/base/net/fetch.ts';
 import { DIRECT } from '../../../src/base/net/outgoing.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
-import { createHttpServer, listening } from '../../../src/server/platform/api/http/http-server.ts';
-import { standardLimits } from '../../../src/server/platform/api/http/listener-limits.ts';
-import { ProxyTransport } from '../../../src/server/services/kms/key-stores/external/transport.ts';
+import { ProxyTransport } from '../../../src/kms/key-stores/external/transport.ts';
+import { createHttpServer, listening } from '../../../src/platform/api/http/http-server.ts';
+import { standardLimits } from '../../../src/platform/api/http/listener-limits.ts';
 import { certificateOf, pemOfCertificate } from '../../support/hostile-keys.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 

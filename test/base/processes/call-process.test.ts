@@ -4,8 +4,8 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { test } from 'node:test';
-import { repositoryProcess } from '../../../src/server/durability/backup/repository/access.ts';
-import { temporaryFolder } from '../../server/platform/audit/sample.ts';
+import { repositoryProcess } from '../../../src/backup/repository/access.ts';
+import { temporaryFolder } from '../../platform/audit/sample.ts';
 
 test('a process is not silent while it loads its program, unless that takes very long', async (t) => {
   const child = repositoryProcess({ path: await temporaryFolder(t) });

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import timers from 'node:timers/promises';
 import type { LaunchPlan } from '../../../src/base/processes/confinement.ts';
 import { openRules } from '../../../src/base/processes/ruleset.ts';
-import { temporaryFolder } from '../../server/platform/audit/sample.ts';
+import { temporaryFolder } from '../../platform/audit/sample.ts';
 import { replaceBuiltin } from '../../support/replace-builtin.ts';
 
 const onLinux = { skip: process.platform !== 'linux' && 'only Linux has Landlock' };

@@ -6,7 +6,7 @@ import { after, beforeEach, test } from 'node:test';
 import { rootCertificates } from 'node:tls';
 import { saveScript, scriptCommand } from '../../../src/cli/commands/login/launcher.ts';
 import { hostLabel, type Offer, saveProfiles } from '../../../src/cli/commands/login/profiles.ts';
-import { parseSection } from '../../../src/server/platform/bucket/aws-files.ts';
+import { parseSection } from '../../../src/platform/bucket/aws-files.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
 // Own process: it changes the environment.

@@ -8,7 +8,7 @@ import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
 import { KEY_ID_TAG, KEY_SOURCE_TAG } from '../../../src/base/aws/migration.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import type { ProblemGroup } from '../../../src/client-tools/copier/problems.ts';
+import type { ProblemGroup } from '../../../src/migration/copier/problems.ts';
 import { anyCaller, policyOf, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startServer, type TestServer } from '../../support/server.ts';

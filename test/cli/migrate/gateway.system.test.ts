@@ -5,7 +5,7 @@ import { type TestContext, test } from 'node:test';
 import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
-import { SdkHandler } from '../../../src/base/aws/sdk/handler.ts';
+import { SdkHandler } from '../../../src/aws-profiles/sdk/handler.ts';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import { DIRECT } from '../../../src/base/net/outgoing.ts';
 import { ApiClient } from '../../../src/cli/client/api-client.ts';
@@ -13,7 +13,7 @@ import {
   BucketConnection,
   type ReadRequest,
   type WriteRequest,
-} from '../../../src/client-tools/copier/objects/connection.ts';
+} from '../../../src/migration/copier/objects/connection.ts';
 import { GATEWAY_FAULTS, type GatewayFault, startFaultyProxy } from '../../support/faulty-proxy.ts';
 import { newAccount, servers, signIn } from './two-accounts.ts';
 

@@ -1,4 +1,4 @@
-/** `lockholm migrate objects` between two servers. test/client-tools/copier/ tests the copy in detail. */
+/** `lockholm migrate objects` between two servers. test/migration/copier/ tests the copy in detail. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import type { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { isIncluded, parseFilters } from '../../../src/cli/commands/migrate/objects/selection.ts';
-import { isAwsService } from '../../../src/client-tools/migration/source.ts';
+import { isAwsService } from '../../../src/migration/source.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { describeBucket } from '../../support/migration.ts';
 import { folder, newAccount, servers, signIn } from './two-accounts.ts';

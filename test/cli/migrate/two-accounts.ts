@@ -8,8 +8,8 @@ import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import type { ProblemGroup } from '../../../src/client-tools/copier/problems.ts';
-import type { Survey } from '../../../src/client-tools/copier/sync.ts';
+import type { ProblemGroup } from '../../../src/migration/copier/problems.ts';
+import type { Survey } from '../../../src/migration/copier/sync.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 

@@ -1,11 +1,11 @@
 /** What a migration reads: the listings of another store, and files that may hold KMS ciphertexts. */
 
-import { parseVersionPage } from '../../../src/client-tools/copier/objects/page.ts';
-import type { FoundBlob } from '../../../src/client-tools/migration/ciphertexts/blob.ts';
-import { parseSdkMessage } from '../../../src/client-tools/migration/ciphertexts/encryption-sdk.ts';
-import { parseExampleFile } from '../../../src/client-tools/migration/ciphertexts/example-files.ts';
-import { parseInstructionFile } from '../../../src/client-tools/migration/ciphertexts/s3-client.ts';
-import { parseSopsFile } from '../../../src/client-tools/migration/ciphertexts/sops.ts';
+import type { FoundBlob } from '../../../src/migration/ciphertexts/blob.ts';
+import { parseSdkMessage } from '../../../src/migration/ciphertexts/encryption-sdk.ts';
+import { parseExampleFile } from '../../../src/migration/ciphertexts/example-files.ts';
+import { parseInstructionFile } from '../../../src/migration/ciphertexts/s3-client.ts';
+import { parseSopsFile } from '../../../src/migration/ciphertexts/sops.ts';
+import { parseVersionPage } from '../../../src/migration/copier/objects/page.ts';
 import { errorNamed, neverThrows, ofBytes, type Targets } from '../target.ts';
 
 const finder = (

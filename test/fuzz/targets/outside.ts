@@ -8,18 +8,12 @@ import { mock } from 'node:test';
 import type { Region } from '../../../src/base/ids.ts';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { parseEnrollmentCode } from '../../../src/cli/off-site-backup/code.ts';
+import { IssuerKeys } from '../../../src/iam/sts/issuer-keys.ts';
+import { WebIdentityVerifier } from '../../../src/iam/sts/web-identity.ts';
 import type { Engine } from '../../../src/keys/engine/protocol/messages.ts';
-import type { Directory } from '../../../src/server/platform/auth/directory/directory.ts';
-import {
-  type ExternalKeyUse,
-  XksProxies,
-} from '../../../src/server/services/kms/key-stores/external/proxies.ts';
-import {
-  type Network,
-  ProxyTransport,
-} from '../../../src/server/services/kms/key-stores/external/transport.ts';
-import { IssuerKeys } from '../../../src/server/services/sts/issuer-keys.ts';
-import { WebIdentityVerifier } from '../../../src/server/services/sts/web-identity.ts';
+import { type ExternalKeyUse, XksProxies } from '../../../src/kms/key-stores/external/proxies.ts';
+import { type Network, ProxyTransport } from '../../../src/kms/key-stores/external/transport.ts';
+import type { Directory } from '../../../src/platform/auth/directory/directory.ts';
 import { NO_SIGN_IN } from '../../support/no-sign-in.ts';
 import { clientError, errorNamed, neverThrows, ofBytes, ofText, type Targets } from '../target.ts';
 

@@ -3,6 +3,9 @@
  */
 
 import { hash } from 'node:crypto';
+import { parseSignedFile, signedText } from '../../../src/audit-verifier/approvals/signed-file.ts';
+import { parseEntry } from '../../../src/audit-verifier/log/whole-log.ts';
+import { parseRecord, schemas } from '../../../src/audit-verifier/tenant/evidence.ts';
 import { findSshSigner, parseSshKey } from '../../../src/base/crypto/ssh-signature.ts';
 import { parseJson } from '../../../src/base/text/parse-json.ts';
 import { parseCheckpoint } from '../../../src/base/tlog/checkpoint.ts';
@@ -14,6 +17,7 @@ import { template, wanted } from '../../../src/cli/pkcs11-bridge/rpc/attributes.
 import { mechanism } from '../../../src/cli/pkcs11-bridge/rpc/mechanisms.ts';
 import type { Argument } from '../../../src/cli/pkcs11-bridge/rpc/values.ts';
 import { Failure } from '../../../src/cli/terminal/failure.ts';
+import { parseSignedReport } from '../../../src/custody-report/format/signed.ts';
 import { decodeBinding, encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { messages as engineMessages } from '../../../src/keys/engine/protocol/messages.ts';
 import { peerMessages as enginePeerMessages } from '../../../src/keys/engine/protocol/peer.ts';
@@ -36,14 +40,10 @@ import type { QuorumSlot } from '../../../src/keys/seal/file/document.ts';
 import { ShareCollector } from '../../../src/keys/seal/file/quorum.ts';
 import { toVolumeHost } from '../../../src/keys/volume-host/messages.ts';
 import { checkRequest, parseRequest } from '../../../src/keys/volume-host/nbd/requests.ts';
-import { parseSignedReport } from '../../../src/server/custody/format/signed.ts';
-import { parseXmlError } from '../../../src/server/platform/bucket/s3-wire.ts';
-import { keyHostMessages } from '../../../src/server/processes/key-host/messages.ts';
-import { parseUnsealRequest } from '../../../src/server/processes/supervisor/sealed.ts';
-import { parseMarker } from '../../../src/server/services/s3/content/bucket/marker.ts';
-import { parseSignedFile, signedText } from '../../../src/verify/approvals/signed-file.ts';
-import { parseEntry } from '../../../src/verify/log/whole-log.ts';
-import { parseRecord, schemas } from '../../../src/verify/tenant/evidence.ts';
+import { parseXmlError } from '../../../src/platform/bucket/s3-wire.ts';
+import { parseMarker } from '../../../src/s3/content/bucket/marker.ts';
+import { keyHostMessages } from '../../../src/server/key-host/messages.ts';
+import { parseUnsealRequest } from '../../../src/server/supervisor/sealed.ts';
 import { keyBinding } from '../../support/bindings.ts';
 import { be, READ, requestBytes } from '../../support/nbd-client.ts';
 import { hex, readVectors } from '../../support/vectors.ts';

@@ -1,34 +1,31 @@
 /** The URLs, headers and bodies of S3. */
 import { Readable } from 'node:stream';
 import { HttpHead } from '../../../src/base/net/http-head.ts';
-import { ChunkedDecoder } from '../../../src/server/platform/api/rest-xml/aws-chunked.ts';
-import { decodeWords } from '../../../src/server/platform/api/rest-xml/encoded-words.ts';
-import { parseLongXml, parseXml, type XmlNode } from '../../../src/server/platform/api/rest-xml/xml.ts';
-import { parseCors } from '../../../src/server/services/s3/model/buckets/cors.ts';
-import { parseConfiguration } from '../../../src/server/services/s3/model/buckets/cost-configurations.ts';
-import { parsePublicAccessBlock } from '../../../src/server/services/s3/model/buckets/public-access.ts';
-import { parseSize, parseTime } from '../../../src/server/services/s3/model/conditions.ts';
-import {
-  parseBucketEncryption,
-  requestedEncryption,
-} from '../../../src/server/services/s3/model/encryption.ts';
-import { parseLifecycle } from '../../../src/server/services/s3/model/lifecycle/lifecycle.ts';
-import { parseBucketLock, parseDate } from '../../../src/server/services/s3/model/lock.ts';
-import { decodeKey } from '../../../src/server/services/s3/model/names.ts';
-import { objectTagLimit, parseTagging, parseTagHeader } from '../../../src/server/services/s3/model/tags.ts';
-import { getObject } from '../../../src/server/services/s3/operations/get-object.ts';
-import { COPY_SOURCE, copySource } from '../../../src/server/services/s3/operations/shared/copy-source.ts';
-import { parseList } from '../../../src/server/services/s3/operations/shared/list-reply.ts';
-import { parseObjectRead } from '../../../src/server/services/s3/operations/shared/object-read.ts';
-import { parseRange } from '../../../src/server/services/s3/operations/shared/ranges.ts';
+import { ChunkedDecoder } from '../../../src/platform/api/rest-xml/aws-chunked.ts';
+import { decodeWords } from '../../../src/platform/api/rest-xml/encoded-words.ts';
+import { parseLongXml, parseXml, type XmlNode } from '../../../src/platform/api/rest-xml/xml.ts';
+import { parseCors } from '../../../src/s3/model/buckets/cors.ts';
+import { parseConfiguration } from '../../../src/s3/model/buckets/cost-configurations.ts';
+import { parsePublicAccessBlock } from '../../../src/s3/model/buckets/public-access.ts';
+import { parseSize, parseTime } from '../../../src/s3/model/conditions.ts';
+import { parseBucketEncryption, requestedEncryption } from '../../../src/s3/model/encryption.ts';
+import { parseLifecycle } from '../../../src/s3/model/lifecycle/lifecycle.ts';
+import { parseBucketLock, parseDate } from '../../../src/s3/model/lock.ts';
+import { decodeKey } from '../../../src/s3/model/names.ts';
+import { objectTagLimit, parseTagging, parseTagHeader } from '../../../src/s3/model/tags.ts';
+import { getObject } from '../../../src/s3/operations/get-object.ts';
+import { COPY_SOURCE, copySource } from '../../../src/s3/operations/shared/copy-source.ts';
+import { parseList } from '../../../src/s3/operations/shared/list-reply.ts';
+import { parseObjectRead } from '../../../src/s3/operations/shared/object-read.ts';
+import { parseRange } from '../../../src/s3/operations/shared/ranges.ts';
 import {
   createRequest,
   parseRequestTarget,
   type S3Request,
-} from '../../../src/server/services/s3/operations/shared/request.ts';
-import { FormReader } from '../../../src/server/services/s3/requests/form-reader.ts';
-import { checkPostPolicy } from '../../../src/server/services/s3/requests/post-policy.ts';
-import { parsePresignedV2 } from '../../../src/server/services/s3/requests/signature-v2.ts';
+} from '../../../src/s3/operations/shared/request.ts';
+import { FormReader } from '../../../src/s3/requests/form-reader.ts';
+import { checkPostPolicy } from '../../../src/s3/requests/post-policy.ts';
+import { parsePresignedV2 } from '../../../src/s3/requests/signature-v2.ts';
 import { clientError, inPieces, neverThrows, ofBytes, ofText, type Targets } from '../target.ts';
 
 const xml = (name: string, ...content: readonly (string | number)[]): string =>

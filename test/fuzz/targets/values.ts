@@ -16,22 +16,22 @@ import {
   parseRegion,
   parseServicePrincipal,
 } from '../../../src/base/ids.ts';
-import { parseJurisdiction } from '../../../src/custody/jurisdictions.ts';
-import { parseLevel } from '../../../src/custody/levels.ts';
-import { parsePerson } from '../../../src/custody/person-name.ts';
+import { parseJurisdiction } from '../../../src/custody-rules/jurisdictions.ts';
+import { parseLevel } from '../../../src/custody-rules/levels.ts';
+import { parsePerson } from '../../../src/custody-rules/person-name.ts';
+import { requireIdentityPolicy } from '../../../src/iam/identity-policy.ts';
+import { parseAwsClaims } from '../../../src/iam/sts/aws-claims.ts';
 import { parsePrivateKey } from '../../../src/keys/algorithms/pkcs8.ts';
 import { NAME_SIZE, parseHeader } from '../../../src/keys/engine/protocol/ciphertext.ts';
+import { parseDocument } from '../../../src/kms/attestation/document.ts';
+import { parseImportToken } from '../../../src/kms/import-token.ts';
+import { parseCiphertext } from '../../../src/kms/key-stores/external/ciphertext.ts';
+import { parseKeyName } from '../../../src/kms/keys.ts';
+import { parseGrantToken } from '../../../src/kms/rules/grants.ts';
+import { parseResourceArn } from '../../../src/platform/service/resource.ts';
 import { parsePolicy } from '../../../src/policy/document.ts';
-import { parseResourceArn } from '../../../src/server/platform/service/resource.ts';
-import { requireIdentityPolicy } from '../../../src/server/services/iam/identity-policy.ts';
-import { parseDocument } from '../../../src/server/services/kms/attestation/document.ts';
-import { parseImportToken } from '../../../src/server/services/kms/import-token.ts';
-import { parseCiphertext } from '../../../src/server/services/kms/key-stores/external/ciphertext.ts';
-import { parseKeyName } from '../../../src/server/services/kms/keys.ts';
-import { parseGrantToken } from '../../../src/server/services/kms/rules/grants.ts';
-import { parseAwsClaims } from '../../../src/server/services/sts/aws-claims.ts';
-import { parsePosition } from '../../../src/server/services/tagging/tagged-resources.ts';
-import { parseMetadata } from '../../../src/server/services/xks/ciphertext.ts';
+import { parsePosition } from '../../../src/tagging/tagged-resources.ts';
+import { parseMetadata } from '../../../src/xks/ciphertext.ts';
 import { certificateOf } from '../../support/hostile-keys.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 import { clientError, errorNamed, neverThrows, ofBytes, ofText, type Targets } from '../target.ts';

@@ -121,7 +121,7 @@ test('an SSE-KMS object is under a key that pkcs11-tool lists as never extractab
 test('only brokers have loaded a module, one for each cluster', () => {
   const hasModule = (pid: number) =>
     /libsofthsm2|libsoftokn3/.test(readFileSync(`/proc/${pid}/maps`, 'utf8'));
-  const others = ['hsm/main', 'hsm-host/main', 'server/processes/api-process/main', 'engine/main'];
+  const others = ['hsm/main', 'hsm-host/main', 'server/api-process/main', 'engine/main'];
   assert.deepEqual(
     [server.pid, ...others.flatMap((name) => processesOf(server.pid, name))].filter(hasModule),
     [],

@@ -12,7 +12,7 @@ import {
   SCHEME_HSM,
 } from '../../../src/keys/engine/protocol/ciphertext.ts';
 import { openMessage as openInHsm } from '../../../src/keys/hsm/keys/message-cipher.ts';
-import { hsmMaterialId } from '../../../src/server/services/kms/key-stores/cloudhsm/create-key.ts';
+import { hsmMaterialId } from '../../../src/kms/key-stores/cloudhsm/create-key.ts';
 import { rounds, seeded } from '../../support/random.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 

@@ -17,8 +17,8 @@ import { slowLane } from '../../../src/keys/engine/lanes/slow.ts';
 import { encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { EngineClient, type EngineClientOptions } from '../../../src/keys/engine/protocol/client.ts';
 import type { Lane } from '../../../src/keys/engine/protocol/ipc.ts';
-import { statusOf, toServiceError } from '../../../src/server/platform/api/errors.ts';
-import { kmsService } from '../../../src/server/services/kms/index.ts';
+import { kmsService } from '../../../src/kms/index.ts';
+import { statusOf, toServiceError } from '../../../src/platform/api/errors.ts';
 import { createKey, keyBinding } from '../../support/bindings.ts';
 import { rounds, seeded } from '../../support/random.ts';
 

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
-import { s3RootBinding } from '../../../src/server/services/s3/envelope/s3-root.ts';
+import { s3RootBinding } from '../../../src/s3/envelope/s3-root.ts';
 import { accessKeyBinding, createKey } from '../../support/bindings.ts';
 import { startEngines, type TestEngines } from '../../support/engines.ts';
 

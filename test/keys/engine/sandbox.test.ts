@@ -7,7 +7,7 @@ import { hardened } from '../../../src/base/processes/hardening.ts';
 import { landlockAbi } from '../../../src/base/processes/landlock.ts';
 import { engineFlags, startSandboxed, startSigner } from '../../../src/base/processes/sandbox.ts';
 import { lanes } from '../../../src/keys/engine/protocol/ipc.ts';
-import { temporaryFolder } from '../../server/platform/audit/sample.ts';
+import { temporaryFolder } from '../../platform/audit/sample.ts';
 import { startEngines } from '../../support/engines.ts';
 import { assertAllRefused, probeFlags } from '../../support/sandbox-outcome.ts';
 

@@ -10,8 +10,8 @@ import { type HostKind, HSM_HOST, KEY_HOST, serverIdentity } from '../../../src/
 import { ServerListener } from '../../../src/keys/hosts/server-listener.ts';
 import { connectToHost, peerIdentity, peerKey } from '../../../src/keys/hosts/tls.ts';
 import { VOLUME_HOST } from '../../../src/keys/volume-host/layout.ts';
-import { replaceKeyHostKey } from '../../../src/server/processes/key-host/revoke-access.ts';
-import { startHost } from '../../server/processes/key-host/site.ts';
+import { replaceKeyHostKey } from '../../../src/server/key-host/revoke-access.ts';
+import { startHost } from '../../server/key-host/site.ts';
 
 const HOUR_MS = 3_600_000;
 

@@ -16,7 +16,7 @@ import {
 import { RemoteHost } from '../../../src/keys/hosts/remote-host.ts';
 import { ServerListener } from '../../../src/keys/hosts/server-listener.ts';
 import { connectToHost } from '../../../src/keys/hosts/tls.ts';
-import { temporaryFolder } from '../../server/platform/audit/sample.ts';
+import { temporaryFolder } from '../../platform/audit/sample.ts';
 
 const owner = serverIdentity('owner');
 

@@ -9,20 +9,17 @@ import { type TestContext, test } from 'node:test';
 import { makePair } from '../../../src/base/processes/socket-pair.ts';
 import type { Term } from '../../../src/base/scheduling/term.ts';
 import { trustedAddress } from '../../../src/cli/hsm-client/cluster.ts';
+import type { CloudHsm } from '../../../src/cloudhsm/cloudhsm.ts';
+import { destroyBackup, eraseLeftBackups } from '../../../src/cloudhsm/cluster/backup-jobs.ts';
+import type { BackupTimer } from '../../../src/cloudhsm/timers.ts';
 import { serverIdentity } from '../../../src/keys/hosts/preshared-key.ts';
 import { ServerListener } from '../../../src/keys/hosts/server-listener.ts';
 import { connectToHost, peerIdentity, peerKey } from '../../../src/keys/hosts/tls.ts';
 import { HostClient, type HostClientOptions } from '../../../src/keys/hsm-host/client.ts';
 import { Host } from '../../../src/keys/hsm-host/host.ts';
 import { HsmHosts } from '../../../src/keys/hsm-host/hosts.ts';
-import type { RowsChange } from '../../../src/server/platform/database/rows-contract.ts';
-import type { CloudHsm } from '../../../src/server/services/cloudhsm/cloudhsm.ts';
-import {
-  destroyBackup,
-  eraseLeftBackups,
-} from '../../../src/server/services/cloudhsm/cluster/backup-jobs.ts';
-import type { BackupTimer } from '../../../src/server/services/cloudhsm/timers.ts';
-import { loadSettings } from '../../../src/server/settings/settings.ts';
+import type { RowsChange } from '../../../src/platform/database/rows-contract.ts';
+import { loadSettings } from '../../../src/settings/settings.ts';
 
 const ACCOUNT = '111111111111';
 const OTHER = '222222222222';

@@ -16,7 +16,7 @@ import { callOperator, callUnchecked } from '../../../src/cli/client/operator-cl
 import { allPages } from '../../../src/cli/client/task.ts';
 import { formatSecrets, readSecretsFile } from '../../../src/cli/terminal/secrets-file.ts';
 import { formatCode } from '../../../src/keys/hsm/unlock/code.ts';
-import { awaitRotation } from '../../server/rotation/commands.ts';
+import { awaitRotation } from '../../seal-rotation/commands.ts';
 import { bucketFlags, startLockholmStore } from '../../support/buckets.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell } from '../../support/documents.ts';

@@ -15,7 +15,7 @@ import { tlsOptionsFor } from '../../../src/keys/hosts/tls.ts';
 import { newKey, selfSigned } from '../../../src/keys/hsm/certificates.ts';
 import { unlock } from '../../../src/keys/hsm/client/unlock.ts';
 import { HostClient } from '../../../src/keys/hsm-host/client.ts';
-import { keyInStore } from '../../server/custody/key-in-store.ts';
+import { keyInStore } from '../../custody-report/key-in-store.ts';
 import { connectByIdentity, HsmUser, refusedWith, waitFor, ZONES } from '../../support/cloudhsm.ts';
 import { type HsmMachine as Machine, startHsmMachine, withHsmsAt } from '../../support/hsm-machine.ts';
 import { machinesFlag } from '../../support/machines-setting.ts';

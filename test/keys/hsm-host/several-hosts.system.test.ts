@@ -14,7 +14,7 @@ import { splice } from '../../../src/keys/hosts/splice.ts';
 import { unlock } from '../../../src/keys/hsm/client/unlock.ts';
 import type { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
 import { keyUsages } from '../../../src/keys/hsm/protocol/values.ts';
-import { keyInStore } from '../../server/custody/key-in-store.ts';
+import { keyInStore } from '../../custody-report/key-in-store.ts';
 import { connectByIdentity, HsmUser, SUBNETS, waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startHsmMachine } from '../../support/hsm-machine.ts';

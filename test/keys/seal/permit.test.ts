@@ -5,7 +5,7 @@ import fs from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { requirePermit, writePermit } from '../../../src/keys/seal/permit.ts';
-import { temporaryFolder } from '../../server/platform/audit/sample.ts';
+import { temporaryFolder } from '../../platform/audit/sample.ts';
 import { replaceBuiltin } from '../../support/replace-builtin.ts';
 
 const ROTATE = { change: 'rotate' } as const;

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { lockholmMain } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 
-// Subjects: src/server/processes/startup/ src/server/processes/api-process/ src/server/platform/database/
+// Subjects: src/server/startup/ src/server/api-process/ src/platform/database/
 // Subjects: src/base/files/
 await requirePrograms('unshare');
 

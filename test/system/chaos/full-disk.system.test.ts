@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { requirePrograms } from '../../support/programs.ts';
 import { runOnSmallDisk } from './small-disk.ts';
 
-// Subjects: src/server/platform/ src/server/services/s3/content/ src/keys/hsm-host/ src/base/files/
+// Subjects: src/platform/ src/s3/content/ src/keys/hsm-host/ src/base/files/
 // Subjects: test/system/chaos/
 await requirePrograms('unshare');
 

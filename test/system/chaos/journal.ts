@@ -1,16 +1,16 @@
 /** Compares the journal of a stopped server with acknowledged calls and with the final answers. */
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
-import type { JsonObject } from '../../../src/base/text/json.ts';
-import type { JournalEntry } from '../../../src/server/platform/audit/contract.ts';
-import { JournalFiles } from '../../../src/server/platform/audit/journal/read-files.ts';
 import {
   type Body,
   type Envelope,
   leafHash,
   parseBody,
   parseEnvelope,
-} from '../../../src/verify/log/entry.ts';
+} from '../../../src/audit-verifier/log/entry.ts';
+import type { JsonObject } from '../../../src/base/text/json.ts';
+import type { JournalEntry } from '../../../src/platform/audit/contract.ts';
+import { JournalFiles } from '../../../src/platform/audit/journal/read-files.ts';
 import type { Acknowledged } from './book.ts';
 import type { Served } from './served.ts';
 

@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { KMS } from '@aws-sdk/client-kms';
-import { openSqliteStore } from '../../../src/server/platform/database/sqlite/store.ts';
+import { openSqliteStore } from '../../../src/platform/database/sqlite/store.ts';
 import { rounds, seeded } from '../../support/random.ts';
 import type { TestServer } from '../../support/server.ts';
 import { readCredentials } from '../clients/environment.ts';

@@ -21,7 +21,7 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { type Credentials, kmsClient, readCredentials } from './environment.ts';
 import { type RawCall, type RawOptions, rawCaller } from './raw.ts';
 
-// Subjects: src/server/services/kms/ src/server/operator/accounts/
+// Subjects: src/kms/ src/operator/accounts/
 
 let server: TestServer;
 let raw: RawCall;

@@ -9,7 +9,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { aws, clientEnvironment } from './environment.ts';
 
-// Subjects: src/server/services/kms/ src/server/platform/api/
+// Subjects: src/kms/ src/platform/api/
 await requirePrograms('python-clients');
 
 let server: TestServer;

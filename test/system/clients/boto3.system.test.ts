@@ -3,8 +3,8 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { runPythonSuite } from './python-suite.ts';
 
-// Subjects: src/server/services/kms/ src/server/services/iam/ src/server/services/sts/
-// Subjects: src/server/platform/api/ src/server/platform/auth/ test/system/clients/boto3_
+// Subjects: src/kms/ src/iam/ src/iam/sts/
+// Subjects: src/platform/api/ src/platform/auth/ test/system/clients/boto3_
 await requirePrograms('python-clients');
 
 let server: TestServer;

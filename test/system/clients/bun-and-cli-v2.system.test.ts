@@ -4,13 +4,13 @@ import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import { promisify } from 'node:util';
-import { s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { s3Caller } from '../../s3/s3-raw.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { findProgram, requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { clientEnvironment, readCredentials } from './environment.ts';
 
-// Subjects: src/server/services/s3/ src/server/platform/auth/sigv4/
+// Subjects: src/s3/ src/platform/auth/sigv4/
 
 await requirePrograms('aws-v2', 'bun');
 

@@ -5,7 +5,7 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { runPythonSuite } from './python-suite.ts';
 
 await fileNeedsOneServer('deletes an HSM by an address of its own');
-// Subjects: src/server/services/cloudhsm/ src/keys/hsm/ test/system/clients/cloudhsm_life.py
+// Subjects: src/cloudhsm/ src/keys/hsm/ test/system/clients/cloudhsm_life.py
 await requirePrograms('python-clients', 'openssl');
 
 let server: TestServer;

@@ -1,6 +1,6 @@
 """A cluster with boto3, up to its initialization; the client's model is the newest one, so that all members are known.
 
-The client speaks Smithy RPC v2 CBOR, which the model lists first. The tests of test/server/services/cloudhsm/ speak JSON.
+The client speaks Smithy RPC v2 CBOR, which the model lists first. The tests of test/cloudhsm/ speak JSON.
 """
 
 import os

@@ -16,7 +16,7 @@ import { readCredentials } from './environment.ts';
 import { runPythonSuite } from './python-suite.ts';
 
 await fileNeedsOneServer('uses --dev');
-// Subjects: src/server/operator/dev/ src/server/platform/auth/ test/system/clients/boto3_dev.py
+// Subjects: src/operator/dev/ src/platform/auth/ test/system/clients/boto3_dev.py
 await requirePrograms('python-clients');
 
 const KEY = '11111111-2222-3333-4444-555555555555';

@@ -24,7 +24,7 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { clientEnvironment, kmsClient } from './environment.ts';
 import { runPythonSuite } from './python-suite.ts';
 
-// Subjects: src/server/services/kms/ src/keys/engine/ test/system/clients/encryption_sdk_life.py
+// Subjects: src/kms/ src/keys/engine/ test/system/clients/encryption_sdk_life.py
 await requirePrograms('python-clients');
 
 let server: TestServer;

@@ -17,9 +17,9 @@ import {
   KMSInvalidStateException,
   UnsupportedOperationException,
 } from '@aws-sdk/client-kms';
+import { parseEnvelope } from '../../../src/audit-verifier/log/entry.ts';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { readJournal } from '../../../src/cli/commands/audit/journal.ts';
-import { parseEnvelope } from '../../../src/verify/log/entry.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
@@ -28,7 +28,7 @@ import { aws, clientEnvironment, readCredentials } from './environment.ts';
 import { runPythonSuite } from './python-suite.ts';
 import { fails } from './sdk.ts';
 
-// Subjects: src/server/services/kms/ src/keys/engine/ test/system/clients/import_life.py
+// Subjects: src/kms/ src/keys/engine/ test/system/clients/import_life.py
 await requirePrograms('python-clients');
 
 const FOREVER = ExpirationModelType.KEY_MATERIAL_DOES_NOT_EXPIRE;

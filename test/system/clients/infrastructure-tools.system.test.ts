@@ -3,13 +3,13 @@
  */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
-import { type S3Options, s3Caller, send } from '../../server/services/s3/s3-raw.ts';
+import { type S3Options, s3Caller, send } from '../../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, element, policyOf, succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startServer } from '../../support/server.ts';
 
-// Subjects: src/server/services/iam/ src/server/services/kms/ src/server/services/s3/
-// Subjects: src/server/services/cloudtrail/ src/server/services/ec2/
+// Subjects: src/iam/ src/kms/ src/s3/
+// Subjects: src/cloudtrail/ src/ebs/
 
 const server = await startServer();
 after(() => server.stop());

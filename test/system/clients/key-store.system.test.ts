@@ -28,11 +28,11 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { kmsClient } from './environment.ts';
 import { runPythonSuite } from './python-suite.ts';
 
-// Subjects: src/server/services/kms/key-stores/ src/keys/hsm/ src/keys/hsm-host/
+// Subjects: src/kms/key-stores/ src/keys/hsm/ src/keys/hsm-host/
 // Subjects: test/system/clients/key_store_life.py
 await requirePrograms('python-clients');
 
-const API_PROCESS = 'server/processes/api-process/main';
+const API_PROCESS = 'server/api-process/main';
 const given = (n: number): string => `kmsuser-password-${n}`;
 
 let folder = '';

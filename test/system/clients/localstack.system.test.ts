@@ -15,7 +15,7 @@ import { after, test } from 'node:test';
 import { type CreateKeyRequest, KMS } from '@aws-sdk/client-kms';
 import { S3 } from '@aws-sdk/client-s3';
 import { HttpHead } from '../../../src/base/net/http-head.ts';
-import { localStackStatus } from '../../../src/server/platform/api/localstack-status.ts';
+import { localStackStatus } from '../../../src/platform/api/localstack-status.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { shellScript } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
@@ -24,7 +24,7 @@ import { startServer } from '../../support/server.ts';
 import { readFiles } from '../chaos/files.ts';
 import { readCredentials } from './environment.ts';
 
-// Subjects: src/server/operator/dev/ src/server/operator/init/
+// Subjects: src/operator/dev/ src/operator/init/
 
 await fileNeedsOneServer('uses --dev');
 

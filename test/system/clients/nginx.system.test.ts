@@ -11,13 +11,13 @@ import { GetPublicAccessBlockCommand, S3ControlClient } from '@aws-sdk/client-s3
 import { STS } from '@aws-sdk/client-sts';
 import { Upload } from '@aws-sdk/lib-storage';
 import aws4 from 'aws4';
-import { send } from '../../server/services/s3/s3-raw.ts';
+import { send } from '../../s3/s3-raw.ts';
 import { reservePorts } from '../../support/free-address.ts';
 import { startNginx } from '../../support/nginx.ts';
 import { sdkSettings, startProductionServer, toLoopback } from '../../support/production-server.ts';
 import { requirePrograms } from '../../support/programs.ts';
 
-// Subjects: packaging/nginx.conf src/server/platform/api/ src/server/services/s3/requests/
+// Subjects: packaging/nginx.conf src/platform/api/ src/s3/requests/
 await requirePrograms('nginx');
 
 const MIB = 1024 * 1024;

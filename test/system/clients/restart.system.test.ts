@@ -15,7 +15,7 @@ import { startServer } from '../../support/server.ts';
 import { runProgram, shellProgram } from '../examples/programs.ts';
 import { clientEnvironment, kmsClient } from './environment.ts';
 
-// Subjects: src/server/processes/startup/ src/server/processes/supervisor/ examples/
+// Subjects: src/server/startup/ src/server/supervisor/ examples/
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 let folder: string;

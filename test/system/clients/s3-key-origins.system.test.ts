@@ -12,7 +12,7 @@ import { startServer, type TestServer } from '../../support/server.ts';
 import { wraps } from '../../support/wrapping.ts';
 import { readCredentials } from './environment.ts';
 
-// Subjects: src/server/services/s3/ src/server/services/kms/
+// Subjects: src/s3/ src/kms/
 
 const Bucket = 'origins';
 const TEXT = 'under a key from elsewhere';

@@ -37,7 +37,7 @@ import { folderOnly, startServer, type TestServer } from '../../support/server.t
 import { aws, clientEnvironment, readCredentials } from './environment.ts';
 import { runPythonSuite } from './python-suite.ts';
 
-// Subjects: src/server/services/s3/ src/server/platform/api/ src/server/platform/auth/
+// Subjects: src/s3/ src/platform/api/ src/platform/auth/
 // Subjects: test/system/clients/boto3_s3.py
 await requirePrograms('python-clients');
 

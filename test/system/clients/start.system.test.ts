@@ -4,9 +4,9 @@ import { spawnSync } from 'node:child_process';
 import { test } from 'node:test';
 import { CreateKeyCommand, KMSClient, ListKeysCommand } from '@aws-sdk/client-kms';
 import { start } from 'lockholm';
-import { until } from '../../server/durability/backup/site.ts';
+import { until } from '../../backup/site.ts';
 
-// Subjects: lib/ src/server/operator/dev/ src/server/operator/init/
+// Subjects: lib/ src/operator/dev/ src/operator/init/
 
 test('servers have their own ports and data, and can be reset and stopped', async (t) => {
   const [first, second] = await Promise.all([start(), start()]);

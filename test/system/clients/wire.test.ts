@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
-import { kmsService } from '../../../src/server/services/kms/index.ts';
+import { kmsService } from '../../../src/kms/index.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { oaep } from '../../support/wrapping.ts';
 import { answering, checkReply, type Fields, uuid } from './answers.ts';
@@ -354,7 +354,7 @@ const withCluster = [
 ];
 /**
  * Those of key pairs and grants: wire-key-pairs.test.ts. Those of several Regions:
- * test/server/services/kms/multi-region.system.test.ts.
+ * test/kms/multi-region.system.test.ts.
  */
 const elsewhere = [
   'CreateGrant',

@@ -13,7 +13,7 @@ import {
 import { programEnvironment } from '../../support/environment.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 
-// Subjects: src/server/durability/backup/ src/server/processes/drill/ src/cli/commands/backup
+// Subjects: src/backup/ src/server/drill/ src/cli/commands/backup
 
 const PAGE = 'docs/operations/backup-and-restore.md';
 

@@ -9,7 +9,7 @@ import { inVenv, requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 
 await fileNeedsOneServer('uses --dev');
-// Subjects: src/server/operator/dev/
+// Subjects: src/operator/dev/
 await requirePrograms('moto', 'bash');
 
 test("moto's services accept our keys, with the traps that the guide names", async (t) => {

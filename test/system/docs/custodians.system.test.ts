@@ -3,16 +3,16 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
+import type { ApprovedAction } from '../../../src/audit-verifier/approvals/actions.ts';
 import { canonicalJson } from '../../../src/base/text/canonical-json.ts';
-import type { ApprovedAction } from '../../../src/verify/approvals/actions.ts';
-import { eventsOf } from '../../server/operator/custodians/tenant.ts';
+import { eventsOf } from '../../operator/custodians/tenant.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 
-// Subjects: src/server/operator/custodians/ src/cli/commands/custodians src/cli/commands/account
-// Subjects: src/verify/approvals/
+// Subjects: src/operator/custodians/ src/cli/commands/custodians src/cli/commands/account
+// Subjects: src/audit-verifier/approvals/
 await requirePrograms('bash', 'age', 'ssh-keygen');
 const server = await startServer();
 after(() => server.stop());

@@ -13,7 +13,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { clientEnvironment, python, root } from '../clients/environment.ts';
 
-// Subjects: src/custody/ src/server/custody/ src/cli/commands/custody
+// Subjects: src/custody-rules/ src/custody-report/ src/cli/commands/custody
 await requirePrograms('python-clients', 'bash');
 
 let server: TestServer;

@@ -13,13 +13,7 @@ import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../../src/cli/client/api-profile.ts';
 import { formatSecrets, readSecretsFile } from '../../../src/cli/terminal/secrets-file.ts';
-import {
-  expectPut,
-  expectRefusal,
-  type S3Call,
-  type S3Options,
-  s3Caller,
-} from '../../server/services/s3/s3-raw.ts';
+import { expectPut, expectRefusal, type S3Call, type S3Options, s3Caller } from '../../s3/s3-raw.ts';
 import { anyCaller, credentialsIn, policyOf, succeeded } from '../../support/any-service.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';

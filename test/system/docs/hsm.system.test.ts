@@ -9,7 +9,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { clientEnvironment, root } from '../clients/environment.ts';
 
-// Subjects: src/keys/hsm/ src/cli/commands/hsm src/server/services/cloudhsm/ examples/hsm/
+// Subjects: src/keys/hsm/ src/cli/commands/hsm src/cloudhsm/ examples/hsm/
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 /** Each script runs in its own shell, without the variables of the others. */

@@ -24,7 +24,7 @@ import { startServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { root } from '../clients/environment.ts';
 
-// Subjects: src/keys/hsm-host/ src/cli/commands/hsm src/cli/commands/key-store src/server/services/cloudhsm/
+// Subjects: src/keys/hsm-host/ src/cli/commands/hsm src/cli/commands/key-store src/cloudhsm/
 // Subjects: src/keys/hosts/ src/cli/commands/machine src/cli/commands/init src/cli/commands/doctor
 await requirePrograms('python-clients', 'bash');
 const folder = await temporaryFolder();

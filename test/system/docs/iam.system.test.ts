@@ -6,7 +6,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { clientEnvironment } from '../clients/environment.ts';
 
-// Subjects: src/server/services/iam/ src/server/services/sts/ src/policy/
+// Subjects: src/iam/ src/iam/sts/ src/policy/
 await requirePrograms('python-clients', 'bash');
 
 let server: TestServer;

@@ -3,11 +3,11 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
-import { readInit } from '../../../src/server/operator/init/file.ts';
+import { readInit } from '../../../src/operator/init/file.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { startServer } from '../../support/server.ts';
 
-// Subjects: src/server/operator/init/ schemas/init.json
+// Subjects: src/operator/init/ schemas/init.json
 
 const folder = mkdtempSync(join(tmpdir(), 'lockholm-init-page-'));
 after(() => rmSync(folder, { recursive: true, force: true }));

@@ -27,7 +27,7 @@ import { lockholmFunction, runShell, shellBlocks } from '../../support/documents
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { reservePorts } from '../../support/free-address.ts';
 
-// Subjects: src/server/processes/key-host/ src/keys/hosts/ src/keys/seal/ src/cli/commands/machine
+// Subjects: src/server/key-host/ src/keys/hosts/ src/keys/seal/ src/cli/commands/machine
 // Subjects: src/cli/commands/init src/cli/commands/seal docs/deployment/key-host.md docs/deployment/hosts.md
 
 const root = realpathSync(mkdtempSync(join(tmpdir(), 'lockholm-key-host-page-')));

@@ -7,11 +7,11 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { mkdtempDisposable } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
+import { signedText } from '../../../src/audit-verifier/approvals/signed-file.ts';
 import { DAY_MS } from '../../../src/base/clock.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { collectArchive } from '../../../src/cli/commands/orders/archive.ts';
-import { signedText } from '../../../src/verify/approvals/signed-file.ts';
-import { s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { s3Caller } from '../../s3/s3-raw.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { draft, runFile, testRules } from '../../support/custodians.ts';
@@ -20,7 +20,7 @@ import { programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 
-// Subjects: src/server/operator/orders/ src/cli/commands/orders
+// Subjects: src/operator/orders/ src/cli/commands/orders
 await requirePrograms('bash', 'age', 'tar', 'ssh-keygen');
 
 async function appoint(data: string, cwd: string): Promise<void> {

@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, mkdtempDisposableSync, readdirSync, readFileSync, wr
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { test } from 'node:test';
-import { newestSchema } from '../../../src/server/platform/database/sqlite/migrate.ts';
+import { newestSchema } from '../../../src/platform/database/sqlite/migrate.ts';
 
 // Subjects: tools/generate/ src/base/aws/declare-api.ts src/base/aws/operator-shapes.ts
 
@@ -29,9 +29,9 @@ test('the example service compiles, and passes the acceptance suite', () => {
     mkdirSync(dirname(inCopy(file)), { recursive: true });
     writeFileSync(inCopy(file), block.replace(/sinceSchema: \d+/, `sinceSchema: ${schema}`));
   }
-  const list = readFileSync(inCopy('src/server/services/index.ts'), 'utf8').replace('];', 'notesService];');
+  const list = readFileSync(inCopy('src/service-registry/index.ts'), 'utf8').replace('];', 'notesService];');
   writeFileSync(
-    inCopy('src/server/services/index.ts'),
+    inCopy('src/service-registry/index.ts'),
     `import { notesService } from './notes/index.ts';\n${list}`,
   );
   const run = (...args: string[]): string => {
@@ -50,7 +50,7 @@ test('the example service compiles, and passes the acceptance suite', () => {
   writeFileSync(inCopy('tsconfig.server.json'), JSON.stringify(project));
   run('node_modules/.bin/tsc', '--project', 'tsconfig.server.json');
   assert.match(
-    run('tools/bootstrap/test.mjs', 'test/server/services/*.test.ts'),
+    run('tools/bootstrap/test.mjs', 'test/service-registry/*.test.ts'),
     /notes:note: the tagging API/,
   );
 });

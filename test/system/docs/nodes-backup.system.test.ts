@@ -12,9 +12,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
-import { initRepository } from '../../../src/server/durability/backup/repository/folder.ts';
-import { until } from '../../server/durability/backup/site.ts';
-import { startInRecoveryMode } from '../../server/durability/recovery/recovery-mode.ts';
+import { initRepository } from '../../../src/backup/repository/folder.ts';
+import { until } from '../../backup/site.ts';
+import { startInRecoveryMode } from '../../recovery/recovery-mode.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, serveFunction, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
@@ -25,8 +25,8 @@ import { sql, startPostgres } from '../../support/postgres.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { endpointOf, startProcess, type TestServer } from '../../support/server.ts';
 
-// Subjects: src/server/durability/backup/ src/cli/commands/backup src/cli/commands/admin/upgrade.ts
-// Subjects: docs/deployment/high-availability.md src/server/durability/recovery/ docs/operations/upgrading.md
+// Subjects: src/backup/ src/cli/commands/backup src/cli/commands/admin/upgrade.ts
+// Subjects: docs/deployment/high-availability.md src/recovery/ docs/operations/upgrading.md
 await requirePrograms('postgres', 'bash');
 const cwd = mkdtempSync(join(tmpdir(), 'lockholm-nodes-backup-'));
 const postgres = await startPostgres();

@@ -14,7 +14,7 @@ import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { readCredentials, root } from '../clients/environment.ts';
 
-// Subjects: src/cli/ src/server/operator/ src/server/settings/
+// Subjects: src/cli/ src/operator/ src/settings/
 await requirePrograms('bash');
 
 const page = 'docs/deployment/configuration.md';

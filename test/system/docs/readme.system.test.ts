@@ -21,7 +21,7 @@ import { freeAddress } from '../../support/free-address.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { aws } from '../clients/environment.ts';
 
-// Subjects: src/cli/ src/server/custody/ tools/bootstrap/ bin/
+// Subjects: src/cli/ src/custody-report/ tools/bootstrap/ bin/
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 const home = await mkdtemp(join(tmpdir(), 'lockholm-readme-'));

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { test } from 'node:test';
 
-// Subjects: tools/generate/ src/server/settings/
+// Subjects: tools/generate/ src/settings/
 
 const root = join(import.meta.dirname, '../../..');
 const SKIPPED = ['.git', '.cache', '.lockholm', 'node_modules', 'dist'];

@@ -12,7 +12,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { clientEnvironment, root } from '../clients/environment.ts';
 
-// Subjects: src/server/services/s3/ examples/s3/
+// Subjects: src/s3/ examples/s3/
 await requirePrograms('python-clients', 'bash', 'curl', 'openssl');
 
 let server: TestServer;

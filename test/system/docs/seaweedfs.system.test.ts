@@ -11,7 +11,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { readCredentials } from '../clients/environment.ts';
 import { followPage } from './vault-and-seaweedfs.ts';
 
-// Subjects: src/server/services/kms/operations/
+// Subjects: src/kms/operations/
 await requirePrograms('weed', 'python-clients', 'bash');
 
 const page = await followPage('seaweedfs', 'json');

@@ -16,7 +16,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer, type TestServer } from '../../support/server.ts';
 import { clientEnvironment, root } from '../clients/environment.ts';
 
-// Subjects: src/server/services/kms/ src/keys/algorithms/ examples/shell/
+// Subjects: src/kms/ src/keys/algorithms/ examples/shell/
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 let server: TestServer;

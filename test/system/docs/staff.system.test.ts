@@ -14,7 +14,7 @@ import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import * as model from '../../../src/base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../../src/cli/client/api-client.ts';
 import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
-import { startRunning } from '../../server/custody/running.ts';
+import { startRunning } from '../../custody-report/running.ts';
 import { approvedRequest, establishCustodians, runFile, signedBy } from '../../support/custodians.ts';
 import { lockholmMain } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
@@ -23,7 +23,7 @@ import { root } from '../clients/environment.ts';
 
 allowOnDemandBackups();
 
-// Subjects: src/server/operator/ packaging/lockholm-staff.
+// Subjects: src/operator/ packaging/lockholm-staff.
 await requirePrograms('systemd-socket-activate', 'ssh-keygen');
 
 const NOBODY = 65534;

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after } from 'node:test';
 import { KMS } from '@aws-sdk/client-kms';
-import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
+import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
 import { read } from '../../architecture/source.ts';
 import { runShell, shellBlocks } from '../../support/documents.ts';
 import { reservePorts } from '../../support/free-address.ts';

@@ -15,7 +15,7 @@ import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { kmsClient, root } from '../clients/environment.ts';
 
-// Subjects: src/custody/ src/server/custody/ tools/tour/
+// Subjects: src/custody-rules/ src/custody-report/ tools/tour/
 await requirePrograms('bash');
 
 const page = 'docs/getting-started/government-access-demo.md';

@@ -4,7 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { EncryptCommand, GetKeyPolicyCommand, PutKeyPolicyCommand } from '@aws-sdk/client-kms';
-import { s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { s3Caller } from '../../s3/s3-raw.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
@@ -15,7 +15,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 import { certificateFor } from '../../support/xks-proxy.ts';
 import { clientEnvironment, kmsClient, root } from '../clients/environment.ts';
 
-// Subjects: src/server/services/xks/ src/cli/commands/xks
+// Subjects: src/xks/ src/cli/commands/xks
 await requirePrograms('python-clients', 'bash');
 
 const PAGE = 'docs/kms/xks-proxy.md';

@@ -1,7 +1,7 @@
 /** The shape of a row of the table of ordinary events, and what is checked for each. */
 import assert from 'node:assert/strict';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import { allProblems } from '../../../src/server/operator/subsystems.ts';
+import { allProblems } from '../../../src/operator/subsystems.ts';
 import { type Checker, type Load, type Result, until } from '../../../tools/cluster/checker.ts';
 import type { Client } from '../../../tools/cluster/client.ts';
 import type { SiteServer } from '../../tools/cluster/site.ts';

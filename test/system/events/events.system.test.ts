@@ -14,8 +14,8 @@ import { type Machine, startMachine } from './machine.ts';
 import * as nodes from './node-events.ts';
 import * as server from './server-events.ts';
 
-// Subjects: src/server/processes/api-process/ src/server/processes/supervisor/ src/server/platform/database/
-// Subjects: src/server/platform/audit/ src/server/platform/jobs/ packaging/haproxy.cfg
+// Subjects: src/server/api-process/ src/server/supervisor/ src/platform/database/
+// Subjects: src/platform/audit/ src/platform/jobs/ packaging/haproxy.cfg
 await requirePrograms('postgres', 'haproxy', 'unshare', 'e2fsck', 'perl');
 const ROUNDS = Number(process.env.EVENT_ROUNDS ?? 1);
 

@@ -17,7 +17,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { initRepository } from '../../../src/server/durability/backup/repository/folder.ts';
+import { initRepository } from '../../../src/backup/repository/folder.ts';
 import { Checker, until } from '../../../tools/cluster/checker.ts';
 import { Client } from '../../../tools/cluster/client.ts';
 import { reservePorts } from '../../support/free-address.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { until } from '../../../tools/cluster/checker.ts';
 import { Client } from '../../../tools/cluster/client.ts';
-import { type S3Call, s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { type S3Call, s3Caller } from '../../s3/s3-raw.ts';
 import { startHaproxy } from '../../support/haproxy.ts';
 import { assertLinearizable } from '../../support/linearizability.ts';
 import {

@@ -8,7 +8,7 @@ import type { IncomingMessage } from 'node:http';
 import { join } from 'node:path';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { until } from '../../../tools/cluster/checker.ts';
-import { s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { s3Caller } from '../../s3/s3-raw.ts';
 import { anyCaller, element, succeeded } from '../../support/any-service.ts';
 import { NbdClient } from '../../support/nbd-client.ts';
 import { processesOf } from '../../support/processes.ts';
@@ -32,7 +32,7 @@ export const restart = underLoad<Machine>(async ({ node }) => {
 
 export const killEachProcess = underLoad<Machine>(async (machine, load) => {
   const { pid } = machine.node.server;
-  for (const program of ['engine/main', 'server/processes/api-process/main']) {
+  for (const program of ['engine/main', 'server/api-process/main']) {
     for (const victim of processesOf(pid, program)) {
       kill(victim);
       assert.deepEqual(await survivors([victim], 60_000), []);

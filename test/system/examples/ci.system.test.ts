@@ -5,14 +5,14 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { test } from 'node:test';
 import { parseAllDocuments } from 'yaml';
-import { settingRows } from '../../../src/server/settings/table.ts';
+import { settingRows } from '../../../src/settings/table.ts';
 import { npm } from '../../../tools/bootstrap/install.mjs';
 import { projectFiles, read } from '../../architecture/source.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { python, root } from '../clients/environment.ts';
 
-// Subjects: examples/ci/ lib/ src/server/operator/dev/ src/server/operator/init/
+// Subjects: examples/ci/ lib/ src/operator/dev/ src/operator/init/
 await requirePrograms('python-clients');
 
 const folder = join(root, 'examples', 'ci');

@@ -13,7 +13,7 @@ import {
 } from './programs.ts';
 import { Workshop } from './workshop.ts';
 
-// Subjects: examples/ src/server/services/kms/
+// Subjects: examples/ src/kms/
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 let workshop: Workshop;

@@ -22,7 +22,7 @@ import { sdkSettings, startProductionServer } from '../../support/production-ser
 import { requirePrograms } from '../../support/programs.ts';
 import { python, root } from '../clients/environment.ts';
 
-// Subjects: examples/read-backup/ src/server/durability/backup/repository/ src/server/services/s3/envelope/
+// Subjects: examples/read-backup/ src/backup/repository/ src/s3/envelope/
 // Subjects: src/keys/engine/ src/keys/seal/ src/cli/setup/recovery-readme.ts
 await requirePrograms('python-clients');
 

@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { after, suite, type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
-import { s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { s3Caller } from '../../s3/s3-raw.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
@@ -103,7 +103,7 @@ suite('Terraform', { concurrency: true }, () => {
 /** Starts Prometheus with the shipped rules, and returns a function that waits until a query has a result. */
 async function startPrometheus(t: TestContext) {
   const rules = readFileSync(join(root, 'packaging/prometheus-alerts.yaml'), 'utf8');
-  // test/server/operator/monitoring/rules.system.test.ts tests the delays.
+  // test/operator/monitoring/rules.system.test.ts tests the delays.
   writeFileSync(join(folder, 'rules.yaml'), rules.replaceAll(/for: \d+m/g, 'for: 0m'));
   const configuration = {
     global: { scrape_interval: '1s', evaluation_interval: '1s' },

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { S3 } from '@aws-sdk/client-s3';
-import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
+import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
 import { programEnvironment } from '../../support/environment.ts';
 import { fileNeedsOneServer } from '../../support/one-server.ts';
 import { sdkSettings } from '../../support/production-server.ts';

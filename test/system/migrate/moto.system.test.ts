@@ -20,8 +20,8 @@ import {
 } from './sides.ts';
 import { runStory } from './story.ts';
 
-// Subjects: src/cli/commands/migrate src/server/services/kms/migration/
-// Subjects: src/server/services/s3/model/migration/
+// Subjects: src/cli/commands/migrate src/kms/migration/
+// Subjects: src/s3/model/migration/
 await requirePrograms('moto', 'python-clients', 'sops');
 
 const credentials = { accessKeyId: 'testing', secretAccessKey: 'testing' };

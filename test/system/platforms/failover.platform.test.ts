@@ -8,7 +8,7 @@ import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
 import { until } from '../../../tools/cluster/checker.ts';
-import { Ledger } from '../../server/durability/recovery/site.ts';
+import { Ledger } from '../../recovery/site.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { type Fault, faults } from './failover/faults.ts';
 import { measurePauses, prepareCalls } from './failover/pauses.ts';

@@ -1,7 +1,7 @@
 /** A machine of any kind, which is set up and replaced by the commands of docs/deployment/hosts.md. */
 import assert from 'node:assert/strict';
-import { machineKinds } from '../../../src/server/platform/machines/kinds.ts';
-import type { KindName } from '../../../src/server/platform/machines/names.ts';
+import { machineKinds } from '../../../src/platform/machines/kinds.ts';
+import type { KindName } from '../../../src/platform/machines/names.ts';
 import type { Disk } from '../../support/disks.ts';
 import { shellBlocks } from '../../support/documents.ts';
 import type { Machine, Network, RunOptions } from '../../support/machines.ts';

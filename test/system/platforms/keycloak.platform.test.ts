@@ -2,7 +2,7 @@
  * A colleague signs in at Keycloak, which has the settings of docs/identity/single-sign-on.md and a private
  * CA. She uses her profile with the SDK and Terraform, is disabled, and is refused.
  */
-// Subjects: src/cli/commands/login src/server/processes/api-process/sign-in/ src/server/services/sts/
+// Subjects: src/cli/commands/login src/server/api-process/sign-in/ src/iam/sts/
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -5,8 +5,8 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
-import { machineKinds } from '../../../src/server/platform/machines/kinds.ts';
-import { type KindName, kindNames } from '../../../src/server/platform/machines/names.ts';
+import { machineKinds } from '../../../src/platform/machines/kinds.ts';
+import { type KindName, kindNames } from '../../../src/platform/machines/names.ts';
 import { createNetwork, requireMachines } from '../../support/machines.ts';
 import { guideBlock, type Host } from './hosts.ts';
 import { Nodes, type Site, WithKeyHost } from './lost-machines.ts';

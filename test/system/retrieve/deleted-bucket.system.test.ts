@@ -10,7 +10,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { sourceHeaders } from '../../../src/base/aws/migration.ts';
 import { FIRST_ACCOUNT } from '../../../src/base/ids.ts';
 import { callApproved, callOperator } from '../../../src/cli/client/operator-client.ts';
-import { eventsOf } from '../../server/operator/custodians/tenant.ts';
+import { eventsOf } from '../../operator/custodians/tenant.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { establishCustodians, signedBy } from '../../support/custodians.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';

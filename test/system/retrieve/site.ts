@@ -6,9 +6,9 @@ import { KMS } from '@aws-sdk/client-kms';
 import { type PutObjectCommandInput, S3 } from '@aws-sdk/client-s3';
 import { databasePath } from '../../../src/base/files/data-files.ts';
 import { callOperator } from '../../../src/cli/client/operator-client.ts';
-import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
-import { openUnverifiedRows } from '../../../src/server/platform/database/sqlite/inspect.ts';
-import { objectTable } from '../../../src/server/services/s3/index.ts';
+import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
+import { openUnverifiedRows } from '../../../src/platform/database/sqlite/inspect.ts';
+import { objectTable } from '../../../src/s3/index.ts';
 import { reservePorts } from '../../support/free-address.ts';
 import { sdkSettings, startProductionServer } from '../../support/production-server.ts';
 

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { DAY_MS } from '../../../src/base/clock.ts';
-import { allProblems } from '../../../src/server/operator/subsystems.ts';
+import { allProblems } from '../../../src/operator/subsystems.ts';
 import { eventually } from './clock.ts';
 import type { Site } from './site.ts';
 

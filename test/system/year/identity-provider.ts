@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { hash, randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
-import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
-import { type LocalAuthority, openLocalAuthority } from '../../../src/server/operator/tls/local-authority.ts';
-import { type S3Reply, send } from '../../server/services/s3/s3-raw.ts';
+import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
+import { type LocalAuthority, openLocalAuthority } from '../../../src/operator/tls/local-authority.ts';
+import { type S3Reply, send } from '../../s3/s3-raw.ts';
 import { startOidcProvider, type TestProvider } from '../../support/oidc-provider.ts';
 
 export const CLIENT = 'lockholm';

@@ -3,7 +3,7 @@
  * is dealt with a day later, so the daily chores meet it in between.
  */
 import assert from 'node:assert/strict';
-import { flipped } from '../../server/durability/scrub/estate.ts';
+import { flipped } from '../../scrub/estate.ts';
 import type { Random } from '../../support/random.ts';
 import { attendToAlerts } from './alerts.ts';
 import { skip } from './clock.ts';

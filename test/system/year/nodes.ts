@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, cpSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { type S3Call, s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { type S3Call, s3Caller } from '../../s3/s3-raw.ts';
 import { element, succeeded } from '../../support/any-service.ts';
 import { machinesFlag } from '../../support/machines-setting.ts';
 import { POSTGRES_PASSWORD, sql, startPostgres } from '../../support/postgres.ts';

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
-import { tileTable } from '../../../src/server/platform/audit/tree-rows.ts';
-import { KEEP_CHANGES } from '../../../src/server/platform/database/contract.ts';
+import { tileTable } from '../../../src/platform/audit/tree-rows.ts';
+import { KEEP_CHANGES } from '../../../src/platform/database/contract.ts';
 import type { Sizes, Storage } from './storage.ts';
 
 /** Sizes are in bytes. */

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import { openDatabase } from '../../server/durability/scrub/estate.ts';
-import type { S3Call } from '../../server/services/s3/s3-raw.ts';
+import type { S3Call } from '../../s3/s3-raw.ts';
+import { openDatabase } from '../../scrub/estate.ts';
 import { succeeded } from '../../support/any-service.ts';
 import { sql } from '../../support/postgres.ts';
 

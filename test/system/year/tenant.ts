@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { cpSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { loadProfile, type Profile } from '../../../src/cli/client/api-profile.ts';
-import { type S3Options, type S3Reply, s3Caller } from '../../server/services/s3/s3-raw.ts';
+import { type S3Options, type S3Reply, s3Caller } from '../../s3/s3-raw.ts';
 import { anyCaller } from '../../support/any-service.ts';
 import type { Random } from '../../support/random.ts';
 import { eventually } from './clock.ts';

@@ -5,8 +5,8 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { initRepository } from '../../../src/backup/repository/folder.ts';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
-import { initRepository } from '../../../src/server/durability/backup/repository/folder.ts';
 import { Checker, findLeader, until } from '../../../tools/cluster/checker.ts';
 import { Client } from '../../../tools/cluster/client.ts';
 import { bucketFlags, startLockholmStore } from '../../support/buckets.ts';
@@ -57,8 +57,7 @@ export class SiteServer {
   }
 
   signalApiProcess(signal: NodeJS.Signals): void {
-    for (const pid of processesOf(this.server.pid, 'server/processes/api-process/main'))
-      process.kill(pid, signal);
+    for (const pid of processesOf(this.server.pid, 'server/api-process/main')) process.kill(pid, signal);
   }
 
   /** Returns the status of `/livez` or `/readyz`, or 0 if there is no answer. */

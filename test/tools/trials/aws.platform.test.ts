@@ -38,7 +38,7 @@ const env = {
 };
 const keys = `aws_access_key_id = AKIAOWNER\naws_secret_access_key = ${credentials.secretAccessKey}\n`;
 writeFileSync(env.AWS_CONFIG_FILE, `[default]\n${keys}[profile company]\nregion = eu-west-1\n${keys}`);
-await promisify(execFile)(inVenv('moto', 'python'), [inRoot('test/client-tools/aws-report/seed.py')], {
+await promisify(execFile)(inVenv('moto', 'python'), [inRoot('test/custody-aws/seed.py')], {
   env,
 });
 const direct = { endpoint: moto.endpoint, credentials, region: 'eu-west-1' };

@@ -60,13 +60,13 @@ export const testedTools: readonly TestedTool[] = [
     name: 'aws4fetch',
     version: '1.0.20',
     ran: 'signed requests and presigned URLs',
-    test: 'test/server/services/s3/client-defaults.system.test.ts',
+    test: 'test/s3/client-defaults.system.test.ts',
   },
   {
     name: 'boto3',
     version: '1.44.8',
     ran: 'IAM and STS, with KMS and S3 under policies',
-    test: 'test/server/services/iam/iam.system.test.ts',
+    test: 'test/iam/iam.system.test.ts',
   },
   {
     name: 'Bun',
@@ -151,7 +151,7 @@ export const testedTools: readonly TestedTool[] = [
     name: 'rclone, restic',
     version: '1.73.3, 0.18.1',
     ran: 'copy and check; backup, check and restore',
-    test: 'test/server/platform/bucket/objects.system.test.ts',
+    test: 'test/platform/bucket/objects.system.test.ts',
   },
   {
     name: 'restic',
@@ -162,7 +162,7 @@ export const testedTools: readonly TestedTool[] = [
     name: 'qemu-img, nbdcopy, nbdfuse, fio',
     version: 'those of Debian 12',
     ran: 'copy, compare, verify and mount [a volume](../storage/ebs-volumes.md)',
-    test: 'test/server/services/ec2/connect.system.test.ts',
+    test: 'test/ebs/connect.system.test.ts',
   },
   {
     name: 'SeaweedFS',

@@ -16,24 +16,20 @@ import { type Binding, encodeBinding } from '../../../src/keys/engine/protocol/b
 import { parseHeader } from '../../../src/keys/engine/protocol/ciphertext.ts';
 import { openToken } from '../../../src/keys/engine/tokens.ts';
 import { parseSeal } from '../../../src/keys/seal/file/format.ts';
-import type { Row, TableName } from '../../../src/server/platform/database/contract.ts';
-import { decodeRow } from '../../../src/server/platform/database/row-content.ts';
-import { Reads } from '../../../src/server/platform/database/sqlite/reads.ts';
-import { decodeState } from '../../../src/server/rotation/domain-keys/state-row.ts';
-import { materialBinding } from '../../../src/server/services/kms/backends/engine.ts';
-import type { KeyRecord } from '../../../src/server/services/kms/key.ts';
-import {
-  type CredentialRow,
-  credentialBinding,
-  type KeyStoreRecord,
-} from '../../../src/server/services/kms/key-store.ts';
-import { type MaterialRow, materialRowId } from '../../../src/server/services/kms/materials.ts';
-import { inFile, inPack } from '../../../src/server/services/s3/content/file-bytes.ts';
-import { ObjectKey } from '../../../src/server/services/s3/envelope/object-key.ts';
-import { ObjectReader } from '../../../src/server/services/s3/envelope/reader.ts';
-import { type S3Root, s3RootBinding } from '../../../src/server/services/s3/envelope/s3-root.ts';
-import { bucketArn, CONTEXT_KEY, objectArn } from '../../../src/server/services/s3/model/names.ts';
-import { type BucketRow, bindingOf, type ObjectRow } from '../../../src/server/services/s3/model/rows.ts';
+import { materialBinding } from '../../../src/kms/backends/engine.ts';
+import type { KeyRecord } from '../../../src/kms/key.ts';
+import { type CredentialRow, credentialBinding, type KeyStoreRecord } from '../../../src/kms/key-store.ts';
+import { type MaterialRow, materialRowId } from '../../../src/kms/materials.ts';
+import type { Row, TableName } from '../../../src/platform/database/contract.ts';
+import { decodeRow } from '../../../src/platform/database/row-content.ts';
+import { Reads } from '../../../src/platform/database/sqlite/reads.ts';
+import { inFile, inPack } from '../../../src/s3/content/file-bytes.ts';
+import { ObjectKey } from '../../../src/s3/envelope/object-key.ts';
+import { ObjectReader } from '../../../src/s3/envelope/reader.ts';
+import { type S3Root, s3RootBinding } from '../../../src/s3/envelope/s3-root.ts';
+import { bucketArn, CONTEXT_KEY, objectArn } from '../../../src/s3/model/names.ts';
+import { type BucketRow, bindingOf, type ObjectRow } from '../../../src/s3/model/rows.ts';
+import { decodeState } from '../../../src/seal-rotation/domain-keys/state-row.ts';
 import { BUCKET } from '../common/arrangement.ts';
 import { copyFolder } from './copy-folder.ts';
 

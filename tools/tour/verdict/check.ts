@@ -1,7 +1,7 @@
 /** Checks that the outcome of an order agrees with the custody report. */
 
 import type { CompareEncryptionResponse } from '../../../src/base/aws/shapes/lockholm.ts';
-import type { Report, SubjectReport } from '../../../src/server/custody/evaluate/model/report.ts';
+import type { Report, SubjectReport } from '../../../src/custody-report/evaluate/model/report.ts';
 import type { Arrangement } from '../common/arrangement.ts';
 import type { Attempt, Gain } from '../order/attempt.ts';
 import { expectedOf } from './expected.ts';

@@ -3,12 +3,13 @@
  * capabilities to the subject's facts: the party can read the disk and connect to every process, but cannot
  * read process memory.
  */
-import { actorsOf } from '../../../src/custody/actors.ts';
-import { cellText } from '../../../src/custody/answers.ts';
-import { evaluateFacts } from '../../../src/custody/evaluate-facts.ts';
-import type { Fact, Facts, FactWithoutBasis } from '../../../src/custody/facts.ts';
-import { verdictsOf } from '../../../src/custody/table.ts';
-import type { SubjectReport } from '../../../src/server/custody/evaluate/model/report.ts';
+
+import type { SubjectReport } from '../../../src/custody-report/evaluate/model/report.ts';
+import { actorsOf } from '../../../src/custody-rules/actors.ts';
+import { cellText } from '../../../src/custody-rules/answers.ts';
+import { evaluateFacts } from '../../../src/custody-rules/evaluate-facts.ts';
+import type { Fact, Facts, FactWithoutBasis } from '../../../src/custody-rules/facts.ts';
+import { verdictsOf } from '../../../src/custody-rules/table.ts';
 
 const TOUR = 'the tour';
 /** The actor that can read the data folder's disk and nothing else. */

@@ -1,7 +1,7 @@
 /** `lockholm custody report` of the running server. */
 
-import type { Report, RowReport, SubjectReport } from '../../../src/server/custody/evaluate/model/report.ts';
-import { unpackReport } from '../../../src/server/custody/format/packed.ts';
+import type { Report, RowReport, SubjectReport } from '../../../src/custody-report/evaluate/model/report.ts';
+import { unpackReport } from '../../../src/custody-report/format/packed.ts';
 import { lockholm } from '../common/server.ts';
 
 export async function reportOf(data: string): Promise<Report> {

@@ -1,9 +1,9 @@
 /** Prints what the orders obtained, the comparison of the options, and the conclusion. */
 
 import { type CompareEncryptionResponse, optionIdValues } from '../../../src/base/aws/shapes/lockholm.ts';
-import { TABLE_LIMIT } from '../../../src/custody/limits.ts';
-import { optionNames } from '../../../src/server/custody/evaluate/simulate/encryption-option-text.ts';
-import { options } from '../../../src/server/custody/evaluate/simulate/encryption-options.ts';
+import { optionNames } from '../../../src/custody-report/evaluate/simulate/encryption-option-text.ts';
+import { options } from '../../../src/custody-report/evaluate/simulate/encryption-options.ts';
+import { TABLE_LIMIT } from '../../../src/custody-rules/limits.ts';
 import { line, paragraph, table } from '../common/screen.ts';
 import type { Result } from './check.ts';
 

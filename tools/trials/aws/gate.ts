@@ -15,9 +15,9 @@ import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
 import { HttpRequest } from '@smithy/core/protocols';
 import type { NodeHttpHandler } from '@smithy/node-http-handler';
 import aws4 from 'aws4';
-import { errorName } from '../../../src/client-tools/sdk/error-name.ts';
-import { authorityPath } from '../../../src/server/operator/tls/authority-files.ts';
-import { openLocalAuthority } from '../../../src/server/operator/tls/local-authority.ts';
+import { errorName } from '../../../src/aws-clients/error-name.ts';
+import { authorityPath } from '../../../src/operator/tls/authority-files.ts';
+import { openLocalAuthority } from '../../../src/operator/tls/local-authority.ts';
 import { type AwsRequest, evaluateRequest, type OwnContent } from './reads.ts';
 
 export interface Upstream {

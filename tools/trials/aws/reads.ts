@@ -1,5 +1,5 @@
 /** Decides whether a request to AWS only reads settings. It judges the bytes, and trusts no client. */
-import { calls } from '../../../src/client-tools/aws-report/collect/calls.ts';
+import { calls } from '../../../src/custody-aws/collect/calls.ts';
 
 export interface AwsRequest {
   /** The service and the Region in the scope of the signature. AWS refuses those of another endpoint. */

@@ -1,6 +1,7 @@
 /** `lockholm account create-access-key`: creates another root access key for an account. */
+
+import { assertDefined } from '@lockholm/base/ids';
 import type { Command } from 'commander';
-import { assertDefined } from '../../../base/ids.ts';
 import { addKeyOptions } from '../../client/access-key-options.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { ACCOUNT_HELP } from '../../client/id-arguments.ts';

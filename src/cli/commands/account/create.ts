@@ -1,7 +1,8 @@
 /** `lockholm account create`: creates an account, and delivers its first access keys. */
+
+import { assertDefined } from '@lockholm/base/ids';
+import { newAccountId } from '@lockholm/platform/auth/accounts';
 import { type Command, Option } from 'commander';
-import { assertDefined } from '../../../base/ids.ts';
-import { newAccountId } from '../../../server/platform/auth/accounts.ts';
 import { addKeyOptions, parseRecipient } from '../../client/access-key-options.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { checkKeyOptions, clientDefaults, deliverKey, joinInput } from '../../client/new-access-key.ts';

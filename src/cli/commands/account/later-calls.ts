@@ -1,7 +1,7 @@
 /** Formats the calls that a restore to an earlier time has undone, for `lockholm account resume`. */
 
-import { OPERATOR_ACCOUNT } from '../../../base/ids.ts';
-import type { LaterCall } from '../../../server/durability/backup/restore/index.ts';
+import type { LaterCall } from '@lockholm/backup/restore';
+import { OPERATOR_ACCOUNT } from '@lockholm/base/ids';
 
 /** The calls on objects. They are only counted, because listing them would bury the revocations. */
 const CONTENT_CALLS: ReadonlySet<string> = new Set([

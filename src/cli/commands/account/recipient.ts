@@ -2,9 +2,10 @@
  * `lockholm account recipient`: shows or sets an account's age recipient, the public key to which its new
  * root access keys are encrypted under multi-party approval.
  */
+
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
 import type { Command } from 'commander';
-import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { parseRecipient } from '../../client/access-key-options.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';

@@ -3,12 +3,12 @@
  * access keys that the user created, and lists the access that remains. An interrupted run can be repeated.
  */
 
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { listOf } from '@lockholm/base/text/comma-list';
+import { didYouMean } from '@lockholm/base/text/did-you-mean';
+import { asWord, printable, unpadded } from '@lockholm/base/text/printable';
+import { isSameName } from '@lockholm/platform/auth/person-search';
 import { type Command, Option } from 'commander';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { listOf } from '../../../base/text/comma-list.ts';
-import { didYouMean } from '../../../base/text/did-you-mean.ts';
-import { asWord, printable, unpadded } from '../../../base/text/printable.ts';
-import { isSameName } from '../../../server/platform/auth/person-search.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { loadProfile } from '../../client/api-profile.ts';
 import { withTarget } from '../../client/command-line.ts';

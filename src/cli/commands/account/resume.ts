@@ -3,11 +3,11 @@
  * what is overdue and which changes a restore has undone, and asks for confirmation.
  */
 import { open } from 'node:fs/promises';
+import type { ResumeFacts } from '@lockholm/backup';
+import { laterCallsPath } from '@lockholm/base/files/data-files';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import { printable } from '@lockholm/base/text/printable';
 import type { Command } from 'commander';
-import { laterCallsPath } from '../../../base/files/data-files.ts';
-import { ignoreMissing } from '../../../base/files/missing-files.ts';
-import { printable } from '../../../base/text/printable.ts';
-import type { ResumeFacts } from '../../../server/durability/backup/index.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { ACCOUNT_HELP } from '../../client/id-arguments.ts';

@@ -1,6 +1,7 @@
 /** `lockholm account suspend`: stops all use of an account's keys and data, and names what it cannot stop. */
+
+import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import type { Command } from 'commander';
-import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { ACCOUNT_HELP } from '../../client/id-arguments.ts';

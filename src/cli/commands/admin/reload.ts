@@ -1,9 +1,9 @@
 /** `lockholm admin reload`: makes a running server reload its configuration file. */
 
 import { realpath } from 'node:fs/promises';
+import { retry } from '@lockholm/base/scheduling/retry';
+import type { ReloadedSettings } from '@lockholm/operator/operations/reload-settings';
 import type { Command } from 'commander';
-import { retry } from '../../../base/scheduling/retry.ts';
-import type { ReloadedSettings } from '../../../server/operator/operations/reload-settings.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { findSettingsFile, isSameFile } from '../../installation/settings-file.ts';

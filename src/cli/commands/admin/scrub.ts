@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
+import type { ScrubDescription } from '@lockholm/scrub/operations';
 import type { Command } from 'commander';
-import type { ScrubDescription } from '../../../server/durability/scrub/operations.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';

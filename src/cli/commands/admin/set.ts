@@ -1,10 +1,10 @@
 /** `lockholm admin set`: validates changes to settings, and writes them to the configuration file. */
 
 import { dirname } from 'node:path';
+import { didYouMean } from '@lockholm/base/text/did-you-mean';
+import { loadSettings, type Settings } from '@lockholm/settings/settings';
+import { writtenRows } from '@lockholm/settings/table';
 import type { Command } from 'commander';
-import { didYouMean } from '../../../base/text/did-you-mean.ts';
-import { loadSettings, type Settings } from '../../../server/settings/settings.ts';
-import { writtenRows } from '../../../server/settings/table.ts';
 import { findFileToChange } from '../../client/file-to-change.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { filesBeside } from '../../installation/layout.ts';

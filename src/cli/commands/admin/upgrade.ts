@@ -3,8 +3,8 @@
  * release.
  */
 
+import { connectToStore } from '@lockholm/platform/database/postgres/connect';
 import type { Command } from 'commander';
-import { connectToStore } from '../../../server/platform/database/postgres/connect.ts';
 import { addStoreOptions, type StoreSettings } from '../../client/database.ts';
 import { givenFlags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -22,7 +22,7 @@ export function registerUpgrade(program: Command, settings: StoreSettings): void
           'Name the database with --store. A single server upgrades its data when it starts.',
         );
       const { from, to } = await connectToStore(store, storePasswordFile, async (address) =>
-        (await import('../../../server/platform/database/postgres/index.ts')).upgrade(address),
+        (await import('@lockholm/platform/database/postgres')).upgrade(address),
       );
       print(
         from === to

@@ -4,20 +4,16 @@
 
 import { existsSync } from 'node:fs';
 import { resolve as resolvePath } from 'node:path';
+import { awsFiles, noProfiles } from '@lockholm/aws-profiles/files';
+import { endpointInEnvironment, hasProfileVariable, resolveProfile } from '@lockholm/aws-profiles/resolve';
+import { messageOf } from '@lockholm/base/errors';
+import { ConnectionError } from '@lockholm/base/net/connection-error';
+import { createFetch } from '@lockholm/base/net/fetch';
+import { commandRoute } from '@lockholm/base/net/outgoing';
+import { retry } from '@lockholm/base/scheduling/retry';
+import { findOperatorSocket } from '@lockholm/operator/socket';
+import { localEndpoint } from '@lockholm/server/startup/endpoint';
 import type { Command } from 'commander';
-import { awsFiles, noProfiles } from '../../../base/aws/profiles/files.ts';
-import {
-  endpointInEnvironment,
-  hasProfileVariable,
-  resolveProfile,
-} from '../../../base/aws/profiles/resolve.ts';
-import { messageOf } from '../../../base/errors.ts';
-import { ConnectionError } from '../../../base/net/connection-error.ts';
-import { createFetch } from '../../../base/net/fetch.ts';
-import { commandRoute } from '../../../base/net/outgoing.ts';
-import { retry } from '../../../base/scheduling/retry.ts';
-import { findOperatorSocket } from '../../../server/operator/socket.ts';
-import { localEndpoint } from '../../../server/processes/startup/endpoint.ts';
 import {
   addProfileOptions,
   type CaFile,

@@ -1,11 +1,11 @@
 /** Selects audit log events by the caller that `--who` names. */
 
-import { asWord } from '../../../base/text/printable.ts';
-import { isPerson, parsePerson } from '../../../custody/person-name.ts';
-import { type EventSummary, personIn, summarize } from '../../../server/platform/audit/event-summary.ts';
-import { personId } from '../../../server/platform/auth/people.ts';
-import { isEventOfPerson, isSameName } from '../../../server/platform/auth/person-search.ts';
-import { type ParsedEvent, parseBody } from '../../../verify/log/entry.ts';
+import { type ParsedEvent, parseBody } from '@lockholm/audit-verifier/log/entry';
+import { asWord } from '@lockholm/base/text/printable';
+import { isPerson, parsePerson } from '@lockholm/custody-rules/person-name';
+import { type EventSummary, personIn, summarize } from '@lockholm/platform/audit/event-summary';
+import { personId } from '@lockholm/platform/auth/people';
+import { isEventOfPerson, isSameName } from '@lockholm/platform/auth/person-search';
 import { callOperator } from '../../client/operator-client.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';

@@ -3,10 +3,10 @@
  * shows which witnesses (independent services that monitor the log) have cosigned it.
  */
 
+import type { CheckpointFacts } from '@lockholm/audit-tree/operations/tree';
+import { countedEntries } from '@lockholm/base/text/counted';
+import { witnessName } from '@lockholm/platform/audit/log-tree';
 import type { Command } from 'commander';
-import { countedEntries } from '../../../base/text/counted.ts';
-import type { CheckpointFacts } from '../../../server/log-tree/operations/tree.ts';
-import { witnessName } from '../../../server/platform/audit/log-tree.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { printFacts, printJson } from '../../terminal/output.ts';

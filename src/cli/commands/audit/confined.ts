@@ -7,15 +7,11 @@
  */
 import { once } from 'node:events';
 import { dirname } from 'node:path';
-import { type Need, spawnConfined } from '../../../base/processes/confinement.ts';
-import { programFile } from '../../../base/program-file.ts';
-import { prepareSocketFolder } from '../../../server/operator/socket.ts';
-import {
-  apiProcessPlan,
-  isSandboxed,
-  volumeHostPlan,
-} from '../../../server/processes/supervisor/api-process-sandbox.ts';
-import { loadSettings } from '../../../server/settings/settings.ts';
+import { type Need, spawnConfined } from '@lockholm/base/processes/confinement';
+import { programFile } from '@lockholm/base/program-file';
+import { prepareSocketFolder } from '@lockholm/operator/socket';
+import { apiProcessPlan, isSandboxed, volumeHostPlan } from '@lockholm/server/supervisor/api-process-sandbox';
+import { loadSettings } from '@lockholm/settings/settings';
 import { asUsageError, findSettingsFile } from '../../installation/settings-file.ts';
 import { createPrivateFolder } from '../../installation/user-state.ts';
 import type { ServerOptions } from '../../program/program.ts';

@@ -3,11 +3,11 @@
  * entry that was printed. See docs/internals/formats/journal.md, "Cursors".
  */
 
-import { readFileIfExists, replaceFileDurably } from '../../../base/files/durable-file.ts';
-import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
-import { repeat } from '../../../base/scheduling/repeat.ts';
-import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
-import { parseEnvelope } from '../../../verify/log/entry.ts';
+import { parseEnvelope } from '@lockholm/audit-verifier/log/entry';
+import { readFileIfExists, replaceFileDurably } from '@lockholm/base/files/durable-file';
+import { coalesceRuns } from '@lockholm/base/scheduling/coalesce-runs';
+import { repeat } from '@lockholm/base/scheduling/repeat';
+import type { JournalEntry } from '@lockholm/platform/audit/contract';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { type ReadOptions, readJournal } from './journal.ts';

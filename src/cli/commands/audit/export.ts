@@ -6,8 +6,8 @@
 import { createWriteStream, existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
+import { syncFile } from '@lockholm/base/files/durable-file';
 import type { Command } from 'commander';
-import { syncFile } from '../../../base/files/durable-file.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { addServerOptions } from '../../program/program.ts';

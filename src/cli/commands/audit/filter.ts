@@ -5,11 +5,17 @@
  * details.
  */
 
-import { DAY_MS, parseIsoDate } from '../../../base/clock.ts';
-import { accountInArn, parseKeyId } from '../../../base/ids.ts';
-import { didYouMean } from '../../../base/text/did-you-mean.ts';
-import { isOwnerCopy, type JournalEntry } from '../../../server/platform/audit/contract.ts';
-import { type Body, type Envelope, parseBody, parseEnvelope, parseEvent } from '../../../verify/log/entry.ts';
+import {
+  type Body,
+  type Envelope,
+  parseBody,
+  parseEnvelope,
+  parseEvent,
+} from '@lockholm/audit-verifier/log/entry';
+import { DAY_MS, parseIsoDate } from '@lockholm/base/clock';
+import { accountInArn, parseKeyId } from '@lockholm/base/ids';
+import { didYouMean } from '@lockholm/base/text/did-you-mean';
+import { isOwnerCopy, type JournalEntry } from '@lockholm/platform/audit/contract';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { callerMatcher } from './callers.ts';
 import { readJournal } from './journal.ts';

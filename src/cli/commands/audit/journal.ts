@@ -6,14 +6,14 @@
  * A new event is durable at once, but gets its index a moment later. An entry with an index is *numbered*.
  */
 
-import { journalPath, journalTokenPath } from '../../../base/files/data-files.ts';
-import { readFileIfExists } from '../../../base/files/durable-file.ts';
-import type { JournalPage, JournalQuery } from '../../../server/log-tree/operations/read-journal.ts';
-import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
-import { JournalFiles, type ReadOptions } from '../../../server/platform/audit/journal/read-files.ts';
-import { findRestoredLog, readRestoredLog } from '../../../server/platform/audit/journal/restored-log.ts';
-import { refuseDevelopmentServer } from '../../../server/platform/database/development-folder.ts';
-import { eventId } from '../../../verify/log/entry.ts';
+import type { JournalPage, JournalQuery } from '@lockholm/audit-tree/operations/read-journal';
+import { eventId } from '@lockholm/audit-verifier/log/entry';
+import { journalPath, journalTokenPath } from '@lockholm/base/files/data-files';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import type { JournalEntry } from '@lockholm/platform/audit/contract';
+import { JournalFiles, type ReadOptions } from '@lockholm/platform/audit/journal/read-files';
+import { findRestoredLog, readRestoredLog } from '@lockholm/platform/audit/journal/restored-log';
+import { refuseDevelopmentServer } from '@lockholm/platform/database/development-folder';
 import { callOperator } from '../../client/operator-client.ts';
 import { Failure } from '../../terminal/failure.ts';
 

@@ -3,10 +3,10 @@
  * id.
  */
 
-import { personLabel } from '../../../base/aws/person-label.ts';
-import { addressText } from '../../../base/aws/source-address.ts';
-import { asWord, printable } from '../../../base/text/printable.ts';
-import type { EventSummary } from '../../../server/platform/audit/event-summary.ts';
+import { personLabel } from '@lockholm/base/aws/person-label';
+import { addressText } from '@lockholm/base/aws/source-address';
+import { asWord, printable } from '@lockholm/base/text/printable';
+import type { EventSummary } from '@lockholm/platform/audit/event-summary';
 
 export function eventLine(event: EventSummary): string {
   const mark = originLabel(event);

@@ -6,11 +6,16 @@
  * current key, because the alias may be older than the log's retention period.
  */
 
-import { parseKeyId } from '../../../base/ids.ts';
-import { didYouMean } from '../../../base/text/did-you-mean.ts';
-import { abbreviatedKeyId, isStoredAt, normalizeSubject } from '../../../custody/subject-name.ts';
-import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
-import { type Envelope, envelopeIncludes, parseBody, parseEnvelope } from '../../../verify/log/entry.ts';
+import {
+  type Envelope,
+  envelopeIncludes,
+  parseBody,
+  parseEnvelope,
+} from '@lockholm/audit-verifier/log/entry';
+import { parseKeyId } from '@lockholm/base/ids';
+import { didYouMean } from '@lockholm/base/text/did-you-mean';
+import { abbreviatedKeyId, isStoredAt, normalizeSubject } from '@lockholm/custody-rules/subject-name';
+import type { JournalEntry } from '@lockholm/platform/audit/contract';
 import { callOperatorIfRunning } from '../../client/operator-client.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { readJournal } from './journal.ts';

@@ -3,9 +3,9 @@
  * and legal orders that concern the tenant's account.
  */
 
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { rulesText } from '@lockholm/operator/custodians/descriptions';
 import type { Command } from 'commander';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { rulesText } from '../../../server/operator/custodians/descriptions.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { addServerOptions } from '../../program/program.ts';

@@ -8,18 +8,14 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { journalPath } from '@lockholm/base/files/data-files';
+import { lockDataFolder } from '@lockholm/base/files/data-lock';
+import { actAsOwner } from '@lockholm/base/files/folder-owner';
+import type { Head } from '@lockholm/platform/audit/journal/format';
+import { JournalFiles } from '@lockholm/platform/audit/journal/read-files';
+import { findDamagedSegments, prepareRepair, type Span } from '@lockholm/platform/audit/journal/repair-files';
+import { refuseDevelopmentServer } from '@lockholm/platform/database/development-folder';
 import type { Command } from 'commander';
-import { journalPath } from '../../../base/files/data-files.ts';
-import { lockDataFolder } from '../../../base/files/data-lock.ts';
-import { actAsOwner } from '../../../base/files/folder-owner.ts';
-import type { Head } from '../../../server/platform/audit/journal/format.ts';
-import { JournalFiles } from '../../../server/platform/audit/journal/read-files.ts';
-import {
-  findDamagedSegments,
-  prepareRepair,
-  type Span,
-} from '../../../server/platform/audit/journal/repair-files.ts';
-import { refuseDevelopmentServer } from '../../../server/platform/database/development-folder.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';

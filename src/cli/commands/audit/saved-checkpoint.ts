@@ -4,10 +4,10 @@
  * docs/internals/formats/log-tree.md, "Saved checkpoints".
  */
 import { resolve } from 'node:path';
-import { readFileIfExists } from '../../../base/files/durable-file.ts';
-import { type Checkpoint, openCheckpoint } from '../../../base/tlog/checkpoint.ts';
-import { TlogError } from '../../../base/tlog/error.ts';
-import { parseVerifierKey, type VerifierKey } from '../../../base/tlog/note.ts';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { type Checkpoint, openCheckpoint } from '@lockholm/base/tlog/checkpoint';
+import { TlogError } from '@lockholm/base/tlog/error';
+import { parseVerifierKey, type VerifierKey } from '@lockholm/base/tlog/note';
 import { writePrivateFile } from '../../installation/user-state.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 

@@ -1,10 +1,10 @@
 /** `lockholm audit show`: prints the audit log events with a given event id or request id. */
 
+import { leafHash, parseEnvelope } from '@lockholm/audit-verifier/log/entry';
+import { printableJson } from '@lockholm/base/text/printable';
+import { toCloudTrail } from '@lockholm/platform/audit/cloudtrail';
+import type { JournalEntry } from '@lockholm/platform/audit/contract';
 import type { Command } from 'commander';
-import { printableJson } from '../../../base/text/printable.ts';
-import { toCloudTrail } from '../../../server/platform/audit/cloudtrail.ts';
-import type { JournalEntry } from '../../../server/platform/audit/contract.ts';
-import { leafHash, parseEnvelope } from '../../../verify/log/entry.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';
 import type { TaskOptions } from '../../client/task.ts';

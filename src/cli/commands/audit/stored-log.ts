@@ -3,13 +3,13 @@
  * database in the data folder, or through the running node if the database is PostgreSQL.
  */
 import { existsSync } from 'node:fs';
-import { databasePath } from '../../../base/files/data-files.ts';
-import { readTile } from '../../../server/log-tree/tree/bundle.ts';
-import { bundlesInFolder } from '../../../server/log-tree/tree/bundle-store.ts';
-import { TREE_ROW, type TreeRecord, tileId, treeTable } from '../../../server/platform/audit/tree-rows.ts';
-import { refuseDevelopmentServer } from '../../../server/platform/database/development-folder.ts';
-import { RULES_ROW, rulesTable } from '../../../server/platform/service/custodians/rules.ts';
-import type { StoredLog } from '../../../verify/log/whole-log.ts';
+import { readTile } from '@lockholm/audit-tree/tree/bundle';
+import { bundlesInFolder } from '@lockholm/audit-tree/tree/bundle-store';
+import type { StoredLog } from '@lockholm/audit-verifier/log/whole-log';
+import { databasePath } from '@lockholm/base/files/data-files';
+import { TREE_ROW, type TreeRecord, tileId, treeTable } from '@lockholm/platform/audit/tree-rows';
+import { refuseDevelopmentServer } from '@lockholm/platform/database/development-folder';
+import { RULES_ROW, rulesTable } from '@lockholm/platform/service/custodians/rules';
 import { callOperator } from '../../client/operator-client.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { findNode, firstRetained, readJournal } from './journal.ts';
@@ -43,7 +43,7 @@ export async function openStoredLog(data: string): Promise<OpenedLog> {
       `${data} has neither a database nor a running node. Name the server's data folder with --data.`,
     );
   refuseDevelopmentServer(data);
-  const { openUnverifiedRows } = await import('../../../server/platform/database/sqlite/inspect.ts');
+  const { openUnverifiedRows } = await import('@lockholm/platform/database/sqlite/inspect');
   const rows = openUnverifiedRows(databasePath(data), true);
   const record = (await rows.get(treeTable, TREE_ROW))?.value;
   return {

@@ -5,14 +5,14 @@
 
 import { once } from 'node:events';
 import { fdatasyncSync, fstatSync } from 'node:fs';
+import { parseEvent } from '@lockholm/audit-verifier/log/entry';
+import type { LogEvent } from '@lockholm/base/aws/shapes/lockholm';
+import { printableJson } from '@lockholm/base/text/printable';
+import { toCloudTrail } from '@lockholm/platform/audit/cloudtrail';
+import { type JournalEntry, JournalError } from '@lockholm/platform/audit/contract';
+import { summarize } from '@lockholm/platform/audit/event-summary';
+import { isRowsChanged } from '@lockholm/platform/audit/fresh-rows/entries';
 import { type Command, Option } from 'commander';
-import type { LogEvent } from '../../../base/aws/shapes/lockholm.ts';
-import { printableJson } from '../../../base/text/printable.ts';
-import { toCloudTrail } from '../../../server/platform/audit/cloudtrail.ts';
-import { type JournalEntry, JournalError } from '../../../server/platform/audit/contract.ts';
-import { summarize } from '../../../server/platform/audit/event-summary.ts';
-import { isRowsChanged } from '../../../server/platform/audit/fresh-rows/entries.ts';
-import { parseEvent } from '../../../verify/log/entry.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';
 import { addServerOptions } from '../../program/program.ts';

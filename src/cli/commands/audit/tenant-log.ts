@@ -1,12 +1,12 @@
 /** Reads one account's audit log through the public API, with a tenant's credentials. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import * as kms from '../../../base/aws/shapes/kms.ts';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { parseKeyId } from '../../../base/ids.ts';
-import { didYouMean } from '../../../base/text/did-you-mean.ts';
-import { isPerson, parsePerson } from '../../../custody/person-name.ts';
-import { abbreviatedKeyId } from '../../../custody/subject-name.ts';
+import * as kms from '@lockholm/base/aws/shapes/kms';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { parseKeyId } from '@lockholm/base/ids';
+import { didYouMean } from '@lockholm/base/text/did-you-mean';
+import { isPerson, parsePerson } from '@lockholm/custody-rules/person-name';
+import { abbreviatedKeyId } from '@lockholm/custody-rules/subject-name';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { loadProfile, type ProfileOptions } from '../../client/api-profile.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';

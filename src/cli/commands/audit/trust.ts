@@ -4,8 +4,8 @@
  * that cosigns the log.
  */
 
-import { TlogError } from '../../../base/tlog/error.ts';
-import type { Trust } from '../../../verify/log/trust.ts';
+import type { Trust } from '@lockholm/audit-verifier/log/trust';
+import { TlogError } from '@lockholm/base/tlog/error';
 import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { EXIT_LOG_WRONG, keyOption } from './saved-checkpoint.ts';

@@ -6,21 +6,21 @@
 
 import { hash } from 'node:crypto';
 import { resolve } from 'node:path';
+import { HistoryFile } from '@lockholm/audit-tree/history/history-file';
+import { requireExtendsSeen } from '@lockholm/audit-tree/tree/stored-tree';
+import { isOwnEvent, JOURNAL_GAP, parseBody } from '@lockholm/audit-verifier/log/entry';
+import { parseEntry, verifyEntries } from '@lockholm/audit-verifier/log/whole-log';
+import { requireCosignatures } from '@lockholm/audit-verifier/log/witnesses';
+import { counted, countedEntries } from '@lockholm/base/text/counted';
+import { printable } from '@lockholm/base/text/printable';
+import { openCheckpoint } from '@lockholm/base/tlog/checkpoint';
+import { TlogError } from '@lockholm/base/tlog/error';
+import { parseVerifierKey, type VerifierKey, verifierKey } from '@lockholm/base/tlog/note';
+import { TileTree } from '@lockholm/base/tlog/tiles';
+import { JournalError } from '@lockholm/platform/audit/contract';
+import { headOf } from '@lockholm/platform/audit/tree-rows';
+import { RowError } from '@lockholm/platform/database/rows-contract';
 import type { Command } from 'commander';
-import { counted, countedEntries } from '../../../base/text/counted.ts';
-import { printable } from '../../../base/text/printable.ts';
-import { openCheckpoint } from '../../../base/tlog/checkpoint.ts';
-import { TlogError } from '../../../base/tlog/error.ts';
-import { parseVerifierKey, type VerifierKey, verifierKey } from '../../../base/tlog/note.ts';
-import { TileTree } from '../../../base/tlog/tiles.ts';
-import { HistoryFile } from '../../../server/log-tree/history/history-file.ts';
-import { requireExtendsSeen } from '../../../server/log-tree/tree/stored-tree.ts';
-import { JournalError } from '../../../server/platform/audit/contract.ts';
-import { headOf } from '../../../server/platform/audit/tree-rows.ts';
-import { RowError } from '../../../server/platform/database/rows-contract.ts';
-import { isOwnEvent, JOURNAL_GAP, parseBody } from '../../../verify/log/entry.ts';
-import { parseEntry, verifyEntries } from '../../../verify/log/whole-log.ts';
-import { requireCosignatures } from '../../../verify/log/witnesses.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';
 import { statePath } from '../../installation/user-state.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
@@ -120,7 +120,7 @@ async function verifyLog(
   const checkpoint = openCheckpoint(String(signed.note), key);
   const tree = await TileTree.open(checkpoint, first, log.readTile);
   await tree.requireBlank();
-  const approvals = new (await import('../../../verify/approvals/replay.ts')).ApprovalCheck(
+  const approvals = new (await import('@lockholm/audit-verifier/approvals/replay')).ApprovalCheck(
     checkpoint,
     log.rules ? [log.rules] : [],
   );
@@ -189,7 +189,7 @@ function describeGap(facts: unknown): string {
 }
 
 async function printResult(result: Awaited<ReturnType<typeof verifyAsOperator>>): Promise<void> {
-  const { approvalLine } = await import('../../../verify/approvals/replay.ts');
+  const { approvalLine } = await import('@lockholm/audit-verifier/approvals/replay');
   const { Extends, Times, Witnesses } = result;
   const ifAny = (count: number, singular: string, plural: string, rest: string) =>
     count > 0 ? [`${counted(count, singular, plural)} ${rest}`] : [];

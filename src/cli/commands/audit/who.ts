@@ -1,14 +1,14 @@
 /** `lockholm audit who`: summarizes from the audit log who used a key, bucket or object. */
 
+import { parseEvent } from '@lockholm/audit-verifier/log/entry';
+import type { EventCount, PersonVia } from '@lockholm/base/aws/shapes/lockholm';
+import { addressText } from '@lockholm/base/aws/source-address';
+import { asWord, unpadded } from '@lockholm/base/text/printable';
+import { PERSON_HELP } from '@lockholm/custody-rules/person-name';
+import { SUBJECT_HELP } from '@lockholm/custody-rules/subject-name';
+import { isOwnerCopy } from '@lockholm/platform/audit/contract';
+import { summarize } from '@lockholm/platform/audit/event-summary';
 import type { Command } from 'commander';
-import type { EventCount, PersonVia } from '../../../base/aws/shapes/lockholm.ts';
-import { addressText } from '../../../base/aws/source-address.ts';
-import { asWord, unpadded } from '../../../base/text/printable.ts';
-import { PERSON_HELP } from '../../../custody/person-name.ts';
-import { SUBJECT_HELP } from '../../../custody/subject-name.ts';
-import { isOwnerCopy } from '../../../server/platform/audit/contract.ts';
-import { summarize } from '../../../server/platform/audit/event-summary.ts';
-import { parseEvent } from '../../../verify/log/entry.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';
 import { callOperatorIfRunning } from '../../client/operator-client.ts';

@@ -4,19 +4,19 @@
  * derived from the server's root key, so decrypting it requires the seal.
  */
 
-import { type Command, type CommandUnknownOpts, Option } from 'commander';
-import type { Proxies } from '../../../base/net/proxy.ts';
-import { type BackupKey, type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '../../../keys/seal/state.ts';
-import { refuseDevelopmentBucket } from '../../../server/durability/backup/inspect.ts';
+import { refuseDevelopmentBucket } from '@lockholm/backup/inspect';
 import {
   type ObjectStore,
   openCopyOfBucket,
   RepositoryCipher,
   refuseDevelopmentBackup,
-} from '../../../server/durability/backup/repositories.ts';
-import type { StoreHostSettings } from '../../../server/operator/unlisted-hosts.ts';
-import { BucketClient } from '../../../server/platform/bucket/client.ts';
-import { type BucketSettings, isBucketUrl } from '../../../server/platform/bucket/settings.ts';
+} from '@lockholm/backup/repositories';
+import type { Proxies } from '@lockholm/base/net/proxy';
+import { type BackupKey, type SealedRecoveryPoint, SHARES_TO_KEY_HOST } from '@lockholm/keys/seal/state';
+import type { StoreHostSettings } from '@lockholm/operator/unlisted-hosts';
+import { BucketClient } from '@lockholm/platform/bucket/client';
+import { type BucketSettings, isBucketUrl } from '@lockholm/platform/bucket/settings';
+import { type Command, type CommandUnknownOpts, Option } from 'commander';
 import { readText } from '../../client/approval-files.ts';
 import { decryptShares, type FindShares } from '../../client/seal-shares.ts';
 import { type Flags, givenFlags } from '../../program/program.ts';

@@ -1,5 +1,5 @@
 /** Describes the KMS keys whose material is missing from the backups of an HSM cluster. */
-import type { ShownSavedCluster } from '../../../server/services/cloudhsm/operator/saved-clusters.ts';
+import type { ShownSavedCluster } from '@lockholm/cloudhsm/operator/saved-clusters';
 
 /** The maximum number of key ids in a message. */
 const NAMED = 5;

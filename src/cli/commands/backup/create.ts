@@ -1,8 +1,8 @@
 /** `lockholm backup create`: has the running server write an on-demand backup, and waits for the result. */
 import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import type { BackupDescription } from '@lockholm/backup';
 import type { Command } from 'commander';
-import type { BackupDescription } from '../../../server/durability/backup/index.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';

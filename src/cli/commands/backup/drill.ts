@@ -1,14 +1,14 @@
 /**
  * `lockholm backup drill`: runs a restore drill, and prints its result. The drill, implemented in
- * server/processes/drill/, restores the backup into a temporary copy and checks that the data can be
+ * server/drill/, restores the backup into a temporary copy and checks that the data can be
  * decrypted.
  */
 import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import type { DrillOptions, DrillResult } from '@lockholm/server/drill/contract';
+import type { DrillCounts } from '@lockholm/server/drill-record';
 import { type Command, InvalidArgumentError } from 'commander';
-import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import type { DrillOptions, DrillResult } from '../../../server/processes/drill/contract.ts';
-import type { DrillCounts } from '../../../server/processes/drill-record.ts';
 import type { Flags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print, printFacts, printJson, quoteForShell } from '../../terminal/output.ts';

@@ -3,8 +3,8 @@
  * and writes a final recovery point, so a restore from that recovery point loses no change.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { printable } from '@lockholm/base/text/printable';
 import { type Command, InvalidArgumentError } from 'commander';
-import { printable } from '../../../base/text/printable.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';

@@ -1,13 +1,9 @@
 /** `lockholm backup init`: creates an empty repository for continuous backup, in a folder or a bucket. */
 import { dirname, resolve } from 'node:path';
+import { initBucketRepository, initRepository, newBackupId } from '@lockholm/backup/repositories';
+import { findOtherOwner } from '@lockholm/base/files/folder-owner';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import type { Command, CommandUnknownOpts } from 'commander';
-import { findOtherOwner } from '../../../base/files/folder-owner.ts';
-import {
-  initBucketRepository,
-  initRepository,
-  newBackupId,
-} from '../../../server/durability/backup/repositories.ts';
-import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { findInstalledFile } from '../../installation/layout.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';

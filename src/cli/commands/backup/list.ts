@@ -1,6 +1,7 @@
 /** `lockholm backup list`: prints the backups of which the server has a record. */
+
+import type { BackupDescription } from '@lockholm/backup';
 import type { Command } from 'commander';
-import type { BackupDescription } from '../../../server/durability/backup/index.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { print, printJson, printTable, quoteForShell } from '../../terminal/output.ts';

@@ -4,15 +4,15 @@
  */
 
 import { resolve } from 'node:path';
-import { InvalidArgumentError } from 'commander';
-import { messageOf } from '../../../base/errors.ts';
-import { NO_PROXIES, type Proxies } from '../../../base/net/proxy.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { NO_PROXIES, type Proxies } from '@lockholm/base/net/proxy';
 import {
   type BucketSettings,
   isBucketUrl,
   parseBucketUrl,
   parseEndpoint,
-} from '../../../server/platform/bucket/settings.ts';
+} from '@lockholm/platform/bucket/settings';
+import { InvalidArgumentError } from 'commander';
 import { Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 import { quoteForShell } from '../../terminal/output.ts';

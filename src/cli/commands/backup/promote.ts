@@ -2,8 +2,9 @@
  * `lockholm backup promote`: puts a restored server into production, and prints the steps that remain for its
  * accounts and key stores.
  */
+
+import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import type { Command } from 'commander';
-import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import {

@@ -1,9 +1,10 @@
 /**
  * `lockholm backup prune`: takes a new snapshot, and erases all earlier recovery points of the repository.
  */
+
+import { repeat } from '@lockholm/base/scheduling/repeat';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import type { Command } from 'commander';
-import { repeat } from '../../../base/scheduling/repeat.ts';
-import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';

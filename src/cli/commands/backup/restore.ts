@@ -5,11 +5,11 @@
  */
 import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
+import type { PendingRestore, RestoreResult } from '@lockholm/backup/restore';
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import { printable } from '@lockholm/base/text/printable';
 import type { Command } from 'commander';
 import { InvalidArgumentError } from 'commander';
-import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import { printable } from '../../../base/text/printable.ts';
-import type { PendingRestore, RestoreResult } from '../../../server/durability/backup/restore/index.ts';
 import { addStoreOptions } from '../../client/database.ts';
 import { filesBeside, findInstalledFile } from '../../installation/layout.ts';
 import { readAsRestored } from '../../installation/outdated-copy.ts';

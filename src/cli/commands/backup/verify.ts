@@ -2,9 +2,7 @@
  * `lockholm backup verify`: checks every file of a backup against its hash, without a running server. An
  * encrypted repository is also decrypted and authenticated if the user names the seal or the key host.
  */
-import type { Command } from 'commander';
-import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import { printable } from '../../../base/text/printable.ts';
+
 import {
   bucketRepository,
   folderRepository,
@@ -15,7 +13,10 @@ import {
   type VerifyResult,
   verifyBackup,
   verifyWithoutSeal,
-} from '../../../server/durability/backup/repositories.ts';
+} from '@lockholm/backup/repositories';
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import { printable } from '@lockholm/base/text/printable';
+import type { Command } from 'commander';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
 import { printFacts, printJson, printNotice } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';

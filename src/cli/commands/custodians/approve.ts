@@ -4,9 +4,9 @@
  */
 
 import { stat } from 'node:fs/promises';
+import { parseSignedFile } from '@lockholm/audit-verifier/approvals/signed-file';
+import { replaceFileDurably } from '@lockholm/base/files/durable-file';
 import type { Command } from 'commander';
-import { replaceFileDurably } from '../../../base/files/durable-file.ts';
-import { parseSignedFile } from '../../../verify/approvals/signed-file.ts';
 import { formatFile, readText } from '../../client/approval-files.ts';
 import { signFile } from '../../client/approval-signing.ts';
 import { addServerOptions } from '../../program/program.ts';

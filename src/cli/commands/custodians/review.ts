@@ -4,11 +4,11 @@
  * signed request.
  */
 
+import type { ApprovedAction } from '@lockholm/audit-verifier/approvals/actions';
+import type { SignedFile } from '@lockholm/audit-verifier/approvals/signed-file';
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import { isReviewOverdue, needsReview } from '@lockholm/platform/service/custodians/actions';
 import { type Command, Option } from 'commander';
-import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import { isReviewOverdue, needsReview } from '../../../server/platform/service/custodians/actions.ts';
-import type { ApprovedAction } from '../../../verify/approvals/actions.ts';
-import type { SignedFile } from '../../../verify/approvals/signed-file.ts';
 import { createFile } from '../../client/approval-files.ts';
 import { fetchCustodians, showFile } from '../../client/approval-request.ts';
 import { signFile } from '../../client/approval-signing.ts';

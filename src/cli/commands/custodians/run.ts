@@ -3,10 +3,10 @@
  * actions) have signed, or a reviewer's signed finding on a completed action, and shows the result.
  */
 
+import { parseSignedFile, type SignedFile } from '@lockholm/audit-verifier/approvals/signed-file';
+import { needsReview } from '@lockholm/platform/service/custodians/actions';
+import type { OperatorName, OperatorOutput } from '@lockholm/platform/service/operator/api';
 import type { Command } from 'commander';
-import { needsReview } from '../../../server/platform/service/custodians/actions.ts';
-import type { OperatorName, OperatorOutput } from '../../../server/platform/service/operator/api.ts';
-import { parseSignedFile, type SignedFile } from '../../../verify/approvals/signed-file.ts';
 import { readText } from '../../client/approval-files.ts';
 import { howToRun } from '../../client/approval-request.ts';
 import { callUnchecked } from '../../client/operator-client.ts';

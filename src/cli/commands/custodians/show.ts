@@ -1,9 +1,9 @@
 /** `lockholm custodians show`: prints the server's rules for multi-party approval. */
 
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import { rulesText, settingsText } from '@lockholm/operator/custodians/descriptions';
+import { needsReview } from '@lockholm/platform/service/custodians/actions';
 import type { Command } from 'commander';
-import { isoTime } from '../../../base/aws/operator-shapes.ts';
-import { rulesText, settingsText } from '../../../server/operator/custodians/descriptions.ts';
-import { needsReview } from '../../../server/platform/service/custodians/actions.ts';
 import { fetchCustodians } from '../../client/approval-request.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { print, printFacts, printJson } from '../../terminal/output.ts';

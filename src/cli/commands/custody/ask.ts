@@ -3,17 +3,17 @@
  * would prevent it.
  */
 
-import { type Command, Option } from 'commander';
 import {
   type AskCustodyResponse,
   type ExplainCustodyResponse,
   whatIfValues,
-} from '../../../base/aws/shapes/lockholm.ts';
-import { parseStep } from '../../../base/text/next-step.ts';
-import { printable } from '../../../base/text/printable.ts';
-import { paragraph } from '../../../base/text/text-layout.ts';
-import { answerParagraphs, levelStyles } from '../../../custody/levels.ts';
-import { pathBlocks, questionLine, stepLines } from '../../../server/custody/present/terminal.ts';
+} from '@lockholm/base/aws/shapes/lockholm';
+import { parseStep } from '@lockholm/base/text/next-step';
+import { printable } from '@lockholm/base/text/printable';
+import { paragraph } from '@lockholm/base/text/text-layout';
+import { pathBlocks, questionLine, stepLines } from '@lockholm/custody-report/present/terminal';
+import { answerParagraphs, levelStyles } from '@lockholm/custody-rules/levels';
+import { type Command, Option } from 'commander';
 import { withTarget } from '../../client/command-line.ts';
 import { addCustodyOptions, callCustody } from '../../client/custody-connection.ts';
 import { namesOf, type OptionsOf } from '../../terminal/options.ts';

@@ -5,13 +5,13 @@
  * organizations.
  */
 
+import type { CompareEncryptionResponse } from '@lockholm/base/aws/shapes/lockholm';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { paragraph } from '@lockholm/base/text/text-layout';
+import { limitLines, mergedAnswerTable } from '@lockholm/custody-report/present/terminal';
+import { firstConcern, groupByAnswers, WHY_HSMS_DO_NOT_HELP } from '@lockholm/custody-rules/levels';
+import { isUndeclared, setUpText } from '@lockholm/custody-rules/set-up-text';
 import type { Command } from 'commander';
-import type { CompareEncryptionResponse } from '../../../base/aws/shapes/lockholm.ts';
-import { FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { paragraph } from '../../../base/text/text-layout.ts';
-import { firstConcern, groupByAnswers, WHY_HSMS_DO_NOT_HELP } from '../../../custody/levels.ts';
-import { isUndeclared, setUpText } from '../../../custody/set-up-text.ts';
-import { limitLines, mergedAnswerTable } from '../../../server/custody/present/terminal.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { withTarget } from '../../client/command-line.ts';
 import { type CustodyOptions, callCustody, isTenant } from '../../client/custody-connection.ts';

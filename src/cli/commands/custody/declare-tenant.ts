@@ -4,8 +4,8 @@
  * provider of its own HSM machines.
  */
 
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { OWN_HARDWARE, YOUR_COUNTRIES } from '../../../custody/jurisdictions.ts';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { OWN_HARDWARE, YOUR_COUNTRIES } from '@lockholm/custody-rules/jurisdictions';
 import { ApiClient } from '../../client/api-client.ts';
 import type { TaskOptions } from '../../client/task.ts';
 import { type Answers, answered, jurisdictionsIn } from '../../declarations/answers.ts';

@@ -6,15 +6,15 @@
 
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { processUser } from '@lockholm/base/processes/process-user';
+import { listOf } from '@lockholm/base/text/comma-list';
+import { OPERATOR, TENANT } from '@lockholm/custody-rules/facts';
+import { COMPANY_COUNTRIES, OWN_HARDWARE, YOUR_COUNTRIES } from '@lockholm/custody-rules/jurisdictions';
+import { OWNER } from '@lockholm/custody-rules/names';
+import { machineKinds } from '@lockholm/platform/machines/kinds';
+import { loadSettings } from '@lockholm/settings/settings';
 import { type Command, Option } from 'commander';
-import { FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { processUser } from '../../../base/processes/process-user.ts';
-import { listOf } from '../../../base/text/comma-list.ts';
-import { OPERATOR, TENANT } from '../../../custody/facts.ts';
-import { COMPANY_COUNTRIES, OWN_HARDWARE, YOUR_COUNTRIES } from '../../../custody/jurisdictions.ts';
-import { OWNER } from '../../../custody/names.ts';
-import { machineKinds } from '../../../server/platform/machines/kinds.ts';
-import { loadSettings } from '../../../server/settings/settings.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';
 import { findFileToChange } from '../../client/file-to-change.ts';

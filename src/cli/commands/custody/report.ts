@@ -4,25 +4,25 @@
  */
 
 import { resolve } from 'node:path';
-import type { Command } from 'commander';
-import { replaceFileDurably } from '../../../base/files/durable-file.ts';
-import { printable } from '../../../base/text/printable.ts';
-import { isSafe } from '../../../custody/levels.ts';
-import { TABLE_LIMIT } from '../../../custody/limits.ts';
+import { replaceFileDurably } from '@lockholm/base/files/durable-file';
+import { printable } from '@lockholm/base/text/printable';
 import {
   assumptionNotes,
   summaryText,
   withDistinctAliases,
   worstParty,
-} from '../../../server/custody/present/terminal.ts';
+} from '@lockholm/custody-report/present/terminal';
 import {
   breachesOf,
   type Condition,
   ConditionError,
   parseCondition,
   reportPage,
-} from '../../../server/custody/report-analysis.ts';
-import { isHostingAssumed, packReport, type Report } from '../../../server/custody/report-format.ts';
+} from '@lockholm/custody-report/report-analysis';
+import { isHostingAssumed, packReport, type Report } from '@lockholm/custody-report/report-format';
+import { isSafe } from '@lockholm/custody-rules/levels';
+import { TABLE_LIMIT } from '@lockholm/custody-rules/limits';
+import type { Command } from 'commander';
 import { commandLine, type Target } from '../../client/command-line.ts';
 import { addCustodyOptions, type CustodyOptions, callCustody } from '../../client/custody-connection.ts';
 import { fetchReport } from '../../client/custody-report.ts';

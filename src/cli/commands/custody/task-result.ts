@@ -3,8 +3,8 @@
  * report's summary of who can read that resource.
  */
 import { existsSync } from 'node:fs';
-import { hasProfileVariable, profileNameOf } from '../../../base/aws/profiles/resolve.ts';
-import { messageOf } from '../../../base/errors.ts';
+import { hasProfileVariable, profileNameOf } from '@lockholm/aws-profiles/resolve';
+import { messageOf } from '@lockholm/base/errors';
 import { loadProfile } from '../../client/api-profile.ts';
 import type { TaskOptions, TaskResult } from '../../client/task.ts';
 import { print, printJson, printNotice } from '../../terminal/output.ts';

@@ -1,7 +1,7 @@
 /** Formats the custody report for a terminal. */
 
-import { formatReport } from '../../../server/custody/present/terminal.ts';
-import type { Report } from '../../../server/custody/report-format.ts';
+import { formatReport } from '@lockholm/custody-report/present/terminal';
+import type { Report } from '@lockholm/custody-report/report-format';
 import { type Target, withTarget } from '../../client/command-line.ts';
 import { theftText } from './theft-text.ts';
 

@@ -2,11 +2,11 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { printable, unpadded } from '../../../base/text/printable.ts';
-import { paragraph, wrapText } from '../../../base/text/text-layout.ts';
-import { describeFinishedList } from '../../../server/custody/present/terminal.ts';
-import type { TheftReport } from '../../../server/custody/report-format.ts';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { printable, unpadded } from '@lockholm/base/text/printable';
+import { paragraph, wrapText } from '@lockholm/base/text/text-layout';
+import { describeFinishedList } from '@lockholm/custody-report/present/terminal';
+import type { TheftReport } from '@lockholm/custody-report/report-format';
 import { USE_RECOVERY_CREDENTIALS } from '../../client/api-profile.ts';
 import { type Target, withTarget } from '../../client/command-line.ts';
 import { isTenant } from '../../client/custody-connection.ts';

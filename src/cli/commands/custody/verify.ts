@@ -4,17 +4,17 @@
  */
 
 import { readFile } from 'node:fs/promises';
-import type { Command } from 'commander';
-import { countedEntries } from '../../../base/text/counted.ts';
-import { parseVerifierKey } from '../../../base/tlog/note.ts';
-import { checkpointAge, withDistinctAliases } from '../../../server/custody/present/terminal.ts';
+import { requireCosignatures } from '@lockholm/audit-verifier/log/witnesses';
+import { countedEntries } from '@lockholm/base/text/counted';
+import { parseVerifierKey } from '@lockholm/base/tlog/note';
+import { checkpointAge, withDistinctAliases } from '@lockholm/custody-report/present/terminal';
 import {
   mergePages,
   packReport,
   parseSignedReport,
   verifySignedReport,
-} from '../../../server/custody/report-format.ts';
-import { requireCosignatures } from '../../../verify/log/witnesses.ts';
+} from '@lockholm/custody-report/report-format';
+import type { Command } from 'commander';
 import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printFacts, printJson } from '../../terminal/output.ts';
 import { addTrustOptions, failCheck, parseTrust, UNPINNED } from '../audit/trust.ts';

@@ -4,10 +4,10 @@
  */
 
 import { resolve } from 'node:path';
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
+import { type Mode, modes } from '@lockholm/keys/hsm/protocol/values';
+import { HSM_PASSWORD } from '@lockholm/settings/hsm-variables';
 import type { Command } from 'commander';
-import type { HsmConnection } from '../../../keys/hsm/client/index.ts';
-import { type Mode, modes } from '../../../keys/hsm/protocol/values.ts';
-import { HSM_PASSWORD } from '../../../server/settings/hsm-variables.ts';
 import { type Answer, setAnswerAction } from '../../hsm-client/answer.ts';
 import { savePin } from '../../hsm-client/cluster-key-pins.ts';
 import { updateClusterProfile } from '../../hsm-client/cluster-profile.ts';

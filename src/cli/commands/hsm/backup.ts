@@ -1,8 +1,8 @@
 /** `lockholm hsm backup`: has the server back up its unlocked HSM clusters now. */
 
+import type { ShownSavedCluster } from '@lockholm/cloudhsm/operator/saved-clusters';
+import { HSM_CLUSTER_ID } from '@lockholm/settings/hsm-variables';
 import { type Command, Option } from 'commander';
-import type { ShownSavedCluster } from '../../../server/services/cloudhsm/operator/saved-clusters.ts';
-import { HSM_CLUSTER_ID } from '../../../server/settings/hsm-variables.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { type Answer, setAnswerAction } from '../../hsm-client/answer.ts';
 import { addServerOptions } from '../../program/program.ts';

@@ -3,12 +3,12 @@
  * cannot be authenticated.
  */
 
+import { addressText } from '@lockholm/base/net/address';
+import { HsmConnection } from '@lockholm/keys/hsm/client';
+import { expiryOf, identityFingerprint } from '@lockholm/keys/hsm/protocol/chain';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { hsmStates, modes } from '@lockholm/keys/hsm/protocol/values';
 import type { Command } from 'commander';
-import { addressText } from '../../../base/net/address.ts';
-import { HsmConnection } from '../../../keys/hsm/client/index.ts';
-import { expiryOf, identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
-import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
-import { hsmStates, modes } from '../../../keys/hsm/protocol/values.ts';
 import { type Answer, setAnswerAction } from '../../hsm-client/answer.ts';
 import { expiryText, expiryWarning } from '../../hsm-client/certificate-expiry.ts';
 import { connectToHsm } from '../../hsm-client/connect.ts';

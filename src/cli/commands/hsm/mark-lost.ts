@@ -3,8 +3,8 @@
  * steps that mark all HSMs of a tenant's machine as lost. See docs/internals/decisions/lost-hsms.md.
  */
 
+import * as model from '@lockholm/base/aws/shapes/lockholm';
 import type { Command } from 'commander';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions, type TaskOptions } from '../../client/task.ts';

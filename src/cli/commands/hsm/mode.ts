@@ -3,8 +3,8 @@
  * automatically after a restart.
  */
 
+import { type Mode, modes } from '@lockholm/keys/hsm/protocol/values';
 import { type Command, InvalidArgumentError } from 'commander';
-import { type Mode, modes } from '../../../keys/hsm/protocol/values.ts';
 import { setChangeAction } from '../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../hsm-client/login.ts';
 import { offlineMembers } from '../../hsm-client/unreached.ts';

@@ -3,8 +3,8 @@
  * altered.
  */
 
+import { type TamperAnswer, tamperAnswers } from '@lockholm/keys/hsm/protocol/values';
 import { type Command, InvalidArgumentError } from 'commander';
-import { type TamperAnswer, tamperAnswers } from '../../../keys/hsm/protocol/values.ts';
 import { setChangeAction } from '../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../hsm-client/login.ts';
 import { offlineMembers } from '../../hsm-client/unreached.ts';

@@ -1,10 +1,10 @@
 /** `lockholm hsm unlock`: unlocks a cluster's HSMs with the unlock code after a restart or a restore. */
 
+import { checkUnlockCode, unlock } from '@lockholm/keys/hsm/client/unlock';
+import { HsmError, type HsmErrorCode } from '@lockholm/keys/hsm/protocol/errors';
+import { hsmStates } from '@lockholm/keys/hsm/protocol/values';
+import { HSM_UNLOCK_CODE } from '@lockholm/settings/hsm-variables';
 import type { Command } from 'commander';
-import { checkUnlockCode, unlock } from '../../../keys/hsm/client/unlock.ts';
-import { HsmError, type HsmErrorCode } from '../../../keys/hsm/protocol/errors.ts';
-import { hsmStates } from '../../../keys/hsm/protocol/values.ts';
-import { HSM_UNLOCK_CODE } from '../../../server/settings/hsm-variables.ts';
 import { type Answer, setAnswerAction } from '../../hsm-client/answer.ts';
 import { askForIdentity } from '../../hsm-client/ask-identity.ts';
 import { type ConnectedHsm, withEachHsm } from '../../hsm-client/connect.ts';

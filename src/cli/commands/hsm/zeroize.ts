@@ -1,7 +1,7 @@
 /** `lockholm hsm zeroize`: erases the keys and users of one HSM. */
 
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { Command } from 'commander';
-import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
 import { setAnswerAction } from '../../hsm-client/answer.ts';
 import { findLocalCluster } from '../../hsm-client/cluster-profile.ts';
 import { connectToHsm, withHsmAt } from '../../hsm-client/connect.ts';

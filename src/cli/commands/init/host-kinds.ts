@@ -1,6 +1,6 @@
 /** The flags of `lockholm init --as` for each kind of host, and the function that prepares its setup. */
 
-import type { KindName } from '../../../server/platform/machines/names.ts';
+import type { KindName } from '@lockholm/platform/machines/names';
 import { prepareHsmHost, prepareKeyHost, prepareVolumeHost } from '../../setup/host/kinds.ts';
 import type { HostPlan, SetUp } from '../../setup/host/plan.ts';
 import type { MachineOptions } from './host-options.ts';

@@ -8,9 +8,9 @@
  */
 
 import { join, resolve } from 'node:path';
+import { type KindName, kindNames } from '@lockholm/platform/machines/names';
 import type { CommandUnknownOpts } from 'commander';
 import { type Command, Option } from 'commander';
-import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';
 import type { FindShares } from '../../client/seal-shares.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
 import { OFF_SITE_BACKUP } from '../../off-site-backup/code.ts';

@@ -8,12 +8,12 @@
  * the HSMs again, and lose the requests that are waiting for the approval of the HSMs' administrators.
  */
 import { join } from 'node:path';
-import { assertDefined } from '../../../base/ids.ts';
-import { readPresharedKey } from '../../../keys/hosts/preshared-key.ts';
-import { writeBackupTarget } from '../../../keys/hsm-host/backup-target.ts';
-import { hostAndPort } from '../../../server/processes/startup/endpoint.ts';
-import { inspectHostFolder } from '../../../server/processes/supervisor/serve-hsms.ts';
-import { listenAddress } from '../../../server/settings/parsers.ts';
+import { assertDefined } from '@lockholm/base/ids';
+import { readPresharedKey } from '@lockholm/keys/hosts/preshared-key';
+import { writeBackupTarget } from '@lockholm/keys/hsm-host/backup-target';
+import { hostAndPort } from '@lockholm/server/startup/endpoint';
+import { inspectHostFolder } from '@lockholm/server/supervisor/serve-hsms';
+import { listenAddress } from '@lockholm/settings/parsers';
 import { providerIn } from '../../declarations/provider.ts';
 import type { AddOptions } from '../../enrollment/tenant-host.ts';
 import {

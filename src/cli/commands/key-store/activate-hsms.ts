@@ -2,14 +2,14 @@
  * Makes every HSM of a cluster active. It unlocks the HSMs that are locked or restored, and approves the new
  * HSMs that are waiting to join.
  */
-import type * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
-import type { TcpAddress } from '../../../base/net/address.ts';
-import { addressText } from '../../../base/net/address.ts';
-import { HsmConnection } from '../../../keys/hsm/client/index.ts';
-import { unlock } from '../../../keys/hsm/client/unlock.ts';
-import { identityFingerprint } from '../../../keys/hsm/protocol/chain.ts';
-import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
-import { type HsmState, hsmStates } from '../../../keys/hsm/protocol/values.ts';
+import type * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
+import type { TcpAddress } from '@lockholm/base/net/address';
+import { addressText } from '@lockholm/base/net/address';
+import { HsmConnection } from '@lockholm/keys/hsm/client';
+import { unlock } from '@lockholm/keys/hsm/client/unlock';
+import { identityFingerprint } from '@lockholm/keys/hsm/protocol/chain';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { type HsmState, hsmStates } from '@lockholm/keys/hsm/protocol/values';
 import type { ApiClient } from '../../client/api-client.ts';
 import { poll, showStep } from '../../client/task.ts';
 import { adviseOnError } from '../../hsm-client/advice.ts';

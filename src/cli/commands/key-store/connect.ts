@@ -1,7 +1,7 @@
 /** `lockholm key-store connect`: connects a custom key store, so that KMS can use its keys. */
 
+import * as kms from '@lockholm/base/aws/shapes/kms';
 import type { Command } from 'commander';
-import * as kms from '../../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { abandonTask, addTaskOptions, showStep, withTaskLock } from '../../client/task.ts';
 import { type AsAdmin, adminSessions, resetKmsUser } from '../../hsm-client/cluster.ts';

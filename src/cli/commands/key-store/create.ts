@@ -7,9 +7,9 @@
 import { existsSync } from 'node:fs';
 import { access, constants, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
+import * as kms from '@lockholm/base/aws/shapes/kms';
 import type { Command } from 'commander';
-import { secretsTagCommand } from '../../../base/aws/secrets-tag.ts';
-import * as kms from '../../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
 import { addTaskOptions, showStep, withTaskLock } from '../../client/task.ts';

@@ -3,10 +3,10 @@
  * docs/kms/external-key-stores.md.
  */
 import { readFile } from 'node:fs/promises';
+import * as kms from '@lockholm/base/aws/shapes/kms';
+import { messageOf } from '@lockholm/base/errors';
+import { assertDefined } from '@lockholm/base/ids';
 import { InvalidArgumentError, Option } from 'commander';
-import * as kms from '../../../base/aws/shapes/kms.ts';
-import { messageOf } from '../../../base/errors.ts';
-import { assertDefined } from '../../../base/ids.ts';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { ignoreError, type TaskOptions } from '../../client/task.ts';

@@ -3,10 +3,10 @@
  * certificates.
  */
 
+import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
+import type { CustomKeyStoresListEntry as Store } from '@lockholm/base/aws/shapes/kms';
+import { expiryOf } from '@lockholm/keys/hsm/protocol/chain';
 import type { Command } from 'commander';
-import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
-import type { CustomKeyStoresListEntry as Store } from '../../../base/aws/shapes/kms.ts';
-import { expiryOf } from '../../../keys/hsm/protocol/chain.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions, allPages, ignoreError } from '../../client/task.ts';

@@ -3,9 +3,9 @@
  * administrator's password) and its HSMs.
  */
 
+import { secretsLocations } from '@lockholm/base/aws/secrets-tag';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { Option } from 'commander';
-import { secretsLocations } from '../../../base/aws/secrets-tag.ts';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
 import type { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { ignoreError } from '../../client/task.ts';

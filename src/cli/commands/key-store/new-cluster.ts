@@ -10,16 +10,16 @@
 import { existsSync } from 'node:fs';
 import { readFile, rename } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { DEVICE_TAG } from '../../../base/aws/device-tag.ts';
-import { SECRETS_TAG } from '../../../base/aws/secrets-tag.ts';
-import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
-import { identitiesIn } from '../../../base/crypto/age.ts';
-import { readFileIfExists, syncFolder } from '../../../base/files/durable-file.ts';
-import { assertDefined } from '../../../base/ids.ts';
-import { addressText } from '../../../base/net/address.ts';
-import { certifyCluster } from '../../../keys/hsm/client/one-time-ca.ts';
-import { publicKeyOfCode } from '../../../keys/hsm/client/unlock.ts';
-import { hsmStates, modes } from '../../../keys/hsm/protocol/values.ts';
+import { DEVICE_TAG } from '@lockholm/base/aws/device-tag';
+import { SECRETS_TAG } from '@lockholm/base/aws/secrets-tag';
+import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
+import { identitiesIn } from '@lockholm/base/crypto/age';
+import { readFileIfExists, syncFolder } from '@lockholm/base/files/durable-file';
+import { assertDefined } from '@lockholm/base/ids';
+import { addressText } from '@lockholm/base/net/address';
+import { certifyCluster } from '@lockholm/keys/hsm/client/one-time-ca';
+import { publicKeyOfCode } from '@lockholm/keys/hsm/client/unlock';
+import { hsmStates, modes } from '@lockholm/keys/hsm/protocol/values';
 import type { ApiClient } from '../../client/api-client.ts';
 import { allPages, showStep } from '../../client/task.ts';
 import {

@@ -9,17 +9,17 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { decryptBytes } from '../../../base/crypto/age.ts';
+import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { decryptBytes } from '@lockholm/base/crypto/age';
 import {
   checkBackup,
   checkBackupHeader,
   clusterOfBackup,
   FormatVersionError,
-} from '../../../keys/hsm/client/backup.ts';
-import { parseCertificate } from '../../../keys/hsm/protocol/chain.ts';
-import { HsmError } from '../../../keys/hsm/protocol/errors.ts';
+} from '@lockholm/keys/hsm/client/backup';
+import { parseCertificate } from '@lockholm/keys/hsm/protocol/chain';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { ApiClient } from '../../client/api-client.ts';
 import { allPages } from '../../client/task.ts';
 import { Failure } from '../../terminal/failure.ts';

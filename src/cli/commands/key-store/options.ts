@@ -1,5 +1,5 @@
 /** The options of `key-store connect` and `key-store create`, which the steps of those commands read. */
-import { HSM_PASSWORD } from '../../../server/settings/hsm-variables.ts';
+import { HSM_PASSWORD } from '@lockholm/settings/hsm-variables';
 import type { TaskOptions } from '../../client/task.ts';
 import { ADMIN } from '../../hsm-client/cluster-profile.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';

@@ -12,12 +12,12 @@
 
 import { rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { SECRETS_TAG, secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
+import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { addressText } from '@lockholm/base/net/address';
+import { retry } from '@lockholm/base/scheduling/retry';
 import type { Command } from 'commander';
-import { SECRETS_TAG, secretsTagCommand } from '../../../base/aws/secrets-tag.ts';
-import * as cloudhsm from '../../../base/aws/shapes/cloudhsmv2.ts';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { addressText } from '../../../base/net/address.ts';
-import { retry } from '../../../base/scheduling/retry.ts';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
 import { addTaskOptions, showStep, type TaskOptions, withTaskLock } from '../../client/task.ts';

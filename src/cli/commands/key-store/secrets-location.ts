@@ -4,8 +4,8 @@
  */
 
 import { lookup } from 'node:dns/promises';
-import type { SecretsLocation } from '../../../base/aws/secrets-tag.ts';
-import { isOwnAddress } from '../../../keys/hsm-host/own-address.ts';
+import type { SecretsLocation } from '@lockholm/base/aws/secrets-tag';
+import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 
 /**

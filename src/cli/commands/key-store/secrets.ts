@@ -4,10 +4,10 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { developmentDataMessage } from '../../../base/development-data.ts';
-import { readFileIfExists } from '../../../base/files/durable-file.ts';
-import { checkUnlockCode } from '../../../keys/hsm/client/unlock.ts';
-import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '../../../server/settings/hsm-variables.ts';
+import { developmentDataMessage } from '@lockholm/base/development-data';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { checkUnlockCode } from '@lockholm/keys/hsm/client/unlock';
+import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '@lockholm/settings/hsm-variables';
 import { ADMIN, anchorPath } from '../../hsm-client/cluster-profile.ts';
 import { type RecoveryKey, readRecoveryKey, recoveryKeysIn } from '../../hsm-client/recovery-key.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';

@@ -1,7 +1,7 @@
 /** Finds and disconnects custom key stores. */
 
-import * as kms from '../../../base/aws/shapes/kms.ts';
-import { assertDefined } from '../../../base/ids.ts';
+import * as kms from '@lockholm/base/aws/shapes/kms';
+import { assertDefined } from '@lockholm/base/ids';
 import type { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { allPages, ignoreError, poll, showStep, type TaskResult } from '../../client/task.ts';

@@ -4,11 +4,11 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { defaultKeyPolicy } from '@lockholm/base/aws/default-key-policy';
+import { administratorActions, userActions } from '@lockholm/base/aws/key-roles';
+import * as kms from '@lockholm/base/aws/shapes/kms';
+import { assertDefined } from '@lockholm/base/ids';
 import { InvalidArgumentError } from 'commander';
-import { defaultKeyPolicy } from '../../../base/aws/default-key-policy.ts';
-import { administratorActions, userActions } from '../../../base/aws/key-roles.ts';
-import * as kms from '../../../base/aws/shapes/kms.ts';
-import { assertDefined } from '../../../base/ids.ts';
 import { type ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { withTarget } from '../../client/command-line.ts';
 import { aliasTaken, type Key } from '../../client/named-key.ts';

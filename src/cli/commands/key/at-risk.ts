@@ -1,10 +1,10 @@
 /** Shows the keys at risk for `lockholm key list`, and implements `lockholm key acknowledge`. */
 
+import { describeRisk, foreignKeyAdvice, UNCHECKED_RESOURCES } from '@lockholm/base/aws/keys-at-risk';
+import * as lockholm from '@lockholm/base/aws/shapes/lockholm';
+import { counted } from '@lockholm/base/text/counted';
+import { wrapText } from '@lockholm/base/text/text-layout';
 import type { Command } from 'commander';
-import { describeRisk, foreignKeyAdvice, UNCHECKED_RESOURCES } from '../../../base/aws/keys-at-risk.ts';
-import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
-import { counted } from '../../../base/text/counted.ts';
-import { wrapText } from '../../../base/text/text-layout.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { type Target, withTarget } from '../../client/command-line.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';

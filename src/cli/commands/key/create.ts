@@ -1,8 +1,8 @@
 /** `lockholm key create`: creates a symmetric KMS key with an alias, optionally in a custom key store. */
 
+import * as kms from '@lockholm/base/aws/shapes/kms';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import * as kms from '../../../base/aws/shapes/kms.ts';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { parseAlias } from '../../client/key-alias.ts';
 import { aliasTaken, createNamedKey, type KeyPlan } from '../../client/named-key.ts';

@@ -1,8 +1,8 @@
 /** `lockholm key import`: imports the user's own key material into a KMS key with an alias (BYOK). */
 
+import { isKeyPair, keySpecs } from '@lockholm/base/aws/key-specs';
+import type { KeySpec, KeyUsageType } from '@lockholm/base/aws/shapes/kms';
 import { type Command, Option } from 'commander';
-import { isKeyPair, keySpecs } from '../../../base/aws/key-specs.ts';
-import type { KeySpec, KeyUsageType } from '../../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
 import { parseAlias } from '../../client/key-alias.ts';

@@ -1,5 +1,5 @@
-import type { InventoryEntry } from '../../../base/aws/shapes/lockholm.ts';
-import { DAY_MS } from '../../../base/clock.ts';
+import type { InventoryEntry } from '@lockholm/base/aws/shapes/lockholm';
+import { DAY_MS } from '@lockholm/base/clock';
 
 type Match = 'yes' | 'no' | 'unknown';
 

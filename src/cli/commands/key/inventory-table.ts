@@ -1,8 +1,8 @@
 /** Formats the table of `lockholm key list`. A key takes two lines, to fit 100 columns. */
 
-import { hasStoredData } from '../../../base/aws/keys-at-risk.ts';
-import type { CustomKeyStoresListEntry } from '../../../base/aws/shapes/kms.ts';
-import type { InventoryEntry } from '../../../base/aws/shapes/lockholm.ts';
+import { hasStoredData } from '@lockholm/base/aws/keys-at-risk';
+import type { CustomKeyStoresListEntry } from '@lockholm/base/aws/shapes/kms';
+import type { InventoryEntry } from '@lockholm/base/aws/shapes/lockholm';
 
 export type ListedKey = InventoryEntry & { readonly Aliases: readonly string[] };
 type Details = NonNullable<InventoryEntry['Details']>;

@@ -3,10 +3,10 @@
  * looked up first.
  */
 
+import { dependencyOf, notesOf } from '@lockholm/base/aws/key-dependents';
+import * as kms from '@lockholm/base/aws/shapes/kms';
+import * as lockholm from '@lockholm/base/aws/shapes/lockholm';
 import { type Command, InvalidArgumentError } from 'commander';
-import { dependencyOf, notesOf } from '../../../base/aws/key-dependents.ts';
-import * as kms from '../../../base/aws/shapes/kms.ts';
-import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';

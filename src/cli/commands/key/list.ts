@@ -1,10 +1,10 @@
 /** `lockholm key list`: shows the inventory of the account's KMS keys, and warns about keys at risk. */
 
+import * as kms from '@lockholm/base/aws/shapes/kms';
+import * as lockholm from '@lockholm/base/aws/shapes/lockholm';
+import { counted } from '@lockholm/base/text/counted';
+import { AUDIT_POLICY_NAME } from '@lockholm/policy/own-actions';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import * as kms from '../../../base/aws/shapes/kms.ts';
-import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
-import { counted } from '../../../base/text/counted.ts';
-import { AUDIT_POLICY_NAME } from '../../../policy/own-actions.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { adviceOn } from '../../client/named-key.ts';
 import { addTaskOptions, allPages, ignoreError } from '../../client/task.ts';

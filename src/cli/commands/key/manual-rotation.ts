@@ -1,6 +1,6 @@
 /** Explains *manual rotation*, which replaces a key that cannot rotate in place by a new key. */
 
-import * as kms from '../../../base/aws/shapes/kms.ts';
+import * as kms from '@lockholm/base/aws/shapes/kms';
 import type { ApiClient } from '../../client/api-client.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
 import type { Key } from '../../client/named-key.ts';

@@ -1,8 +1,8 @@
 /** `lockholm key reimport`: imports a key's existing material again, with a new expiry. */
 
+import { isKeyPair } from '@lockholm/base/aws/key-specs';
+import { DAY_MS } from '@lockholm/base/clock';
 import { type Command, InvalidArgumentError } from 'commander';
-import { isKeyPair } from '../../../base/aws/key-specs.ts';
-import { DAY_MS } from '../../../base/clock.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';

@@ -3,8 +3,8 @@
  * access and which answers of the custody report would get worse, and asks for confirmation.
  */
 
-import { needsConsent, previewLines, previewRequest } from '../../../base/aws/rekey.ts';
-import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
+import { needsConsent, previewLines, previewRequest } from '@lockholm/base/aws/rekey';
+import * as lockholm from '@lockholm/base/aws/shapes/lockholm';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
 import type { TaskOptions } from '../../client/task.ts';

@@ -3,11 +3,11 @@
  * The server does the work, one page of objects per request. See docs/storage/re-encrypting-a-bucket.md.
  */
 
+import { retryWhilePaused } from '@lockholm/base/aws/backup-pause';
+import { isComplete, type RequestPage, rekeyLines, rekeyRequest, runRekey } from '@lockholm/base/aws/rekey';
+import { exponentialBackoff, retry } from '@lockholm/base/scheduling/retry';
+import { parseLongXml, type XmlNode } from '@lockholm/platform/api/rest-xml/xml';
 import type { Command } from 'commander';
-import { retryWhilePaused } from '../../../base/aws/backup-pause.ts';
-import { isComplete, type RequestPage, rekeyLines, rekeyRequest, runRekey } from '../../../base/aws/rekey.ts';
-import { exponentialBackoff, retry } from '../../../base/scheduling/retry.ts';
-import { parseLongXml, type XmlNode } from '../../../server/platform/api/rest-xml/xml.ts';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { commandLine } from '../../client/command-line.ts';

@@ -7,9 +7,9 @@
  * material of which the user has no copy.
  */
 
+import { MAX_ON_DEMAND_ROTATIONS } from '@lockholm/base/aws/key-specs';
+import * as kms from '@lockholm/base/aws/shapes/kms';
 import type { Command } from 'commander';
-import { MAX_ON_DEMAND_ROTATIONS } from '../../../base/aws/key-specs.ts';
-import * as kms from '../../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
 import { KEY_HELP, parseKeyArgument } from '../../client/key-alias.ts';

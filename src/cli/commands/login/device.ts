@@ -2,8 +2,9 @@
  * Signs in at an identity provider with the OAuth device flow (RFC 8628), in which the user enters a code in
  * a browser on another machine.
  */
+
+import { printable } from '@lockholm/base/text/printable';
 import * as client from 'openid-client';
-import { printable } from '../../../base/text/printable.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { type Connection, createProof, runFlow } from './provider.ts';

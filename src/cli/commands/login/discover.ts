@@ -3,14 +3,12 @@
  * Every value is validated before it reaches a file or the terminal. See docs/internals/formats/sign-in.md.
  */
 import { hash, type X509Certificate } from 'node:crypto';
-import type { Static, TSchema } from 'typebox';
-import { Check } from 'typebox/value';
-import { certificatesIn } from '../../../base/files/trust/validity.ts';
-import { asConnectionError } from '../../../base/net/connection-error.ts';
-import { createFetch } from '../../../base/net/fetch.ts';
-import { crossesNetworkInPlaintext } from '../../../base/net/loopback.ts';
-import { commandRoute } from '../../../base/net/outgoing.ts';
-import { onlyCertificates } from '../../../server/operator/accounts/join-file.ts';
+import { certificatesIn } from '@lockholm/base/files/trust/validity';
+import { asConnectionError } from '@lockholm/base/net/connection-error';
+import { createFetch } from '@lockholm/base/net/fetch';
+import { crossesNetworkInPlaintext } from '@lockholm/base/net/loopback';
+import { commandRoute } from '@lockholm/base/net/outgoing';
+import { onlyCertificates } from '@lockholm/operator/accounts/join-file';
 import {
   DISCOVERY_PATH,
   type Discovery,
@@ -19,7 +17,9 @@ import {
   type Roles,
   refusalSchema,
   rolesSchema,
-} from '../../../server/processes/api-process/sign-in/documents.ts';
+} from '@lockholm/server/api-process/sign-in/documents';
+import type { Static, TSchema } from 'typebox';
+import { Check } from 'typebox/value';
 import { Failure } from '../../terminal/failure.ts';
 import { type Provider, type Server, trustedCa } from './state.ts';
 

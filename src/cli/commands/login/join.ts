@@ -10,24 +10,19 @@
  */
 
 import { writeFile } from 'node:fs/promises';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import {
-  createIdentity,
-  decryptWithIdentities,
-  identitiesIn,
-  recipientOf,
-} from '../../../base/crypto/age.ts';
-import { readFileIfExists, syncFolder } from '../../../base/files/durable-file.ts';
-import { crossesNetworkInPlaintext } from '../../../base/net/loopback.ts';
-import { schemaProblems } from '../../../base/text/schema.ts';
-import { openCheckpoint } from '../../../base/tlog/checkpoint.ts';
-import { parseVerifierKey } from '../../../base/tlog/note.ts';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { createIdentity, decryptWithIdentities, identitiesIn, recipientOf } from '@lockholm/base/crypto/age';
+import { readFileIfExists, syncFolder } from '@lockholm/base/files/durable-file';
+import { crossesNetworkInPlaintext } from '@lockholm/base/net/loopback';
+import { schemaProblems } from '@lockholm/base/text/schema';
+import { openCheckpoint } from '@lockholm/base/tlog/checkpoint';
+import { parseVerifierKey } from '@lockholm/base/tlog/note';
 import {
   type JoinFile,
   joinCodeOf,
   joinFileSchema,
   onlyCertificates,
-} from '../../../server/operator/accounts/join-file.ts';
+} from '@lockholm/operator/accounts/join-file';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { readText } from '../../client/approval-files.ts';
 import { saveProfiles, warnOfOverrides } from '../../client/join-profiles.ts';

@@ -18,7 +18,7 @@
 import { lstat, realpath } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { delimiter, dirname, isAbsolute, join } from 'node:path';
-import { quoteLinesForShell } from '../../../base/text/printable.ts';
+import { quoteLinesForShell } from '@lockholm/base/text/printable';
 import { requireProfilePath } from '../../client/profile-file.ts';
 import { LAUNCHER } from '../../installation/layout.ts';
 import { createPrivateFolder, replaceUserFile, statePath } from '../../installation/user-state.ts';

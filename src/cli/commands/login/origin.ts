@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { crossesNetworkInPlaintext } from '../../../base/net/loopback.ts';
+import { crossesNetworkInPlaintext } from '@lockholm/base/net/loopback';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { quoteForShell } from '../../terminal/output.ts';
 

@@ -7,13 +7,9 @@ import { hash } from 'node:crypto';
 import { realpath, stat } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
-import { awsFiles } from '../../../base/aws/profiles/files.ts';
-import { readFileIfExists } from '../../../base/files/durable-file.ts';
-import {
-  configSection,
-  isProfileName,
-  s3ControlSection,
-} from '../../../server/operator/accounts/aws-files.ts';
+import { awsFiles } from '@lockholm/aws-profiles/files';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import { configSection, isProfileName, s3ControlSection } from '@lockholm/operator/accounts/aws-files';
 import { caFileOf, namesProfile, trustSettings } from '../../client/join-profiles.ts';
 import { sectionsOf } from '../../client/profile-file.ts';
 import { createPrivateFolder, replaceUserFile, writePrivateFile } from '../../installation/user-state.ts';

@@ -3,13 +3,14 @@
  * provider's response, including the user's OAuth tokens. So they are never passed to other code, not even as
  * the cause of a Failure.
  */
+
+import { messageOf } from '@lockholm/base/errors';
+import { ConnectionError, type ConnectionErrorCode } from '@lockholm/base/net/connection-error';
+import { createFetch } from '@lockholm/base/net/fetch';
+import { crossesNetworkInPlaintext } from '@lockholm/base/net/loopback';
+import { commandRoute } from '@lockholm/base/net/outgoing';
+import { printable } from '@lockholm/base/text/printable';
 import * as client from 'openid-client';
-import { messageOf } from '../../../base/errors.ts';
-import { ConnectionError, type ConnectionErrorCode } from '../../../base/net/connection-error.ts';
-import { createFetch } from '../../../base/net/fetch.ts';
-import { crossesNetworkInPlaintext } from '../../../base/net/loopback.ts';
-import { commandRoute } from '../../../base/net/outgoing.ts';
-import { printable } from '../../../base/text/printable.ts';
 import { Unavailable } from '../../client/sts-client.ts';
 import { Failure } from '../../terminal/failure.ts';
 import type { Provider, Tokens } from './state.ts';

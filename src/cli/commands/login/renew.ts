@@ -6,7 +6,7 @@
  * A session ends an hour after the user's ID token was issued. So each renewal requests a new ID token, which
  * the provider refuses once the user is disabled there.
  */
-import type { Session } from '../../../base/aws/profiles/session.ts';
+import type { Session } from '@lockholm/aws-profiles/session';
 import { assumeRoleWithWebIdentity, Unavailable } from '../../client/sts-client.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printJson } from '../../terminal/output.ts';

@@ -3,10 +3,10 @@
  * Connect tokens, and write a profile for each role. Nothing is saved unless the user can assume a role.
  */
 
-import { noRoleMessage } from '../../../base/aws/no-role-message.ts';
-import { awsFiles } from '../../../base/aws/profiles/files.ts';
-import { messageOf } from '../../../base/errors.ts';
-import { certificatesIn } from '../../../base/files/trust/validity.ts';
+import { awsFiles } from '@lockholm/aws-profiles/files';
+import { noRoleMessage } from '@lockholm/base/aws/no-role-message';
+import { messageOf } from '@lockholm/base/errors';
+import { certificatesIn } from '@lockholm/base/files/trust/validity';
 import { caFileOf, warnOfOverrides } from '../../client/join-profiles.ts';
 import { REDIRECT_PORT } from '../../client/login-redirect.ts';
 import { OLD_CLIENTS, SINGLE_PROGRAMS_ONLY } from '../../client/old-clients.ts';

@@ -4,10 +4,10 @@
  */
 import { hash } from 'node:crypto';
 import { glob, readFile } from 'node:fs/promises';
-import type { Session } from '../../../base/aws/profiles/session.ts';
-import { developmentDataMessage } from '../../../base/development-data.ts';
-import { lockFile } from '../../../base/files/exclusive-file.ts';
-import { retry } from '../../../base/scheduling/retry.ts';
+import type { Session } from '@lockholm/aws-profiles/session';
+import { developmentDataMessage } from '@lockholm/base/development-data';
+import { lockFile } from '@lockholm/base/files/exclusive-file';
+import { retry } from '@lockholm/base/scheduling/retry';
 import type { StsServer } from '../../client/sts-client.ts';
 import { createPrivateFolder, readState, statePath, writeState } from '../../installation/user-state.ts';
 import { Failure } from '../../terminal/failure.ts';

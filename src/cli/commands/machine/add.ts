@@ -10,18 +10,18 @@
 import { lchown } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { refuseDevelopmentFolder } from '@lockholm/base/files/data-folder';
+import { findOtherOwner } from '@lockholm/base/files/folder-owner';
+import { addressText } from '@lockholm/base/net/address';
+import { splitList } from '@lockholm/base/text/comma-list';
+import { COMPANY_COUNTRIES, OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { machineKinds } from '@lockholm/platform/machines/kinds';
+import { hostsIn } from '@lockholm/settings/machine-entries';
+import { expandMachines } from '@lockholm/settings/machines';
+import { NotAllowed } from '@lockholm/settings/problems';
+import type { Settings } from '@lockholm/settings/settings';
 import type { Command } from 'commander';
 import { stringify } from 'yaml';
-import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
-import { findOtherOwner } from '../../../base/files/folder-owner.ts';
-import { addressText } from '../../../base/net/address.ts';
-import { splitList } from '../../../base/text/comma-list.ts';
-import { COMPANY_COUNTRIES, OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
-import { machineKinds } from '../../../server/platform/machines/kinds.ts';
-import { hostsIn } from '../../../server/settings/machine-entries.ts';
-import { expandMachines } from '../../../server/settings/machines.ts';
-import { NotAllowed } from '../../../server/settings/problems.ts';
-import type { Settings } from '../../../server/settings/settings.ts';
 import {
   entryFor,
   fetchKey,

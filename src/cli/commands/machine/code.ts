@@ -1,11 +1,11 @@
 /** `lockholm machine code`: issues a one-time code with which a server enrolls this host. */
 
+import { refuseDevelopmentFolder } from '@lockholm/base/files/data-folder';
+import { machineKinds } from '@lockholm/platform/machines/kinds';
+import { type KindName, kindNames } from '@lockholm/platform/machines/names';
+import { findFolderUser } from '@lockholm/server/supervisor/claim-folder';
+import type { Settings } from '@lockholm/settings/settings';
 import type { Command } from 'commander';
-import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
-import { machineKinds } from '../../../server/platform/machines/kinds.ts';
-import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';
-import { findFolderUser } from '../../../server/processes/supervisor/claim-folder.ts';
-import type { Settings } from '../../../server/settings/settings.ts';
 import {
   ADD_MACHINE,
   commandWithCode,

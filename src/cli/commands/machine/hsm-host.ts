@@ -3,10 +3,10 @@
  * itself in that tenant's account. See docs/deployment/hosts.md.
  */
 import { readFileSync } from 'node:fs';
+import type { BackupTarget } from '@lockholm/keys/hsm-host/backup-target';
+import type { HostFolder, ServedHsms } from '@lockholm/server/supervisor/served-hsms';
+import type { Settings } from '@lockholm/settings/settings';
 import { parseDocument } from 'yaml';
-import type { BackupTarget } from '../../../keys/hsm-host/backup-target.ts';
-import type { HostFolder, ServedHsms } from '../../../server/processes/supervisor/served-hsms.ts';
-import type { Settings } from '../../../server/settings/settings.ts';
 import type { AddOptions } from '../../enrollment/tenant-host.ts';
 import { addAtStart, defaultListen, openAccount } from '../../enrollment/tenant-host.ts';
 import type { Flags } from '../../program/program.ts';

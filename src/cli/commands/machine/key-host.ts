@@ -2,7 +2,7 @@
  * Runs a key host: a separate machine that has the seal and performs key operations for a server. See
  * docs/deployment/key-host.md.
  */
-import type { ServedKeys } from '../../../server/processes/key-host/serve.ts';
+import type { ServedKeys } from '@lockholm/server/key-host/serve';
 import type { Flags } from '../../program/program.ts';
 import { print } from '../../terminal/output.ts';
 import { howToEnroll } from '../serve.ts';

@@ -2,11 +2,11 @@
  * `lockholm machine list`: lists the server's hosts for an operator, or an account's HSM hosts for a tenant.
  */
 
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { addressText } from '@lockholm/base/net/address';
+import { OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import type { ListedMachine } from '@lockholm/operator/machines/list-machines';
 import type { Command } from 'commander';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { addressText } from '../../../base/net/address.ts';
-import { OWN_HARDWARE } from '../../../custody/jurisdictions.ts';
-import type { ListedMachine } from '../../../server/operator/machines/list-machines.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addTaskOptions, type TaskOptions } from '../../client/task.ts';
 import { print, printFacts, printJson } from '../../terminal/output.ts';

@@ -4,10 +4,10 @@
  * docs/internals/decisions/machines.md.
  */
 
+import type { ListedMachine } from '@lockholm/operator/machines/list-machines';
+import { machineKinds } from '@lockholm/platform/machines/kinds';
+import type { KindName } from '@lockholm/platform/machines/names';
 import type { Command } from 'commander';
-import type { ListedMachine } from '../../../server/operator/machines/list-machines.ts';
-import { machineKinds } from '../../../server/platform/machines/kinds.ts';
-import type { KindName } from '../../../server/platform/machines/names.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator } from '../../client/operator-client.ts';

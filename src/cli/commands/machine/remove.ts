@@ -4,10 +4,10 @@
  */
 
 import { resolve } from 'node:path';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { hostsIn } from '@lockholm/settings/machine-entries';
+import { listenAddress } from '@lockholm/settings/parsers';
 import type { Command } from 'commander';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { hostsIn } from '../../../server/settings/machine-entries.ts';
-import { listenAddress } from '../../../server/settings/parsers.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';

@@ -3,21 +3,17 @@
  * key, and reports which keys they used. See docs/deployment/key-host.md#revoke-the-servers-access.
  */
 import { existsSync } from 'node:fs';
+import { messageOf } from '@lockholm/base/errors';
+import { refuseDevelopmentFolder } from '@lockholm/base/files/data-folder';
+import { lockDataFolder } from '@lockholm/base/files/data-lock';
+import { actAsOwner } from '@lockholm/base/files/folder-owner';
+import { machineKinds } from '@lockholm/platform/machines/kinds';
+import type { Revocation } from '@lockholm/server/key-host/operator';
+import { replaceKeyHostKey } from '@lockholm/server/key-host/revoke-access';
+import { UseRecord, useRecordPath } from '@lockholm/server/key-host/use-record';
+import { reportUses, type UseQuestion, type UseReport } from '@lockholm/server/key-host/use-report';
+import type { Settings } from '@lockholm/settings/settings';
 import type { Command } from 'commander';
-import { messageOf } from '../../../base/errors.ts';
-import { refuseDevelopmentFolder } from '../../../base/files/data-folder.ts';
-import { lockDataFolder } from '../../../base/files/data-lock.ts';
-import { actAsOwner } from '../../../base/files/folder-owner.ts';
-import { machineKinds } from '../../../server/platform/machines/kinds.ts';
-import type { Revocation } from '../../../server/processes/key-host/operator.ts';
-import { replaceKeyHostKey } from '../../../server/processes/key-host/revoke-access.ts';
-import { UseRecord, useRecordPath } from '../../../server/processes/key-host/use-record.ts';
-import {
-  reportUses,
-  type UseQuestion,
-  type UseReport,
-} from '../../../server/processes/key-host/use-report.ts';
-import type { Settings } from '../../../server/settings/settings.ts';
 import { callKeyHost } from '../../client/key-host-client.ts';
 import { OperatorFailure } from '../../client/operator-client.ts';
 import { LIMIT_OF_KEY_HOST } from '../../installation/this-machine.ts';

@@ -3,13 +3,13 @@
  */
 
 import { existsSync } from 'node:fs';
-import type { HsmMachine } from '../../../base/aws/shapes/lockholm.ts';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { TENANT_MACHINE_PREFIX } from '../../../keys/hsm-host/tenant-machine-id.ts';
-import type { ListedMachine } from '../../../server/operator/machines/list-machines.ts';
-import { findOperatorSocket } from '../../../server/operator/socket.ts';
-import { machineKinds, type Unsupported } from '../../../server/platform/machines/kinds.ts';
-import { type KindName, kindNames } from '../../../server/platform/machines/names.ts';
+import type { HsmMachine } from '@lockholm/base/aws/shapes/lockholm';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { TENANT_MACHINE_PREFIX } from '@lockholm/keys/hsm-host/tenant-machine-id';
+import type { ListedMachine } from '@lockholm/operator/machines/list-machines';
+import { findOperatorSocket } from '@lockholm/operator/socket';
+import { machineKinds, type Unsupported } from '@lockholm/platform/machines/kinds';
+import { type KindName, kindNames } from '@lockholm/platform/machines/names';
 import type { ApiClient } from '../../client/api-client.ts';
 import { hasServerVariable, requireChosenFolder } from '../../client/api-profile.ts';
 import { callOperator, findKeyHostOutage } from '../../client/operator-client.ts';

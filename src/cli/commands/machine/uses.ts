@@ -4,7 +4,7 @@ import {
   MAX_LINES,
   type UseQuestion,
   type UseReport,
-} from '../../../server/processes/key-host/use-report.ts';
+} from '@lockholm/server/key-host/use-report';
 import { print, printTable } from '../../terminal/output.ts';
 
 const MAX_ROWS = 40;

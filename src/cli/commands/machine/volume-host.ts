@@ -1,7 +1,7 @@
 /**
  * Runs a volume host: a separate machine that stores a server's EBS volumes. See docs/deployment/hosts.md.
  */
-import type { ServedVolumes } from '../../../server/processes/supervisor/serve-volumes.ts';
+import type { ServedVolumes } from '@lockholm/server/supervisor/serve-volumes';
 import type { Flags } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';

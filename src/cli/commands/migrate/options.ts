@@ -1,7 +1,7 @@
 /** The options that the commands of `lockholm migrate` share. */
 
+import type { KeyMapping } from '@lockholm/migration/source';
 import { InvalidArgumentError } from 'commander';
-import type { KeyMapping } from '../../../client-tools/migration/source.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
 

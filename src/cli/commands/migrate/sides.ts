@@ -1,4 +1,4 @@
-import { openSource, type Sides } from '../../../client-tools/migration/source.ts';
+import { openSource, type Sides } from '@lockholm/migration/source';
 import { announceOutage, connectToLockholm, signInToDestination } from '../../client/copier.ts';
 import { askMfaCode } from '../../terminal/mfa-prompt.ts';
 import type { SourceOptions } from './options.ts';

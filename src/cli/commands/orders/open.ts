@@ -5,9 +5,9 @@
 
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
+import { messageOf } from '@lockholm/base/errors';
+import type { OperatorInput } from '@lockholm/platform/service/operator/api';
 import { type Command, InvalidArgumentError } from 'commander';
-import { messageOf } from '../../../base/errors.ts';
-import type { OperatorInput } from '../../../server/platform/service/operator/api.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';

@@ -1,7 +1,7 @@
 /** `lockholm orders report`: counts legal orders by jurisdiction and outcome, for a transparency report. */
 
+import type { OrderDescription } from '@lockholm/operator/orders/operations/describe-orders';
 import { type Command, InvalidArgumentError } from 'commander';
-import type { OrderDescription } from '../../../server/operator/orders/operations/describe-orders.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { printJson, printNotice, printTable } from '../../terminal/output.ts';
 import { listOrders } from './list.ts';

@@ -6,8 +6,8 @@
 import { constants, existsSync } from 'node:fs';
 import { access } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { parseSshKey } from '@lockholm/base/crypto/ssh-signature';
 import type { Command } from 'commander';
-import { parseSshKey } from '../../../base/crypto/ssh-signature.ts';
 import { createFile, readText } from '../../client/approval-files.ts';
 import { draftRequest, fetchCustodians, showFile } from '../../client/approval-request.ts';
 import { signFile } from '../../client/approval-signing.ts';

@@ -1,12 +1,9 @@
 /** `lockholm orders show`: prints a legal order and, once it is approved, the items that it covers. */
 
+import { asWord } from '@lockholm/base/text/printable';
+import type { ItemDescription, OrderDescription } from '@lockholm/operator/orders/operations/describe-orders';
+import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import type { Command } from 'commander';
-import { asWord } from '../../../base/text/printable.ts';
-import type {
-  ItemDescription,
-  OrderDescription,
-} from '../../../server/operator/orders/operations/describe-orders.ts';
-import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
 import { parseOrderArgument } from '../../client/id-arguments.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions, type ServerOptions } from '../../program/program.ts';

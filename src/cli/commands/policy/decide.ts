@@ -6,13 +6,13 @@
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
+import { messageOf } from '@lockholm/base/errors';
+import { findDuplicateKey } from '@lockholm/base/text/duplicate-key';
+import { printable } from '@lockholm/base/text/printable';
+import { SchemaError } from '@lockholm/base/text/schema';
+import { type DecisionResult, decideCase } from '@lockholm/platform/auth/decision-case';
+import { PolicyError } from '@lockholm/policy/document';
 import type { Command } from 'commander';
-import { messageOf } from '../../../base/errors.ts';
-import { findDuplicateKey } from '../../../base/text/duplicate-key.ts';
-import { printable } from '../../../base/text/printable.ts';
-import { SchemaError } from '../../../base/text/schema.ts';
-import { PolicyError } from '../../../policy/document.ts';
-import { type DecisionResult, decideCase } from '../../../server/platform/auth/decision-case.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 

@@ -3,18 +3,18 @@
  * it.
  */
 
-import type { Command } from 'commander';
-import type { DecidingStatement } from '../../../base/aws/call.ts';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { policyKindNames } from '../../../policy/explain.ts';
-import { isOwnerCopy, type JournalEntry } from '../../../server/platform/audit/contract.ts';
+import { parseEnvelope, parseEvent } from '@lockholm/audit-verifier/log/entry';
+import type { DecidingStatement } from '@lockholm/base/aws/call';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { isOwnerCopy, type JournalEntry } from '@lockholm/platform/audit/contract';
 import {
   type DecisionExplanation,
   explainDecision,
   matchPrinted,
   requestIdIn,
-} from '../../../server/platform/audit/decision-explanation.ts';
-import { parseEnvelope, parseEvent } from '../../../verify/log/entry.ts';
+} from '@lockholm/platform/audit/decision-explanation';
+import { policyKindNames } from '@lockholm/policy/explain';
+import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';

@@ -2,8 +2,9 @@
  * `lockholm policy remove-statement`: removes Allow statements from the policy of a key, bucket or role
  * through the public APIs. Other commands suggest it as a remediation.
  */
+
+import * as kms from '@lockholm/base/aws/shapes/kms';
 import type { Command } from 'commander';
-import * as kms from '../../../base/aws/shapes/kms.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { type WithPrincipals, withoutDeletedPrincipals } from '../../client/deleted-principals.ts';

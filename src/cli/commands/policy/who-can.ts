@@ -1,10 +1,10 @@
 /** `lockholm policy who-can`: lists the principals that can perform an action on a resource. */
 
+import { conditionsOf, howOf, TRUNCATED_ACCESS } from '@lockholm/base/aws/access-entries';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { PERSON_HELP, parsePerson } from '@lockholm/custody-rules/person-name';
+import { SUBJECT_HELP } from '@lockholm/custody-rules/subject-name';
 import { type Command, InvalidArgumentError } from 'commander';
-import { conditionsOf, howOf, TRUNCATED_ACCESS } from '../../../base/aws/access-entries.ts';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { PERSON_HELP, parsePerson } from '../../../custody/person-name.ts';
-import { SUBJECT_HELP } from '../../../custody/subject-name.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
 import { actsAsTenant, requireRole } from '../../client/custody-connection.ts';

@@ -11,29 +11,24 @@ import { existsSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Command } from 'commander';
-import { randomUUID } from '../../../base/crypto/random.ts';
+import { isInRecoveryMode, isReplacing, readyPath, recoveringPath } from '@lockholm/backup/inspect';
+import { bucketRepository } from '@lockholm/backup/repositories';
+import { randomUUID } from '@lockholm/base/crypto/random';
 import {
   databasePath,
   pendingRestorePath,
   recoveryChoicePath,
   replacedPath,
-} from '../../../base/files/data-files.ts';
-import { openDataFolder } from '../../../base/files/data-folder.ts';
-import { replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
-import { actAsOwner } from '../../../base/files/folder-owner.ts';
-import { canonicalJson } from '../../../base/text/canonical-json.ts';
-import { printable } from '../../../base/text/printable.ts';
-import {
-  isInRecoveryMode,
-  isReplacing,
-  readyPath,
-  recoveringPath,
-} from '../../../server/durability/backup/inspect.ts';
-import { bucketRepository } from '../../../server/durability/backup/repositories.ts';
-import type { RecoveryChoice, RecoveryMode } from '../../../server/durability/recovery/recovery-mode.ts';
-import { isRowsChanged } from '../../../server/platform/audit/fresh-rows/entries.ts';
-import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
+} from '@lockholm/base/files/data-files';
+import { openDataFolder } from '@lockholm/base/files/data-folder';
+import { replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
+import { actAsOwner } from '@lockholm/base/files/folder-owner';
+import { canonicalJson } from '@lockholm/base/text/canonical-json';
+import { printable } from '@lockholm/base/text/printable';
+import { isRowsChanged } from '@lockholm/platform/audit/fresh-rows/entries';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
+import type { RecoveryChoice, RecoveryMode } from '@lockholm/recovery/recovery-mode';
+import type { Command } from 'commander';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
@@ -99,7 +94,7 @@ const keepSingleServer = (data: string): Step => ({
   finding: 'This server was found behind its backup repository.',
   remedy: KEEP,
   async run() {
-    const { acceptRolledBackData } = await import('../../../server/durability/backup/restore/index.ts');
+    const { acceptRolledBackData } = await import('@lockholm/backup/restore');
     using _owner = actAsOwner(data);
     await acceptRolledBackData(data);
     printNotice(
@@ -147,8 +142,8 @@ async function restoreBeside(
   const client = isBucketUrl(backup) ? openClient(backup, command, settings) : undefined;
   const repository = client && bucketRepository(client, await openCipher(command, settings));
   // Import these modules late, because they load the services, which other commands do not need.
-  const { restoreBackup } = await import('../../../server/durability/backup/restore/index.ts');
-  const { allTables: tables } = await import('../../../server/operator/subsystems.ts');
+  const { restoreBackup } = await import('@lockholm/backup/restore');
+  const { allTables: tables } = await import('@lockholm/operator/subsystems');
   using _owner = actAsOwner(data);
   const folder = recoveringPath(data);
   await rm(folder, { recursive: true, force: true });

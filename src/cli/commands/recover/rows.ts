@@ -3,8 +3,8 @@
  * has no intact copy. Such rows may have been changed, rolled back or deleted outside the server.
  */
 
-import { printable } from '../../../base/text/printable.ts';
-import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
+import { printable } from '@lockholm/base/text/printable';
+import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import { writeRequest } from '../../client/approval-request.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { callOperator } from '../../client/operator-client.ts';

@@ -1,6 +1,7 @@
 /** `lockholm seal add`: adds an unseal method (a slot) to the seal. */
+
+import type { NewSlot } from '@lockholm/keys/seal/state';
 import { Argument, type Command } from 'commander';
-import type { NewSlot } from '../../../keys/seal/state.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';

@@ -3,8 +3,8 @@
  * the key host with this option, and then requests it on the server. See keys/seal/permit.ts.
  */
 
-import { PERMIT_MS } from '../../../keys/seal/permit.ts';
-import type { SealChange } from '../../../keys/seal/state.ts';
+import { PERMIT_MS } from '@lockholm/keys/seal/permit';
+import type { SealChange } from '@lockholm/keys/seal/state';
 import { permitChange } from '../../client/seal-permit.ts';
 import { describeSeal } from '../../client/seal-state.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';

@@ -2,8 +2,9 @@
  * `lockholm seal rotate`: replaces the root key and the server's internal keys, and waits for the rotation to
  * finish. With `--stolen`, it also records a compromise, and prints the steps that secure each account.
  */
+
+import type { SealState } from '@lockholm/keys/seal/state';
 import type { Command } from 'commander';
-import type { SealState } from '../../../keys/seal/state.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { describeSecuring, findStepsTarget } from '../../client/recovery-steps.ts';

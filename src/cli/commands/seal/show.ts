@@ -1,8 +1,9 @@
 /**
  * `lockholm seal show`: prints the state of the seal, its unseal methods (slots), and recommended actions.
  */
+
+import { type SealState, type SlotState, slotDescription, waitingFor } from '@lockholm/keys/seal/state';
 import type { Command } from 'commander';
-import { type SealState, type SlotState, slotDescription, waitingFor } from '../../../keys/seal/state.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { sealAdvice } from '../../client/seal-state.ts';
 import { addServerOptions } from '../../program/program.ts';

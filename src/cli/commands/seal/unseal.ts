@@ -4,11 +4,11 @@
  */
 
 import { existsSync } from 'node:fs';
+import { NOT_A_SHARE, SHARE_LINE } from '@lockholm/base/crypto/share-line';
+import { findUntrustedPart } from '@lockholm/base/files/trusted-path';
+import { missingShares, type SealState, SHARES_TO_KEY_HOST, waitingFor } from '@lockholm/keys/seal/state';
+import { findOperatorSocket } from '@lockholm/operator/socket';
 import type { Command } from 'commander';
-import { NOT_A_SHARE, SHARE_LINE } from '../../../base/crypto/share-line.ts';
-import { findUntrustedPart } from '../../../base/files/trusted-path.ts';
-import { missingShares, type SealState, SHARES_TO_KEY_HOST, waitingFor } from '../../../keys/seal/state.ts';
-import { findOperatorSocket } from '../../../server/operator/socket.ts';
 import { readText } from '../../client/approval-files.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { personalKeyPath } from '../../client/personal-key.ts';

@@ -1,9 +1,5 @@
 /** Formats the sections of `lockholm status` about HSM clusters and custom key stores. */
-import type {
-  HsmStatus,
-  ShownCluster,
-  ShownKeyStore,
-} from '../../../server/services/cloudhsm/operator/hsm-status.ts';
+import type { HsmStatus, ShownCluster, ShownKeyStore } from '@lockholm/cloudhsm/operator/hsm-status';
 import { missingKeys } from '../backup/clusters.ts';
 
 /** Returns the status lines of each cluster, its HSMs and its backup. */

@@ -1,11 +1,11 @@
 /** `lockholm status`: shows the state of a running server and its problems, with advice for each. */
 
+import { DAY_MS } from '@lockholm/base/clock';
+import { lockholmVersion } from '@lockholm/base/files/version';
+import { counted, countedEntries } from '@lockholm/base/text/counted';
+import type { Status } from '@lockholm/operator/operations/get-status';
+import { serverProblems } from '@lockholm/operator/problems';
 import type { Command } from 'commander';
-import { DAY_MS } from '../../../base/clock.ts';
-import { lockholmVersion } from '../../../base/files/version.ts';
-import { counted, countedEntries } from '../../../base/text/counted.ts';
-import type { Status } from '../../../server/operator/operations/get-status.ts';
-import { serverProblems } from '../../../server/operator/problems.ts';
 import { commandLine } from '../../client/command-line.ts';
 import {
   callOperator,

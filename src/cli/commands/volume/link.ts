@@ -3,11 +3,11 @@
  * with a pre-shared key.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
-import { messageOf } from '../../../base/errors.ts';
-import { exponentialBackoff } from '../../../base/scheduling/retry.ts';
-import type { Channel } from '../../../keys/volume-host/nbd/channel.ts';
-import { dial, type NbdTarget, nbdGoOption, type OptionRequest } from '../../../keys/volume-host/nbd/dial.ts';
+import * as lockholm from '@lockholm/base/aws/shapes/lockholm';
+import { messageOf } from '@lockholm/base/errors';
+import { exponentialBackoff } from '@lockholm/base/scheduling/retry';
+import type { Channel } from '@lockholm/keys/volume-host/nbd/channel';
+import { dial, type NbdTarget, nbdGoOption, type OptionRequest } from '@lockholm/keys/volume-host/nbd/dial';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import type { ProfileOptions } from '../../client/api-profile.ts';
 import { Failure } from '../../terminal/failure.ts';

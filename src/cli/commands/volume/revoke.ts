@@ -3,8 +3,8 @@
  * connections.
  */
 
+import * as lockholm from '@lockholm/base/aws/shapes/lockholm';
 import type { Command } from 'commander';
-import * as lockholm from '../../../base/aws/shapes/lockholm.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { EXIT_INCOMPLETE } from '../../terminal/failure.ts';

@@ -2,7 +2,7 @@
  * Builds the `aws kms` commands with which the user connects AWS KMS to an external key store (XKS) proxy on
  * this server. Each group of lines works in a new shell.
  */
-import type { XksProxy } from '../../../base/aws/shapes/xks.ts';
+import type { XksProxy } from '@lockholm/base/aws/shapes/xks';
 import { quoteForShell } from '../../terminal/output.ts';
 
 const fromFile = (file: string): string => `--cli-input-json ${quoteForShell(`file://${file}`)}`;

@@ -3,8 +3,8 @@
  * prints the commands that connect AWS KMS to it.
  */
 
+import * as xks from '@lockholm/base/aws/shapes/xks';
 import type { Command } from 'commander';
-import * as xks from '../../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions, ignoreError } from '../../client/task.ts';

@@ -5,9 +5,9 @@
 
 import { open, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import * as xks from '@lockholm/base/aws/shapes/xks';
+import { messageOf } from '@lockholm/base/errors';
 import type { Command } from 'commander';
-import * as xks from '../../../base/aws/shapes/xks.ts';
-import { messageOf } from '../../../base/errors.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions, ignoreError } from '../../client/task.ts';

@@ -1,5 +1,5 @@
+import * as xks from '@lockholm/base/aws/shapes/xks';
 import type { Command } from 'commander';
-import * as xks from '../../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { print } from '../../terminal/output.ts';

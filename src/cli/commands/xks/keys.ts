@@ -3,11 +3,11 @@
  * to AWS KMS.
  */
 
+import * as kms from '@lockholm/base/aws/shapes/kms';
+import * as xks from '@lockholm/base/aws/shapes/xks';
+import { assertDefined } from '@lockholm/base/ids';
+import { XKS_PRINCIPAL } from '@lockholm/platform/auth/principal-of';
 import { type Command, Option } from 'commander';
-import * as kms from '../../../base/aws/shapes/kms.ts';
-import * as xks from '../../../base/aws/shapes/xks.ts';
-import { assertDefined } from '../../../base/ids.ts';
-import { XKS_PRINCIPAL } from '../../../server/platform/auth/principal-of.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { type WithPrincipals, withoutDeletedPrincipals } from '../../client/deleted-principals.ts';
 import { parseKeyArgument } from '../../client/key-alias.ts';

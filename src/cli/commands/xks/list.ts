@@ -2,8 +2,8 @@
  * `lockholm xks list`: lists the account's external key store (XKS) proxies, with their keys and credentials.
  */
 
+import * as xks from '@lockholm/base/aws/shapes/xks';
 import type { Command } from 'commander';
-import * as xks from '../../../base/aws/shapes/xks.ts';
 import { ApiClient } from '../../client/api-client.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { print, printFacts, printJson } from '../../terminal/output.ts';

@@ -1,6 +1,6 @@
 /** Checks the lists of hosts that tenants can make the server call (docs/internals/untrusted-keys.md). */
-import { addressMatcher } from '../../../base/net/trusted-proxies.ts';
-import { findUnlistedStoreHosts } from '../../../server/operator/unlisted-hosts.ts';
+import { addressMatcher } from '@lockholm/base/net/trusted-proxies';
+import { findUnlistedStoreHosts } from '@lockholm/operator/unlisted-hosts';
 import { type Check, type Finding, note, passUnless, problem, skipped } from '../check.ts';
 import type { DoctorContext } from '../examine.ts';
 

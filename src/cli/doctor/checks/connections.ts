@@ -1,7 +1,7 @@
 /**
  * Checks that the server reaches the services that it depends on: docs/deployment/proxies-and-private-cas.md.
  */
-import type { Dependency } from '../../../server/operator/dependencies.ts';
+import type { Dependency } from '@lockholm/operator/dependencies';
 import { readAsRestored } from '../../installation/outdated-copy.ts';
 import { exposesPassword } from '../../setup/proxy.ts';
 import { quoteForShell } from '../../terminal/output.ts';

@@ -7,12 +7,12 @@
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { DAY_MS } from '../../../base/clock.ts';
-import { isInMemory, shareDisk } from '../../../base/files/disks.ts';
-import { openingSlots, otherSeals, type SealState } from '../../../keys/seal/state.ts';
-import { holdersIn } from '../../../server/custody/sources/records/off-site-backup.ts';
-import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
-import { readLastDrill } from '../../../server/processes/drill-record.ts';
+import { DAY_MS } from '@lockholm/base/clock';
+import { isInMemory, shareDisk } from '@lockholm/base/files/disks';
+import { holdersIn } from '@lockholm/custody-report/sources/records/off-site-backup';
+import { openingSlots, otherSeals, type SealState } from '@lockholm/keys/seal/state';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
+import { readLastDrill } from '@lockholm/server/drill-record';
 import { findDataBeside } from '../../installation/data-disk.ts';
 import { findHarm, readAsRestored } from '../../installation/outdated-copy.ts';
 import { findRenewedCertificates, type RenewedCertificate } from '../../setup/certificates.ts';

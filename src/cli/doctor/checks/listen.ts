@@ -2,8 +2,8 @@
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { isLoopback } from '../../../base/net/loopback.ts';
-import type { ListenAddress } from '../../../server/settings/settings.ts';
+import { isLoopback } from '@lockholm/base/net/loopback';
+import type { ListenAddress } from '@lockholm/settings/settings';
 import { quoteForShell } from '../../terminal/output.ts';
 import { type Check, type Finding, passUnless, problem, skipped } from '../check.ts';
 import type { DoctorContext } from '../examine.ts';

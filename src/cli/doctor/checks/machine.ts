@@ -4,16 +4,16 @@
  */
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import * as model from '../../../base/aws/shapes/lockholm.ts';
-import { messageOf } from '../../../base/errors.ts';
-import { isInMemory } from '../../../base/files/disks.ts';
-import { assertDefined } from '../../../base/ids.ts';
-import { readBackupTarget } from '../../../keys/hsm-host/backup-target.ts';
-import { waitingFor } from '../../../keys/seal/state.ts';
-import { type MachineCheck, machineKinds } from '../../../server/platform/machines/kinds.ts';
-import type { KindName } from '../../../server/platform/machines/names.ts';
-import { findFolderUser } from '../../../server/processes/supervisor/claim-folder.ts';
-import { refuseDevelopmentHost } from '../../../server/processes/supervisor/development-host.ts';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { messageOf } from '@lockholm/base/errors';
+import { isInMemory } from '@lockholm/base/files/disks';
+import { assertDefined } from '@lockholm/base/ids';
+import { readBackupTarget } from '@lockholm/keys/hsm-host/backup-target';
+import { waitingFor } from '@lockholm/keys/seal/state';
+import { type MachineCheck, machineKinds } from '@lockholm/platform/machines/kinds';
+import type { KindName } from '@lockholm/platform/machines/names';
+import { findFolderUser } from '@lockholm/server/supervisor/claim-folder';
+import { refuseDevelopmentHost } from '@lockholm/server/supervisor/development-host';
 import { ApiClient } from '../../client/api-client.ts';
 import type { ProfileOptions } from '../../client/api-profile.ts';
 import { commandLine } from '../../client/command-line.ts';
@@ -145,7 +145,7 @@ const account: Check = async (doctorContext) => {
   const { data, servers } = doctorContext.settings;
   const profile = servers.profile ?? undefined;
   const list = commandLine({ profile }, 'machine', 'list');
-  const { inspectHostFolder } = await import('../../../server/processes/supervisor/serve-hsms.ts');
+  const { inspectHostFolder } = await import('@lockholm/server/supervisor/serve-hsms');
   const { hostId } = await inspectHostFolder(data);
   try {
     const api = await ApiClient.open({ data, profile });

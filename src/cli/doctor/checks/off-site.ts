@@ -4,7 +4,7 @@
  * and use nothing that the server wrote.
  */
 import { existsSync } from 'node:fs';
-import { DAY_MS } from '../../../base/clock.ts';
+import { DAY_MS } from '@lockholm/base/clock';
 import {
   listRuns,
   PENDING_CONFIG,

@@ -3,12 +3,12 @@
 import { existsSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
 import { dirname, join } from 'node:path';
-import { DiskGauge, measureFolders } from '../../../base/files/disk-gauge.ts';
-import { isLoopback } from '../../../base/net/loopback.ts';
-import { processUser } from '../../../base/processes/process-user.ts';
-import { describeLowDisks, lowDiskIds } from '../../../server/operator/monitoring/disks.ts';
-import { hostAndPort } from '../../../server/processes/startup/endpoint.ts';
-import { writtenFolders } from '../../../server/settings/written-folders.ts';
+import { DiskGauge, measureFolders } from '@lockholm/base/files/disk-gauge';
+import { isLoopback } from '@lockholm/base/net/loopback';
+import { processUser } from '@lockholm/base/processes/process-user';
+import { describeLowDisks, lowDiskIds } from '@lockholm/operator/monitoring/disks';
+import { hostAndPort } from '@lockholm/server/startup/endpoint';
+import { writtenFolders } from '@lockholm/settings/written-folders';
 import { CHECKS, filesBeside } from '../../installation/layout.ts';
 import { enableChecksLine } from '../../setup/routine-checks.ts';
 import { quoteForShell } from '../../terminal/output.ts';

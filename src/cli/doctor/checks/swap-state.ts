@@ -7,7 +7,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { mountOf, unescapePath } from '../../../base/files/disks.ts';
+import { mountOf, unescapePath } from '@lockholm/base/files/disks';
 
 const readIfExists = (...parts: readonly string[]): string | undefined =>
   existsSync(join(...parts)) ? readFileSync(join(...parts), 'utf8').trim() : undefined;

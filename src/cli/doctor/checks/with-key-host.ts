@@ -4,7 +4,7 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { assertDefined } from '../../../base/ids.ts';
+import { assertDefined } from '@lockholm/base/ids';
 import { findDataBeside } from '../../installation/data-disk.ts';
 import { changeOfKeyHost } from '../../installation/machine-settings.ts';
 import { isThisMachine } from '../../installation/this-machine.ts';

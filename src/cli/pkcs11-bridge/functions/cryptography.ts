@@ -4,9 +4,9 @@
  * function is defined with its number in p11-kit's RPC protocol.
  */
 
-import { MAX_PLAINTEXT } from '../../../keys/hsm/client/index.ts';
-import type { Mechanism } from '../../../keys/hsm/protocol/mechanisms.ts';
-import { CKA } from '../../../keys/pkcs11/constants.ts';
+import { MAX_PLAINTEXT } from '@lockholm/keys/hsm/client';
+import type { Mechanism } from '@lockholm/keys/hsm/protocol/mechanisms';
+import { CKA } from '@lockholm/keys/pkcs11/constants';
 import type { OperationKind, Session } from '../application.ts';
 import { CallError } from '../errors.ts';
 import { Cipher } from '../operations/cipher.ts';

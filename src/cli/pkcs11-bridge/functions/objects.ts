@@ -3,8 +3,8 @@
  * defined with its number in p11-kit's RPC protocol. The bridge, which forwards an application's calls to an
  * HSM cluster, enforces only the rules about sessions, and the HSM enforces all others.
  */
-import { type Template, valueIn } from '../../../keys/hsm/protocol/attributes.ts';
-import { CKA, CKM } from '../../../keys/pkcs11/constants.ts';
+import { type Template, valueIn } from '@lockholm/keys/hsm/protocol/attributes';
+import { CKA, CKM } from '@lockholm/keys/pkcs11/constants';
 import { HANDLE_BYTES, type Session } from '../application.ts';
 import { CallError } from '../errors.ts';
 import { type Found, found, template, wanted } from '../rpc/attributes.ts';

@@ -2,8 +2,8 @@
  * The bridge's PKCS #11 functions for sessions and login (PKCS #11 v3.1, section 5.6). The bridge forwards an
  * application's calls to an HSM cluster. Each function is defined with its number in p11-kit's RPC protocol.
  */
-import { PASSWORD, USER_NAME } from '../../../keys/hsm/protocol/values.ts';
-import { CKF, CKU_USER } from '../../../keys/pkcs11/constants.ts';
+import { PASSWORD, USER_NAME } from '@lockholm/keys/hsm/protocol/values';
+import { CKF, CKU_USER } from '@lockholm/keys/pkcs11/constants';
 import type { Credentials } from '../cluster.ts';
 import { CallError } from '../errors.ts';
 import { input, number } from '../rpc/values.ts';

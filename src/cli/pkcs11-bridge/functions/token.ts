@@ -3,8 +3,8 @@
  * slot, which represents the HSM cluster (PKCS #11 v3.1, sections 5.4 and 5.5). Each function is defined with
  * its number in p11-kit's RPC protocol.
  */
-import { keySizes, mechanismFunctions, mechanisms, schemes } from '../../../keys/hsm/protocol/mechanisms.ts';
-import { CKF, CKK } from '../../../keys/pkcs11/constants.ts';
+import { keySizes, mechanismFunctions, mechanisms, schemes } from '@lockholm/keys/hsm/protocol/mechanisms';
+import { CKF, CKK } from '@lockholm/keys/pkcs11/constants';
 import { MAX_SESSIONS } from '../application.ts';
 import { CallError } from '../errors.ts';
 import { offeredMechanisms } from '../rpc/mechanisms.ts';

@@ -1,6 +1,6 @@
-import { MAX_PLAINTEXT } from '../../../keys/hsm/client/index.ts';
-import { type Mechanism, mechanisms, type Scheme } from '../../../keys/hsm/protocol/mechanisms.ts';
-import { CKM } from '../../../keys/pkcs11/constants.ts';
+import { MAX_PLAINTEXT } from '@lockholm/keys/hsm/client';
+import { type Mechanism, mechanisms, type Scheme } from '@lockholm/keys/hsm/protocol/mechanisms';
+import { CKM } from '@lockholm/keys/pkcs11/constants';
 import { CallError } from '../errors.ts';
 import type { Login } from '../login.ts';
 import { EMPTY } from '../rpc/values.ts';

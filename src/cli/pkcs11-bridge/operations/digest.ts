@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { type Hash, hashes } from '../../../keys/hsm/protocol/mechanisms.ts';
+import { type Hash, hashes } from '@lockholm/keys/hsm/protocol/mechanisms';
 import { EMPTY } from '../rpc/values.ts';
 import type { Operation } from './operation.ts';
 

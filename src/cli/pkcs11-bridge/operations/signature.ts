@@ -1,5 +1,5 @@
-import { MAX_PLAINTEXT } from '../../../keys/hsm/client/index.ts';
-import { type Mechanism, mechanisms } from '../../../keys/hsm/protocol/mechanisms.ts';
+import { MAX_PLAINTEXT } from '@lockholm/keys/hsm/client';
+import { type Mechanism, mechanisms } from '@lockholm/keys/hsm/protocol/mechanisms';
 import { CallError } from '../errors.ts';
 import type { Login } from '../login.ts';
 import { EMPTY } from '../rpc/values.ts';

@@ -3,7 +3,7 @@
  * supported.
  */
 
-import type { Reader, Writer } from '../../../base/wire/codec.ts';
+import type { Reader, Writer } from '@lockholm/base/wire/codec';
 import {
   type AttributeKind,
   attributeKind,
@@ -11,8 +11,8 @@ import {
   encodeTemplate,
   NUMBER_SIZE,
   type Template,
-} from '../../../keys/hsm/protocol/attributes.ts';
-import { CKA, results } from '../../../keys/pkcs11/constants.ts';
+} from '@lockholm/keys/hsm/protocol/attributes';
+import { CKA, results } from '@lockholm/keys/pkcs11/constants';
 import { CallError, type ResultName } from '../errors.ts';
 import { type Argument, NULL_LENGTH, type Returned, readBytes } from './values.ts';
 

@@ -1,13 +1,13 @@
 /** Converts PKCS #11 mechanisms and their parameters from p11-kit's encoding to the HSMs'. */
 
-import type { Reader } from '../../../base/wire/codec.ts';
+import type { Reader } from '@lockholm/base/wire/codec';
 import {
   type Hash,
   hashes,
   type Mechanism,
   mechanisms,
   type Scheme,
-} from '../../../keys/hsm/protocol/mechanisms.ts';
+} from '@lockholm/keys/hsm/protocol/mechanisms';
 import { CallError } from '../errors.ts';
 import { type Argument, NULL_LENGTH, readBytes, readNumber } from './values.ts';
 

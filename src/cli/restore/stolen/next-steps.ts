@@ -3,8 +3,8 @@
  * always the command to run next.
  */
 import { join } from 'node:path';
-import { FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { loginLine } from '../../../server/operator/tls/login-line.ts';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { loginLine } from '@lockholm/operator/tls/login-line';
 import { describeSecuring } from '../../client/recovery-steps.ts';
 import type { Layout } from '../../installation/layout.ts';
 import { hasSystemd, showSharedDisks, startCommand } from '../../setup/summary.ts';

@@ -6,14 +6,14 @@
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { areWellFormed } from '../../../base/aws/credentials.ts';
-import { readFileIfExists, replaceFileDurably, syncFolder } from '../../../base/files/durable-file.ts';
-import { assertDefined, FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { retiredPath } from '../../../keys/seal/server-seal.ts';
-import { credentialsSection } from '../../../server/operator/accounts/aws-files.ts';
-import { authorityPath } from '../../../server/operator/tls/authority-files.ts';
-import { COMPANY } from '../../../server/platform/auth/accounts.ts';
-import { credentialsIn, parseSection } from '../../../server/platform/bucket/aws-files.ts';
+import { areWellFormed } from '@lockholm/base/aws/credentials';
+import { readFileIfExists, replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
+import { assertDefined, FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { retiredPath } from '@lockholm/keys/seal/server-seal';
+import { credentialsSection } from '@lockholm/operator/accounts/aws-files';
+import { authorityPath } from '@lockholm/operator/tls/authority-files';
+import { COMPANY } from '@lockholm/platform/auth/accounts';
+import { credentialsIn, parseSection } from '@lockholm/platform/bucket/aws-files';
 import { callOperator } from '../../client/operator-client.ts';
 import {
   recoveryFiles,

@@ -20,10 +20,10 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { randomUUID } from '../../../base/crypto/random.ts';
-import { isWithin } from '../../../base/files/disks.ts';
-import { readPendingRestore } from '../../../server/durability/backup/restore/index.ts';
-import { readSealState } from '../../../server/processes/key-host/commands.ts';
+import { readPendingRestore } from '@lockholm/backup/restore';
+import { randomUUID } from '@lockholm/base/crypto/random';
+import { isWithin } from '@lockholm/base/files/disks';
+import { readSealState } from '@lockholm/server/key-host/commands';
 import { fetchKey } from '../../enrollment/redeem-code.ts';
 import { describeUnusableCertificates } from '../../setup/certificates.ts';
 import { whileServing } from '../../setup/child-commands.ts';

@@ -5,9 +5,9 @@
  */
 import { lstatSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { unpadded } from '@lockholm/base/text/printable';
+import { type SlotState, slotDescription } from '@lockholm/keys/seal/state';
 import { parse } from 'yaml';
-import { unpadded } from '../../../base/text/printable.ts';
-import { type SlotState, slotDescription } from '../../../keys/seal/state.ts';
 import { hideProxyCredentials } from '../../setup/proxy.ts';
 import { namesIn } from '../../setup/service.ts';
 import { refusal } from '../../terminal/refusal.ts';

@@ -4,13 +4,13 @@
  * seal of that time.
  */
 import { join } from 'node:path';
-import { SealError } from '../../../keys/seal/file/error.ts';
-import { tryUnseal } from '../../../keys/seal/offline-unseal.ts';
-import { requireOpensPoint } from '../../../keys/seal/restore-check.ts';
-import { ServerSeal } from '../../../keys/seal/server-seal.ts';
-import type { SealState } from '../../../keys/seal/state.ts';
-import { BackupError } from '../../../server/durability/backup/errors.ts';
-import { planRestore } from '../../../server/durability/backup/restore/index.ts';
+import { BackupError } from '@lockholm/backup/errors';
+import { planRestore } from '@lockholm/backup/restore';
+import { SealError } from '@lockholm/keys/seal/file/error';
+import { tryUnseal } from '@lockholm/keys/seal/offline-unseal';
+import { requireOpensPoint } from '@lockholm/keys/seal/restore-check';
+import { ServerSeal } from '@lockholm/keys/seal/server-seal';
+import type { SealState } from '@lockholm/keys/seal/state';
 import { SEAL_COPY } from '../../setup/recovery-folder.ts';
 import { namesIn } from '../../setup/service.ts';
 import { Failure } from '../../terminal/failure.ts';

@@ -1,10 +1,10 @@
 /** Lists the stolen secrets that a restore cannot replace, because another system issues or checks them. */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { isBucketUrl } from '../../../server/platform/bucket/settings.ts';
-import { machineKinds } from '../../../server/platform/machines/kinds.ts';
-import { hostsIn } from '../../../server/settings/machine-entries.ts';
-import type { Settings } from '../../../server/settings/settings.ts';
+import { isBucketUrl } from '@lockholm/platform/bucket/settings';
+import { machineKinds } from '@lockholm/platform/machines/kinds';
+import { hostsIn } from '@lockholm/settings/machine-entries';
+import type { Settings } from '@lockholm/settings/settings';
 import { hideProxyCredentials } from '../../setup/proxy.ts';
 import { recoveryFiles } from '../../setup/recovery-folder.ts';
 import type { RestoreDraft } from '../plan.ts';

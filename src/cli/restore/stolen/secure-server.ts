@@ -5,10 +5,10 @@
  */
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { messageOf } from '../../../base/errors.ts';
-import { FIRST_ACCOUNT } from '../../../base/ids.ts';
-import { type SealState, waitingFor } from '../../../keys/seal/state.ts';
-import type { OperatorOutput } from '../../../server/platform/service/operator/api.ts';
+import { messageOf } from '@lockholm/base/errors';
+import { FIRST_ACCOUNT } from '@lockholm/base/ids';
+import { type SealState, waitingFor } from '@lockholm/keys/seal/state';
+import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import { callOperator, callOperatorIfRunning } from '../../client/operator-client.ts';
 import {
   findStepsTarget,

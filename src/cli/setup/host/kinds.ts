@@ -1,15 +1,15 @@
 /**
  * The parts of `lockholm init --as` that are specific to key hosts, HSM hosts and volume hosts. The common
- * part is in set-up.ts, and is driven by the declarations in server/platform/machines/kinds.ts.
+ * part is in set-up.ts, and is driven by the declarations in platform/machines/kinds.ts.
  */
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { actAsOwner } from '../../../base/files/folder-owner.ts';
-import { listOf } from '../../../base/text/comma-list.ts';
-import { writeBackupTarget } from '../../../keys/hsm-host/backup-target.ts';
-import { hsmsPath } from '../../../keys/hsm-host/files.ts';
-import { readSealState } from '../../../server/processes/key-host/commands.ts';
+import { actAsOwner } from '@lockholm/base/files/folder-owner';
+import { listOf } from '@lockholm/base/text/comma-list';
+import { writeBackupTarget } from '@lockholm/keys/hsm-host/backup-target';
+import { hsmsPath } from '@lockholm/keys/hsm-host/files';
+import { readSealState } from '@lockholm/server/key-host/commands';
 import { ADD_MACHINE, commandWithCode, issueCode, reachedHost } from '../../enrollment/issue-code.ts';
 import { LIMIT_OF_KEY_HOST } from '../../installation/this-machine.ts';
 import { whileServing } from '../child-commands.ts';

@@ -4,13 +4,13 @@
  */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { assertDefined } from '@lockholm/base/ids';
+import { listOf } from '@lockholm/base/text/comma-list';
+import { commonSettings, type MachineKind, machineKinds } from '@lockholm/platform/machines/kinds';
+import type { KindName } from '@lockholm/platform/machines/names';
+import type { ListenAddress } from '@lockholm/settings/settings';
+import { loadSettings } from '@lockholm/settings/settings';
 import { Document } from 'yaml';
-import { assertDefined } from '../../../base/ids.ts';
-import { listOf } from '../../../base/text/comma-list.ts';
-import { commonSettings, type MachineKind, machineKinds } from '../../../server/platform/machines/kinds.ts';
-import type { KindName } from '../../../server/platform/machines/names.ts';
-import type { ListenAddress } from '../../../server/settings/settings.ts';
-import { loadSettings } from '../../../server/settings/settings.ts';
 import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { defaultInstallPaths, type Layout } from '../../installation/layout.ts';

@@ -10,11 +10,11 @@
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import { shareDisk } from '../../../base/files/disks.ts';
-import { listOf } from '../../../base/text/comma-list.ts';
-import { machineKinds } from '../../../server/platform/machines/kinds.ts';
-import type { KindName } from '../../../server/platform/machines/names.ts';
-import { refuseDevelopmentHost } from '../../../server/processes/supervisor/development-host.ts';
+import { shareDisk } from '@lockholm/base/files/disks';
+import { listOf } from '@lockholm/base/text/comma-list';
+import { machineKinds } from '@lockholm/platform/machines/kinds';
+import type { KindName } from '@lockholm/platform/machines/names';
+import { refuseDevelopmentHost } from '@lockholm/server/supervisor/development-host';
 import { type Layout, layoutFor } from '../../installation/layout.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
 import { print } from '../../terminal/output.ts';

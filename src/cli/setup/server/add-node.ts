@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
-import { hostsIn } from '../../../server/settings/machine-entries.ts';
+import { hostsIn } from '@lockholm/settings/machine-entries';
 import { layoutFor } from '../../installation/layout.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { print } from '../../terminal/output.ts';

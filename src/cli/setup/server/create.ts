@@ -1,7 +1,7 @@
 /** Implements `lockholm init` for a new server: docs/deployment/production-setup.md. */
 
 import { existsSync } from 'node:fs';
-import type { HostEntry } from '../../../server/settings/machine-entries.ts';
+import type { HostEntry } from '@lockholm/settings/machine-entries';
 import { type Layout, layoutFor } from '../../installation/layout.ts';
 import { kindOfFile } from '../../installation/this-machine.ts';
 import { print, quoteForShell } from '../../terminal/output.ts';

@@ -4,18 +4,18 @@
  */
 import { X509Certificate } from 'node:crypto';
 import { getCACertificates, TLSSocket } from 'node:tls';
-import { asConnectionError, type ConnectionError } from '../../../base/net/connection-error.ts';
-import { createFetch } from '../../../base/net/fetch.ts';
-import { joinList } from '../../../base/text/comma-list.ts';
-import { printable, quoteForShell } from '../../../base/text/printable.ts';
+import { asConnectionError, type ConnectionError } from '@lockholm/base/net/connection-error';
+import { createFetch } from '@lockholm/base/net/fetch';
+import { joinList } from '@lockholm/base/text/comma-list';
+import { printable, quoteForShell } from '@lockholm/base/text/printable';
 import {
   discoveryUrlOf,
   ISSUER_LIMITS,
   issuerRoute,
   keysUrlIn,
   unlistedKeyHost,
-} from '../../../server/platform/service/issuer-route.ts';
-import type { Settings } from '../../../server/settings/settings.ts';
+} from '@lockholm/platform/service/issuer-route';
+import type { Settings } from '@lockholm/settings/settings';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { askYesOrNo, type Terminal } from '../../terminal/prompt.ts';
 

@@ -5,7 +5,7 @@
  * erased.
  */
 import { hash } from 'node:crypto';
-import type { SupportedFamily } from '../../../base/aws/key-specs.ts';
+import type { SupportedFamily } from '@lockholm/base/aws/key-specs';
 import { pkcs8OfEc, pkcs8OfRsa } from '../../algorithms/pkcs8.ts';
 import { families } from './families.ts';
 import type { SupportedKeySpec } from './key-material.ts';

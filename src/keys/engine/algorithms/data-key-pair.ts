@@ -2,7 +2,7 @@
  * Implements GenerateDataKeyPair in the engine. It generates a key pair for the client's own use, whose
  * private key is encrypted under a symmetric key.
  */
-import { supportedSpec } from '../../../base/aws/key-specs.ts';
+import { supportedSpec } from '@lockholm/base/aws/key-specs';
 import type { Handlers } from '../handlers.ts';
 import type { OpenToken } from '../opened-tokens.ts';
 import { EngineError } from '../protocol/messages.ts';

@@ -2,7 +2,7 @@
  * The table of functions that generate and import key material for each family of key specs, such as RSA or
  * HMAC. Omitting a supported family is a compile error.
  */
-import type { SupportedFamily } from '../../../base/aws/key-specs.ts';
+import type { SupportedFamily } from '@lockholm/base/aws/key-specs';
 import { generateEccKey } from './ecc/generate.ts';
 import { importEccKey } from './ecc/import.ts';
 import { generateHmacKey } from './hmac/generate.ts';

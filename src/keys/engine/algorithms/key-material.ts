@@ -3,8 +3,8 @@
  * stored secret belongs to and what it may be used for (protocol/binding.ts).
  */
 
-import { keyKind, supportedSpec } from '../../../base/aws/key-specs.ts';
-import { parseAccountId, parseKeyId, parseRegion } from '../../../base/ids.ts';
+import { keyKind, supportedSpec } from '@lockholm/base/aws/key-specs';
+import { parseAccountId, parseKeyId, parseRegion } from '@lockholm/base/ids';
 import type { Binding } from '../protocol/binding.ts';
 import { EngineError } from '../protocol/messages.ts';
 

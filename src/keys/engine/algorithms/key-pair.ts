@@ -6,7 +6,7 @@
  * material and its *binding*, which names the KMS key with its spec and usage.
  */
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
-import type { KeyUsageType } from '../../../base/aws/shapes/kms.ts';
+import type { KeyUsageType } from '@lockholm/base/aws/shapes/kms';
 import { parsePrivateKey } from '../../algorithms/pkcs8.ts';
 import { isValidPrivateKey } from '../../algorithms/private-key.ts';
 import type { OpenedToken } from '../opened-tokens.ts';

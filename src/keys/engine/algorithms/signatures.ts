@@ -2,9 +2,9 @@
  * Implements Sign, Verify and GetPublicKey in the engine. Each request is validated here, and then passed to
  * the signer for the key's family.
  */
-import { type FamilyWith, isKeyPair } from '../../../base/aws/key-specs.ts';
-import type { KeySpec } from '../../../base/aws/shapes/kms.ts';
-import { messageSize } from '../../../base/aws/signing-algorithms.ts';
+import { type FamilyWith, isKeyPair } from '@lockholm/base/aws/key-specs';
+import type { KeySpec } from '@lockholm/base/aws/shapes/kms';
+import { messageSize } from '@lockholm/base/aws/signing-algorithms';
 import type { Handlers } from '../handlers.ts';
 import type { OpenedToken, OpenToken } from '../opened-tokens.ts';
 import { EngineError } from '../protocol/messages.ts';

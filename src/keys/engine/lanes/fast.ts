@@ -7,7 +7,7 @@
  * state* has the server's internal keys, such as the row key that authenticates database rows.
  */
 import { createSecretKey } from 'node:crypto';
-import { randomBytes } from '../../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import { requireAccessKey } from '../algorithms/access-key/rule.ts';
 import { sessionSecret } from '../algorithms/access-key/session.ts';
 import { isSignatureV2Valid } from '../algorithms/access-key/signature-v2.ts';

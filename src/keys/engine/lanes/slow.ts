@@ -7,8 +7,8 @@
  * (../tokens.ts). A token's *binding* states what the secret belongs to.
  */
 import { createPrivateKey } from 'node:crypto';
-import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
-import { randomBytes } from '../../../base/crypto/random.ts';
+import { GCM_NONCE_SIZE } from '@lockholm/base/crypto/gcm';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import { digestFallback } from '../../algorithms/digests.ts';
 import { generateAccessKeySecret } from '../algorithms/access-key/generate.ts';
 import { requireAccessKey } from '../algorithms/access-key/rule.ts';

@@ -7,7 +7,7 @@
  * docs/internals/formats/token.md.
  */
 
-import { FrameError } from '../../../base/wire/codec.ts';
+import { FrameError } from '@lockholm/base/wire/codec';
 import type { DomainState } from '../domain-state.ts';
 
 export const tokenKinds = [
@@ -21,7 +21,7 @@ export type TokenKind = (typeof tokenKinds)[number];
 
 /**
  * The members of the domain state (the server's internal keys and their metadata) that are keys. Like token
- * kinds, each needs an entry in server/custody/sources/records/inventory.ts.
+ * kinds, each needs an entry in custody-report/sources/records/inventory.ts.
  */
 export type DomainSecret = Exclude<
   keyof DomainState,

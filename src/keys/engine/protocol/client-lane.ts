@@ -6,10 +6,10 @@
  * the *domain state* (the server's internal keys).
  */
 import type { Socket } from 'node:net';
-import { repeat } from '../../../base/scheduling/repeat.ts';
-import { type Field, FrameError, type Reader, text, u8, Writer } from '../../../base/wire/codec.ts';
-import { FrameSocket } from '../../../base/wire/frame-socket.ts';
-import { ERROR_CODE, writeFrame } from '../../../base/wire/frames.ts';
+import { repeat } from '@lockholm/base/scheduling/repeat';
+import { type Field, FrameError, type Reader, text, u8, Writer } from '@lockholm/base/wire/codec';
+import { FrameSocket } from '@lockholm/base/wire/frame-socket';
+import { ERROR_CODE, writeFrame } from '@lockholm/base/wire/frames';
 import { EngineError, engineErrorCodes, type MessageName, messages, type ReplyOf } from './messages.ts';
 
 export type Hello = ReplyOf<'hello'>;

@@ -7,9 +7,9 @@
  * until it has loaded the *domain state*, the server's internal keys.
  */
 import type { Socket } from 'node:net';
-import { supportedSpec } from '../../../base/aws/key-specs.ts';
-import { FairQueue } from '../../../base/scheduling/fair-queue.ts';
-import { TimeShares } from '../../../base/scheduling/time-shares.ts';
+import { supportedSpec } from '@lockholm/base/aws/key-specs';
+import { FairQueue } from '@lockholm/base/scheduling/fair-queue';
+import { TimeShares } from '@lockholm/base/scheduling/time-shares';
 import { fieldOf } from './binding.ts';
 import { ClientLane, type Hello, type LaneHooks } from './client-lane.ts';
 import type { Lane } from './ipc.ts';

@@ -16,7 +16,7 @@
  * that protocol (docs/internals/formats/key-host.md).
  */
 
-import { CodedError } from '../../../base/errors.ts';
+import { CodedError } from '@lockholm/base/errors';
 import {
   bytes,
   type FieldType,
@@ -30,8 +30,8 @@ import {
   u8,
   u32,
   u64,
-} from '../../../base/wire/codec.ts';
-import { digestFallbackField } from '../../../base/wire/digest-fallback.ts';
+} from '@lockholm/base/wire/codec';
+import { digestFallbackField } from '@lockholm/base/wire/digest-fallback';
 
 const empty = struct({});
 const row = { table: text, id: text, version: u64, content: bytes } as const;

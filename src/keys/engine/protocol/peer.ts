@@ -6,7 +6,7 @@
  * The *domain state* is the encrypted set of the server's internal keys, and its *epoch* is its version
  * number.
  */
-import { bytes, struct, u64 } from '../../../base/wire/codec.ts';
+import { bytes, struct, u64 } from '@lockholm/base/wire/codec';
 
 export const peerMessages = {
   /**

@@ -3,7 +3,7 @@
  * (hardware HSM). The HSMs share one session with the token, which is reopened after a failure.
  */
 
-import { type Routes, routesOf } from '../../../base/wire/link.ts';
+import { type Routes, routesOf } from '@lockholm/base/wire/link';
 import { toBroker } from '../../hsm/broker.ts';
 import { HsmError } from '../../hsm/protocol/errors.ts';
 import { checkToken } from '../../pkcs11/check.ts';

@@ -4,8 +4,8 @@
  * HSM is connected, so that a locked cluster leaves no PIN and no session behind.
  */
 import type { Socket } from 'node:net';
-import { exitWithParent } from '../../../base/wire/parent.ts';
-import { createLog, errorOrigin } from '../../../base/wire/process-log.ts';
+import { exitWithParent } from '@lockholm/base/wire/parent';
+import { createLog, errorOrigin } from '@lockholm/base/wire/process-log';
 import { HsmLink } from '../../hsm/broker.ts';
 import { Broker } from './broker.ts';
 import type { ToBroker } from './process.ts';

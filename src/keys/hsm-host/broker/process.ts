@@ -4,13 +4,13 @@
  */
 import { spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
-import { defaultBackoff } from '../../../base/processes/backoff.ts';
-import { Child } from '../../../base/processes/child.ts';
-import { hardened } from '../../../base/processes/hardening.ts';
-import { killHung, type LivenessTimes } from '../../../base/processes/liveness.ts';
-import { makePair } from '../../../base/processes/socket-pair.ts';
-import { programFile } from '../../../base/program-file.ts';
-import type { Log } from '../../../base/wire/process-log.ts';
+import { defaultBackoff } from '@lockholm/base/processes/backoff';
+import { Child } from '@lockholm/base/processes/child';
+import { hardened } from '@lockholm/base/processes/hardening';
+import { killHung, type LivenessTimes } from '@lockholm/base/processes/liveness';
+import { makePair } from '@lockholm/base/processes/socket-pair';
+import { programFile } from '@lockholm/base/program-file';
+import type { Log } from '@lockholm/base/wire/process-log';
 import type { TokenSettings } from '../../pkcs11/token.ts';
 
 /**

@@ -8,9 +8,9 @@
  * object back.
  */
 import type { KeyObject } from 'node:crypto';
-import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
-import { randomBytes } from '../../../base/crypto/random.ts';
-import { bytes, FrameError, struct, Writer } from '../../../base/wire/codec.ts';
+import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '@lockholm/base/crypto/gcm';
+import { randomBytes } from '@lockholm/base/crypto/random';
+import { bytes, FrameError, struct, Writer } from '@lockholm/base/wire/codec';
 import { AES_KEY_SIZE, newAesKey } from '../aes-key.ts';
 import { kinds } from '../files/objects.ts';
 import type { Wrap } from '../files/superblock.ts';

@@ -4,7 +4,7 @@
  * backup.
  */
 import { createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
-import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
+import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
 import {
   bytes,
   type FieldType,
@@ -15,7 +15,7 @@ import {
   text,
   u8,
   Writer,
-} from '../../../base/wire/codec.ts';
+} from '@lockholm/base/wire/codec';
 import { HsmError } from '../protocol/errors.ts';
 import { requireFormatVersion } from '../protocol/format-version.ts';
 

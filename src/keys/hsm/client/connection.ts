@@ -4,7 +4,7 @@
  */
 import { once } from 'node:events';
 import { connect, type TLSSocket } from 'node:tls';
-import type { TcpAddress } from '../../../base/net/address.ts';
+import type { TcpAddress } from '@lockholm/base/net/address';
 import { HsmError } from '../protocol/errors.ts';
 import { HsmLink } from '../protocol/link.ts';
 import {

@@ -2,11 +2,12 @@
  * Creates a single-use customer CA that signs one HSM cluster's certificate. The CA's private key is never
  * stored, so it cannot certify an impostor later.
  */
+
+import { DAY_MS } from '@lockholm/base/clock';
+import { distinguishedName, issueCertificate } from '@lockholm/base/crypto/certificates';
 import { CertificationRequest } from '@peculiar/asn1-csr';
 import { AsnConvert } from '@peculiar/asn1-schema';
 import { Certificate, type Name, type SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
-import { DAY_MS } from '../../../base/clock.ts';
-import { distinguishedName, issueCertificate } from '../../../base/crypto/certificates.ts';
 import { newKey, spkiOfKey } from '../certificates.ts';
 import { parseCertificate } from '../protocol/chain.ts';
 

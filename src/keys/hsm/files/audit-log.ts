@@ -8,7 +8,7 @@
  * the *superblock*.
  */
 import { createHash, hash } from 'node:crypto';
-import { TokenBucket } from '../../../base/scheduling/token-bucket.ts';
+import { TokenBucket } from '@lockholm/base/scheduling/token-bucket';
 import {
   type AuditEntry,
   auditLine,

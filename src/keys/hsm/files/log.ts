@@ -7,9 +7,9 @@
  * in separate files, stores where the chain ends.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
-import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
-import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
-import { fillRandom } from '../../../base/crypto/random.ts';
+import { GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '@lockholm/base/crypto/gcm';
+import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
+import { fillRandom } from '@lockholm/base/crypto/random';
 import { HsmError } from '../protocol/errors.ts';
 import type { StoreFile } from './file.ts';
 

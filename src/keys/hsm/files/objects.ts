@@ -20,7 +20,7 @@ import {
   u8,
   u64,
   Writer,
-} from '../../../base/wire/codec.ts';
+} from '@lockholm/base/wire/codec';
 import { template } from '../protocol/attributes.ts';
 import { quorumSize } from '../protocol/values.ts';
 

@@ -7,7 +7,7 @@
  */
 
 import { createHash, createHmac, type KeyObject, timingSafeEqual } from 'node:crypto';
-import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
+import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
 import {
   bytes,
   type FieldType,
@@ -21,7 +21,7 @@ import {
   u8,
   u64,
   Writer,
-} from '../../../base/wire/codec.ts';
+} from '@lockholm/base/wire/codec';
 import { requireFormatVersion } from '../protocol/format-version.ts';
 import { quorumStatus } from '../protocol/values.ts';
 import type { StoreFile } from './file.ts';

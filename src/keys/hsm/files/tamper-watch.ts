@@ -5,7 +5,7 @@
  * a minute.
  */
 
-import { repeat } from '../../../base/scheduling/repeat.ts';
+import { repeat } from '@lockholm/base/scheduling/repeat';
 import { HsmError } from '../protocol/errors.ts';
 import { type TamperAnswer, tamperAnswers } from '../protocol/values.ts';
 import type { AuditLog } from './audit-log.ts';

@@ -14,7 +14,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { type FieldType, list, Reader, struct, Writer } from '../../../base/wire/codec.ts';
+import { type FieldType, list, Reader, struct, Writer } from '@lockholm/base/wire/codec';
 import { HsmError } from '../protocol/errors.ts';
 import { change } from '../protocol/peer-messages.ts';
 import { quorumStatusOf } from './administrators.ts';

@@ -8,9 +8,9 @@
  */
 import type { Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
-import { AdaptiveQueue } from '../../../base/scheduling/adaptive-queue.ts';
-import { repeat } from '../../../base/scheduling/repeat.ts';
-import type { FieldType } from '../../../base/wire/codec.ts';
+import { AdaptiveQueue } from '@lockholm/base/scheduling/adaptive-queue';
+import { repeat } from '@lockholm/base/scheduling/repeat';
+import type { FieldType } from '@lockholm/base/wire/codec';
 import type { DeviceKey } from '../files/objects.ts';
 import { CALL_MS, toBroker } from '../protocol/broker-messages.ts';
 import { HsmError } from '../protocol/errors.ts';

@@ -8,7 +8,7 @@
  */
 
 import type { KeyObject } from 'node:crypto';
-import { randomBytes } from '../../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import { CKA, CKK, CKO } from '../../pkcs11/constants.ts';
 import type { Key, Material, ValueOf } from '../files/objects.ts';
 import { fromTemplate, isSet, numberOf } from '../objects/attributes.ts';

@@ -4,9 +4,9 @@
  * AES-GCM with random IVs, which SP 800-38D, section 8.3, limits to 2^32 messages for each key.
  */
 import type { KeyObject } from 'node:crypto';
-import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
-import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
-import { fillRandom, randomBytes } from '../../../base/crypto/random.ts';
+import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '@lockholm/base/crypto/gcm';
+import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
+import { fillRandom, randomBytes } from '@lockholm/base/crypto/random';
 
 const NONCE_SIZE = 16;
 const label = kdfLabel('lockholm/hsm-message/1', NONCE_SIZE);

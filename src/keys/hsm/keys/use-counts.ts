@@ -4,7 +4,7 @@
  * and never more than REPORT_USES.
  */
 
-import { repeat } from '../../../base/scheduling/repeat.ts';
+import { repeat } from '@lockholm/base/scheduling/repeat';
 import type { AuditLog } from '../files/audit-log.ts';
 import { HsmError } from '../protocol/errors.ts';
 

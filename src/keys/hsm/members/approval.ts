@@ -17,7 +17,7 @@
  * certificate, and any member whose list still has the approved key accepts the handover instead.
  */
 import { type KeyObject, verify, type X509Certificate } from 'node:crypto';
-import { parsePublicKey } from '../../../base/crypto/untrusted.ts';
+import { parsePublicKey } from '@lockholm/base/crypto/untrusted';
 import { signWith, spkiOfKey } from '../certificates.ts';
 import { spkiOf } from '../protocol/chain.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';

@@ -14,8 +14,8 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
-import { routesOf } from '../../../base/wire/link.ts';
-import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
+import { routesOf } from '@lockholm/base/wire/link';
+import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import type { Change } from '../files/vault.ts';
 import { peerChain, spkiOf } from '../protocol/chain.ts';
 import { HsmError, membersDown } from '../protocol/errors.ts';

@@ -2,7 +2,7 @@
 import type { KeyObject } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { connect, TLSSocket } from 'node:tls';
-import { LISTENER_GROUPS } from '../../../base/net/tls-options.ts';
+import { LISTENER_GROUPS } from '@lockholm/base/net/tls-options';
 import { PEER_ALPN } from '../protocol/peer-messages.ts';
 
 const HANDSHAKE_MS = 10_000;

@@ -1,6 +1,6 @@
 /** Builds the stored record of a new key, and reads the key material from a record. */
 import { createCipheriv, createHash, type KeyObject } from 'node:crypto';
-import { randomBytes } from '../../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import { CKK } from '../../pkcs11/constants.ts';
 import type { Key, Material } from '../files/objects.ts';
 import { HsmError } from '../protocol/errors.ts';

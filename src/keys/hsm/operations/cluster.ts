@@ -6,8 +6,8 @@
  * *store*, a set of encrypted files that the unlock code opens.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { randomBytes } from '../../../base/crypto/random.ts';
-import { parsePublicKey } from '../../../base/crypto/untrusted.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
+import { parsePublicKey } from '@lockholm/base/crypto/untrusted';
 import { checkRenewal, keyFingerprint } from '../certificates.ts';
 import { newClusterKey } from '../cluster-key.ts';
 import type { ValueOf } from '../files/objects.ts';

@@ -6,7 +6,7 @@
  * signed record of an export or a deletion. A *device* is a hardware HSM that holds the cluster's keys.
  */
 import { createSecretKey } from 'node:crypto';
-import { recipientKey } from '../../../base/crypto/public-key.ts';
+import { recipientKey } from '@lockholm/base/crypto/public-key';
 import { CKA } from '../../pkcs11/constants.ts';
 import { AES_KEY_SIZE, newAesKey } from '../aes-key.ts';
 import type { Material } from '../files/objects.ts';

@@ -2,9 +2,9 @@
  * The HSM's handlers for encryption, decryption and random bytes, as custom key stores call them. Uses of a
  * key are counted instead of audited individually.
  */
-import { GCM_NONCE_SIZE } from '../../../base/crypto/gcm.ts';
-import { randomBytes } from '../../../base/crypto/random.ts';
-import { andThen, type MaybePromise } from '../../../base/scheduling/maybe-promise.ts';
+import { GCM_NONCE_SIZE } from '@lockholm/base/crypto/gcm';
+import { randomBytes } from '@lockholm/base/crypto/random';
+import { andThen, type MaybePromise } from '@lockholm/base/scheduling/maybe-promise';
 import { CKM } from '../../pkcs11/constants.ts';
 import { AES_KEY_SIZE } from '../aes-key.ts';
 import { openData, openMessage, sealData, sealMessage } from '../keys/message-cipher.ts';

@@ -17,7 +17,7 @@ import {
   struct,
   u32,
   Writer,
-} from '../../../base/wire/codec.ts';
+} from '@lockholm/base/wire/codec';
 import { CKA } from '../../pkcs11/constants.ts';
 import { HsmError } from './errors.ts';
 

@@ -5,8 +5,8 @@
  * next signature covers such lines through the hash chain.
  */
 import { createHash, verify } from 'node:crypto';
-import { parsePublicKey } from '../../../base/crypto/untrusted.ts';
-import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import { parsePublicKey } from '@lockholm/base/crypto/untrusted';
+import { canonicalJson } from '@lockholm/base/text/canonical-json';
 
 const AUDIT_PREFIX = 'lockholm-hsm-audit-v1\0';
 export const UNSIGNED = '-';

@@ -3,8 +3,8 @@
  * HSM (a PKCS #11 *token*). Keys are named by their labels in the token. Every failure of the hardware is
  * reported as the error `device`.
  */
-import { bytes, flag, list, struct, text, u32 } from '../../../base/wire/codec.ts';
-import { define, empty } from '../../../base/wire/link.ts';
+import { bytes, flag, list, struct, text, u32 } from '@lockholm/base/wire/codec';
+import { define, empty } from '@lockholm/base/wire/link';
 
 /**
  * The time after which an unfinished call counts as a failure of the hardware. Even with the time in the

@@ -11,7 +11,7 @@
  */
 import { createHash, type KeyObject, type X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
-import { parseX509 } from '../../../base/crypto/untrusted.ts';
+import { parseX509 } from '@lockholm/base/crypto/untrusted';
 import { HsmError } from './errors.ts';
 
 /** O in the subject of every cluster's signing request, which the customer's CA keeps. */

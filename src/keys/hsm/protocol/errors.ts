@@ -20,7 +20,7 @@
  *
  * The other codes concern objects and mechanisms. cli/pkcs11-bridge/hsm-results.ts gives their meaning.
  */
-import { CodedError } from '../../../base/errors.ts';
+import { CodedError } from '@lockholm/base/errors';
 import {
   type ClientErrorDetail,
   detailOfRefusal,

@@ -1,5 +1,5 @@
 /** Refuses an HSM's store or backup that another version of Lockholm has written. */
-import { developmentDataMessage } from '../../../base/development-data.ts';
+import { developmentDataMessage } from '@lockholm/base/development-data';
 import { HsmError } from './errors.ts';
 
 /** The data has another version of its format, and is not damaged. The error's code is `refused`. */

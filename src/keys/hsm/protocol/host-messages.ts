@@ -19,9 +19,9 @@ import {
   u8,
   u32,
   u64,
-} from '../../../base/wire/codec.ts';
-import { digestFallbackField } from '../../../base/wire/digest-fallback.ts';
-import { define, empty } from '../../../base/wire/link.ts';
+} from '@lockholm/base/wire/codec';
+import { digestFallbackField } from '@lockholm/base/wire/digest-fallback';
+import { define, empty } from '@lockholm/base/wire/link';
 import { HANDLE, isTime, LINEAGE, quorumStatus } from './values.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */

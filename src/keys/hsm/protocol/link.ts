@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { Link, type LinkErrors, type LinkOptions, type Table } from '../../../base/wire/link.ts';
+import { Link, type LinkErrors, type LinkOptions, type Table } from '@lockholm/base/wire/link';
 import { HsmError, type HsmErrorCode, hsmErrorCodes } from './errors.ts';
 
 const errors: LinkErrors<HsmErrorCode> = {

@@ -3,7 +3,7 @@
  * #11 v3.1, section 6).
  */
 
-import { bytes, type FieldType, optional, struct, u32 } from '../../../base/wire/codec.ts';
+import { bytes, type FieldType, optional, struct, u32 } from '@lockholm/base/wire/codec';
 import { CKG, CKK, CKM } from '../../pkcs11/constants.ts';
 import type { WrapMechanism } from './values.ts';
 

@@ -10,8 +10,8 @@
  * operations/guards.ts states for each message whether it needs the approval of a quorum of administrators.
  */
 
-import { bytes, type FieldType, flag, list, struct, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
-import { define as defineMessage, empty, type Form } from '../../../base/wire/link.ts';
+import { bytes, type FieldType, flag, list, struct, text, u8, u32, u64 } from '@lockholm/base/wire/codec';
+import { define as defineMessage, empty, type Form } from '@lockholm/base/wire/link';
 import { template } from './attributes.ts';
 import { mechanism } from './mechanisms.ts';
 import { pendingRequest, quorumDescription, REQUESTS_PAGE } from './quorum.ts';

@@ -3,8 +3,8 @@
  * TLS 1.3, in which both members authenticate with their identity keys, so hosts and networks see only
  * ciphertext. Both ends can send requests.
  */
-import { bytes, flag, list, struct, text, u8, u32, u64 } from '../../../base/wire/codec.ts';
-import { define, empty } from '../../../base/wire/link.ts';
+import { bytes, flag, list, struct, text, u8, u32, u64 } from '@lockholm/base/wire/codec';
+import { define, empty } from '@lockholm/base/wire/link';
 
 /** The ALPN name of this protocol within TLS (RFC 7301). */
 export const PEER_ALPN = 'lockholm-hsm-peer/1';

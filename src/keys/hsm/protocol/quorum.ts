@@ -14,7 +14,7 @@ import {
   text,
   u8,
   u64,
-} from '../../../base/wire/codec.ts';
+} from '@lockholm/base/wire/codec';
 import { isTime, keyOrigins, MAX_USERS, modes, quorumSize, tamperAnswers, userRoles } from './values.ts';
 
 /** A request and its approvals expire this long after the first attempt. */

@@ -5,7 +5,7 @@
  * certificates to verify it. It stays valid for years, because it is verified at the time that it states.
  */
 import { verify, type X509Certificate } from 'node:crypto';
-import { bytes, FrameError, Reader, struct, text, Writer } from '../../../base/wire/codec.ts';
+import { bytes, FrameError, Reader, struct, text, Writer } from '@lockholm/base/wire/codec';
 import {
   checkIssuer,
   isValidChain,

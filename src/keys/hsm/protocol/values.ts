@@ -16,7 +16,7 @@ import {
   u8,
   u32,
   u64,
-} from '../../../base/wire/codec.ts';
+} from '@lockholm/base/wire/codec';
 
 /**
  * The states of an HSM.

@@ -9,8 +9,8 @@
  * cannot be used a second time on another HSM of the cluster, after a restart, or in a restored cluster.
  */
 import { createHash } from 'node:crypto';
-import { randomBytes } from '../../../base/crypto/random.ts';
-import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
+import { canonicalJson } from '@lockholm/base/text/canonical-json';
 import { hasOwnPassword, isAdministrator } from '../files/administrators.ts';
 import { HsmError } from '../protocol/errors.ts';
 import {

@@ -5,7 +5,7 @@
  * nothing about that key.
  */
 import { type KeyObject, timingSafeEqual } from 'node:crypto';
-import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
+import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
 import { AES_KEY_SIZE, newAesKey } from '../aes-key.ts';
 import type { ValueOf } from '../files/objects.ts';
 import { HsmError } from '../protocol/errors.ts';

@@ -6,7 +6,7 @@
  * copies of that key. The *vault* holds the decrypted content in memory.
  */
 import type { KeyObject } from 'node:crypto';
-import { errorOrigin, type Log } from '../../../base/wire/process-log.ts';
+import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import type { SealedBackup } from '../backup/backup.ts';
 import { isHeaderAuthentic } from '../backup/header.ts';
 import type { AuditLog } from '../files/audit-log.ts';

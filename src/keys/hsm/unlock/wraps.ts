@@ -12,9 +12,9 @@ import {
   hkdfSync,
   type KeyObject,
 } from 'node:crypto';
-import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../base/crypto/gcm.ts';
-import { derive, type KdfLabel, kdfLabel } from '../../../base/crypto/kdf.ts';
-import { randomBytes } from '../../../base/crypto/random.ts';
+import { FIXED_NONCE, GCM_NONCE_SIZE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '@lockholm/base/crypto/gcm';
+import { derive, type KdfLabel, kdfLabel } from '@lockholm/base/crypto/kdf';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import type { Wrap } from '../files/superblock.ts';
 
 export const wrapKinds = ['unlock-code', 'host-secret'] as const;

@@ -3,9 +3,9 @@
  * slows down only the attacker's own address, and can neither lock a user out nor find out which users exist.
  */
 
-import { LruCache, MIB, smallValue } from '../../../base/lru-cache.ts';
-import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
-import { type Rate, TokenBucket } from '../../../base/scheduling/token-bucket.ts';
+import { LruCache, MIB, smallValue } from '@lockholm/base/lru-cache';
+import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
+import { type Rate, TokenBucket } from '@lockholm/base/scheduling/token-bucket';
 import { HsmError } from '../protocol/errors.ts';
 
 const PER_SOURCE: Rate = { burst: 10, perSecond: 1 / 30 };

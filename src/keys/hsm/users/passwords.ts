@@ -5,7 +5,7 @@
  * such a password.
  */
 import { createHmac, scrypt, timingSafeEqual } from 'node:crypto';
-import { randomBytes } from '../../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import { HsmError } from '../protocol/errors.ts';
 
 const COST = { N: 16_384, r: 8, p: 1, maxmem: 32 * 1024 * 1024 };

@@ -1,6 +1,6 @@
 /** The users of an HSM cluster: creates their records, and authenticates their logins. */
 
-import { randomBytes } from '../../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import type { ValueOf } from '../files/objects.ts';
 import { HsmError } from '../protocol/errors.ts';
 import { MAX_USERS, PASSWORD, USER_NAME, type UserRole, userRoles } from '../protocol/values.ts';

@@ -2,7 +2,7 @@
  * Derives, from the root key, the key that encrypts a backup repository in a bucket
  * (docs/internals/formats/backup-bucket.md). The backup key cannot decrypt stored key material.
  */
-import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
+import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
 import type { SealKeys } from './document.ts';
 
 const label = kdfLabel('lockholm/backup-key/1', 0);

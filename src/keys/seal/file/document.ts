@@ -7,10 +7,10 @@
  * authenticates the list of slots, and encrypts the seal's other secrets.
  */
 import { createHash, createSecretKey, type KeyObject } from 'node:crypto';
-import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '../../../base/crypto/gcm.ts';
-import { derive, kdfLabel, type Label } from '../../../base/crypto/kdf.ts';
-import { randomBytes } from '../../../base/crypto/random.ts';
-import { canonicalJson } from '../../../base/text/canonical-json.ts';
+import { FIXED_NONCE, gcmEncrypt, gcmOpen } from '@lockholm/base/crypto/gcm';
+import { derive, kdfLabel, type Label } from '@lockholm/base/crypto/kdf';
+import { randomBytes } from '@lockholm/base/crypto/random';
+import { canonicalJson } from '@lockholm/base/text/canonical-json';
 import { keyHandle } from '../../engine/key-handle.ts';
 import { SEAL_VERSION, type SealProblem, versionProblem } from './format.ts';
 

@@ -3,7 +3,7 @@
  * helper program for PKCS #11 tokens does not load the code that unseals.
  */
 
-import { CodedError } from '../../../base/errors.ts';
+import { CodedError } from '@lockholm/base/errors';
 
 /**
  * The kinds of failure. Each error's message includes what to do next.

@@ -24,8 +24,8 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname } from 'node:path';
-import { randomBytes } from '../../../base/crypto/random.ts';
-import { developmentDataMessage } from '../../../base/development-data.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
+import { developmentDataMessage } from '@lockholm/base/development-data';
 import { keyHandle } from '../../engine/key-handle.ts';
 import {
   closeSeal,

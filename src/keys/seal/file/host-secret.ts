@@ -7,7 +7,7 @@
  * name as context, so that a compromised HSM reveals nothing about another family's secret.
  */
 import { createHash } from 'node:crypto';
-import { derive, kdfLabel } from '../../../base/crypto/kdf.ts';
+import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
 import { keyHandle } from '../../engine/key-handle.ts';
 import type { SealKeys } from './document.ts';
 

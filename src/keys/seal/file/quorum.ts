@@ -4,10 +4,10 @@
  * share is encrypted to one share holder.
  */
 import { hash, type KeyObject } from 'node:crypto';
-import { encryptToRecipient } from '../../../base/crypto/age.ts';
-import { fillRandom } from '../../../base/crypto/random.ts';
-import { NOT_A_SHARE, SHARE_LINE } from '../../../base/crypto/share-line.ts';
-import { assertDefined } from '../../../base/ids.ts';
+import { encryptToRecipient } from '@lockholm/base/crypto/age';
+import { fillRandom } from '@lockholm/base/crypto/random';
+import { NOT_A_SHARE, SHARE_LINE } from '@lockholm/base/crypto/share-line';
+import { assertDefined } from '@lockholm/base/ids';
 import { newSalt, type QuorumSlot, type ShareHolder, type Slot, wrapRoot } from './document.ts';
 import { SealError } from './error.ts';
 

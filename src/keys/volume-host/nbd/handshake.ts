@@ -4,7 +4,7 @@
  *
  * Each client authenticates for one *attachment*, an attached volume, which is its only export.
  */
-import { FrameError, Reader } from '../../../base/wire/codec.ts';
+import { FrameError, Reader } from '@lockholm/base/wire/codec';
 import type { Attachment } from '../attachments.ts';
 import { SECTOR_SIZE } from '../layout.ts';
 import { type Channel, Disconnect } from './channel.ts';

@@ -5,8 +5,8 @@
  * the volume's content, and a commit of its *pool* (the images under one data key) syncs its changes to disk.
  */
 
-import { isDiskFull } from '../../../base/outage.ts';
-import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
+import { isDiskFull } from '@lockholm/base/outage';
+import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
 import type { Attachment } from '../attachments.ts';
 import { VolumeError } from '../errors.ts';
 import { BLOCK_SIZE } from '../layout.ts';

@@ -5,7 +5,7 @@
  * (docs/internals/formats/volume.md).
  */
 import { crc32 } from 'node:zlib';
-import { randomBelow } from '../../../base/crypto/random.ts';
+import { randomBelow } from '@lockholm/base/crypto/random';
 import { ATOMIC_SIZE, BLOCK_SIZE, MAX_IMAGE_SIZE } from '../layout.ts';
 import { isZero } from './cipher.ts';
 

@@ -5,9 +5,9 @@
 import { closeSync, constants, fdatasync, fstatSync, openSync, read, readSync, writeSync } from 'node:fs';
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { promisify } from 'node:util';
-import { loadFfi } from '../../../base/ffi.ts';
-import { freeSpace, spaceForContent } from '../../../base/files/disk-space.ts';
-import { syncFolder } from '../../../base/files/durable-file.ts';
+import { loadFfi } from '@lockholm/base/ffi';
+import { freeSpace, spaceForContent } from '@lockholm/base/files/disk-space';
+import { syncFolder } from '@lockholm/base/files/durable-file';
 
 /**
  * An open file. `read` and `write` are synchronous, so that changing a block is one step and needs no lock.

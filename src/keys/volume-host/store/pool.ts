@@ -7,7 +7,7 @@
  * after the slot's content is durable, and a slot is reused only after no durable map refers to it.
  */
 import { basename, dirname, join } from 'node:path';
-import { coalesceRuns } from '../../../base/scheduling/coalesce-runs.ts';
+import { coalesceRuns } from '@lockholm/base/scheduling/coalesce-runs';
 import { VolumeError } from '../errors.ts';
 import { CAPTURE_PREFIX } from '../layout.ts';
 import { BlockMap, DamagedMap, encodeHeader, type Header, newVersion } from './block-map.ts';

@@ -4,7 +4,7 @@
  * refer to it, and is free when that count is zero.
  */
 import { join } from 'node:path';
-import { yieldIfDue } from '../../../base/scheduling/time-slice.ts';
+import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
 import { VolumeError } from '../errors.ts';
 import { BLOCK_SIZE, isTenantImage } from '../layout.ts';
 import type { Disk, DiskFile } from './disk.ts';

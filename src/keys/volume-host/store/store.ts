@@ -3,7 +3,7 @@
  * each data key. Only the images in use, and a few recently used ones, are kept in memory.
  */
 import { basename, join } from 'node:path';
-import { TaskQueue } from '../../../base/scheduling/task-queue.ts';
+import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
 import { VolumeError } from '../errors.ts';
 import { isId, SECTOR_SIZE } from '../layout.ts';
 import type { VolumeRequest } from '../messages.ts';

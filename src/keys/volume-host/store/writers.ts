@@ -12,7 +12,7 @@
  * make a volume unusable.
  */
 import { basename, join } from 'node:path';
-import { SHARE_RATIO } from '../../../base/files/disk-space.ts';
+import { SHARE_RATIO } from '@lockholm/base/files/disk-space';
 import { VolumeError } from '../errors.ts';
 import { BLOCK_SIZE, isTenantImage } from '../layout.ts';
 import type { Writer } from '../messages.ts';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { freeSpace } from '../../../../src/base/files/disk-space.ts';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
-import { expectPut, expectRefusal, type S3Call } from '../../../server/services/s3/s3-raw.ts';
+import { expectPut, expectRefusal, type S3Call } from '../../../s3/s3-raw.ts';
 import { eventually } from './disk.ts';
 
 const MIB = 1024 * 1024;

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { initRepository } from '../../../../src/server/durability/backup/repository/folder.ts';
-import { restoreBackup } from '../../../../src/server/durability/backup/restore/restore.ts';
-import { allTables } from '../../../../src/server/operator/subsystems.ts';
-import { startSite } from '../../../server/durability/backup/site.ts';
+import { initRepository } from '../../../../src/backup/repository/folder.ts';
+import { restoreBackup } from '../../../../src/backup/restore/restore.ts';
+import { allTables } from '../../../../src/operator/subsystems.ts';
+import { startSite } from '../../../backup/site.ts';
 import { succeeded } from '../../../support/any-service.ts';
 
 const disk = process.argv[2] ?? assert.fail();

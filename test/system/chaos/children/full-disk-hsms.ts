@@ -6,7 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { KMS } from '@aws-sdk/client-kms';
-import { keyInStore } from '../../../server/custody/key-in-store.ts';
+import { keyInStore } from '../../../custody-report/key-in-store.ts';
 import { ADMIN, HsmUser } from '../../../support/cloudhsm.ts';
 import { lockholm } from '../../../support/command-line.ts';
 import { startHsmMachine, withHsmsAt } from '../../../support/hsm-machine.ts';

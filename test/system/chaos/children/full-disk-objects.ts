@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { s3Caller } from '../../../server/services/s3/s3-raw.ts';
+import { s3Caller } from '../../../s3/s3-raw.ts';
 import { startServer } from '../../../support/server.ts';
 import { eventually, fill, healthy } from './disk.ts';
 import { checkReserve } from './disk-reserve.ts';

@@ -5,8 +5,8 @@
 import { randomBytes } from 'node:crypto';
 import { readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { readSmallFile } from '../../../../src/server/services/s3/content/file-bytes.ts';
-import { Packs } from '../../../../src/server/services/s3/content/packs.ts';
+import { readSmallFile } from '../../../../src/s3/content/file-bytes.ts';
+import { Packs } from '../../../../src/s3/content/packs.ts';
 import { fill } from './disk.ts';
 
 const disk = process.argv[2] ?? '';

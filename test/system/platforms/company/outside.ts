@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { authorityPath } from '../../../../src/server/operator/tls/authority-files.ts';
+import { authorityPath } from '../../../../src/operator/tls/authority-files.ts';
 import type { Network } from '../../../support/machines.ts';
 import { inVenv } from '../../../support/programs.ts';
 import { python } from '../../clients/environment.ts';

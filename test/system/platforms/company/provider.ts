@@ -3,7 +3,7 @@
  * line of its input is `enable NAME` or `disable NAME`, which it repeats when that is done.
  */
 import { createInterface } from 'node:readline';
-import { openLocalAuthority } from '../../../../src/server/operator/tls/local-authority.ts';
+import { openLocalAuthority } from '../../../../src/operator/tls/local-authority.ts';
 import { startOidcProvider } from '../../../support/oidc-provider.ts';
 
 const [folder = '', host = ''] = process.argv.slice(2);

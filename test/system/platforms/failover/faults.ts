@@ -11,7 +11,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import { callOperator } from '../../../../src/cli/client/operator-client.ts';
 import { until } from '../../../../tools/cluster/checker.ts';
-import { type Ledger, untilRecovered } from '../../../server/durability/recovery/site.ts';
+import { type Ledger, untilRecovered } from '../../../recovery/site.ts';
 import { sql } from '../../../support/postgres.ts';
 import { processesOf, stateOf } from '../../../support/processes.ts';
 import type { SiteServer } from '../../../tools/cluster/site.ts';
@@ -72,7 +72,7 @@ async function untilReplaced(
       formerLeader: nodes.indexOf(node),
       // A frozen process has the state T. A process in another state may still be sending heartbeats.
       apiProcesses: nodes.map(({ server }) =>
-        processesOf(server.pid, 'server/processes/api-process/main').map(stateOf),
+        processesOf(server.pid, 'server/api-process/main').map(stateOf),
       ),
       time: new Date(),
       heartbeats: await callOperator(data, 'GetStatus', {}).then(({ Nodes }) => Nodes, String),

@@ -1,6 +1,6 @@
 /** Formats the progress of a domain key rotation. The domain key encrypts all stored key material. */
 
-import type { DomainDescription } from '../../../../server/rotation/operations/describe-domain.ts';
+import type { DomainDescription } from '@lockholm/seal-rotation/operations/describe-domain';
 
 type Rotation = DomainDescription['Rotation'] & object;
 

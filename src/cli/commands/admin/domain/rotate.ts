@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as wait } from 'node:timers/promises';
+import type { DomainDescription } from '@lockholm/seal-rotation/operations/describe-domain';
 import type { Command } from 'commander';
-import type { DomainDescription } from '../../../../server/rotation/operations/describe-domain.ts';
 import { callOperator, OperatorFailure } from '../../../client/operator-client.ts';
 import { addServerOptions } from '../../../program/program.ts';
 import { Failure } from '../../../terminal/failure.ts';

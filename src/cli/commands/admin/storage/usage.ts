@@ -1,7 +1,7 @@
 /** `lockholm admin storage usage`: shows the storage that each account and bucket uses. */
 
+import type { StorageUsage } from '@lockholm/operator/accounts/get-storage-usage';
 import type { Command } from 'commander';
-import type { StorageUsage } from '../../../../server/operator/accounts/get-storage-usage.ts';
 import { callOperator } from '../../../client/operator-client.ts';
 import { addServerOptions } from '../../../program/program.ts';
 import { print, printJson, printTable } from '../../../terminal/output.ts';

@@ -3,10 +3,10 @@
  * comes from the server, which may be hostile.
  */
 
-import type { JsonObject } from '../../../../base/text/json.ts';
-import { unpadded } from '../../../../base/text/printable.ts';
-import type { Verified } from '../../../../verify/tenant/check.ts';
-import type { OperatorAction } from '../../../../verify/tenant/operator-actions.ts';
+import type { Verified } from '@lockholm/audit-verifier/tenant/check';
+import type { OperatorAction } from '@lockholm/audit-verifier/tenant/operator-actions';
+import type { JsonObject } from '@lockholm/base/text/json';
+import { unpadded } from '@lockholm/base/text/printable';
 
 const DETAILS_MAX = 1000;
 

@@ -3,10 +3,10 @@
  * docs/internals/formats/evidence.md.
  */
 import { createReadStream } from 'node:fs';
-import { developmentDataMessage } from '../../../../base/development-data.ts';
-import { isObject } from '../../../../base/text/json.ts';
-import { TlogError } from '../../../../base/tlog/error.ts';
-import { EVIDENCE_FORMAT, type Evidence } from '../../../../verify/tenant/evidence.ts';
+import { EVIDENCE_FORMAT, type Evidence } from '@lockholm/audit-verifier/tenant/evidence';
+import { developmentDataMessage } from '@lockholm/base/development-data';
+import { isObject } from '@lockholm/base/text/json';
+import { TlogError } from '@lockholm/base/tlog/error';
 
 /** The maximum length of a line. An audit log entry takes at most 360 KiB. */
 const LINE_MAX = 1024 * 1024;

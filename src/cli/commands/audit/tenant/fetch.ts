@@ -4,15 +4,8 @@
  * of an account's entries since its previous digest, so the digests form a chain. The server may be hostile.
  * This module streams the records, with two pages in memory at a time, and does not verify them.
  */
-import Type from 'typebox';
-import * as model from '../../../../base/aws/shapes/lockholm.ts';
-import type { InputOf, NameIn } from '../../../../base/aws/shapes/operation-model.ts';
-import { randomUUID } from '../../../../base/crypto/random.ts';
-import { retry } from '../../../../base/scheduling/retry.ts';
-import { parseCheckpoint } from '../../../../base/tlog/checkpoint.ts';
-import { TlogError } from '../../../../base/tlog/error.ts';
-import { parseNote } from '../../../../base/tlog/note.ts';
-import { parseDigest } from '../../../../verify/log/account-digest.ts';
+
+import { parseDigest } from '@lockholm/audit-verifier/log/account-digest';
 import {
   type Entry,
   EVIDENCE_FORMAT,
@@ -20,8 +13,16 @@ import {
   type EvidenceHeader,
   parseRecord,
   schemas,
-} from '../../../../verify/tenant/evidence.ts';
-import type { SavedLogCheck } from '../../../../verify/tenant/saved-state.ts';
+} from '@lockholm/audit-verifier/tenant/evidence';
+import type { SavedLogCheck } from '@lockholm/audit-verifier/tenant/saved-state';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import type { InputOf, NameIn } from '@lockholm/base/aws/shapes/operation-model';
+import { randomUUID } from '@lockholm/base/crypto/random';
+import { retry } from '@lockholm/base/scheduling/retry';
+import { parseCheckpoint } from '@lockholm/base/tlog/checkpoint';
+import { TlogError } from '@lockholm/base/tlog/error';
+import { parseNote } from '@lockholm/base/tlog/note';
+import Type from 'typebox';
 import { type ApiClient, ApiFailure } from '../../../client/api-client.ts';
 import { Failure } from '../../../terminal/failure.ts';
 

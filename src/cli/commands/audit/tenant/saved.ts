@@ -1,9 +1,9 @@
 /** The state file in which a tenant's `lockholm audit verify` records its last successful check. */
 
 import { resolve } from 'node:path';
-import { profileNameOf } from '../../../../base/aws/profiles/resolve.ts';
-import { schemaProblems } from '../../../../base/text/schema.ts';
-import { type SavedLogCheck, savedSchema } from '../../../../verify/tenant/saved-state.ts';
+import { type SavedLogCheck, savedSchema } from '@lockholm/audit-verifier/tenant/saved-state';
+import { profileNameOf } from '@lockholm/aws-profiles/resolve';
+import { schemaProblems } from '@lockholm/base/text/schema';
 import type { ApiClient } from '../../../client/api-client.ts';
 import { readState, statePath } from '../../../installation/user-state.ts';
 import { Failure } from '../../../terminal/failure.ts';

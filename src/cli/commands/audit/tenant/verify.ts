@@ -5,18 +5,18 @@
 
 import { once } from 'node:events';
 import { resolve } from 'node:path';
-import { countedEntries } from '../../../../base/text/counted.ts';
-import { printable, printableJson } from '../../../../base/text/printable.ts';
-import { parseVerifierKey, verifierKey } from '../../../../base/tlog/note.ts';
-import { recordOf } from '../../../../server/platform/audit/cloudtrail.ts';
-import { approvalLine } from '../../../../verify/approvals/replay.ts';
+import { approvalLine } from '@lockholm/audit-verifier/approvals/replay';
 import {
   checkLog,
   type Expected,
   MissingProof,
   UnacceptedLoss,
   type Verified,
-} from '../../../../verify/tenant/check.ts';
+} from '@lockholm/audit-verifier/tenant/check';
+import { countedEntries } from '@lockholm/base/text/counted';
+import { printable, printableJson } from '@lockholm/base/text/printable';
+import { parseVerifierKey, verifierKey } from '@lockholm/base/tlog/note';
+import { recordOf } from '@lockholm/platform/audit/cloudtrail';
 import { ApiClient } from '../../../client/api-client.ts';
 import { writeState } from '../../../installation/user-state.ts';
 import { Failure } from '../../../terminal/failure.ts';

@@ -1,5 +1,5 @@
 /** The types that the parts of `lockholm backup retrieve` share. */
-import type { RetrievalCopy, RetrievalOptions } from '../../../../server/processes/drill/contract.ts';
+import type { RetrievalCopy, RetrievalOptions } from '@lockholm/server/drill/contract';
 
 export type ObjectSelection = Pick<RetrievalOptions, 'bucket' | 'path'>;
 

@@ -7,21 +7,17 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { isoTime } from '../../../../base/aws/operator-shapes.ts';
-import { unfinishedBucketPath } from '../../../../base/files/data-files.ts';
-import { assertDefined } from '../../../../base/ids.ts';
-import { counted } from '../../../../base/text/counted.ts';
-import { shellCommand as sh } from '../../../../base/text/printable.ts';
-import type { Destination } from '../../../../client-tools/copier/destination.ts';
-import { Problems } from '../../../../client-tools/copier/problems.ts';
-import {
-  type RetrievalListener,
-  readRules,
-  retrieveObjects,
-} from '../../../../client-tools/copier/retrieve.ts';
-import type { RetrievalInput } from '../../../../server/durability/backup/index.ts';
-import type { BucketRow, LifecycleRule } from '../../../../server/services/s3/index.ts';
-import { parseSignedFile } from '../../../../verify/approvals/signed-file.ts';
+import { parseSignedFile } from '@lockholm/audit-verifier/approvals/signed-file';
+import type { RetrievalInput } from '@lockholm/backup';
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import { unfinishedBucketPath } from '@lockholm/base/files/data-files';
+import { assertDefined } from '@lockholm/base/ids';
+import { counted } from '@lockholm/base/text/counted';
+import { shellCommand as sh } from '@lockholm/base/text/printable';
+import type { Destination } from '@lockholm/migration/copier/destination';
+import { Problems } from '@lockholm/migration/copier/problems';
+import { type RetrievalListener, readRules, retrieveObjects } from '@lockholm/migration/copier/retrieve';
+import type { BucketRow, LifecycleRule } from '@lockholm/s3';
 import { ApiClient } from '../../../client/api-client.ts';
 import { loadProfile } from '../../../client/api-profile.ts';
 import { readText } from '../../../client/approval-files.ts';

@@ -6,16 +6,16 @@
 
 import { access, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { leastPolicy, policyWarning } from '../../../../client-tools/aws-report/collect/least-policy.ts';
+import { leastPolicy, policyWarning } from '@lockholm/custody-aws/collect/least-policy';
 import {
   type AwsCheck,
   type AwsReport,
   examineAccounts,
   requireCheck,
   runAwsCheck,
-} from '../../../../client-tools/aws-report/examine.ts';
-import { awsCsv, awsPage } from '../../../../client-tools/aws-report/formats.ts';
-import { levelStyles } from '../../../../custody/levels.ts';
+} from '@lockholm/custody-aws/examine';
+import { awsCsv, awsPage } from '@lockholm/custody-aws/formats';
+import { levelStyles } from '@lockholm/custody-rules/levels';
 import { Failure } from '../../../terminal/failure.ts';
 import { askMfaCode } from '../../../terminal/mfa-prompt.ts';
 import { printJson, printLines, printNotice } from '../../../terminal/output.ts';

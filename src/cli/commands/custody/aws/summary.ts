@@ -1,7 +1,7 @@
 /** Lays out the summary of the report on AWS accounts for the terminal. */
-import { paragraph, textTable, wrapText } from '../../../../base/text/text-layout.ts';
-import type { AwsReport } from '../../../../client-tools/aws-report/examine.ts';
-import { type SummarySection, summarySections } from '../../../../client-tools/aws-report/formats.ts';
+import { paragraph, textTable, wrapText } from '@lockholm/base/text/text-layout';
+import type { AwsReport } from '@lockholm/custody-aws/examine';
+import { type SummarySection, summarySections } from '@lockholm/custody-aws/formats';
 
 const NARROWEST = 80;
 const WIDEST = 120;

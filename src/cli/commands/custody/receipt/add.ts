@@ -3,8 +3,8 @@
  * custody report can trace the key's origin once the key is imported into KMS.
  */
 
+import type { AddedReceipt } from '@lockholm/cloudhsm/operator/add-export-receipt';
 import type { Command } from 'commander';
-import type { AddedReceipt } from '../../../../server/services/cloudhsm/operator/add-export-receipt.ts';
 import { callOperator } from '../../../client/operator-client.ts';
 import { addServerOptions } from '../../../program/program.ts';
 import { readInput } from '../../../terminal/file-arguments.ts';

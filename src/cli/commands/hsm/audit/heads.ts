@@ -3,7 +3,7 @@
  * log. A head is the sequence number and hash of the HSM's newest entry at some time. A mismatch shows that
  * the HSM's log was rewritten.
  */
-import { lineHash } from '../../../../keys/hsm/client/oversight.ts';
+import { lineHash } from '@lockholm/keys/hsm/client/oversight';
 import type { ProfileOptions } from '../../../client/api-profile.ts';
 import { Failure } from '../../../terminal/failure.ts';
 import { TenantLog } from '../../audit/tenant-log.ts';

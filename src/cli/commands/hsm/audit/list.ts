@@ -1,8 +1,8 @@
 /** `lockholm hsm audit list`: prints an HSM's own audit log. */
 
+import { asWord, printable, printableJson } from '@lockholm/base/text/printable';
+import type { AuditEntry } from '@lockholm/keys/hsm/client/oversight';
 import { type Command, InvalidArgumentError } from 'commander';
-import { asWord, printable, printableJson } from '../../../../base/text/printable.ts';
-import type { AuditEntry } from '../../../../keys/hsm/client/oversight.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { print } from '../../../terminal/output.ts';
 import { auditLines, entryOf } from './read.ts';

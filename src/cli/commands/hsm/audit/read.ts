@@ -1,6 +1,6 @@
 /** Reads the audit log of the connected HSM. */
-import type { HsmConnection } from '../../../../keys/hsm/client/index.ts';
-import { readAuditLine } from '../../../../keys/hsm/client/oversight.ts';
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
+import { readAuditLine } from '@lockholm/keys/hsm/client/oversight';
 import { Failure } from '../../../terminal/failure.ts';
 
 const PAGE = 500;

@@ -2,9 +2,9 @@
  * `lockholm hsm audit save`: saves an HSM's signed audit log and its public key, for offline verification.
  */
 
+import { pemOfSpki } from '@lockholm/base/crypto/public-key';
+import { countedEntries } from '@lockholm/base/text/counted';
 import type { Command } from 'commander';
-import { pemOfSpki } from '../../../../base/crypto/public-key.ts';
-import { countedEntries } from '../../../../base/text/counted.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { writeNewFile } from '../../../terminal/file-arguments.ts';

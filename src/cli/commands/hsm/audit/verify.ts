@@ -1,14 +1,14 @@
 /** `lockholm hsm audit verify`: checks the hash chain and the signatures of an HSM's saved audit log. */
 
-import type { Command } from 'commander';
-import { spkiOfPem } from '../../../../base/crypto/public-key.ts';
+import { spkiOfPem } from '@lockholm/base/crypto/public-key';
 import {
   type AuditEntry,
   type AuditProblem,
   checkAudit,
   UNSIGNED,
-} from '../../../../keys/hsm/client/oversight.ts';
-import { identityFingerprint } from '../../../../keys/hsm/protocol/chain.ts';
+} from '@lockholm/keys/hsm/client/oversight';
+import { identityFingerprint } from '@lockholm/keys/hsm/protocol/chain';
+import type { Command } from 'commander';
 import { addProfileOptions } from '../../../client/api-profile.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addServerOptions } from '../../../program/program.ts';

@@ -4,9 +4,9 @@
  * docs/internals/decisions/cluster-key.md.
  */
 
+import type { HsmPeer } from '@lockholm/keys/hsm/client';
+import { type Certification, expiryOf } from '@lockholm/keys/hsm/protocol/chain';
 import { type Command, Option } from 'commander';
-import type { HsmPeer } from '../../../../keys/hsm/client/index.ts';
-import { type Certification, expiryOf } from '../../../../keys/hsm/protocol/chain.ts';
 import { setChangeAction } from '../../../hsm-client/answer.ts';
 import { replaceSavedAnchor } from '../../../hsm-client/cluster-profile.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
@@ -95,7 +95,7 @@ async function certifyWithNewCa(
   { clusterId, clusterCertificate }: HsmPeer,
   path: string,
 ): Promise<Certification> {
-  const { recertifyCluster } = await import('../../../../keys/hsm/client/one-time-ca.ts');
+  const { recertifyCluster } = await import('@lockholm/keys/hsm/client/one-time-ca');
   const { anchor, certificate } = recertifyCluster(clusterId, clusterCertificate);
   await writeNewFile(path, (write) => write(anchor));
   return { certificate, trustAnchor: anchor };

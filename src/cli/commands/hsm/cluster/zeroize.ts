@@ -12,11 +12,11 @@
  * program at its address could make the same claim.
  */
 
+import { messageOf } from '@lockholm/base/errors';
+import { addressText } from '@lockholm/base/net/address';
+import type { HsmPeer } from '@lockholm/keys/hsm/client';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { Command } from 'commander';
-import { messageOf } from '../../../../base/errors.ts';
-import { addressText } from '../../../../base/net/address.ts';
-import type { HsmPeer } from '../../../../keys/hsm/client/index.ts';
-import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
 import { commandLine } from '../../../client/command-line.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { findLocalCluster, type LocalCluster } from '../../../hsm-client/cluster-profile.ts';

@@ -1,9 +1,9 @@
 /** `lockholm hsm crypto sign` and `verify`: create and check signatures inside an HSM. */
 
 import { hash as digestOf } from 'node:crypto';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { hashes, mechanisms, type Scheme } from '@lockholm/keys/hsm/protocol/mechanisms';
 import { type Command, Option } from 'commander';
-import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
-import { hashes, mechanisms, type Scheme } from '../../../../keys/hsm/protocol/mechanisms.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addDataOptions, readData } from '../../../hsm-client/data.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';

@@ -1,6 +1,6 @@
 /** The input and output of `lockholm hsm crypto`. */
 
-import { MAX_PLAINTEXT } from '../../../../keys/hsm/client/index.ts';
+import { MAX_PLAINTEXT } from '@lockholm/keys/hsm/client';
 import type { LoginOptions } from '../../../hsm-client/login.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { readInput } from '../../../terminal/file-arguments.ts';

@@ -3,16 +3,16 @@
  * key store, and measures its speed. The vendor's module runs in a child process, the broker.
  */
 
+import { parseKeyUri, SEAL_KEY_LABEL } from '@lockholm/base/crypto/pkcs11-uri';
+import { messageOf } from '@lockholm/base/errors';
+import { printable } from '@lockholm/base/text/printable';
+import { CALL_MS, HsmLink, toBroker } from '@lockholm/keys/hsm/broker';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { BrokerProcess } from '@lockholm/keys/hsm-host/broker/process';
+import { readDevices } from '@lockholm/keys/hsm-host/devices';
+import type { Derivation } from '@lockholm/keys/pkcs11/session';
+import type { TokenSettings } from '@lockholm/keys/pkcs11/token';
 import { type Command, Option } from 'commander';
-import { parseKeyUri, SEAL_KEY_LABEL } from '../../../../base/crypto/pkcs11-uri.ts';
-import { messageOf } from '../../../../base/errors.ts';
-import { printable } from '../../../../base/text/printable.ts';
-import { CALL_MS, HsmLink, toBroker } from '../../../../keys/hsm/broker.ts';
-import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
-import { BrokerProcess } from '../../../../keys/hsm-host/broker/process.ts';
-import { readDevices } from '../../../../keys/hsm-host/devices.ts';
-import type { Derivation } from '../../../../keys/pkcs11/session.ts';
-import type { TokenSettings } from '../../../../keys/pkcs11/token.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { parsePath } from '../../../terminal/path-argument.ts';

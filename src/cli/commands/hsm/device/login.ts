@@ -3,10 +3,10 @@
  * stores their keys.
  */
 
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { HSM_DEVICE_PIN } from '@lockholm/settings/hsm-variables';
 import type { Command } from 'commander';
-import type { HsmConnection } from '../../../../keys/hsm/client/index.ts';
-import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
-import { HSM_DEVICE_PIN } from '../../../../server/settings/hsm-variables.ts';
 import { setChangeAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, credentials, withSession } from '../../../hsm-client/login.ts';
 import { offlineMembers } from '../../../hsm-client/unreached.ts';

@@ -2,7 +2,7 @@
  * Parses and formats PKCS #11 key attributes in cloudhsm-cli's notation, such as `wrap-with-trusted=true` and
  * `id=0x01`.
  */
-import { InvalidArgumentError, Option } from 'commander';
+
 import {
   type AttributeName,
   type AttributeValues,
@@ -11,9 +11,10 @@ import {
   decodeNumber,
   decodeTemplate,
   type Template,
-} from '../../../../keys/hsm/protocol/attributes.ts';
-import { curves } from '../../../../keys/hsm/protocol/mechanisms.ts';
-import { CKA, CKK, CKO } from '../../../../keys/pkcs11/constants.ts';
+} from '@lockholm/keys/hsm/protocol/attributes';
+import { curves } from '@lockholm/keys/hsm/protocol/mechanisms';
+import { CKA, CKK, CKO } from '@lockholm/keys/pkcs11/constants';
+import { InvalidArgumentError, Option } from 'commander';
 
 /** An attribute's values, by their names on the command line. */
 type Words = Readonly<Record<string, number | Buffer>>;

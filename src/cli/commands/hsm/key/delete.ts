@@ -3,8 +3,8 @@
  * receipt.
  */
 
+import { notReachedIn } from '@lockholm/keys/hsm/protocol/receipts';
 import type { Command } from 'commander';
-import { notReachedIn } from '../../../../keys/hsm/protocol/receipts.ts';
 import { setChangeAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { whereConfirmed } from '../../../hsm-client/unreached.ts';

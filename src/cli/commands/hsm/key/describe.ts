@@ -3,14 +3,14 @@
  * adds the key's origin, exports, uses and lineage (an id that all copies of the key share).
  */
 
-import type { HsmConnection, ReplyOf } from '../../../../keys/hsm/client/index.ts';
+import type { HsmConnection, ReplyOf } from '@lockholm/keys/hsm/client';
 import {
   type KeyProtection,
   type KeyUsage,
   keyOrigins,
   keyProtections,
   keyUsages,
-} from '../../../../keys/hsm/protocol/values.ts';
+} from '@lockholm/keys/hsm/protocol/values';
 import type { Answer } from '../../../hsm-client/answer.ts';
 import { printFacts, printTable } from '../../../terminal/output.ts';
 import { showAttributes, showTemplates, templateText } from './attributes.ts';

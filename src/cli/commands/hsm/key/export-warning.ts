@@ -1,6 +1,6 @@
 /** The warnings that are shown before a key is exported from the HSMs. */
 
-import { HOURS_PER_YEAR, prices } from '../../../../custody/prices.ts';
+import { HOURS_PER_YEAR, prices } from '@lockholm/custody-rules/prices';
 
 const dollars = (usd: number): string => `$${Math.round(usd).toLocaleString('en-US')}`;
 

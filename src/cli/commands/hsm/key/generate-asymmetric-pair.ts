@@ -2,10 +2,10 @@
  * `lockholm hsm key generate-asymmetric-pair`: generates an RSA or elliptic curve key pair inside the HSMs.
  */
 
+import { randomBytes } from '@lockholm/base/crypto/random';
+import type { AttributeValues } from '@lockholm/keys/hsm/protocol/attributes';
+import { CKM } from '@lockholm/keys/pkcs11/constants';
 import { type Command, Option } from 'commander';
-import { randomBytes } from '../../../../base/crypto/random.ts';
-import type { AttributeValues } from '../../../../keys/hsm/protocol/attributes.ts';
-import { CKM } from '../../../../keys/pkcs11/constants.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { parseCount } from '../../../hsm-client/number.ts';

@@ -1,7 +1,7 @@
 /** `lockholm hsm key generate-file`: writes the public key of an HSM key pair to a PEM file. */
 
+import { pemOfSpki } from '@lockholm/base/crypto/public-key';
 import { type Command, InvalidArgumentError } from 'commander';
-import { pemOfSpki } from '../../../../base/crypto/public-key.ts';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { Failure } from '../../../terminal/failure.ts';

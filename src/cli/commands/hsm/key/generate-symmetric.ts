@@ -1,8 +1,8 @@
 /** `lockholm hsm key generate-symmetric`: generates an AES or HMAC key inside the HSMs. */
 
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
+import { CKM } from '@lockholm/keys/pkcs11/constants';
 import type { Command } from 'commander';
-import type { HsmConnection } from '../../../../keys/hsm/client/index.ts';
-import { CKM } from '../../../../keys/pkcs11/constants.ts';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { parseCount } from '../../../hsm-client/number.ts';

@@ -1,9 +1,9 @@
 /** `lockholm hsm key import pem`: imports an RSA or elliptic curve public key into the HSMs. */
 
+import { jwkOfSpki, spkiOfPem } from '@lockholm/base/crypto/public-key';
+import type { AttributeValues } from '@lockholm/keys/hsm/protocol/attributes';
+import { CKK, CKO } from '@lockholm/keys/pkcs11/constants';
 import { type Command, Option } from 'commander';
-import { jwkOfSpki, spkiOfPem } from '../../../../base/crypto/public-key.ts';
-import type { AttributeValues } from '../../../../keys/hsm/protocol/attributes.ts';
-import { CKK, CKO } from '../../../../keys/pkcs11/constants.ts';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';

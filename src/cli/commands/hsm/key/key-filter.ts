@@ -1,9 +1,10 @@
 /** Selects keys in an HSM by cloudhsm-cli's filters, such as `attr.label=payroll`. */
+
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
+import { type AttributeValues, templateOf } from '@lockholm/keys/hsm/protocol/attributes';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { HANDLE } from '@lockholm/keys/hsm/protocol/values';
 import { InvalidArgumentError, Option } from 'commander';
-import type { HsmConnection } from '../../../../keys/hsm/client/index.ts';
-import { type AttributeValues, templateOf } from '../../../../keys/hsm/protocol/attributes.ts';
-import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
-import { HANDLE } from '../../../../keys/hsm/protocol/values.ts';
 import { Failure } from '../../../terminal/failure.ts';
 import { parseAttribute } from './attributes.ts';
 import { describeKey, type KeyInfo, keyReference } from './describe.ts';

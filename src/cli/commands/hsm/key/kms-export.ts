@@ -5,9 +5,9 @@
 
 import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
-import type { KeySpec, KeyUsageType } from '../../../../base/aws/shapes/kms.ts';
-import { messageOf } from '../../../../base/errors.ts';
-import { wrapMechanisms } from '../../../../keys/hsm/protocol/values.ts';
+import type { KeySpec, KeyUsageType } from '@lockholm/base/aws/shapes/kms';
+import { messageOf } from '@lockholm/base/errors';
+import { wrapMechanisms } from '@lockholm/keys/hsm/protocol/values';
 import { ApiClient } from '../../../client/api-client.ts';
 import {
   importMaterial,

@@ -2,9 +2,9 @@
  * The options and subcommands that select a PKCS #11 mechanism and its parameters, named as in cloudhsm-cli.
  */
 
+import { type Hash, hashes, type Mechanism } from '@lockholm/keys/hsm/protocol/mechanisms';
+import { CKM } from '@lockholm/keys/pkcs11/constants';
 import { type Command, Option } from 'commander';
-import { type Hash, hashes, type Mechanism } from '../../../../keys/hsm/protocol/mechanisms.ts';
-import { CKM } from '../../../../keys/pkcs11/constants.ts';
 import { namesOf, type OptionsOf, optionGroup } from '../../../terminal/options.ts';
 
 export const addHashOption = optionGroup((command) =>

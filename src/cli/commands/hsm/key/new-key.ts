@@ -3,15 +3,15 @@
  * templates.
  */
 
-import { Option } from 'commander';
 import {
   type AttributeValues,
   encodeTemplate,
   type Template,
   templateOf,
-} from '../../../../keys/hsm/protocol/attributes.ts';
-import { keyUsages } from '../../../../keys/hsm/protocol/values.ts';
-import { CKK } from '../../../../keys/pkcs11/constants.ts';
+} from '@lockholm/keys/hsm/protocol/attributes';
+import { keyUsages } from '@lockholm/keys/hsm/protocol/values';
+import { CKK } from '@lockholm/keys/pkcs11/constants';
+import { Option } from 'commander';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../../terminal/options.ts';
 import { attributesOption, parseAttribute } from './attributes.ts';

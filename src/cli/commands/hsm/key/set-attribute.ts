@@ -3,8 +3,8 @@
  * trusted.
  */
 
+import { type AttributeValues, type Template, templateOf } from '@lockholm/keys/hsm/protocol/attributes';
 import { type Command, InvalidArgumentError } from 'commander';
-import { type AttributeValues, type Template, templateOf } from '../../../../keys/hsm/protocol/attributes.ts';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';

@@ -1,10 +1,10 @@
 /** `lockholm hsm key unwrap`: imports a wrapped key into the HSMs. */
 
+import type { HsmConnection } from '@lockholm/keys/hsm/client';
+import { type Mechanism, wrapMechanismsByName } from '@lockholm/keys/hsm/protocol/mechanisms';
+import { wrapMechanisms } from '@lockholm/keys/hsm/protocol/values';
+import { CKK, CKO } from '@lockholm/keys/pkcs11/constants';
 import { type Command, Option } from 'commander';
-import type { HsmConnection } from '../../../../keys/hsm/client/index.ts';
-import { type Mechanism, wrapMechanismsByName } from '../../../../keys/hsm/protocol/mechanisms.ts';
-import { wrapMechanisms } from '../../../../keys/hsm/protocol/values.ts';
-import { CKK, CKO } from '../../../../keys/pkcs11/constants.ts';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addDataOptions, readData } from '../../../hsm-client/data.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';

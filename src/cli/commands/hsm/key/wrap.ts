@@ -3,8 +3,8 @@
  * signed receipt of the export.
  */
 
+import type { Mechanism } from '@lockholm/keys/hsm/protocol/mechanisms';
 import type { Command } from 'commander';
-import type { Mechanism } from '../../../../keys/hsm/protocol/mechanisms.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { writeNewFile } from '../../../terminal/file-arguments.ts';

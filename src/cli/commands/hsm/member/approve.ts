@@ -3,11 +3,11 @@
  * has confirmed the HSM's identity.
  */
 
+import { addressText } from '@lockholm/base/net/address';
+import { HsmConnection } from '@lockholm/keys/hsm/client';
+import { identityFingerprint } from '@lockholm/keys/hsm/protocol/chain';
+import { type HsmState, hsmStates } from '@lockholm/keys/hsm/protocol/values';
 import type { Command } from 'commander';
-import { addressText } from '../../../../base/net/address.ts';
-import { HsmConnection } from '../../../../keys/hsm/client/index.ts';
-import { identityFingerprint } from '../../../../keys/hsm/protocol/chain.ts';
-import { type HsmState, hsmStates } from '../../../../keys/hsm/protocol/values.ts';
 import { adviseOnError } from '../../../hsm-client/advice.ts';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { askForIdentity } from '../../../hsm-client/ask-identity.ts';

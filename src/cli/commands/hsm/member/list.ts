@@ -1,5 +1,5 @@
+import { identityFingerprint } from '@lockholm/keys/hsm/protocol/chain';
 import type { Command } from 'commander';
-import { identityFingerprint } from '../../../../keys/hsm/protocol/chain.ts';
 import { setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';
 import { printTable } from '../../../terminal/output.ts';

@@ -3,9 +3,9 @@
  * administrators).
  */
 
+import type { PendingRequest } from '@lockholm/keys/hsm/client/oversight';
+import { pendingRequests } from '@lockholm/keys/hsm/client/oversight';
 import { type Command, InvalidArgumentError } from 'commander';
-import type { PendingRequest } from '../../../../keys/hsm/client/oversight.ts';
-import { pendingRequests } from '../../../../keys/hsm/client/oversight.ts';
 import { addProfileOptions } from '../../../client/api-profile.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { withEachUnlockedHsm, withHsmAt } from '../../../hsm-client/connect.ts';

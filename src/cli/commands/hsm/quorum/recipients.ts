@@ -8,10 +8,10 @@
  * can set.
  */
 
-import type { LogEvent } from '../../../../base/aws/shapes/lockholm.ts';
-import { messageOf } from '../../../../base/errors.ts';
-import { crossesNetworkInPlaintext } from '../../../../base/net/loopback.ts';
-import type { Action, PendingRequest } from '../../../../keys/hsm/client/oversight.ts';
+import type { LogEvent } from '@lockholm/base/aws/shapes/lockholm';
+import { messageOf } from '@lockholm/base/errors';
+import { crossesNetworkInPlaintext } from '@lockholm/base/net/loopback';
+import type { Action, PendingRequest } from '@lockholm/keys/hsm/client/oversight';
 import { loadProfile, type ProfileOptions } from '../../../client/api-profile.ts';
 import { Failure } from '../../../terminal/failure.ts';
 

@@ -3,8 +3,8 @@
  * text is for the administrators who decide on the request.
  */
 
-import { asWord, printable, unpadded } from '../../../../base/text/printable.ts';
-import type { KeyShown, PendingRequest } from '../../../../keys/hsm/client/oversight.ts';
+import { asWord, printable, unpadded } from '@lockholm/base/text/printable';
+import type { KeyShown, PendingRequest } from '@lockholm/keys/hsm/client/oversight';
 import { keyReference } from '../key/describe.ts';
 import { EXPORT_RISK } from '../key/export-warning.ts';
 import { modeDescription } from '../mode.ts';

@@ -3,9 +3,9 @@
  * changes.
  */
 
+import type { QuorumDescription as Quorum } from '@lockholm/keys/hsm/client/oversight';
+import { MAX_QUORUM, modes } from '@lockholm/keys/hsm/protocol/values';
 import { type Command, InvalidArgumentError } from 'commander';
-import type { QuorumDescription as Quorum } from '../../../../keys/hsm/client/oversight.ts';
-import { MAX_QUORUM, modes } from '../../../../keys/hsm/protocol/values.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, credentials, type HsmSession, withSession } from '../../../hsm-client/login.ts';
 import { changePasswordCommand } from '../../../hsm-client/quorum-state.ts';

@@ -7,7 +7,7 @@
  * who activated the cluster has seen the code. So the code is replaced on the holder's machine, and the
  * backups that the former code decrypts are deleted.
  */
-import { secretsTagCommand } from '../../../../base/aws/secrets-tag.ts';
+import { secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
 import { changePasswordCommand } from '../../../hsm-client/quorum-state.ts';
 
 /** The steps up to the replacement of the code. */

@@ -1,14 +1,14 @@
 /** Verifies and parses the receipts that an HSM signs when it exports or deletes a key. */
 
-import type { HsmPeer } from '../../../../keys/hsm/client/index.ts';
-import { keyFingerprintOf, parseCertificate } from '../../../../keys/hsm/protocol/chain.ts';
-import { HsmError } from '../../../../keys/hsm/protocol/errors.ts';
+import type { HsmPeer } from '@lockholm/keys/hsm/client';
+import { keyFingerprintOf, parseCertificate } from '@lockholm/keys/hsm/protocol/chain';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import {
   type ExportStatement,
   readFamilyReceipt,
   readReceipt,
   type Statement,
-} from '../../../../keys/hsm/protocol/receipts.ts';
+} from '@lockholm/keys/hsm/protocol/receipts';
 import { Failure } from '../../../terminal/failure.ts';
 
 /**

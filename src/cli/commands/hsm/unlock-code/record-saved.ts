@@ -1,4 +1,4 @@
-import { secretsTagCommand } from '../../../../base/aws/secrets-tag.ts';
+import { secretsTagCommand } from '@lockholm/base/aws/secrets-tag';
 import { callOperator } from '../../../client/operator-client.ts';
 
 /**

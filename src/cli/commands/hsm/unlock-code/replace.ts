@@ -4,8 +4,8 @@
  */
 
 import { resolve } from 'node:path';
+import { publicKeyOfCode } from '@lockholm/keys/hsm/client/unlock';
 import type { Command } from 'commander';
-import { publicKeyOfCode } from '../../../../keys/hsm/client/unlock.ts';
 import { type Answer, setAnswerAction } from '../../../hsm-client/answer.ts';
 import { updateClusterProfile } from '../../../hsm-client/cluster-profile.ts';
 import { addLoginOptions, withUserSession } from '../../../hsm-client/login.ts';

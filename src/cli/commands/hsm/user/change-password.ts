@@ -1,7 +1,7 @@
 /** `lockholm hsm user change-password`: changes an HSM user's password on every HSM of the cluster. */
 
+import { notReachedIn } from '@lockholm/keys/hsm/protocol/receipts';
 import type { Command } from 'commander';
-import { notReachedIn } from '../../../../keys/hsm/protocol/receipts.ts';
 import { setChangeAction } from '../../../hsm-client/answer.ts';
 import { ADMIN, updateClusterProfile } from '../../../hsm-client/cluster-profile.ts';
 import { addLoginOptions, credentials, withSession } from '../../../hsm-client/login.ts';

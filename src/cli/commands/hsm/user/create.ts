@@ -1,7 +1,7 @@
 /** `lockholm hsm user create`: creates an administrator or a crypto user in an HSM cluster. */
 
+import { userRoles } from '@lockholm/keys/hsm/protocol/values';
 import { type Command, Option } from 'commander';
-import { userRoles } from '../../../../keys/hsm/protocol/values.ts';
 import { setChangeAction } from '../../../hsm-client/answer.ts';
 import { addLoginOptions, credentials, withSession } from '../../../hsm-client/login.ts';
 import { addNewPasswordOptions, newPassword } from '../../../hsm-client/new-password.ts';

@@ -8,9 +8,9 @@
 import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { shareDisk } from '../../../../base/files/disks.ts';
-import type { BackupTarget } from '../../../../keys/hsm-host/backup-target.ts';
-import type { HostFolder } from '../../../../server/processes/supervisor/served-hsms.ts';
+import { shareDisk } from '@lockholm/base/files/disks';
+import type { BackupTarget } from '@lockholm/keys/hsm-host/backup-target';
+import type { HostFolder } from '@lockholm/server/supervisor/served-hsms';
 import type { AddOptions } from '../../../enrollment/tenant-host.ts';
 import {
   createRecoveryKey,

@@ -6,12 +6,12 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import * as model from '../../../../base/aws/shapes/lockholm.ts';
-import { replaceFileDurably } from '../../../../base/files/durable-file.ts';
-import { splitList } from '../../../../base/text/comma-list.ts';
-import { hsmBackupsPath } from '../../../../keys/hsm-host/files.ts';
-import { isOwnAddress } from '../../../../keys/hsm-host/own-address.ts';
-import type { HostFolder } from '../../../../server/processes/supervisor/served-hsms.ts';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { replaceFileDurably } from '@lockholm/base/files/durable-file';
+import { splitList } from '@lockholm/base/text/comma-list';
+import { hsmBackupsPath } from '@lockholm/keys/hsm-host/files';
+import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
+import type { HostFolder } from '@lockholm/server/supervisor/served-hsms';
 import { ApiClient } from '../../../client/api-client.ts';
 import { commandLine } from '../../../client/command-line.ts';
 import { showStep } from '../../../client/task.ts';

@@ -1,5 +1,5 @@
+import type { EncryptionContext } from '@lockholm/base/aws/encryption-context';
 import { InvalidArgumentError } from 'commander';
-import type { EncryptionContext } from '../../../../base/aws/encryption-context.ts';
 import { type OptionsOf, optionGroup } from '../../../terminal/options.ts';
 import { addSourceOptions } from '../options.ts';
 

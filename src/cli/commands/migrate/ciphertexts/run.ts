@@ -1,10 +1,10 @@
 /** The implementation of `lockholm migrate ciphertexts`. */
 
 import { stat } from 'node:fs/promises';
-import { counted } from '../../../../base/text/counted.ts';
-import { Adopter, type Counts } from '../../../../client-tools/migration/ciphertexts/adopter.ts';
-import { resolveKeys } from '../../../../client-tools/migration/ciphertexts/keys.ts';
-import type { Sides } from '../../../../client-tools/migration/source.ts';
+import { counted } from '@lockholm/base/text/counted';
+import { Adopter, type Counts } from '@lockholm/migration/ciphertexts/adopter';
+import { resolveKeys } from '@lockholm/migration/ciphertexts/keys';
+import type { Sides } from '@lockholm/migration/source';
 import { problemLines } from '../../../terminal/copy-problems.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { print, printJson } from '../../../terminal/output.ts';

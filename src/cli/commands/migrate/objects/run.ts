@@ -1,14 +1,14 @@
 /** The flow of `lockholm migrate objects`: show the plan, ask if it has risks, copy, and compare. */
 
 import { closeSync, openSync, writeFileSync } from 'node:fs';
-import { Problems } from '../../../../client-tools/copier/problems.ts';
+import { Problems } from '@lockholm/migration/copier/problems';
 import {
   createSyncJob,
   type Survey,
   type SyncResult,
   surveyBucket,
   syncBucket,
-} from '../../../../client-tools/copier/sync.ts';
+} from '@lockholm/migration/copier/sync';
 import { announcePause } from '../../../terminal/backup-pause.ts';
 import { confirm } from '../../../terminal/confirm.ts';
 import { problemLines } from '../../../terminal/copy-problems.ts';

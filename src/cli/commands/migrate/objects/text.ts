@@ -1,8 +1,8 @@
 /** Formats the plan and the result of `lockholm migrate objects`. Key names from the source are escaped. */
-import { backupBytesOf } from '../../../../base/aws/bulk-work.ts';
-import { printable, unpadded } from '../../../../base/text/printable.ts';
-import type { CopyJob } from '../../../../client-tools/copier/contract.ts';
-import type { Risk, Survey, SyncResult } from '../../../../client-tools/copier/sync.ts';
+import { backupBytesOf } from '@lockholm/base/aws/bulk-work';
+import { printable, unpadded } from '@lockholm/base/text/printable';
+import type { CopyJob } from '@lockholm/migration/copier/contract';
+import type { Risk, Survey, SyncResult } from '@lockholm/migration/copier/sync';
 import { readableSize } from '../../../terminal/progress.ts';
 
 type Buckets = Omit<CopyJob, 'report' | 'onCopied'>;

@@ -1,5 +1,5 @@
 /** Generates the secret of an access key. As on AWS, it has 40 base64 characters (240 random bits). */
-import { randomBytes } from '../../../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 
 const SECRET_BYTES = 30;
 /**

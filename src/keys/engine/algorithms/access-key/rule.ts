@@ -5,7 +5,7 @@
  * An access key belongs to an account and to no Region, and its key material fields are empty. `usage` names
  * the owner: empty for the account's root user, `user` for an IAM user, and `xks` for an XKS proxy.
  */
-import { parseAccountId } from '../../../../base/ids.ts';
+import { parseAccountId } from '@lockholm/base/ids';
 import type { Binding } from '../../protocol/binding.ts';
 import { EngineError } from '../../protocol/messages.ts';
 

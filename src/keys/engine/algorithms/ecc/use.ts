@@ -1,6 +1,6 @@
 /** Implements DeriveSharedSecret in the engine, with ECDH (SP 800-56A, section 5.7.1.2). */
 import { diffieHellman, type KeyObject } from 'node:crypto';
-import { parsePublicKey } from '../../../../base/crypto/untrusted.ts';
+import { parsePublicKey } from '@lockholm/base/crypto/untrusted';
 import type { Handlers } from '../../handlers.ts';
 import type { OpenToken } from '../../opened-tokens.ts';
 import { EngineError } from '../../protocol/messages.ts';

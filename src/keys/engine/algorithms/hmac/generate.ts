@@ -1,4 +1,4 @@
-import { randomBytes } from '../../../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import type { SupportedKeySpec } from '../key-material.ts';
 
 /** Generates a key as long as the hash output (RFC 2104, section 3). */

@@ -4,7 +4,7 @@
  * names a KMS key of origin EXTERNAL, the wrapping key spec and the wrapping algorithm (KMS API reference,
  * "GetParametersForImport"). No other engine code depends on the wrapping key spec or algorithm.
  */
-import { parseAccountId, parseKeyId } from '../../../../base/ids.ts';
+import { parseAccountId, parseKeyId } from '@lockholm/base/ids';
 import type { Binding } from '../../protocol/binding.ts';
 import { EngineError } from '../../protocol/messages.ts';
 import { isRegionAllowed } from '../key-material.ts';

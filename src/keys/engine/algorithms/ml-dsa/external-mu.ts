@@ -2,8 +2,9 @@
  * Signs and verifies an external `mu` with ML-DSA (FIPS 204, section 6.2) in JavaScript, for a process that
  * cannot use OpenSSL (keys/algorithms/digests.ts).
  */
+
+import { randomBytes } from '@lockholm/base/crypto/random';
 import { type DSAInternal, ml_dsa44, ml_dsa65, ml_dsa87 } from '@noble/post-quantum/ml-dsa.js';
-import { randomBytes } from '../../../../base/crypto/random.ts';
 import type { DigestSigner } from '../../../algorithms/digest-signer.ts';
 
 /** The implementations that accept an external `mu`, by key type. */

@@ -1,7 +1,7 @@
 /** Implements Encapsulate and Decapsulate with ML-KEM (FIPS 203, sections 7.2 and 7.3). */
 import { decapsulate, type KeyObject } from 'node:crypto';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import { ml_kem512, ml_kem768, ml_kem1024 } from '@noble/post-quantum/ml-kem.js';
-import { randomBytes } from '../../../../base/crypto/random.ts';
 import type { Handlers } from '../../handlers.ts';
 import type { OpenToken } from '../../opened-tokens.ts';
 import { EngineError } from '../../protocol/messages.ts';

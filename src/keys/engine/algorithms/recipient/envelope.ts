@@ -6,8 +6,8 @@
  * A recipient is the party, such as an enclave, that a KMS request names in its `Recipient` parameter.
  */
 import { constants, createCipheriv, createHash, publicEncrypt } from 'node:crypto';
-import { recipientKey } from '../../../../base/crypto/public-key.ts';
-import { randomBytes } from '../../../../base/crypto/random.ts';
+import { recipientKey } from '@lockholm/base/crypto/public-key';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import { EngineError } from '../../protocol/messages.ts';
 
 const KEY_SIZE = 32;

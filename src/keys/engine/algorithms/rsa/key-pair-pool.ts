@@ -5,7 +5,7 @@
  */
 import { generateKeyPair } from 'node:crypto';
 import { promisify } from 'node:util';
-import { TaskQueue } from '../../../../base/scheduling/task-queue.ts';
+import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
 
 /** How many key pairs to keep in stock, keyed by modulus length in bits. */
 const STOCK: ReadonlyMap<number, number> = new Map([

@@ -6,8 +6,8 @@
  * AES-256-GCM nonce is fixed, which is safe because a derived key encrypts only once. The associated data is
  * the header, followed by the canonical encryption context.
  */
-import { FIXED_NONCE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../../base/crypto/gcm.ts';
-import { derive, kdfLabel } from '../../../../base/crypto/kdf.ts';
+import { FIXED_NONCE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '@lockholm/base/crypto/gcm';
+import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
 import type { OpenedToken } from '../../opened-tokens.ts';
 import { EngineError } from '../../protocol/messages.ts';
 import { requireS3Root } from './rule.ts';

@@ -3,7 +3,7 @@
  * binding states what a stored secret belongs to. An S3 root's binding has the root's id, no Region, and
  * empty key material fields.
  */
-import { parseAccountId, parseKeyId } from '../../../../base/ids.ts';
+import { parseAccountId, parseKeyId } from '@lockholm/base/ids';
 import type { Binding } from '../../protocol/binding.ts';
 import { EngineError } from '../../protocol/messages.ts';
 

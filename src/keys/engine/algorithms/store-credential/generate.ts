@@ -2,7 +2,7 @@
  * Generates the password with which a custom key store logs in to its CloudHSM cluster as `kmsuser`. As in
  * AWS KMS, it has 32 letters and digits (190 random bits).
  */
-import { randomBelow } from '../../../../base/crypto/random.ts';
+import { randomBelow } from '@lockholm/base/crypto/random';
 
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789';
 const LENGTH = 32;

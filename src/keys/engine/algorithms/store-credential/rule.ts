@@ -3,7 +3,7 @@
  * machine. A binding states what a stored secret belongs to (protocol/binding.ts). This binding names the
  * account, Region, store and login, and its key material fields are empty.
  */
-import { parseAccountId, parseRegion } from '../../../../base/ids.ts';
+import { parseAccountId, parseRegion } from '@lockholm/base/ids';
 import type { Binding } from '../../protocol/binding.ts';
 import { EngineError } from '../../protocol/messages.ts';
 

@@ -6,8 +6,8 @@
  * material and its *binding*, which names the KMS key with its spec and usage.
  */
 
-import { GCM_TAG_SIZE } from '../../../../base/crypto/gcm.ts';
-import { fillRandom } from '../../../../base/crypto/random.ts';
+import { GCM_TAG_SIZE } from '@lockholm/base/crypto/gcm';
+import { fillRandom } from '@lockholm/base/crypto/random';
 import type { OpenedToken } from '../../opened-tokens.ts';
 import { encodeHeader, HEADER_SIZE, XKS_CONTEXT } from '../../protocol/ciphertext.ts';
 import { EngineError } from '../../protocol/messages.ts';

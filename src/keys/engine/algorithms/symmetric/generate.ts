@@ -1,4 +1,4 @@
-import { randomBytes } from '../../../../base/crypto/random.ts';
+import { randomBytes } from '@lockholm/base/crypto/random';
 import type { SupportedKeySpec } from '../key-material.ts';
 
 /** Returns random bytes of the spec's size, which the caller erases. */

@@ -6,8 +6,8 @@
  * data is the header (protocol/ciphertext.ts), followed by the canonical encryption context.
  */
 import type { KeyObject } from 'node:crypto';
-import { FIXED_NONCE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '../../../../base/crypto/gcm.ts';
-import { derive, kdfLabel } from '../../../../base/crypto/kdf.ts';
+import { FIXED_NONCE, GCM_TAG_SIZE, gcmOpen, gcmSeal } from '@lockholm/base/crypto/gcm';
+import { derive, kdfLabel } from '@lockholm/base/crypto/kdf';
 import { HEADER_SIZE } from '../../protocol/ciphertext.ts';
 
 export const MESSAGE_NONCE_SIZE = 16;

@@ -1,0 +1,89 @@
+/** The operation ReadJournal, through which CLI commands read an audit log that is stored in PostgreSQL. */
+
+import { hash, timingSafeEqual } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import { envelopeIncludes } from '@lockholm/audit-verifier/log/entry';
+import { count, flag, listOf, structure, text, type ValueOf } from '@lockholm/base/aws/operator-shapes';
+import { ServiceError } from '@lockholm/base/errors';
+import { MIB } from '@lockholm/base/lru-cache';
+import type { BlockJournal } from '@lockholm/platform/audit/journal/journal';
+import { operatorOperation } from '@lockholm/platform/service/operator/operation';
+
+const PAGE_BYTES = 4 * MIB;
+const WAIT_MS = 20_000;
+const POLL_MS = 500;
+const OWN_EVENT = '"name":"ReadJournal"';
+
+const input = structure(
+  {
+    /**
+     * The content of the token file in the data folder. Access to the socket is not enough, because staff who
+     * only run the `lockholm` command have that too, and must not read the audit log.
+     */
+    Token: { type: 'string', sensitive: true },
+    /** The range of entry indexes. `To` is exclusive. */
+    From: count,
+    To: count,
+    /** Events before this time, in milliseconds since the epoch, may be left out. */
+    Since: count,
+    /** If set, the call waits up to 20 seconds for an event other than a call of this operation. */
+    Wait: flag,
+  },
+  ['To', 'Since', 'Wait'],
+);
+const output = structure({
+  /** The index of the oldest retained entry. `Size` is the index after the newest. */
+  First: count,
+  Size: count,
+  /** The index after the last entry of this page. */
+  Next: count,
+  /** `Envelope` is the part of an event without personal data, and `Body` has the details, in base64. */
+  Entries: listOf(structure({ Index: count, Envelope: text, Body: text })),
+});
+export type JournalQuery = Omit<ValueOf<typeof input>, 'Token'>;
+export type JournalPage = ValueOf<typeof output>;
+
+/**
+ * Returns a page of the audit log in PostgreSQL, for the commands that read the log's files on a single
+ * server.
+ */
+export const readJournal = (journal: BlockJournal, token: string, stopping: AbortSignal) =>
+  operatorOperation({
+    name: 'ReadJournal',
+    input,
+    output,
+    readOnly: true,
+    audit: ['From', 'To'],
+    async run({ Token, ...query }) {
+      if (!timingSafeEqual(hash('sha256', Token, 'buffer'), hash('sha256', token, 'buffer')))
+        throw new ServiceError(
+          'AccessDeniedException',
+          'Reading the audit log needs access to the data folder.',
+        );
+      for (const end = performance.now() + WAIT_MS; ; await delay(POLL_MS, undefined, { ref: false })) {
+        const { page, isNews } = await readPage(journal, query);
+        if (isNews || !query.Wait || performance.now() > end || stopping.aborted) return page;
+      }
+    },
+  });
+
+async function readPage(journal: BlockJournal, { From, To = Infinity, Since }: JournalQuery) {
+  await journal.catchUp();
+  const { first: First, size: Size } = journal;
+  const Entries: JournalPage['Entries'][number][] = [];
+  let Next = Math.max(From, First, Since === undefined ? 0 : await journal.indexBefore(Since));
+  let bytes = 0;
+  // Whether the page is full, or has an event other than a call of this operation.
+  let isNews = false;
+  for await (const entry of Next < To ? journal.read(Next) : []) {
+    const { index, envelope, body } = entry;
+    if (index >= Math.min(To, Size) || bytes >= PAGE_BYTES) break;
+    const Envelope = Buffer.from(envelope).toString();
+    const Body = Buffer.from(body).toString('base64');
+    Entries.push({ Index: index, Envelope, Body });
+    bytes += envelope.length + body.length;
+    isNews ||= bytes >= PAGE_BYTES || !envelopeIncludes(entry, OWN_EVENT);
+    Next = index + 1;
+  }
+  return { page: { First, Size, Next, Entries }, isNews };
+}

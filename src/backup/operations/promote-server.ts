@@ -1,0 +1,179 @@
+/**
+ * The operator operation behind `lockholm backup promote`.
+ *
+ * A restored server starts as a restore drill: its accounts are suspended, and it writes no backups.
+ * Promotion makes it the production server. With `UpToDate`, it continues the old server's repository, and
+ * resumes the accounts. Otherwise the restore was a rollback: the server needs a new repository, and each
+ * account stays suspended until the operator resumes it.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import { flag, isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
+import { messageOf, validationError } from '@lockholm/base/errors';
+import { getTheft, reportTheft } from '@lockholm/platform/auth/theft';
+import { retryConflicts } from '@lockholm/platform/database/conflict';
+import type { Rows, RowsChange, Stored } from '@lockholm/platform/database/rows-contract';
+import { joinChanges } from '@lockholm/platform/database/table';
+import { operatorOperation } from '@lockholm/platform/service/operator/operation';
+import { markStolen } from '@lockholm/seal-rotation/renewal';
+import { backupTable, getBackup } from '../record.ts';
+import { unknownBackupsId } from '../restore/finish.ts';
+import type { RestoreRecord } from '../restore/suspension.ts';
+import { planResumption, restoreTable } from '../restore/suspension.ts';
+import type { BackupParts } from '../status.ts';
+import { type Backup, POINT_IS_WAITING } from '../write/backup.ts';
+
+/** How long to wait for the first recovery point while HSMs or a leader are still starting. */
+const FIRST_POINT_MS = 120_000;
+/** How long to wait for the first recovery point if the repository has failed. */
+const REPAIR_MS = 3000;
+const RETRY_MS = 250;
+
+/**
+ * Promotes a restored server to production: it starts to write backups and run background work. An
+ * interrupted call can be repeated.
+ */
+export const promoteServer = (parts: BackupParts) =>
+  operatorOperation({
+    name: 'PromoteServer',
+    input: structure({
+      /** The operator declares that the old server stopped at the restored time. */
+      UpToDate: flag,
+    }),
+    output: structure({
+      RestoredTo: text,
+      SuspendedAccounts: listOf(text),
+      /** The accounts that the operator has suspended. They are not among `SuspendedAccounts`. */
+      SuspendedByOperator: listOf(text),
+      /**
+       * The suspended accounts that cannot be resumed before they are secured, because a compromise is
+       * recorded.
+       */
+      UnsecuredAccounts: listOf(text),
+      /** Whether an off-site copy was restored, and no compromise has been recorded since. */
+      MayBeCompromised: flag,
+    }),
+    readOnly: false,
+    approval: {
+      // A repeated call only completes the promotion that was approved.
+      isExempt: () => !parts.suspension.isDrill(),
+      describe({ UpToDate }) {
+        const restore = parts.suspension.restore?.value;
+        if (restore === undefined) throw notRestored();
+        const effects = [
+          `Make the copy that was restored to ${isoTime(restore.time)} the real server.`,
+          UpToDate
+            ? 'Declare that the old server stopped at that time, and resume all accounts.'
+            : 'All later changes are lost, including revocations. Each account stays suspended until it is resumed.',
+          ...(restore.predatesTheft ? ['Record again that the seal and the data were stolen.'] : []),
+        ];
+        return { effects, accounts: 'all', boundTo: [] };
+      },
+    },
+    audit: ['UpToDate'],
+    async run({ UpToDate }, call) {
+      const { suspension, rows, continuous } = parts;
+      await suspension.load();
+      const { restore } = suspension;
+      if (restore === undefined) throw notRestored();
+      const promoted = UpToDate ? 'up-to-date' : 'rolled-back';
+      if (restore.value.promoted === 'no') {
+        await checkRepository(restore.value, UpToDate, parts);
+        await call.commit(await planPromotion(rows, restore, promoted, call.time));
+        await suspension.load();
+      } else if (restore.value.promoted !== promoted)
+        throw validationError(`This server was promoted already, as ${restore.value.promoted}.`);
+      await parts.goLive();
+      // This recovery point stops the old server, so it must be durable before any account is resumed.
+      if (continuous !== undefined && !(await saveFirstPoint(continuous)))
+        throw validationError(
+          `The repository cannot be written: ${continuous.state.problem ?? POINT_IS_WAITING}. Repair that, and run this command again.`,
+        );
+      if (UpToDate) await resumeAccounts(parts, restore);
+      const { isCopy = false, started } = restore.value;
+      return {
+        RestoredTo: isoTime(restore.value.time),
+        SuspendedAccounts: suspension.accounts.map(({ id }) => id),
+        SuspendedByOperator: suspension.suspendedByOperator,
+        UnsecuredAccounts: [...(await suspension.findUnsecured())],
+        MayBeCompromised: isCopy && ((await getTheft(rows))?.reported ?? 0) < started,
+      };
+    },
+  });
+
+/** Returns the change that records the promotion, and a theft that the restored state lacks. */
+async function planPromotion(
+  rows: Rows,
+  restore: Stored<RestoreRecord>,
+  promoted: Exclude<RestoreRecord['promoted'], 'no'>,
+  now: number,
+): Promise<RowsChange> {
+  const { id, predatesTheft } = restore.value;
+  // If the old server stopped at the restored time, it cannot have made later backups.
+  const unknownBackups = promoted === 'up-to-date' ? await getBackup(rows, unknownBackupsId(id)) : undefined;
+  return joinChanges(
+    restoreTable.update(restore, { ...restore.value, promoted }),
+    unknownBackups ? backupTable.delete(unknownBackups) : {},
+    predatesTheft ? [await reportTheft(rows, now), await markStolen(rows)] : [],
+  );
+}
+
+/** Resumes the accounts that this restore has suspended, except those that must be secured first. */
+async function resumeAccounts(
+  { suspension, rows }: BackupParts,
+  restore: Stored<RestoreRecord>,
+): Promise<void> {
+  await retryConflicts(async () => {
+    await suspension.load();
+    const accounts = suspension.restoredAccounts.filter(
+      ({ value }) => value.suspendedBy === restore.value.id,
+    );
+    await rows.commit((await planResumption(rows, accounts, suspension.restore ?? restore)).change);
+  });
+  await suspension.load();
+}
+
+/**
+ * Retries until the first recovery point is written, or the time runs out. The limit is long while the point
+ * waits for starting HSMs or for a leader. After a failure of the repository it is short, and only gives the
+ * backup time to notice a repair.
+ */
+async function saveFirstPoint(backup: Backup): Promise<boolean> {
+  for (const began = performance.now(); ; await delay(RETRY_MS)) {
+    if (await backup.save()) return true;
+    const { problem, isWaiting } = backup.state;
+    const hasFailed = problem !== undefined && !isWaiting;
+    if (performance.now() - began > (hasFailed ? REPAIR_MS : FIRST_POINT_MS)) return false;
+  }
+}
+
+const notRestored = () => validationError('This server was not restored, so there is nothing to promote.');
+
+/**
+ * Rejects unless the configured repository suits the promotion: the old repository for an up-to-date server,
+ * and otherwise an empty repository or none.
+ */
+async function checkRepository(
+  { newestPoint }: RestoreRecord,
+  isUpToDate: boolean,
+  { continuous }: BackupParts,
+): Promise<void> {
+  if (isUpToDate && newestPoint === null)
+    throw validationError(
+      'This server was restored to an earlier recovery point, so it is not up to date: revoked access and destroyed keys may be back. ' +
+        'Promote it without --up-to-date and with a new repository, then resume each account.',
+    );
+  if (isUpToDate && continuous === undefined)
+    throw validationError('Start this server with --backup set to the repository that it was restored from.');
+  const head = await continuous?.peek().catch((error: unknown) => {
+    throw validationError(`The repository cannot be read: ${messageOf(error)}`);
+  });
+  if (isUpToDate && head?.hash !== newestPoint)
+    throw validationError(
+      'The restored recovery point is not the newest of the repository. If the old server still runs, stop it and restore again.',
+    );
+  if (!isUpToDate && head !== undefined)
+    throw validationError(
+      'Without --up-to-date the server needs a new repository: create one with lockholm backup init, and restart with --backup set to it.',
+    );
+}

@@ -1,0 +1,249 @@
+/**
+ * Reads and writes archives, the file format of recovery points, snapshots and content indexes (the lists of
+ * files that were copied for a recovery point). An archive is a sequence of records, followed by a summary
+ * that has their hash and is authenticated by a MAC (docs/internals/formats/backup-repository.md,
+ * "Archives").
+ */
+
+import { createHash, hash } from 'node:crypto';
+import { assertDefined } from '@lockholm/base/ids';
+import { canonicalJson } from '@lockholm/base/text/canonical-json';
+import type { Row } from '@lockholm/platform/database/contract';
+import type { RowAuthenticator } from '@lockholm/platform/database/rows-contract';
+import { BackupError, damagedFile, developmentBackup, ignoreDamage, missingFile } from '../errors.ts';
+import { COPY_CHUNK } from './copies.ts';
+import { FORMAT } from './identity.ts';
+import type { Outline, RecordHeader, RecoveryPoint } from './recovery-point.ts';
+import { pointOfOutline } from './recovery-point.ts';
+import type { Repository, Upload } from './repository.ts';
+import { newUpload } from './repository.ts';
+
+const MAC_SIZE = 33;
+/** The MAC, a checksum and the length of the summary. */
+const TAIL_SIZE = MAC_SIZE + 32 + 4;
+/** The size of the two lengths that begin each record: that of its header, and that of its body. */
+export const LENGTHS_SIZE = 8;
+/** Bounds the memory that a hostile record or summary can take. */
+export const MAX_SIZE = 64 * 1024 * 1024;
+const NO_BODY = Buffer.alloc(0);
+
+/**
+ * What an engine needs to authenticate an archive. `hash` is the summary's hash. `hash` and `mac` are in
+ * hexadecimal.
+ */
+export interface ArchiveProof {
+  readonly name: string;
+  readonly hash: string;
+  readonly mac: string;
+}
+
+export interface Archive<Summary = unknown> extends ArchiveProof {
+  readonly summary: Summary & { readonly records: { readonly size: number; readonly sha256: string } };
+}
+
+/**
+ * Returns a proof in the form of a database row, so that an engine can authenticate it. No table has this
+ * name, so its MAC cannot be reused for a real row.
+ */
+export const proofRow = (proof: ArchiveProof): Row => ({
+  table: 'backup-archive',
+  id: proof.name,
+  version: 1,
+  content: Buffer.from(proof.hash, 'hex'),
+  mac: Buffer.from(proof.mac, 'hex'),
+});
+
+const checksumOf = (name: string, summary: Buffer, mac: Uint8Array): Buffer =>
+  createHash('sha256').update(name).update(summary).update(mac).digest();
+
+/** Streams records into a repository. Calls MUST NOT overlap. */
+export class ArchiveWriter {
+  readonly #repository: Repository;
+  readonly #upload: Upload;
+  readonly #digest = createHash('sha256');
+  #parts: Uint8Array[] = [];
+  #size = 0;
+  #written = 0;
+
+  constructor(repository: Repository, name: string) {
+    this.#repository = repository;
+    this.#upload = newUpload(name);
+  }
+
+  /** The name under which the archive is stored until it is published. */
+  get uploadId(): string {
+    return this.#upload.id;
+  }
+
+  /** The number of bytes of the records so far. */
+  get size(): number {
+    return this.#size;
+  }
+
+  async add(head: RecordHeader, body: Uint8Array = NO_BODY): Promise<void> {
+    const start = Buffer.from(' '.repeat(LENGTHS_SIZE) + JSON.stringify(head));
+    if (start.length + body.length > MAX_SIZE) throw new RangeError('a record is too large for a backup');
+    start.writeUInt32BE(start.length - LENGTHS_SIZE, 0);
+    start.writeUInt32BE(body.length, 4);
+    this.#parts.push(start, body);
+    this.#size += start.length + body.length;
+    if (this.#size - this.#written < COPY_CHUNK) return;
+    await this.#repository.append(this.#upload, this.#written, this.#takeBuffered());
+    this.#written = this.#size;
+  }
+
+  /**
+   * Appends the summary, and publishes the archive under its name. Resolves when the archive is durable.
+   * Rejects if the name is taken. Only a recovery point has an `outline`, the part of its summary that is
+   * readable without the seal.
+   */
+  async publish<Summary extends object>(
+    facts: Summary,
+    authenticator: Pick<RowAuthenticator, 'authenticate'>,
+    outline?: Outline,
+  ): Promise<Archive<Summary>> {
+    const { archive, isNew } = await this.#finish(facts, authenticator, outline);
+    if (!isNew) throw new BackupError('unavailable', `${archive.name} was written by another process`);
+    return archive;
+  }
+
+  /**
+   * Like `publish`, but if the name is taken, keeps the existing archive. Returns whether the archive with
+   * that name has the same records as this one.
+   */
+  async publishUnlessTaken(
+    authenticator: Pick<RowAuthenticator, 'authenticate'>,
+    facts = {},
+  ): Promise<boolean> {
+    const { archive, isNew } = await this.#finish(facts, authenticator);
+    return (
+      isNew || (await checkArchive(this.#repository, archive.name).catch(ignoreDamage))?.hash === archive.hash
+    );
+  }
+
+  async #finish<Summary extends object>(
+    facts: Summary,
+    authenticator: Pick<RowAuthenticator, 'authenticate'>,
+    outline?: Outline,
+  ): Promise<{ readonly archive: Archive<Summary>; readonly isNew: boolean }> {
+    const { name } = this.#upload;
+    const rest = this.#takeBuffered();
+    const summary = {
+      ...facts,
+      format: FORMAT,
+      records: { size: this.#size, sha256: this.#digest.digest('hex') },
+    };
+    const bytes = Buffer.from(canonicalJson(summary));
+    const proof = { name, hash: hash('sha256', bytes, 'hex'), mac: '' };
+    const mac = assertDefined((await authenticator.authenticate([proofRow(proof)]))[0], 'MAC');
+    const end = Buffer.concat([rest, bytes, mac, checksumOf(name, bytes, mac), Buffer.alloc(4)]);
+    end.writeUInt32BE(bytes.length, end.length - 4);
+    await this.#repository.append(this.#upload, this.#written, end);
+    const text = outline && JSON.stringify({ ...outline, hash: proof.hash });
+    const isNew = await this.#repository.publish(this.#upload, text);
+    return { archive: { ...proof, mac: Buffer.from(mac).toString('hex'), summary }, isNew };
+  }
+
+  #takeBuffered(): Buffer {
+    const bytes = Buffer.concat(this.#parts);
+    this.#parts = [];
+    this.#digest.update(bytes);
+    return bytes;
+  }
+}
+
+/**
+ * Reads a summary without checking its MAC. Rejects with BackupError `damaged`, or with `development` for a
+ * recovery point or snapshot that a development version wrote, or with `newer` for a later format.
+ */
+export async function openArchive<Summary>(repository: Repository, name: string): Promise<Archive<Summary>> {
+  const size = await repository.size(name);
+  if (size === undefined) throw missingFile(name);
+  if (size < TAIL_SIZE) throw damagedFile(name);
+  const tail = await repository.read(name, size - TAIL_SIZE, TAIL_SIZE);
+  const length = tail.readUInt32BE(TAIL_SIZE - 4);
+  const at = size - TAIL_SIZE - length;
+  if (at < 0 || length > MAX_SIZE) throw damagedFile(name);
+  const bytes = await repository.read(name, at, length);
+  const mac = tail.subarray(0, MAC_SIZE);
+  if (!checksumOf(name, bytes, mac).equals(tail.subarray(MAC_SIZE, -4))) throw damagedFile(name);
+  const summary = parse<Archive<Summary>['summary']>(bytes, name);
+  if (summary?.records?.size !== at) throw damagedFile(name);
+  if ('schema' in summary && !('format' in summary)) throw developmentBackup();
+  if ('format' in summary && summary.format !== FORMAT)
+    throw new BackupError('newer', `${name} has another format: use the Lockholm that wrote it`);
+  return { name, hash: hash('sha256', bytes, 'hex'), mac: mac.toString('hex'), summary };
+}
+
+/**
+ * Returns the outline of a recovery point that is encrypted for another seal, and undefined for any other
+ * point. The result has an empty MAC, and names no files.
+ */
+export async function openOutline(
+  repository: Repository,
+  name: string,
+): Promise<Archive<RecoveryPoint> | undefined> {
+  const found = await repository.outline(name);
+  if (found === undefined) return undefined;
+  const outline = parse<Outline & { hash: string }>(Buffer.from(found.text), name);
+  if (typeof outline?.hash !== 'string') throw damagedFile(name);
+  const summary = { ...pointOfOutline(outline, found.seal), records: { size: 0, sha256: '' } };
+  return { name, hash: outline.hash, mac: '', summary };
+}
+
+export const isOutline = ({ mac }: ArchiveProof): boolean => mac === '';
+
+/** Like `openArchive`, but falls back on `openOutline`. */
+export const openRecoveryPoint = (repository: Repository, name: string): Promise<Archive<RecoveryPoint>> =>
+  openArchive<RecoveryPoint>(repository, name).catch(async (error: unknown) => {
+    ignoreDamage(error);
+    return (await openOutline(repository, name)) ?? Promise.reject(error);
+  });
+
+function parse<T>(bytes: Buffer, name: string): T {
+  try {
+    return JSON.parse(bytes.toString()) as T;
+  } catch {
+    throw damagedFile(name);
+  }
+}
+
+async function* readChunks(
+  repository: Repository,
+  { name, summary: { records } }: Archive,
+): AsyncGenerator<Buffer> {
+  const digest = createHash('sha256');
+  for (let at = 0; at < records.size; at += COPY_CHUNK) {
+    const chunk = await repository.read(name, at, Math.min(COPY_CHUNK, records.size - at));
+    digest.update(chunk);
+    yield chunk;
+  }
+  if (digest.digest('hex') !== records.sha256) throw damagedFile(name);
+}
+
+/** Like `openArchive`, but also checks the hash of the records. */
+export async function checkArchive<Summary>(repository: Repository, name: string): Promise<Archive<Summary>> {
+  const archive = await openArchive<Summary>(repository, name);
+  for await (const _ of readChunks(repository, archive));
+  return archive;
+}
+
+/** Yields the records. Rejects with BackupError `damaged`, possibly after the last one. */
+export async function* readRecords(
+  repository: Repository,
+  archive: Archive,
+): AsyncGenerator<readonly [RecordHeader, Buffer]> {
+  let rest = NO_BODY;
+  for await (const chunk of readChunks(repository, archive)) {
+    rest = Buffer.concat([rest, chunk]);
+    while (rest.length >= LENGTHS_SIZE) {
+      const body = LENGTHS_SIZE + rest.readUInt32BE(0);
+      const end = body + rest.readUInt32BE(4);
+      if (end > MAX_SIZE) throw damagedFile(archive.name);
+      if (end > rest.length) break;
+      yield [parse(rest.subarray(LENGTHS_SIZE, body), archive.name), rest.subarray(body, end)];
+      rest = rest.subarray(end);
+    }
+  }
+  if (rest.length > 0) throw damagedFile(archive.name);
+}

@@ -1,0 +1,89 @@
+/** The options and the result of `restoreBackup` (restore.ts). */
+
+import type { SealedRecoveryPoint } from '@lockholm/keys/seal/state';
+import type { BucketSettings } from '@lockholm/platform/bucket/settings';
+import type { Row } from '@lockholm/platform/database/contract';
+import type { Database } from '@lockholm/platform/database/postgres';
+import type { Table } from '@lockholm/platform/database/table';
+import type { Repository } from '../repository/repository.ts';
+import type { RestoredVolumes } from '../volumes/restore.ts';
+import type { PendingRestore } from './pending-restore.ts';
+
+/**
+ * The part of a recovery point that `lockholm backup retrieve` needs. The result has no volumes and no HSMs,
+ * so it can never become a production server.
+ */
+interface Selection {
+  /** Only the content of these tables is restored. */
+  readonly tables: readonly Table<object>[];
+  /** Whether to restore a row. */
+  keeps(row: Row): boolean;
+  /** Called with the folder that has the rows, before content is copied. It may reject. */
+  check(folder: string): Promise<void>;
+}
+
+export interface RestoreOptions {
+  readonly backup: string;
+  /** The repository to read. The default is the folder at the path `backup`. */
+  readonly repository?: Repository | undefined;
+  /** The data folder to create. It must be empty or not exist. */
+  readonly data: string;
+  readonly tables: readonly Table<object>[];
+  /** Milliseconds since the epoch. Default: the newest recovery point. */
+  readonly at?: number | undefined;
+  readonly selection?: Selection;
+  /**
+   * Set for a copy of a repository. Its newest recovery point is not the server's, so the restore counts as a
+   * rollback.
+   */
+  readonly isCopy?: boolean;
+  /** Rejects if damage hides the newest recovery point, instead of restoring an earlier one. */
+  readonly needsNewest?: boolean;
+  /**
+   * An unused prefix of a bucket. If it is set, the content of objects goes there, not into the data folder.
+   */
+  readonly objectBucket?: BucketSettings | undefined;
+  /** An empty database for the rows. If it is set, `data` becomes the folder of the first node. */
+  readonly database?: Database | undefined;
+  /** With `database`, an empty folder for a new volume host. Otherwise nodes keep the host that they had. */
+  readonly volumeData?: string | undefined;
+  /**
+   * The data folder of a single server whose objects stay in their bucket. Its claim (the record that it owns
+   * the bucket's prefix) is carried over.
+   */
+  readonly keepsBucketOf?: string | undefined;
+  /** Set by `lockholm recover`, which also promotes the restored server to production. */
+  readonly isRecovery?: true;
+  /** Makes the first start record that the original server was stolen, and create a new local CA. */
+  readonly isStolen?: boolean;
+  /**
+   * When the latest theft that the operator's files show was reported, in milliseconds since the epoch. The
+   * backup may have no record of it.
+   */
+  readonly knownTheft?: number | undefined;
+  /** Waits for the content that a running server is still copying, instead of reporting it as missing. */
+  readonly waitsForContent?: true;
+  /** Called before the long work, with the time that will be restored and the losses known so far. */
+  readonly chosen?: (time: number, losses: readonly string[]) => void;
+  /** Called before content is copied. It rejects if the server could not start with the operator's seal. */
+  readonly checkSeal?: (point: SealedRecoveryPoint) => Promise<void>;
+  /** Called with the number of bytes read so far. */
+  readonly progress?: (bytes: number) => void;
+}
+
+export interface RestoreResult {
+  readonly pendingRestore: PendingRestore;
+  readonly losses: readonly string[];
+  /** The losses that are not due to damage: the server had not backed up these HSM clusters and disks yet. */
+  readonly unsaved?: { readonly clusters: number; readonly disks: RestoredVolumes['uncaptured'] };
+  /**
+   * Whether the restored recovery point is the last one of a hand-over, and so lacks nothing. It is false if
+   * the repository has a later recovery point.
+   */
+  readonly isFinal?: boolean;
+  readonly volumeTimes?: RestoredVolumes['volumeTimes'];
+  /** Whether the rows have volumes or snapshots whose content was left on their host. */
+  readonly keepsVolumeHost?: boolean;
+  /** If content is missing, the time of the last recovery point that has all of its content. */
+  readonly lastComplete?: number | undefined;
+}

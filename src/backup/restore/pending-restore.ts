@@ -1,0 +1,123 @@
+/**
+ * The file that marks a restored data folder until its first start, which authenticates the restored data and
+ * completes the restore (finish.ts). Format: docs/internals/formats/backup-repository.md.
+ */
+
+import { pendingRestorePath } from '@lockholm/base/files/data-files';
+import { readFileIfExists } from '@lockholm/base/files/durable-file';
+import type { ClusterImage } from '@lockholm/cloudhsm';
+import type { Row } from '@lockholm/platform/database/contract';
+import type { RowAuthenticator } from '@lockholm/platform/database/rows-contract';
+import { BackupError } from '../errors.ts';
+
+export interface PendingRestore {
+  readonly format: 2;
+  /** Unique for this restore. */
+  readonly id: string;
+  /** The id and the path of the repository or on-demand backup. */
+  readonly backup: string;
+  readonly path: string;
+  /** The time of the restored state, in milliseconds since the epoch. */
+  readonly time: number;
+  /**
+   * The hash of the restored recovery point. It is null after a rollback, because the server may have had
+   * later states.
+   */
+  readonly newestPoint: string | null;
+  /** Set by `lockholm recover`, which also promotes the server to production. */
+  readonly isRecovery?: true;
+  /** Set for an off-site copy, which is usually restored after a compromise. It is used only in messages. */
+  readonly isCopy?: true;
+  /** Set by `init --restore --stolen`. The first start then records the theft, and creates a new local CA. */
+  readonly isStolen?: true;
+  /**
+   * Set if the restored state is from before a reported theft. The promotion then records the theft again.
+   * The first start does not, so that the operator can still copy data out with a new access key.
+   */
+  readonly predatesTheft?: true;
+  /**
+   * `Account.suspendedSince` by account id, for the accounts that the operator suspended after the restored
+   * time. It is absent if the later calls are unknown.
+   */
+  readonly laterSuspensions?: Readonly<Record<string, number>>;
+  /** The generation of the seal that can decrypt the data. It is absent if the seal was never rotated. */
+  readonly seal?: number;
+  /**
+   * Where the database is. `filled` is a PostgreSQL database that the restore has filled, and `in-place` one
+   * that keeps its rows. `kept` means that a single server keeps its own data. It is absent for a restore
+   * into a new SQLite database.
+   */
+  readonly store?: 'filled' | 'in-place' | 'kept';
+  /**
+   * Set if the restore has filled the folder of a new volume host: its id, and the ids of the volumes and
+   * snapshots on it.
+   */
+  readonly volumeHost?: { readonly id: string; readonly images: readonly string[] };
+  /**
+   * The people who may request the promotion to production, if the server requires multi-party approval. They
+   * are used only in messages.
+   */
+  readonly custodians?: readonly string[];
+  /** The backups of the HSM clusters, from which the first start recreates the HSMs. */
+  readonly clusters: readonly ClusterImage[];
+  /**
+   * The hashes of the restored archives, in the form of database rows, which the first start authenticates.
+   * Content and MAC are in hexadecimal.
+   */
+  readonly proofs: readonly (Omit<Row, 'content' | 'mac'> & Readonly<Record<'content' | 'mac', string>>)[];
+}
+
+/**
+ * Whether `lockholm recover` has marked the server's own data as restored. No unchecked data was copied in
+ * that case, so there are no proofs to verify.
+ */
+export const isInPlace = ({ store }: PendingRestore): boolean => store === 'in-place' || store === 'kept';
+
+export const isOfSingleServer = ({ store }: PendingRestore): boolean =>
+  store === undefined || store === 'kept';
+
+export const restoreProof = (row: Row): PendingRestore['proofs'][number] => ({
+  ...row,
+  content: Buffer.from(row.content).toString('hex'),
+  mac: Buffer.from(row.mac).toString('hex'),
+});
+
+/**
+ * Reads the pending restore. Returns undefined unless this is the first start after a restore. Rejects with
+ * BackupError `damaged`.
+ */
+export async function readPendingRestore(data: string): Promise<PendingRestore | undefined> {
+  const path = pendingRestorePath(data);
+  const content = await readFileIfExists(path);
+  if (content === undefined) return undefined;
+  const pendingRestore = await Promise.try(() => JSON.parse(content) as PendingRestore).catch(
+    () => undefined,
+  );
+  if (pendingRestore?.format === 2 && (pendingRestore.proofs?.length > 0 || isInPlace(pendingRestore)))
+    return pendingRestore;
+  throw new BackupError(
+    'damaged',
+    `${path} is damaged or from another version: restore the backup again, into a new folder`,
+  );
+}
+
+/**
+ * Checks the MACs of what was restored. The engines must have loaded their keys. Rejects with BackupError
+ * `damaged`.
+ */
+export async function verifyRestored(
+  { proofs, path }: PendingRestore,
+  authenticator: RowAuthenticator,
+): Promise<void> {
+  const rows = proofs.map((row) => ({
+    ...row,
+    content: Buffer.from(row.content, 'hex'),
+    mac: Buffer.from(row.mac, 'hex'),
+  }));
+  if (rows.length > 0 && (await authenticator.verify(rows)).includes(false))
+    throw new BackupError(
+      'damaged',
+      `the backup ${path} that this folder was restored from was changed after it was made: do not use it, and find out ` +
+        'who can write to it. Restore another backup into a new folder',
+    );
+}

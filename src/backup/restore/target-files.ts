@@ -1,0 +1,76 @@
+/**
+ * Writes the files of a folder that is being restored. The writes are synchronous, because the command has
+ * nothing else to do.
+ */
+
+import { createHash } from 'node:crypto';
+import { closeSync, constants, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
+import { readdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { syncFile, syncFolder } from '@lockholm/base/files/durable-file';
+import type { FileRef } from '@lockholm/platform/database/table';
+import { BackupError, ignoreDamage } from '../errors.ts';
+import { readCopy } from '../repository/copies.ts';
+import { pathWithin } from '../repository/folder-reader.ts';
+import type { Repository } from '../repository/repository.ts';
+import { copyName } from '../repository/repository.ts';
+
+const MAX_OPEN = 128;
+
+/** Writes files below one folder, and rejects paths that a backup must not contain. */
+export class TargetFiles implements Disposable {
+  readonly folder: string;
+  readonly #open = new Map<string, number>();
+
+  constructor(folder: string) {
+    this.folder = folder;
+  }
+
+  write(path: string, at: number, bytes: Buffer): void {
+    // Close all files if too many are open. They are reopened on demand.
+    if (this.#open.size > MAX_OPEN) this[Symbol.dispose]();
+    const file = this.#open.getOrInsertComputed(path, () => {
+      // Refuse top-level files and the `tls` folder. The backup is not authenticated yet, and must not plant
+      // a seal, settings or a certificate authority.
+      if (!path.includes('/') || /^tls\//i.test(path))
+        throw new BackupError('damaged', `the backup names the invalid path ${path}`);
+      const full = pathWithin(this.folder, path);
+      mkdirSync(dirname(full), { recursive: true, mode: 0o700 });
+      return openSync(full, constants.O_WRONLY | constants.O_CREAT, 0o600);
+    });
+    for (let done = 0; done < bytes.length; )
+      done += writeSync(file, bytes, done, bytes.length - done, at + done);
+  }
+
+  /**
+   * Restores a whole file. Returns false, and leaves no file, if its copy is missing, damaged or replaced.
+   */
+  async copy(
+    repository: Repository,
+    { path, sha256 }: Pick<FileRef, 'path' | 'sha256'>,
+    name = copyName(path),
+  ): Promise<boolean> {
+    const digest = sha256 === undefined ? undefined : createHash('sha256');
+    const isWhole = await readCopy(repository, name, (chunk, at) => {
+      digest?.update(chunk);
+      this.write(path, at, chunk);
+    }).then(() => digest?.digest('hex') === sha256, ignoreDamage);
+    if (!isWhole && this.#open.has(path)) {
+      this[Symbol.dispose]();
+      rmSync(pathWithin(this.folder, path));
+    }
+    return isWhole ?? false;
+  }
+
+  [Symbol.dispose](): void {
+    for (const file of this.#open.values()) closeSync(file);
+    this.#open.clear();
+  }
+}
+
+/** Makes a folder and everything in it durable. */
+export async function syncTree(folder: string): Promise<void> {
+  for (const entry of await readdir(folder, { withFileTypes: true }))
+    await (entry.isDirectory() ? syncTree : syncFile)(join(folder, entry.name));
+  await syncFolder(folder);
+}

@@ -1,0 +1,104 @@
+/** The state of the backup, for `lockholm status`. */
+
+import type { ValueOf } from '@lockholm/base/aws/operator-shapes';
+import { count, flag, isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
+import type { Rows } from '@lockholm/platform/database/rows-contract';
+import { skippedContentText, staleClusterText } from './repository/recovery-point.ts';
+import type { Suspension } from './restore/suspension.ts';
+import type { HandOver } from './stop/hand-over.ts';
+import { capturedTimes, oldestVolumeCapture } from './volumes/captures.ts';
+import type { Backup } from './write/backup.ts';
+import type { OnDemandBackups } from './write/on-demand-backups.ts';
+import type { TargetBounds } from './write/on-demand-target.ts';
+
+/** The dependencies of the operator operations on backups. */
+export interface BackupParts {
+  readonly rows: Rows;
+  /** The path of the repository in the settings. */
+  readonly path: string | null;
+  /** The writer of the repository. */
+  readonly continuous: Backup | undefined;
+  /** The writer of on-demand backups. */
+  readonly onDemand: OnDemandBackups;
+  readonly handOver: HandOver;
+  /** Returns the limits on where on-demand backups may be written. */
+  readonly onDemandBounds: () => TargetBounds;
+  readonly suspension: Suspension;
+  /**
+   * Starts the work that a restored server must not do until it is promoted to production
+   * (restore/activation.ts).
+   */
+  readonly goLive: () => Promise<void>;
+}
+
+export const backupStatusShape = structure(
+  {
+    Repository: text,
+    /** Why the repository is not up to date. */
+    Problem: text,
+    NewestPoint: text,
+    /** A restore would give each volume all its writes up to this time. */
+    VolumesAsOf: text,
+    /** The number of recovery points whose content is still being copied. */
+    IncompletePoints: count,
+    /**
+     * The bytes that re-encryptions and migrations may add before they pause. Absent if no limit is known.
+     */
+    BulkSpace: count,
+    NotBackedUp: listOf(text),
+    /** Whether the server was restored and has not been promoted. */
+    Drill: flag,
+    SuspendedAccounts: listOf(text),
+  },
+  ['Repository', 'Problem', 'NewestPoint', 'VolumesAsOf', 'BulkSpace'],
+);
+
+/** A repository whose size is unknown reports more space than this. */
+const NO_LIMIT = Number.MAX_SAFE_INTEGER / 2;
+
+export type BackupStatus = ValueOf<typeof backupStatusShape>;
+
+export async function backupStatus({
+  rows,
+  path,
+  continuous,
+  suspension,
+}: BackupParts): Promise<BackupStatus> {
+  // The status must also be available while rows cannot be read.
+  const disks = continuous ? await capturedTimes(rows).catch(() => []) : [];
+  const {
+    newest: point,
+    problem,
+    incomplete = 0,
+    shortfall,
+    lacking,
+    volumes,
+    space,
+  } = continuous?.state ?? {};
+  const ids = new Set(disks.map(({ id }) => id));
+  // Prefer the writer's times. The database rows cannot show that a volume is unchanged since it was last
+  // backed up.
+  const oldest = volumes?.find(([id]) => ids.has(id))?.[1] ?? oldestVolumeCapture(disks);
+  const since =
+    point === undefined
+      ? 'possibly everything, since no recovery point has been read'
+      : `changes since ${isoTime(point.time)}`;
+  return {
+    ...(path !== null && { Repository: path }),
+    ...(problem !== undefined && { Problem: problem }),
+    ...(point && { NewestPoint: isoTime(point.time) }),
+    ...(Number.isFinite(oldest) && { VolumesAsOf: isoTime(oldest) }),
+    IncompletePoints: incomplete,
+    ...(space && space.bytes < NO_LIMIT && { BulkSpace: shortfall ? 0 : space.bytes }),
+    NotBackedUp: [
+      ...(problem === undefined ? [] : [since]),
+      ...(shortfall ? [skippedContentText(shortfall)] : []),
+      ...(lacking === undefined ? [] : [lacking]),
+      ...(point?.staleClusters ?? []).map(staleClusterText),
+      ...disks.flatMap(({ id, captured }) => (captured === undefined ? `the content of ${id}` : [])),
+      'the seal, the credentials file, settings, unlock codes, and HSMs on other machines',
+    ],
+    Drill: suspension.isDrill(),
+    SuspendedAccounts: suspension.accounts.map(({ id }) => id),
+  };
+}

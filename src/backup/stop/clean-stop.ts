@@ -1,0 +1,108 @@
+/**
+ * Completes the backup when the server stops, and reports whether that succeeded.
+ *
+ * A single server's clients have no other node to use, so their downtime should be short. The server
+ * therefore copies as much as it can while it still serves them. It copies the rest after the listeners,
+ * volumes and local HSMs have closed.
+ *
+ * In a high-availability cluster, a stopping leader copies what is pending, but the other nodes and the
+ * volume host keep serving. Only a hand-over (hand-over.ts), which pauses all nodes for a successor, ends
+ * their writes too.
+ */
+
+import { messageOf } from '@lockholm/base/errors';
+import { repeat } from '@lockholm/base/scheduling/repeat';
+import { unlessAborted } from '@lockholm/base/scheduling/unless-aborted';
+import type { Attachments } from '@lockholm/ebs';
+import type { HostClient } from '@lockholm/keys/hsm-host/client';
+import type { StartContext } from '@lockholm/settings/start-context';
+import type { BackupDeployment } from '../deployment.ts';
+import { BackupError } from '../errors.ts';
+import { staleClusterText } from '../repository/recovery-point.ts';
+import type { BackupWriter } from '../write/backup.ts';
+import type { HandOver } from './hand-over.ts';
+
+export interface DrainingParts extends Pick<StartContext, 'live' | 'log'> {
+  readonly handOver: HandOver;
+  readonly attachments: Pick<Attachments, 'pause' | 'disconnect' | 'resume'>;
+  /** The client of the HSM host on this machine. HSMs on other machines are not paused. */
+  readonly localHsms: Pick<HostClient, 'pauseClients'> | undefined;
+  /** Returns the writer of the backup repository, if this process is writing it. */
+  readonly writer: () => BackupWriter | undefined;
+}
+
+const PROGRESS_MS = 2000;
+
+/** Completes the backup in two steps, `begin` and `finish`, within the setting `backup-stop-timeout`. */
+export class CleanStop {
+  /** Why the backup is incomplete. It is known after `finish`. */
+  problem: string | undefined;
+  readonly #parts: DrainingParts & Pick<BackupDeployment, 'stopsClients'>;
+  /**
+   * The time that is left for `finish`. It is undefined unless the server is stopping: an API process also
+   * closes after a failed start, and for a rotation of the seal.
+   */
+  #leftMs: number | undefined;
+
+  constructor(parts: DrainingParts & Pick<BackupDeployment, 'stopsClients'>) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Copies what it can while the server still serves. Call it before the listeners close. It uses at most
+   * half of the time, and never rejects.
+   */
+  async begin(): Promise<void> {
+    const { live, stopsClients } = this.#parts;
+    const began = performance.now();
+    const limitMs = live.current.backupStopTimeout * 1000;
+    // `finish` tries again, and reports the failure.
+    if (stopsClients)
+      await this.#withWriter((writer) => writer.catchUp(AbortSignal.timeout(limitMs / 2))).catch(
+        () => undefined,
+      );
+    this.#leftMs = Math.max(0, Math.round(limitMs - (performance.now() - began)));
+  }
+
+  /**
+   * Copies the rest, and sets `problem` if that fails. Call it after all calls and jobs have ended, but
+   * before the backup stops. It never rejects.
+   */
+  async finish(): Promise<void> {
+    const { stopsClients, log } = this.#parts;
+    if (this.#leftMs === undefined) return;
+    const signal = AbortSignal.timeout(this.#leftMs);
+    await this.#withWriter(async (writer) => {
+      if (stopsClients)
+        await unlessAborted(
+          this.#disconnectClients(),
+          signal,
+          () => new BackupError('unavailable', 'a host of volumes or HSMs does not respond'),
+        );
+      const { point, lost } = await writer.drain(signal);
+      this.problem = lost;
+      // HSM clusters that could not be backed up cause only a warning. The operator cannot unlock a tenant's
+      // cluster, so an error would make every stop fail. A restore reports them too.
+      for (const cluster of point.staleClusters)
+        log.warn('the backup is incomplete', { loss: staleClusterText(cluster) });
+    }).catch((error: unknown) => {
+      this.problem = messageOf(error);
+    });
+  }
+
+  async #disconnectClients(): Promise<void> {
+    const { attachments, localHsms } = this.#parts;
+    await Promise.all([
+      attachments.pause().then(() => attachments.disconnect()),
+      localHsms?.pauseClients(true),
+    ]);
+  }
+
+  async #withWriter(work: (writer: BackupWriter) => Promise<void>): Promise<void> {
+    const { handOver, log } = this.#parts;
+    const writer = this.#parts.writer();
+    if (writer === undefined || handOver.isClosed) return;
+    const report = () => log.info('the stop waits for the backup', { progress: writer.progress });
+    await work(writer).finally(repeat(PROGRESS_MS, report));
+  }
+}

@@ -1,0 +1,191 @@
+/**
+ * Defines captures, and their manifests. A capture is a frozen image of a volume or EBS snapshot, which a
+ * backup can copy while clients keep writing. Its manifest lists the hash of each block. Format:
+ * docs/internals/formats/volume-capture.md.
+ */
+
+import { hash } from 'node:crypto';
+import type { VolumeCalls } from '@lockholm/keys/volume-host/client';
+import type { VolumeError } from '@lockholm/keys/volume-host/errors';
+import { BLOCK_SIZE, CAPTURES_FOLDER } from '@lockholm/keys/volume-host/layout';
+import { defineTable } from '@lockholm/platform/database/table';
+import { ignoreDamage } from '../errors.ts';
+import { readCopy } from '../repository/copies.ts';
+import { copyName, type Repository } from '../repository/repository.ts';
+
+export interface Capture {
+  /** The id of the capture's database row, which is also that of the frozen image and of the manifest. */
+  readonly id: string;
+  /** The id of the volume or snapshot. */
+  readonly disk: string;
+  /** Milliseconds since the epoch. */
+  readonly time: number;
+  /** The id of the pool, the group of images that share a data key and can share blocks. */
+  readonly pool: string;
+  /** In bytes. */
+  readonly size: number;
+  readonly encrypted: boolean;
+  /** The hash of the manifest, in hexadecimal. */
+  readonly sha256: string;
+  /**
+   * Set for a differential capture: the id of a full capture of the same volume. The manifest then lists only
+   * the blocks that differ from that base.
+   */
+  readonly base?: string;
+  /**
+   * Set if the volume was detached: the version of its row. While the row keeps this version, the volume's
+   * content cannot have changed.
+   */
+  readonly detachedVersion?: number;
+}
+
+export interface CaptureResult {
+  /**
+   * The full captures that are no longer current. They MUST NOT be dropped until the repository has all
+   * blocks of their replacements.
+   */
+  readonly obsolete: readonly Capture[];
+  /** The ids of the volumes and snapshots that could not be captured. */
+  readonly failed: readonly string[];
+  /** The ids of the volumes and snapshots that have a current capture. */
+  readonly captured: readonly string[];
+}
+
+export type DifferentialCapture = Capture & { readonly base: string };
+
+export const isDifferential = (capture: Capture): capture is DifferentialCapture =>
+  capture.base !== undefined;
+
+export const manifestPath = (id: string): string => `${CAPTURES_FOLDER}/${id}`;
+/** Returns the path under which a repository has a block. No data folder has this file. */
+export const blockPath = (sha256: string): string => `volume-blocks/${sha256}`;
+/** Returns the path under which a repository has a block or the manifest of a differential capture. */
+const changePath = ({ base }: DifferentialCapture, name: string): string => `volume-changes/${base}/${name}`;
+/**
+ * If the repository file `name` belongs to a differential capture, returns the id of its base. Otherwise
+ * returns undefined.
+ */
+export const baseOfCopy = (name: string): string | undefined =>
+  /^files\/..\/volume-changes\+([^+]+)\+/.exec(name)?.[1];
+
+/** Returns the name of the repository file with a capture's manifest. */
+export const manifestCopy = (capture: Capture): string =>
+  copyName(isDifferential(capture) ? changePath(capture, capture.id) : manifestPath(capture.id));
+
+/** Returns the name of the repository file with a block that the capture's manifest lists. */
+export const blockCopy = (capture: Capture, sha256: string): string =>
+  copyName(isDifferential(capture) ? changePath(capture, sha256) : blockPath(sha256));
+
+export const captureTable = defineTable<Capture>({
+  name: 'volume-capture',
+  sinceSchema: 16,
+  secret: 'none',
+  backup: 'async',
+  isDeciding: false,
+  // A reset of a development server keeps these rows, because a capture is dropped anyway once its volume or
+  // snapshot is gone.
+  onReset: 'keep',
+  token: 'none',
+  // A differential capture names no files, because changes.ts copies it to the repository before its row
+  // exists.
+  files: {
+    of: ({ id, sha256, base }) =>
+      base === undefined ? [{ path: manifestPath(id), range: 'whole', isList: false, sha256 }] : [],
+  },
+  charges: 'none',
+});
+
+/**
+ * A handler for `catch` that returns undefined if content is gone or damaged. It rethrows if the host does
+ * not answer.
+ */
+export function ignoreLostOnHost(error: VolumeError): undefined {
+  if (error.code === 'unavailable') throw error;
+}
+
+const INDEX_SIZE = 4;
+const ENTRY_SIZE = INDEX_SIZE + 32;
+
+const maxSizeOf = ({ size }: Capture): number => (size / BLOCK_SIZE) * ENTRY_SIZE;
+
+export type ManifestEntry = readonly [index: number, sha256: string];
+
+/** A differential capture has this in place of the hash of a block that was unmapped. */
+export const UNMAPPED = '0'.repeat(64);
+
+export function encodeEntry([index, sha256]: ManifestEntry): Buffer {
+  const entry = Buffer.alloc(ENTRY_SIZE);
+  entry.writeUInt32BE(index);
+  entry.write(sha256, INDEX_SIZE, 'hex');
+  return entry;
+}
+
+/** The hashes of the stored blocks of a capture, in order of their indexes. */
+export class Manifest {
+  readonly bytes: Buffer;
+
+  constructor(bytes: Buffer) {
+    this.bytes = bytes;
+  }
+
+  /**
+   * Reads a manifest from the volume host. Returns undefined if it is missing or does not match the hash in
+   * the row.
+   */
+  static async readFromHost(host: VolumeCalls, capture: Capture): Promise<Manifest | undefined> {
+    const parts: Uint8Array[] = [];
+    for (let at = 0; at <= maxSizeOf(capture); at += BLOCK_SIZE) {
+      const part = await host.call('readManifest', { id: capture.id, at }).catch(ignoreLostOnHost);
+      if (part === undefined) return undefined;
+      parts.push(part.data);
+      if (part.data.length < BLOCK_SIZE) break;
+    }
+    return Manifest.#verify(parts, capture);
+  }
+
+  /** Like `readFromHost`, but reads from the backup repository. */
+  static async readFromRepository(repository: Repository, capture: Capture): Promise<Manifest | undefined> {
+    const parts: Uint8Array[] = [];
+    await readCopy(repository, manifestCopy(capture), (chunk, at) => {
+      if (at <= maxSizeOf(capture)) parts.push(chunk);
+    }).catch(ignoreDamage);
+    return Manifest.#verify(parts, capture);
+  }
+
+  static #verify(parts: readonly Uint8Array[], { sha256 }: Capture): Manifest | undefined {
+    const bytes = Buffer.concat(parts);
+    return hash('sha256', bytes, 'hex') === sha256 ? new Manifest(bytes) : undefined;
+  }
+
+  async writeToHost(host: VolumeCalls, id: string): Promise<void> {
+    for (let at = 0; at === 0 || at < this.bytes.length; at += BLOCK_SIZE)
+      await host.call('writeManifest', { id, at, data: this.bytes.subarray(at, at + BLOCK_SIZE) });
+  }
+
+  *[Symbol.iterator](): Generator<ManifestEntry> {
+    for (let at = 0; at < this.bytes.length; at += ENTRY_SIZE)
+      yield [this.bytes.readUInt32BE(at), this.#hashAt(at)];
+  }
+
+  /** Returns the distinct hashes, each with the index of one block that has it. */
+  blocks(): Map<string, number> {
+    const found = new Map<string, number>();
+    for (const [index, sha256] of this) if (sha256 !== UNMAPPED) found.set(sha256, index);
+    return found;
+  }
+
+  get(index: number): string | undefined {
+    for (let low = 0, high = this.bytes.length / ENTRY_SIZE; low < high; ) {
+      const middle = (low + high) >>> 1;
+      const found = this.bytes.readUInt32BE(middle * ENTRY_SIZE);
+      if (found === index) return this.#hashAt(middle * ENTRY_SIZE);
+      if (found < index) low = middle + 1;
+      else high = middle;
+    }
+    return undefined;
+  }
+
+  #hashAt(at: number): string {
+    return this.bytes.toString('hex', at + INDEX_SIZE, at + ENTRY_SIZE);
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * Implements `Backlog` for a single server. The backlog tracks the commits and new keys that are not backed
+ * up yet. Here commits are counted in memory, and new keys are listed in a file.
+ */
+
+import { existsSync, readFileSync } from 'node:fs';
+import { unsavedKeysPath } from '@lockholm/base/files/data-files';
+import { replaceFileDurably } from '@lockholm/base/files/durable-file';
+import { coalesceRuns } from '@lockholm/base/scheduling/coalesce-runs';
+import type { CommitResult, Store, StoreChange } from '@lockholm/platform/database/contract';
+import type { RecoveryPoint } from '../repository/recovery-point.ts';
+import type { Backlog, BackupWriterParts, NewKey } from './backlog.ts';
+import type { Backup } from './backup.ts';
+import { ContinuousBackup } from './continuous.ts';
+
+interface UnsavedKey {
+  /** The value of `#commits` after the commit. */
+  readonly commit: number;
+  readonly isInHsm: boolean;
+}
+
+/** Counts the commits since the last recovery point, and keeps the list of new keys across restarts. */
+export class LocalBacklog implements Backlog {
+  readonly store: Store;
+  readonly keys = new Map<string, UnsavedKey>();
+  /**
+   * The number of commits to the tables that are backed up synchronously. It starts at 1, because the
+   * previous run of the server may have left some commits unsaved.
+   */
+  #commits = 1;
+  /** The value of `#commits` that the newest recovery point covers. */
+  #saved = 0;
+  /** Writes `keys` to a file, so that the material stays unusable after a restart during an outage. */
+  readonly #storeKeys: () => Promise<void>;
+
+  constructor(store: Store, data: string) {
+    this.store = store;
+    const path = unsavedKeysPath(data);
+    const stored: [string, boolean][] = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : [];
+    for (const [id, isInHsm] of stored) this.keys.set(id, { commit: this.#commits, isInHsm });
+    this.#storeKeys = coalesceRuns(() =>
+      replaceFileDurably(
+        path,
+        JSON.stringify([...this.keys].map(([id, { isInHsm }]) => [id, isInHsm])),
+        0o600,
+      ),
+    );
+  }
+
+  get hasLocalHsmKeys(): boolean {
+    return this.keys.values().some(({ isInHsm }) => isInHsm);
+  }
+
+  get isEmpty(): boolean {
+    return this.#saved === this.#commits && this.keys.size === 0;
+  }
+
+  async commit(change: StoreChange, newKeys: readonly NewKey[]): Promise<CommitResult> {
+    const list = (commit: number): void => {
+      for (const { id, isInHsm } of newKeys) this.keys.set(id, { commit, isInHsm });
+    };
+    // List the keys first, because other calls can read their rows before the commit returns.
+    list(Number.POSITIVE_INFINITY);
+    try {
+      if (newKeys.length > 0) await this.#storeKeys();
+      return await this.store.commit(change);
+    } finally {
+      list(++this.#commits);
+    }
+  }
+
+  catchUp(): undefined {
+    return undefined;
+  }
+
+  async createBackup(parts: BackupWriterParts): Promise<Backup> {
+    return new ContinuousBackup({ ...parts, beforeReadSnapshot: () => this.#beforeReadSnapshot() });
+  }
+
+  /**
+   * Called before the database is read for a recovery point. Returns the function that removes what the point
+   * covers from the backlog, once the point is durable.
+   */
+  #beforeReadSnapshot(): (point: RecoveryPoint) => Promise<void> {
+    const commits = this.#commits;
+    return async ({ staleClusters }) => {
+      const before = this.keys.size;
+      this.#saved = commits;
+      for (const [id, { commit, isInHsm }] of this.keys) {
+        const isStale = isInHsm && staleClusters.some(({ account }) => id.startsWith(account));
+        if (commit <= commits && !isStale) this.keys.delete(id);
+      }
+      // Ignore a failure: an outdated file only lists too many keys, and a full data disk must not stop the
+      // backup.
+      if (before !== this.keys.size) await this.#storeKeys().catch(() => undefined);
+    };
+  }
+}

@@ -1,0 +1,292 @@
+/**
+ * The background jobs that create, copy, expire and destroy backups of HSM clusters. Each job receives a
+ * `timer`, which identifies its backup or cluster. The job rereads that database row, and does nothing if the
+ * work is already done or was cancelled.
+ */
+
+import { DAY_MS } from '@lockholm/base/clock';
+import { assertDefined } from '@lockholm/base/ids';
+import { MIB } from '@lockholm/base/lru-cache';
+import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { joinChanges } from '@lockholm/platform/database/table';
+import {
+  type BackupRecord,
+  type BackupSource,
+  chargedBytesOf,
+  hsmBackupTable,
+  putBackup,
+  remoteCopiesOf,
+  type StoredBackup,
+} from '../backup.ts';
+import type { CloudHsm } from '../cloudhsm.ts';
+import { type ClusterRecord, locationOf, putCluster } from '../cluster.ts';
+import type { ClusterEvent, ClusterEventName } from '../events.ts';
+import { backupArn, clusterArn } from '../ids.ts';
+import { changesOf } from '../images/changes.ts';
+import type { BackupTimer, ClusterTimer } from '../timers.ts';
+import { createBackupWithJob } from './new-backup.ts';
+import { eventOf } from './progress.ts';
+import { limitOf } from './run-request.ts';
+
+/**
+ * Creates a backup. Each machine with an active HSM writes a file of its own, so that no backup is ever sent
+ * between machines. `leaving` is the HSM about to be erased, which may have changes that the others lack
+ * after a network partition. Rejects, so that the job is retried, if no machine wrote a file or if `leaving`
+ * is active and failed to write one.
+ */
+export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: string): Promise<void> {
+  const stored = await parts.backups.get(timer, timer.backupId);
+  if (stored?.value.state !== 'CREATE_IN_PROGRESS') return;
+  if (stored.value.source !== undefined) return copyFiles(stored, stored.value.source, parts);
+  const cluster = (await parts.clusters.get(timer, stored.value.clusterId))?.value;
+  if (cluster === undefined || cluster.hsms.length === 0) return cancelBackup(stored, parts);
+  const sources = sourcesOf(cluster, leaving, parts);
+  const listed = remoteCopiesOf(stored.value);
+  const unlisted = [...sources.keys()]
+    .flatMap((machine) => machine ?? [])
+    .filter((id) => !listed.includes(id));
+  // Record each remote machine before it writes a file, so that the file can always be found and erased.
+  if (unlisted.length > 0) {
+    await parts.rows.commit(putBackup(stored, { machines: [...listed, ...unlisted] }));
+    return makeBackup(timer, parts, leaving);
+  }
+  const { backupId } = timer;
+  // Count the HSMs' changes to users and keys first, so that the backup includes all that were counted.
+  const changes = await changesOf(cluster.hsms, parts);
+  const hsmIds = [...sources.values()];
+  const results = await Promise.allSettled(
+    hsmIds.map((hsmId) => parts.host.call('backup', { hsmId, backupId })),
+  );
+  const files = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
+  // The row describes the file of `leaving`, or else the first file that was written.
+  const index = hsmIds.includes(leaving ?? '')
+    ? hsmIds.indexOf(leaving ?? '')
+    : results.findIndex(({ status }) => status === 'fulfilled');
+  const result = results.at(index);
+  if (result === undefined)
+    throw new HsmError('state', `no HSM of cluster ${cluster.id} is active, so none can be backed up`);
+  if (result.status === 'rejected') throw result.reason;
+  const content = {
+    size: result.value.size,
+    sha256: Buffer.from(result.value.sha256).toString('hex'),
+    keys: Math.max(...files.map(({ keys }) => keys)),
+    hostOpens: files.some(({ hostOpens }) => hostOpens),
+  };
+  const recorded = { ...content, changes, completed: parts.clock.now() };
+  await parts.events.commit(putBackup(stored, { state: 'READY', content: recorded }), {
+    ...backupEvent(stored.value, 'CreateBackup'),
+    additionalEventData: { backupId, hsmId: hsmIds[index] ?? '', ...content, files: files.length },
+  });
+}
+
+/**
+ * Creates a copy of a backup: each machine copies its own file of the source backup. The copy's row has
+ * listed all these machines since its creation. Rejects if no machine succeeded, so that the job is retried.
+ */
+async function copyFiles(stored: StoredBackup, source: BackupSource, parts: CloudHsm): Promise<void> {
+  const { account, id: backupId, elsewhere } = stored.value;
+  const original = (await parts.backups.get({ account, region: source.region }, source.backupId))?.value;
+  // True if all machines that have the source's file were marked as lost.
+  const isLost =
+    elsewhere !== undefined && remoteCopiesOf(stored.value).every((id) => parts.host.markedLost.has(id));
+  if (original?.content === undefined || original.state === 'DELETED' || isLost)
+    return erase(stored, parts.clock.now(), parts);
+  const machines = [...(elsewhere === undefined ? [undefined] : []), ...remoteCopiesOf(stored.value)];
+  const request = { backupId, sourceId: source.backupId };
+  const results = await Promise.allSettled(
+    machines.map((machine) => parts.host.callAt({ account, machine }, 'copyBackup', request)),
+  );
+  // The server's own file is required, because backups of the server include it.
+  const required = elsewhere === undefined ? results.slice(0, 1) : results;
+  if (!required.some(({ status }) => status === 'fulfilled'))
+    throw new HsmError('unavailable', `no machine could copy the file of ${source.backupId}`);
+  await parts.events.commit(putBackup(stored, { state: 'READY', content: original.content }), {
+    ...backupEvent(stored.value, 'CreateBackup'),
+    additionalEventData: { backupId, sourceBackup: source.backupId, sourceRegion: source.region },
+  });
+}
+
+/** Returns the id of one active HSM for each machine that has any. */
+function sourcesOf(
+  cluster: ClusterRecord,
+  preferred: string | undefined,
+  { host }: CloudHsm,
+): ReadonlyMap<string | undefined, string> {
+  const sources = new Map<string | undefined, string>();
+  for (const hsm of cluster.hsms) {
+    const { machine } = locationOf(cluster, hsm);
+    if (host.state(hsm.id) === 'active' && (hsm.id === preferred || !sources.has(machine)))
+      sources.set(machine, hsm.id);
+  }
+  return sources;
+}
+
+/** Marks the backup as deleted, because no HSM is left to create it from. */
+async function cancelBackup(stored: StoredBackup, parts: CloudHsm): Promise<void> {
+  const deletion = parts.clock.now();
+  await parts.events.commit(
+    putBackup(stored, { state: 'DELETED', deletion }),
+    backupEvent(stored.value, 'DeleteBackup'),
+  );
+}
+
+/** Destroys a backup whose seven-day waiting period is over. `now` is a verified reading of the clock. */
+export async function destroyBackup(timer: BackupTimer, now: number, parts: CloudHsm): Promise<void> {
+  const stored = await parts.backups.get(timer, timer.backupId);
+  if (stored?.value.state !== 'PENDING_DELETION' || (stored.value.deletion ?? now + 1) > now) return;
+  await beginErasure(stored, now, parts);
+}
+
+/**
+ * Marks the backup as being erased, and then erases it. Because the mark is committed first, a concurrent
+ * call that would keep the backup either commits before the mark or is refused.
+ */
+async function beginErasure(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
+  await parts.rows.commit(putBackup(stored, { state: 'PENDING_DELETION', deletion: now, isErasing: true }));
+  const condemned = await parts.backups.get(stored.value, stored.value.id);
+  await erase(assertDefined(condemned, 'backup'), now, parts);
+}
+
+/**
+ * Erases the backup's files and marks it DELETED. An unreachable machine stays listed in the row until
+ * `eraseLeftBackups` has erased its file.
+ */
+async function erase(stored: StoredBackup, now: number, parts: CloudHsm): Promise<void> {
+  const { account, id: backupId, elsewhere } = stored.value;
+  if (elsewhere === undefined)
+    await parts.host.callAt({ account, machine: undefined }, 'removeBackup', { backupId });
+  const machines = await eraseRemoteCopies(stored.value, parts);
+  await parts.events.commit(
+    putBackup(stored, { state: 'DELETED', deletion: now, machines }),
+    backupEvent(stored.value, 'DeleteBackup'),
+  );
+}
+
+/** Erases the files of deleted backups on the machines that are connected again. */
+export async function eraseLeftBackups(parts: CloudHsm, account = ''): Promise<void> {
+  for await (const stored of parts.backups.everywhere(account)) {
+    if (stored.value.state !== 'DELETED') continue;
+    const machines = await eraseRemoteCopies(stored.value, parts);
+    if (machines.length < remoteCopiesOf(stored.value).length)
+      await parts.rows.commit(putBackup(stored, { machines }));
+  }
+}
+
+/** Erases the backup's files on remote machines. Returns the machines on which that failed. */
+async function eraseRemoteCopies(backup: BackupRecord, { host }: CloudHsm): Promise<readonly string[]> {
+  const left: string[] = [];
+  for (const machine of remoteCopiesOf(backup)) {
+    try {
+      await host.callAt({ account: backup.account, machine }, 'removeBackup', { backupId: backup.id });
+    } catch (error) {
+      if (!(error instanceof HsmError)) throw error;
+      left.push(machine);
+    }
+  }
+  return left;
+}
+
+/**
+ * Schedules today's backup, the expiry of old ones, and tomorrow's run. Skips the backup if no HSM is active.
+ */
+export async function backUpDaily(timer: ClusterTimer, due: number, parts: CloudHsm): Promise<void> {
+  const stored = await parts.clusters.get(timer, timer.clusterId);
+  if (stored?.value.state !== 'ACTIVE' || stored.value.nextBackup !== due) return;
+  const { value } = stored;
+  const now = parts.clock.now();
+  const next = Math.max(due, now) + DAY_MS;
+  const serving = value.hsms.some(({ id }) => parts.host.state(id) === 'active');
+  await parts.events.commit(
+    joinChanges(
+      putCluster(stored, { nextBackup: next }),
+      parts.timers.dailyBackup(timer, next),
+      parts.timers.expireBackups(timer, now),
+      serving && (await hasSpaceForBackup(value, now, parts)) ? createBackupWithJob(value, now, parts) : {},
+    ),
+    eventOf(value, 'UpdateCluster'),
+  );
+}
+
+/**
+ * Returns whether today's backup may be made. At its storage limit, an account may add only about 1 MiB of
+ * daily backups a day, so a larger cluster is backed up less often.
+ */
+async function hasSpaceForBackup(cluster: ClusterRecord, now: number, parts: CloudHsm): Promise<boolean> {
+  if (!(await limitOf(cluster, parts))?.isReached) return true;
+  const backups = await parts.backups.ofCluster(cluster, cluster.id);
+  // A backup that awaits its deletion still has its file.
+  const last = backups.find(({ value }) => value.content !== undefined && value.state !== 'DELETED')?.value;
+  return last === undefined || now - last.created >= Math.floor(chargedBytesOf(last) / MIB) * DAY_MS;
+}
+
+/**
+ * After this time, the expiry job stops and schedules a successor, so that other jobs can run. A tenant's
+ * machine can be slow on purpose.
+ */
+const EXPIRY_TURN_MS = 60_000;
+
+/** Deletes backups older than the cluster's retention. The newest one is always kept. */
+export async function expireBackups(timer: ClusterTimer, now: number, parts: CloudHsm): Promise<void> {
+  const cluster = await parts.clusters.get(timer, timer.clusterId);
+  if (cluster === undefined) return;
+  const oldest = now - cluster.value.retentionDays * DAY_MS;
+  const backups = await parts.backups.ofCluster(timer, timer.clusterId);
+  const ready = backups.filter(({ value }) => value.state === 'READY');
+  const expired = ready.slice(1).filter(({ value }) => !value.neverExpires && value.created < oldest);
+  const interrupted = backups.filter(({ value }) => value.isErasing && value.state !== 'DELETED');
+  const deadline = performance.now() + EXPIRY_TURN_MS;
+  for (const stored of [...interrupted, ...expired]) {
+    if (performance.now() > deadline) return parts.rows.commit(parts.timers.expireBackups(timer, now));
+    await beginErasure(stored, now, parts);
+  }
+  await removeOldRecords(withoutEvidence(backups), now, parts);
+}
+
+/**
+ * Omits the two backup records that the custody report always needs. The newest record shows until when the
+ * cluster had HSMs. The newest backup that the server's seal could decrypt shows that the seal could
+ * once decrypt the cluster's keys.
+ */
+function withoutEvidence(newestFirst: readonly StoredBackup[]): readonly StoredBackup[] {
+  const underSeal = newestFirst.find(
+    ({ value }) => value.start === 'automatic' && value.elsewhere === undefined,
+  );
+  return newestFirst.slice(1).filter((stored) => stored !== underSeal);
+}
+
+/** A destroyed backup is still listed for this long. */
+const RECORD_DAYS = 30;
+/** The most records that one commit removes. A longer backlog takes several days. */
+const RECORDS_AT_ONCE = 100;
+
+/**
+ * Removes the records of destroyed backups, which would otherwise grow by one record per cluster and day.
+ * The custody report needs a record while a copy may exist: on another machine, in a backup of the server, or
+ * in the cluster of an account that restored it.
+ */
+async function removeOldRecords(
+  backups: readonly StoredBackup[],
+  now: number,
+  parts: CloudHsm,
+): Promise<void> {
+  const periods = await parts.serverBackups.keptPeriods();
+  const isObsolete = ({ value }: StoredBackup): boolean => {
+    const { state, created, deletion = now, elsewhere, restoredBy = [] } = value;
+    if (state !== 'DELETED' || now - deletion < RECORD_DAYS * DAY_MS) return false;
+    const isInServerBackup =
+      elsewhere === undefined &&
+      periods.some((period) => created <= (period.completed ?? Infinity) && deletion >= period.created);
+    return !isInServerBackup && remoteCopiesOf(value).length === 0 && restoredBy.length === 0;
+  };
+  const obsolete = backups.filter(isObsolete).slice(0, RECORDS_AT_ONCE);
+  if (obsolete.length > 0)
+    await parts.rows.commit(joinChanges(...obsolete.map((stored) => hsmBackupTable.delete(stored))));
+}
+
+const backupEvent = (backup: BackupRecord, name: ClusterEventName): ClusterEvent => ({
+  account: backup.account,
+  region: backup.region,
+  name,
+  resources: [...(backup.source ? [] : [clusterArn(backup, backup.clusterId)]), backupArn(backup, backup.id)],
+  additionalEventData: { backupId: backup.id },
+});

@@ -1,0 +1,78 @@
+/** Diagnoses why an HSM cannot be used, and returns the API's StateCode and a StateMessage with advice. */
+import type { HsmStateCode } from '@lockholm/base/aws/shapes/cloudhsmv2';
+import { RENEW_COMMAND, UNLOCK_COMMAND } from '@lockholm/base/text/hsm-commands';
+import type { HsmState } from '@lockholm/keys/hsm/protocol/values';
+import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
+import type { ClusterRecord, HsmRecord } from '../cluster.ts';
+import { formatAddress } from '../rules/addresses.ts';
+import { machineProblem } from '../rules/machine.ts';
+import { expiryOfCluster, hasExpired } from './certificates.ts';
+
+/** The maximum length of a StateMessage, in characters. */
+const MAX_LENGTH = 300;
+
+type ProblemInState = (hsm: HsmRecord, reason: string, address: string) => HsmProblem | undefined;
+const nothing: ProblemInState = () => undefined;
+
+const problemsByState: Readonly<Record<HsmState, ProblemInState>> = {
+  uninitialized: nothing,
+  initialized: nothing,
+  active: nothing,
+  joining: ({ id }, _reason, address) =>
+    problem(
+      'JOINING',
+      'Waiting for an administrator. If no other HSM is left, delete it and create another one, which is restored ' +
+        `from the newest backup. To approve it: lockholm hsm member approve ${id} --joining ${address}`,
+    ),
+  restoring: () => problem('RESTORING', 'The backup is being restored.'),
+  locked: (_hsm, _reason, address) =>
+    problem(
+      'LOCKED',
+      `Locked: its keys are encrypted until it gets the unlock code: ${UNLOCK_COMMAND} --hsm ${address}`,
+    ),
+  behind: () => problem('SYNCHRONIZING', 'Receiving the latest changes from the other HSMs of the cluster.'),
+  halted: (_hsm, reason) => problem('HALTED', `Halted: ${reason}`),
+  zeroized: () => problem('ZEROIZED', 'Zeroized: its keys are erased. Delete it and create another HSM.'),
+};
+
+export interface HsmProblem {
+  readonly code: HsmStateCode;
+  /** A description of the problem and its fix, on one line. */
+  readonly message: string;
+}
+
+/** Returns what is wrong with the HSM, or undefined if nothing is. */
+export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): HsmProblem | undefined {
+  const misplaced = machineProblem(cluster, hsm, host);
+  if (misplaced !== undefined) return problem('MACHINE_UNAVAILABLE', misplaced);
+  const status = host.status(hsm.id);
+  if (status !== undefined && status.problem !== '') return problem('PROCESS_FAILED', status.problem);
+  if (status?.deviceProblem) return problem('DEVICE_UNAVAILABLE', status.deviceProblem);
+  const state = host.state(hsm.id);
+  if (status === undefined || state === undefined) return problem('STARTING', 'The HSM is being started.');
+  if (state === 'active' && hasExpired(cluster))
+    return problem(
+      'CERTIFICATE_EXPIRED',
+      `The certificate of the cluster or of its CA expired at ${new Date(expiryOfCluster(cluster)).toISOString()}, so clients refuse the HSM. No key is lost. An administrator renews it: ${RENEW_COMMAND}`,
+    );
+  // A peer that is down reports its own problem, so consider only active peers.
+  const cutOff = status.unreached.find(
+    (id) => cluster.hsms.some((each) => each.id === id) && host.state(id) === 'active',
+  );
+  if (cutOff !== undefined)
+    return problem(
+      'MEMBER_UNREACHABLE',
+      `Its machine cannot connect to the machine of ${cutOff}, so no keys are replicated or created. Allow connections between them to the port of their HSM hosts.`,
+    );
+  const address = formatAddress(cluster, hsm, host);
+  // An HSM that is restored from a backup has no certificate until it is unlocked, so the user must identify
+  // it with `--identity`.
+  const proof = state === 'locked' && status.certificate === '' ? `${address} --identity` : address;
+  return problemsByState[state](hsm, status.reason, proof);
+}
+
+/** Fits the text into StateMessage, whose pattern in the service model (`.*`) allows only one line. */
+const problem = (code: HsmStateCode, text: string): HsmProblem => ({
+  code,
+  message: text.replaceAll(/\s+/g, ' ').slice(0, MAX_LENGTH),
+});

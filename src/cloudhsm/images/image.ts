@@ -1,0 +1,59 @@
+/**
+ * Types for cluster images. An image is a snapshot of an HSM cluster that is stored in the server's backup
+ * repository. Unlike a CloudHSM backup, it has no database row until a restore uses it.
+ */
+import type { BackupTargetKind } from '@lockholm/keys/hsm-host/backup-target';
+import type { BackupContent } from '../backup.ts';
+
+export interface ClusterImage {
+  readonly clusterId: string;
+  readonly backupId: string;
+  /** Milliseconds since the epoch. */
+  readonly created: number;
+  readonly content: BackupContent;
+  /**
+   * Set if the HSMs are on another machine. `target` is how that machine is set up to send images. If it
+   * encrypts them under its owner's recovery key, `recipient` is the public half of that key
+   * (docs/internals/formats/hsm-image.md).
+   */
+  readonly remote?: {
+    readonly target: Exclude<BackupTargetKind, 'none'>;
+    readonly machine: string;
+    readonly recipient?: string;
+  };
+}
+
+export interface StoredImage extends ClusterImage {
+  /** The name of the copy in the repository. */
+  readonly copy: string;
+}
+
+export interface ImageWithBytes {
+  readonly image: ClusterImage;
+  readonly bytes: Buffer;
+}
+
+/** Whether the image is up to date. `changes` has the number of changes to users and keys, by HSM id. */
+export const includesChanges = (
+  { content }: ClusterImage,
+  changes: Readonly<Record<string, number>>,
+): boolean => Object.entries(changes).every(([id, made]) => made <= (content.changes[id] ?? 0));
+
+/** The view of the server's backup repository that every node has. */
+export interface ImageRepository {
+  /** The images in the newest recovery point. */
+  readonly images: readonly StoredImage[];
+  /** Whether new keys are refused while they cannot be backed up. */
+  readonly refusesInOutage: boolean;
+  readonly isFailing: boolean;
+  /** Whether the repository is on the same disk as the server's data. */
+  readonly isOnDataDisk: boolean;
+  /**
+   * Returns `size` bytes of a stored image from offset `at`, or fewer at its end. Resolves with undefined if
+   * the image is damaged or unreadable. Callers, identified by `party` (such as an account id), are served in
+   * turn, and a caller with too many pending reads gets ThrottlingException.
+   */
+  read(party: string, copy: string, at: number, size: number): Promise<Buffer | undefined>;
+  /** Starts a recovery point soon, if this node writes the repository. */
+  wake(): void;
+}

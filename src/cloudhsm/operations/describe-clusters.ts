@@ -1,0 +1,31 @@
+import { noResource } from '@lockholm/platform/service/resolvers';
+import { operation } from '../cloudhsm.ts';
+import { clusterState, describeCluster } from '../cluster/describe.ts';
+import type { ClusterRecord } from '../cluster.ts';
+import { networkId } from '../ids.ts';
+import { filter, pageOf } from '../rules/listing.ts';
+
+const MAX_RESULTS = 25;
+
+/**
+ * CloudHSM API reference, "DescribeClusters". Deleted clusters are listed only when filtering by id or state.
+ */
+export const describeClusters = operation('DescribeClusters', {
+  on: noResource,
+  accepts: 'all',
+  readOnly: true,
+  audit: ['Filters', 'MaxResults', 'NextToken'],
+  async run(input, call, _found, { clusters, host }) {
+    const passes = filter<ClusterRecord>(input.Filters, {
+      clusterIds: ({ id }) => id,
+      vpcIds: ({ account, region }) => networkId('vpc', `${account}/${region}`),
+      states: (cluster) => clusterState(cluster, host).State,
+    });
+    const deletedToo = input.Filters?.clusterIds !== undefined || input.Filters?.states !== undefined;
+    const found = (await clusters.all(call))
+      .map(({ value }) => value)
+      .filter((cluster) => (deletedToo || cluster.state !== 'DELETED') && passes(cluster));
+    const { items, next } = pageOf(found, 'DescribeClusters', input, MAX_RESULTS, ({ id }) => id);
+    return { Clusters: items.map((cluster) => describeCluster(cluster, host)), ...next };
+  },
+});

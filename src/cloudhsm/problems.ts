@@ -1,0 +1,87 @@
+/**
+ * Defines the monitoring alerts for HSMs, clusters and hardware HSMs, and how each one is detected. `minutes`
+ * is how long a problem must last before its alert fires.
+ */
+
+import { DAY_MS } from '@lockholm/base/clock';
+import type { Problems } from '@lockholm/platform/service/problems';
+import { idsWhere, listed } from '@lockholm/platform/service/problems';
+import type { HsmInventory } from './operator/hsm-inventory.ts';
+import { hsmInventory } from './operator/hsm-inventory.ts';
+import type { startCloudHsm } from './start.ts';
+
+const CERTIFICATE_NOTICE_MS = 90 * DAY_MS;
+
+export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>>, HsmInventory> = {
+  read: hsmInventory,
+  kinds: {
+    HsmTampered: {
+      level: 'degraded',
+      minutes: 0,
+      summary: 'The files of an HSM were altered or rolled back, and it halted or erased itself.',
+      advice:
+        'Treat it as an intrusion until you find another cause, such as a failing disk. Copy its folder under `hsm/` ' +
+        'as evidence, and inform the tenant. Once the machine is trusted again, the tenant deletes the HSM and creates another.',
+      detect: ({ reconciler }) => listed(reconciler.tampered),
+    },
+    ClusterUnavailable: {
+      level: 'degraded',
+      minutes: 2,
+      summary: 'No HSM of a cluster is running, so the cluster’s KMS keys cannot be used.',
+      advice:
+        '`lockholm status` shows the state of each HSM and the command that fixes it. ' +
+        'This alert ignores clusters that are waiting for a tenant’s unlock code, or that run on a tenant’s machines.',
+      detect: ({ reconciler }) => listed(reconciler.degraded),
+    },
+    DeviceUnusable: {
+      level: 'critical',
+      minutes: 2,
+      summary:
+        'The hardware HSM of a cluster is missing, is failing or has no valid PIN, so the cluster’s keys cannot be used.',
+      advice:
+        '`lockholm status` shows the cause, and `lockholm hsm device check` tests the hardware HSM. Calls resume automatically ' +
+        'once it works. After its PIN has changed, the tenant runs `lockholm hsm device login`.',
+      detect: (_, inventory) => idsWhere(inventory?.devices, ({ state }) => state === 'unusable'),
+    },
+    HsmUnavailable: {
+      level: 'warning',
+      minutes: 10,
+      summary: 'An HSM is halted, erased, unreachable, out of disk space or cannot use its hardware HSM.',
+      advice:
+        'Its cluster works as long as another HSM is active. `lockholm status` shows the cause and the command that fixes it.',
+      detect: (_, inventory) => idsWhere(inventory?.hsms, ({ isFaulty }) => isFaulty),
+    },
+    ClusterNotBackedUp: {
+      alert: 'ClusterNotBackedUp',
+      level: 'warning',
+      minutes: 60,
+      summary:
+        'The keys of an HSM cluster on another machine are not being backed up, so they would be lost with that machine.',
+      advice:
+        '`lockholm status` shows the cause, and what the owner of that machine must do. If the owner is a tenant, inform the tenant.',
+      detect: (_, inventory) => listed(inventory?.notBackedUp),
+    },
+    ClusterCertificateExpired: {
+      level: 'critical',
+      minutes: 0,
+      summary: 'The certificate of an HSM cluster, or of its CA, has expired, so its keys cannot be used.',
+      advice:
+        'No key is lost. Check the clock, then inform the tenant, whose administrator runs `lockholm hsm certificate renew`. ' +
+        'You cannot do that for them. Key stores resume automatically.',
+      detect: ({ clock }, inventory) => idsWhere(inventory?.clusters, ({ expires }) => expires < clock.now()),
+    },
+    ClusterCertificateExpiring: {
+      level: 'warning',
+      minutes: 10,
+      summary: 'The certificate of an HSM cluster, or of its CA, expires within 90 days.',
+      advice:
+        'Inform the tenant, whose administrator runs `lockholm hsm certificate renew`. ' +
+        'After that date, clients and key stores refuse the cluster until it is renewed.',
+      detect: ({ clock }, inventory) =>
+        idsWhere(
+          inventory?.clusters,
+          ({ expires }) => expires >= clock.now() && expires - clock.now() < CERTIFICATE_NOTICE_MS,
+        ),
+    },
+  },
+};

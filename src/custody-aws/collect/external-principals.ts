@@ -1,0 +1,417 @@
+/**
+ * Finds the external principals that an AWS resource policy, key policy or trust policy gives access to. Each
+ * such means of access is an "opening".
+ *
+ * The code reuses Lockholm's policy evaluator. But AWS enforces these policies, and supports features that
+ * Lockholm lacks, such as organizations and VPC endpoints. So the worst case is assumed wherever the
+ * evaluator is unsure:
+ *
+ * - An Allow that cannot be parsed may grant access to everyone.
+ * - A Deny that cannot be parsed is ignored.
+ * - Every condition may hold, unless it is a condition on accounts or on the examined organization.
+ *
+ * An opening is public only if it is not limited to fixed callers or networks (policy/public.ts).
+ */
+import type { AccountId } from '@lockholm/base/ids';
+import { BudgetExceeded, StepBudget } from '@lockholm/base/scheduling/step-budget';
+import { isObject } from '@lockholm/base/text/json';
+import { parseJson } from '@lockholm/base/text/parse-json';
+import { bounds, type CallerSet, OPEN } from '@lockholm/policy/bounds';
+import { compileActions, compilePolicy } from '@lockholm/policy/compile';
+import { type Condition, PolicyError, readPolicy, type Statement } from '@lockholm/policy/document';
+import {
+  admitsOnlyFixed,
+  exemptsOnlyFixed,
+  isPublicStatement,
+  namesEverybody,
+} from '@lockholm/policy/public';
+import type { Scope } from './scope.ts';
+
+/** A means of access for a principal outside the examined accounts. */
+export interface Opening {
+  /** Whether the access is not limited to fixed callers or networks. */
+  readonly isPublic: boolean;
+  /** A phrase such as `everybody` or `account 111122223333`. */
+  readonly to: string;
+  /** A phrase such as `its policy`. */
+  readonly by: string;
+  /** Set if the access is conditional. It is a phrase such as `depending on aws:SourceIp`. */
+  readonly doubt?: string;
+  /**
+   * Set if the opening stands for a policy statement that could not be parsed, which may or may not be
+   * public.
+   */
+  readonly isUnparsed?: true;
+  /** Set if an AWS service makes the calls. S3 Block Public Access never stops such calls. */
+  readonly isThroughService?: true;
+  /**
+   * The OIDC issuer of an EKS cluster. If the cluster is in an examined account, the access is not external.
+   */
+  readonly clusterIssuer?: string;
+}
+
+export const toEverybody = (by: string, doubt?: string): Opening => ({
+  isPublic: true,
+  to: 'everybody',
+  by,
+  ...(doubt && { doubt }),
+});
+export const toParty = (to: string, by: string, doubt?: string): Opening => ({
+  isPublic: false,
+  to,
+  by,
+  ...(doubt && { doubt }),
+});
+
+/** Returns an opening for each account that is outside the report. `names` are account IDs or ARNs. */
+export const toAccounts = (
+  scope: Scope,
+  names: readonly (string | undefined)[],
+  by: string,
+  doubt?: string,
+): readonly Opening[] =>
+  otherAccounts(scope, names).map((account) => toParty(`account ${account}`, by, doubt));
+
+/**
+ * Returns the openings of a snapshot that is shared with these accounts. The value `all` means the public.
+ */
+export const bySharing = (scope: Scope, accounts: readonly (string | undefined)[]): readonly Opening[] => [
+  ...(accounts.includes('all') ? [toEverybody('sharing')] : []),
+  ...toAccounts(scope, accounts, 'sharing'),
+];
+
+const accountIn = (name: string): string | undefined =>
+  /^(?:arn:[^:$]*:[^:$]*:[^:$]*:)?(\d{12})(?::|$)/.exec(name)?.[1];
+
+const otherAccounts = (scope: Scope, names: readonly (string | undefined)[]): readonly string[] =>
+  [...new Set(names.flatMap((name = '') => accountIn(name) ?? []))].filter(
+    (account) => !scope.isOwn(account),
+  );
+
+/** The resource that a policy protects. */
+export interface GuardedResource {
+  /** The resource's ARN. If it ends in `/`, it stands for every ARN with that prefix. */
+  readonly arn: string;
+  /** The actions that reveal the data, use the key, or let the caller grant itself such access. */
+  readonly actions: readonly string[];
+}
+
+const BY_POLICY = 'its policy';
+const NOT_UNDERSTOOD = 'which has a statement that is not understood';
+
+/**
+ * Returns the openings of a bucket's policy that remain under RestrictPublicBuckets. If the policy is public,
+ * S3 allows only AWS services and the owner's account, so even named accounts lose their access.
+ */
+export function restrictPublic(openings: readonly Opening[]): readonly Opening[] {
+  if (openings.some(({ isPublic, doubt }) => isPublic && !doubt))
+    return openings.filter(({ isThroughService }) => isThroughService);
+  return openings.flatMap((opening) => {
+    if (opening.isUnparsed) return toParty('other accounts', BY_POLICY, NOT_UNDERSTOOD);
+    return opening.isPublic ? [] : opening;
+  });
+}
+
+/** Returns the external access that a resource policy, key policy or trust policy may allow. */
+export function policyOpenings(
+  scope: Scope,
+  text: string | undefined,
+  guarded: GuardedResource,
+): readonly Opening[] {
+  // Kinesis returns an empty object if a stream has no policy.
+  if (!text || text === '{}') return [];
+  const document = parseJson(text);
+  const given = isObject(document) ? [document.Statement].flat() : [undefined];
+  const read = given.map(readStatement);
+  const statements = read.flatMap((each) => (each && coversAny(each, guarded.actions) ? each : []));
+  const isUnderstood = given.every(
+    (each, index) => read[index] || (isObject(each) && each.Effect === 'Deny'),
+  );
+  const ignoredDeny = isUnderstood && read.includes(undefined) && { doubt: 'depending on a Deny' };
+  return [
+    ...callerOpenings(scope, forOutsiders(scope, resolveOwner(scope, statements)), guarded).map(
+      (opening) => ({
+        ...ignoredDeny,
+        ...opening,
+      }),
+    ),
+    ...statements
+      .filter(({ effect }) => effect === 'Allow')
+      .flatMap((each) => delegatedOpenings(scope, each)),
+    ...(isUnderstood ? [] : [{ ...toEverybody(BY_POLICY, NOT_UNDERSTOOD), isUnparsed: true as const }]),
+  ];
+}
+
+/**
+ * Parses a statement, or returns undefined if that fails. An Allow is applied to every resource, because some
+ * services do not require a Resource element.
+ */
+function readStatement(given: unknown): Statement | undefined {
+  // Drop a Deny with NotPrincipal, because AWS may exempt more callers from it than we would.
+  if (!isObject(given) || (given.Effect === 'Deny' && 'NotPrincipal' in given)) return undefined;
+  const { Resource: _, NotResource: __, ...rest } = given;
+  const statement = given.Effect === 'Allow' ? { ...rest, Resource: '*' } : given;
+  try {
+    return readPolicy(
+      { Statement: { ...statement, Principal: renameCloudFront(given.Principal) } },
+      'resource',
+    ).statements[0];
+  } catch (error) {
+    if (error instanceof PolicyError) return undefined;
+    throw error;
+  }
+}
+
+const CLOUDFRONT = 'cloudfront.amazonaws.com';
+
+/**
+ * Replaces CloudFront origin access identities with the CloudFront service principal. Their ARNs have no
+ * account, so the policy parser would reject them.
+ */
+function renameCloudFront(value: unknown): unknown {
+  if (!isObject(value)) return value;
+  const isIdentity = (arn: unknown) => typeof arn === 'string' && /^arn:[\w-]+:iam::cloudfront:/.test(arn);
+  const names = [value.AWS].flat();
+  if (!names.some(isIdentity)) return value;
+  return {
+    ...value,
+    AWS: names.filter((arn) => !isIdentity(arn)),
+    Service: [value.Service ?? [], CLOUDFRONT].flat(),
+  };
+}
+
+function coversAny({ action }: Statement, actions: readonly string[]): boolean {
+  const covers = compileActions(action);
+  const budget = new StepBudget();
+  try {
+    return actions.some((each) => covers(each.toLowerCase(), budget));
+  } catch (error) {
+    if (error instanceof BudgetExceeded) return true;
+    throw error;
+  }
+}
+
+const NAMES_ORGANIZATION = /^aws:(?:principal|source)org(?:id|paths)$/i;
+
+/**
+ * Rewrites each condition that compares the caller's account or organization with the resource's, so that it
+ * names that account or organization. A policy can have either of the two as the key, and the other as a
+ * variable.
+ */
+function resolveOwner({ account }: Scope, statements: readonly Statement[]): readonly Statement[] {
+  const owners = [
+    { suffix: 'account', id: account.id, callerKeys: NAMES_ACCOUNT },
+    { suffix: 'orgid', id: account.organization, callerKeys: NAMES_ORGANIZATION },
+  ];
+  const resolve = (condition: Condition): Condition => {
+    const { key, values } = condition;
+    for (const { suffix, id, callerKeys } of owners) {
+      if (id === undefined) continue;
+      const [ofCaller, ofResource] = [`aws:principal${suffix}`, `aws:resource${suffix}`];
+      if (key.toLowerCase() === ofResource && values.join().toLowerCase() === `\${${ofCaller}}`)
+        return { ...condition, key: ofCaller, values: [id] };
+      if (!callerKeys.test(key)) continue;
+      const variable = `\${${ofResource}}`;
+      const substitute = (value: string) =>
+        value.toLowerCase().startsWith(variable) ? id + value.slice(variable.length) : value;
+      return { ...condition, values: values.map(substitute) };
+    }
+    return condition;
+  };
+  return statements.map((each) => ({ ...each, conditions: each.conditions.map(resolve) }));
+}
+
+/**
+ * Returns the statements as they apply to callers outside the report, if the report covers a whole
+ * organization. No such caller is a member. So a statement that requires membership never applies, and a
+ * condition that exempts only members always holds.
+ */
+function forOutsiders(
+  { account: { organization } }: Scope,
+  statements: readonly Statement[],
+): readonly Statement[] {
+  if (organization === undefined) return statements;
+  const isOnlyMembers = (test: (condition: Condition) => boolean) => (condition: Condition) =>
+    NAMES_ORGANIZATION.test(condition.key) &&
+    condition.values.every((value) => value === organization || value.startsWith(`${organization}/`)) &&
+    test(condition);
+  const admitsOnlyMembers = isOnlyMembers(admitsOnlyFixed);
+  const exemptsOnlyMembers = isOnlyMembers(exemptsOnlyFixed);
+  return statements
+    .filter(({ conditions }) => !conditions.some(admitsOnlyMembers))
+    .map((each) => ({ ...each, conditions: each.conditions.filter((one) => !exemptsOnlyMembers(one)) }));
+}
+
+/**
+ * A placeholder for every account that a policy does not name. It contains letters, so it matches no real id.
+ */
+const STRANGER = 'any-stranger';
+
+/**
+ * Returns the openings for arbitrary external accounts, and for each other account that the statements name.
+ */
+function callerOpenings(
+  scope: Scope,
+  statements: readonly Statement[],
+  guarded: GuardedResource,
+): readonly Opening[] {
+  const allows = statements.filter(({ effect }) => effect === 'Allow');
+  const principals = allows.flatMap(({ principal }) => principal?.values.map(({ name }) => name) ?? []);
+  // Most policies name only their own account, and compiling them would dominate the run time.
+  if (!allows.some(namesEverybody) && otherAccounts(scope, principals).length === 0) return [];
+  const reachOf = compileReach(scope, statements, guarded);
+  const named = statements.flatMap(({ principal, conditions }) => [
+    ...(principal?.values ?? []).map(({ name }) => name),
+    ...conditions.flatMap(({ values }) => values),
+  ]);
+  const others = otherAccounts(scope, named).flatMap((account) => {
+    const reach = reachOf(account);
+    return reach ? toParty(`account ${account}`, BY_POLICY, reach.doubt) : [];
+  });
+
+  const stranger = reachOf(STRANGER);
+  if (!stranger) return others;
+  const everybody = compileReach(scope, forThePublic(statements), guarded)(STRANGER);
+  const open = allows.filter(namesEverybody);
+  const fixed = open.every(needsOrganization) ? 'the accounts of an organization' : 'certain callers';
+  const hasLimitedWay = !everybody || !open.every(isPublicStatement);
+  return [
+    ...(everybody ? [toEverybody(BY_POLICY, everybody.doubt)] : []),
+    ...(hasLimitedWay ? [toParty(fixed, BY_POLICY, stranger.doubt)] : []),
+    ...others,
+  ];
+}
+
+/**
+ * Returns the statements as they apply to the public: a caller that matches none of the fixed callers or
+ * networks. A Deny of all but one VPC then restricts a policy just as a condition on its Allow would.
+ */
+const forThePublic = (statements: readonly Statement[]): readonly Statement[] =>
+  statements
+    .filter(({ conditions }) => !conditions.some(admitsOnlyFixed))
+    .map((each) => ({ ...each, conditions: each.conditions.filter((one) => !exemptsOnlyFixed(one)) }));
+
+/** Condition values that any caller can produce. A policy that allows such a request is certainly open. */
+const ordinaryRequest: ReadonlyMap<string, readonly string[]> = new Map([
+  ['aws:securetransport', ['true']],
+  ['s3:tlsversion', ['1.3']],
+  ['s3:signatureversion', ['AWS4-HMAC-SHA256']],
+  ['s3:signatureage', ['0']],
+  ['s3:authtype', ['REST-HEADER']],
+]);
+
+/**
+ * Returns a function that checks whether an account's principals have access. That function returns undefined
+ * if they never have access, and otherwise the conditions on which the access depends.
+ */
+function compileReach(
+  scope: Scope,
+  statements: readonly Statement[],
+  { arn, actions }: GuardedResource,
+): (account: string) => Pick<Opening, 'doubt'> | undefined {
+  const policy = compilePolicy({ variables: true, statements }, BY_POLICY);
+  const subject = { resourceAccount: scope.account.id as AccountId, policyIsRequired: true };
+  const allowedFor = (callers: CallerSet) =>
+    actions
+      .map((action) =>
+        bounds({ callers, action, resource: arn, isPrefix: arn.endsWith('/') }, subject, {
+          resource: policy,
+        }),
+      )
+      .filter(({ allowed }) => allowed !== 'never');
+  return (account) => {
+    const any = allowedFor(callersOf(account));
+    if (any.length === 0) return undefined;
+    const ordinary = allowedFor({ ...callersOf(account), keys: (key) => ordinaryRequest.get(key) ?? OPEN });
+    if (ordinary.some(({ conditions }) => conditions.length === 0)) return {};
+    // The values of conditions are not shown, because some are secrets, such as an external id.
+    const open = (ordinary.length > 0 ? ordinary : any).flatMap(({ conditions }) => conditions).join();
+    const keys = new Set(
+      statements
+        .flatMap(({ conditions }) => conditions.map(({ key }) => key))
+        .filter((key) => open.includes(key)),
+    );
+    return { doubt: `depending on ${[...keys].join(', ') || 'a Deny'}` };
+  };
+}
+
+const needsOrganization = ({ conditions }: Statement): boolean =>
+  conditions.some(
+    ({ operator, key, values }) =>
+      /^(?:ForAnyValue:)?String(?:Equals|Like)$/.test(operator) &&
+      /^aws:principalorg(?:id|paths)$/i.test(key) &&
+      values.every((value) => /^o-[a-z0-9]+(?:\/|$)/.test(value)),
+  );
+
+const CALLER_ACCOUNT = /^(?:aws:principal|kms:caller)account$/i;
+const NAMES_ACCOUNT = /^(?:aws:principal(?:account|arn)|kms:calleraccount|aws:source(?:account|owner|arn))$/i;
+
+/**
+ * Returns the set of all principals of an account. The set is treated like a root user, because the account
+ * can give itself any identity-based policy.
+ */
+const callersOf = (account: string): CallerSet => ({
+  principal: { account: account as AccountId, isRoot: true, names: [], source: [] },
+  mayBeNamed: (name) => name.startsWith(`AWS:${account}:`),
+  keys: () => OPEN,
+  typicalValue({ operator, key, values }: Condition) {
+    if (!/^(?:String|Arn)(?:Not)?(?:Equals|Like)$/.test(operator) || !NAMES_ACCOUNT.test(key))
+      return undefined;
+    const named = values.map(accountIn);
+    if (named.includes(undefined)) return undefined;
+    if (CALLER_ACCOUNT.test(key)) return account;
+    return named.includes(account) ? undefined : `arn:aws:iam::${account}:root`;
+  },
+});
+
+/**
+ * Matches the OIDC issuer of an EKS cluster. Such an issuer serves one cluster, so even a policy that accepts
+ * all its tokens is not public. The pattern is strict, because anybody can have a host such as
+ * `oidc.eks.example.com`.
+ */
+const CLUSTER_ISSUER =
+  /^oidc[.-]eks\.[a-z]+(?:-[a-z]+){1,3}-\d\.(?:amazonaws\.(?:com|com\.cn|eu)|api\.aws)\/id\/\w+$/;
+
+/** Returns the openings for callers that come through an AWS service or an identity provider. */
+function delegatedOpenings(scope: Scope, statement: Statement): readonly Opening[] {
+  const { principal, conditions } = statement;
+  return (principal?.values ?? []).flatMap(({ kind, name }): readonly Opening[] => {
+    if (kind === 'CanonicalUser')
+      return [toParty(`the canonical user ${name}`, BY_POLICY, 'unless it is yours')];
+    if (kind === 'Service') {
+      const sources = conditions.filter(({ key }) => NAMES_ACCOUNT.test(key)).flatMap(({ values }) => values);
+      const viewers =
+        name === CLOUDFRONT
+          ? [toParty('the viewers of CloudFront', BY_POLICY, 'depending on the distribution')]
+          : [];
+      return [...toAccounts(scope, sources, BY_POLICY, `through ${name}`), ...viewers].map((opening) => ({
+        ...opening,
+        isThroughService: true,
+      }));
+    }
+    if (kind !== 'Federated' || name.includes(':saml-provider/')) return [];
+    const issuer = name.replace(/^.*?:oidc-provider\//, '');
+    if (CLUSTER_ISSUER.test(issuer)) {
+      const pods = toParty(`the pods of the EKS cluster ${issuer}`, BY_POLICY, 'unless it is yours');
+      return [{ ...pods, clusterIssuer: issuer }];
+    }
+    if (isPublicStatement(statement) && !needsSignInToPool(conditions))
+      return [toEverybody(BY_POLICY, `with any token of ${issuer}`)];
+    return [toParty(`certain users of ${issuer}`, BY_POLICY, 'unless they are yours')];
+  });
+}
+
+/**
+ * Whether the conditions require a signed-in user of one Cognito identity pool. The audience selects the
+ * pool, and `authenticated` excludes its guests.
+ */
+function needsSignInToPool(conditions: readonly Condition[]): boolean {
+  const requires = (claim: string, form: RegExp) =>
+    conditions.some(
+      ({ operator, key, values }) =>
+        /^(?:ForAnyValue:)?String(?:Equals|Like)$/.test(operator) &&
+        key === `cognito-identity.amazonaws.com:${claim}` &&
+        values.every((value) => form.test(value)),
+    );
+  return requires('aud', /^[\w:-]+$/) && requires('amr', /^authenticated$/);
+}

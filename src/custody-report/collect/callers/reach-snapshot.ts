@@ -1,0 +1,94 @@
+/**
+ * Reads the accounts, users, roles and OIDC issuers, and the credentials that they hold. From this data,
+ * reach.ts builds the custody report's graph of who can act as whom.
+ */
+import type { AccountId } from '@lockholm/base/ids';
+import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
+import { toIsoTime } from '@lockholm/custody-rules/basis';
+import { federatedHolder, ISSUED } from '@lockholm/platform/audit/views/deliveries';
+import { accessKeyTable } from '@lockholm/platform/auth/access-keys';
+import { listAccounts } from '@lockholm/platform/auth/accounts';
+import {
+  entityTable,
+  idPrefixes,
+  type OidcProvider,
+  type Role,
+  type User,
+} from '@lockholm/platform/auth/directory/entity';
+import { CallerPermissions } from '@lockholm/platform/auth/permissions';
+import { scanAll } from '@lockholm/platform/database/scan-all';
+import type { Sources } from '../../sources/index.ts';
+import { Issued, originOf } from '../../sources/index.ts';
+import type { Permit } from './access-path.ts';
+import { type IssuerSources, Issuers } from './issuers.ts';
+
+export type GraphSources = IssuerSources &
+  Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince'>;
+
+/** The database rows and audit log entries from which the graph is built. */
+export interface Snapshot {
+  readonly openedAt: number;
+  /** The account of the tenant who asks, or undefined for the operator. */
+  readonly viewer: AccountId | undefined;
+  readonly accounts: readonly AccountId[];
+  readonly entities: ReadonlyMap<string, User | Role>;
+  readonly providers: readonly OidcProvider[];
+  readonly issuers: Issuers;
+  /** The audit log's record of who received which credentials. */
+  readonly issued: Issued;
+  /**
+   * The credentials that are still valid. The outer key is the ID of the principal that they authenticate as,
+   * and the inner key is the ID of a principal that holds them.
+   */
+  readonly held: ReadonlyMap<string, ReadonlyMap<string, readonly Permit[]>>;
+  readonly permissions: CallerPermissions;
+}
+
+export async function readSnapshot(sources: GraphSources): Promise<Snapshot> {
+  const { rows, now, deliveries, viewer, sessionKeysSince } = sources;
+  const openedAt = now();
+  const all = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
+    Array.fromAsync(scanAll(rows, entityTable(kind), idPrefixes[kind]), ({ value }) => value);
+  const [accounts, users, roles, providers] = await Promise.all([
+    listAccounts(rows),
+    all('user'),
+    all('role'),
+    all('oidc-provider'),
+  ]);
+  const issuers = await Issuers.open(sources);
+  // Read the audit log after the roles. If a trust policy changes in between, the sessions that it allowed
+  // are then still found.
+  const issued = new Issued((await deliveries(ISSUED)).flatMap((each) => issuers.withOrigins(each)));
+  const oldestSessionKey = sessionKeysSince();
+  const held = new Map<string, Map<string, Permit[]>>();
+  const idOf = (holder: string): string => holder.replace(/^[0-9]{12}\//, '');
+  for (const delivery of issued.all) {
+    const { accessKeyId, last, sessionKeyCreated = Infinity } = delivery;
+    // A session is invalid once the key that signed it has been retired.
+    if (sessionKeyCreated < oldestSessionKey) continue;
+    const key = accessKeyId === undefined ? undefined : await rows.get(accessKeyTable, accessKeyId);
+    if (last <= now() || (accessKeyId !== undefined && key === undefined)) continue;
+    // A federated user's session counts as a session of the user that created it.
+    const isFederated = delivery.of === federatedHolder(originOf(delivery.of));
+    const of = key?.value.user ?? (isFederated ? delivery.holder : delivery.of);
+    await yieldIfDue();
+    const permit: Permit =
+      last >= Number.MAX_SAFE_INTEGER
+        ? { kind: 'access key', on: of, id: accessKeyId ?? 'of unknown id' }
+        : { kind: 'session', on: of, id: `valid until ${toIsoTime(last)}` };
+    for (const holder of issued.holdersOf(delivery))
+      for (const id of [idOf(holder), originOf(holder)])
+        held.getOrInsert(idOf(of), new Map()).getOrInsert(id, []).push(permit);
+  }
+  return {
+    openedAt,
+    viewer,
+    accounts: accounts.map(({ id }) => id),
+    entities: new Map([...users, ...roles].map((entity) => [entity.id, entity])),
+    providers,
+    issuers,
+    issued,
+    held,
+    permissions: new CallerPermissions(rows),
+  };
+}

@@ -1,0 +1,136 @@
+/** Finds the permissions ("cuts") that the owner can remove to end an actor's access through the API. */
+
+import { providerName } from '@lockholm/base/aws/issuers';
+import { shellCommand as sh } from '@lockholm/base/text/printable';
+import { ANYBODY, HIDDEN_ACCOUNT, issuerParty, XKS_PROVIDER } from '@lockholm/custody-rules/names';
+import { type AccessPath, isRemoved, type Permit, type RemovedPermits } from '../../collect/access.ts';
+import { revokeSessions } from './off-server-secrets.ts';
+import { deactivateAccessKeys, leaveToOperator, type Remediation } from './remediations.ts';
+import type { AdviceRequest } from './simulator.ts';
+
+/**
+ * The maximum number of permissions to remove ("cuts"). Each costs one search of the graph of IAM principals.
+ */
+const MAX_CUTS = 16;
+
+/**
+ * Returns remediations that remove the actor's access through the API. Each access path is broken by removing
+ * the first permission on it that the owner controls, until no path is left.
+ */
+export async function cutPaths(request: AdviceRequest): Promise<readonly Remediation[]> {
+  const cuts: Permit[] = [];
+  const signInCuts: Permit[] = [];
+  let { paths } = request.collected;
+  while (cuts.length < MAX_CUTS) {
+    const next = removablePermits(paths, request).find((permit) => !isRemoved(cuts, permit));
+    if (next === undefined) break;
+    cuts.push(next);
+    if (isRemoved(signInPermits(paths, request), next)) signInCuts.push(next);
+    paths = (await request.collect(request.found, [...cuts])).paths;
+  }
+  // Removing a statement renumbers the later ones, so one command must remove all statements from a policy.
+  const groups = Map.groupBy(
+    cuts.filter((cut) => !signInCuts.includes(cut)),
+    ({ kind, on }) => (kind === 'session' ? kind : `${kind} ${on}`),
+  );
+  const removals = [...groups.values()].flatMap((same) =>
+    same[0] ? { ...removal(same[0], same), cuts: same } : [],
+  );
+  // Replacing the identity provider edits trust policies, so it follows the commands that name positions.
+  return [...removals, ...replaceIdentityProvider(signInCuts, request)].toSorted(
+    (a, b) => Number(endsSessions(a)) - Number(endsSessions(b)),
+  );
+}
+
+/** Returns the trust policy statements through which people sign in with the server's own SSO. */
+function signInPermits(paths: readonly AccessPath[], { machine }: AdviceRequest): RemovedPermits {
+  const issuer = machine.signIn?.signIn;
+  return paths
+    .flatMap(({ steps: [first] }) =>
+      issuer && first?.from === issuerParty(providerName(issuer)) ? first.permits : [],
+    )
+    .filter(({ kind }) => kind === 'trust policy');
+}
+
+/**
+ * Returns the remediation for an identity provider that people sign in through. Removing the statements that
+ * trust it would lock those people out, so the steps print no command for that.
+ */
+function replaceIdentityProvider(cuts: RemovedPermits, { audience }: AdviceRequest): readonly Remediation[] {
+  if (cuts.length === 0) return [];
+  const remediation = {
+    what: 'run your own identity provider',
+    impact: [
+      'Your people sign in through the present identity provider, so removing its access would lock them out. Run your own identity provider, or accept this access. Once you switch, only the people whom the new one knows can sign in.',
+    ],
+    steps: [
+      'Set up an identity provider on a machine of yours, with all your users and groups: docs/identity/single-sign-on.md.',
+      'Connect the recovery folder, and check that its root access key is still active, because no one can sign in during the change. If it is not, create another with lockholm account create-access-key, and give its profile to lockholm init with --profile.',
+      'Run on the server: lockholm admin set sign-in=ISSUER_URL sign-in-client=CLIENT_ID',
+      'Run on the server, with --folder if you set it up with that option: lockholm init --sign-in ISSUER_URL --sign-in-client CLIENT_ID --sign-in-operator us --administrators ADMINISTRATORS --replace-trust yes',
+      'Check that an administrator can sign in. Only then replace the old identity provider in the trust policy of every other role that names it, and take the recovery folder out again.',
+    ],
+    cuts,
+  };
+  return [audience.needsOperator ? leaveToOperator(remediation) : remediation];
+}
+
+/** Returns the remediation that removes permissions of one kind from one resource. */
+function removal({ kind, on }: Permit, cuts: RemovedPermits): Remediation {
+  const ids = cuts.map(({ id }) => id);
+  const region = on.split(':')[3] ?? '';
+  if (kind === 'session') return revokeSessions;
+  if (kind === 'access key') return deactivateAccessKeys(ids);
+  if (kind === 'sharing') {
+    const change = sh`--snapshot-id ${on.slice(on.indexOf('/') + 1)} --attribute createVolumePermission --operation-type remove --user-ids ${ids}`;
+    return {
+      what: 'stop sharing the snapshot',
+      impact: [`Account ${ids.join(', ')} can then no longer create volumes from the snapshot, or copy it.`],
+      steps: [`${sh`aws ec2 modify-snapshot-attribute --region ${region}`} ${change}`],
+    };
+  }
+  if (kind === 'grant')
+    return {
+      what: 'revoke the grant',
+      impact: ['The grantee loses the use of the key, even for data of its own under that key.'],
+      steps: ids.map((id) => sh`aws kms revoke-grant --region ${region} --key-id ${on} --grant-id ${id}`),
+    };
+  const names = ids.some((id) => id.startsWith('-')) ? ['--', ...ids] : ids;
+  return {
+    what: `remove statement ${ids.join(', ')} from the ${kind}`,
+    impact: [
+      `Everyone whom statement ${ids.join(', ')} allows loses that access to ${on}, which may include you and your applications. First append a statement for those who need it.`,
+    ],
+    steps: [sh`lockholm policy remove-statement ${on} ${names}`],
+  };
+}
+
+/**
+ * Whether the account's owner can remove the permission. The ARNs of buckets and snapshots name no account,
+ * so their owner is not checked.
+ */
+const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
+  kind !== 'identity policy' &&
+  (kind === 'bucket policy' || kind === 'sharing' || on.split(':')[ACCOUNT_FIELD] === account);
+
+const endsSessions = ({ cuts }: Remediation): boolean => cuts?.[0]?.kind === 'session';
+
+/** Returns the permissions that the owner controls, on the actor's paths from outside the account. */
+function removablePermits(
+  paths: readonly AccessPath[],
+  { found: { account }, actors, level }: AdviceRequest,
+): readonly Permit[] {
+  const parties = new Set([ANYBODY, 'any account', ...actors.flatMap((actor) => actor.parties)]);
+  // In a tenant's view, any path from another account leaves the answer unknown.
+  if (level === 'not-known') parties.add(HIDDEN_ACCOUNT);
+  return paths
+    .filter((path) => parties.has(path.party) && startsOutside(path, account))
+    .flatMap(({ steps }) => steps.flatMap(({ permits }) => permits))
+    .filter((permit) => isCuttable(permit, account));
+}
+
+/** The position of the account ID among the fields of an ARN. */
+const ACCOUNT_FIELD = 4;
+
+const startsOutside = ({ origin, steps: [first] }: AccessPath, account: string): boolean =>
+  origin === XKS_PROVIDER || first?.from.split(':')[ACCOUNT_FIELD] !== account;

@@ -1,0 +1,227 @@
+/**
+ * Implements PreviewRekey, which shows what re-encrypting a bucket's objects under another key would change:
+ * which principals would lose access, and who would gain access according to the custody report. See
+ * docs/internals/decisions/rekey.md.
+ */
+
+import type { PreviewRekeyRequest, PreviewRekeyResponse } from '@lockholm/base/aws/shapes/lockholm';
+import { type AccountId, isUniqueId, keyArn, parseAccountId, parseKeyId, rootArn } from '@lockholm/base/ids';
+import { TooManyWays } from '@lockholm/custody-rules/evaluate-facts';
+import { ANYBODY, customerKeysName } from '@lockholm/custody-rules/names';
+import { SubjectError } from '@lockholm/custody-rules/subject-name';
+import { currentMaterialIfAny } from '@lockholm/kms';
+import {
+  accountCallers,
+  anonymousCallers,
+  entityCallers,
+  permissionsOf,
+  rootCallers,
+  userOrRoleArn,
+} from '@lockholm/platform/auth/caller-sets';
+import { Directory } from '@lockholm/platform/auth/directory/directory';
+import { CallerPermissions } from '@lockholm/platform/auth/permissions';
+import type { Rows } from '@lockholm/platform/database/rows-contract';
+import { getBucket, isBucketName, type StoredBucket, uploadTable } from '@lockholm/s3';
+import { bucketGate, type Gate, keyGate, type PrincipalNode } from '../../collect/access.ts';
+import {
+  findSubject,
+  type KeyHistory,
+  type KeyName,
+  kmsKeyHistory,
+  materialsIn,
+  s3RootHistory,
+} from '../../collect/subjects.ts';
+import type { ReporterParts } from '../parts.ts';
+import type { Protection, Scope } from './access.ts';
+import { Losses, type Move } from './losses.ts';
+import { type KeyInUse, worseAnswers } from './worse-answers.ts';
+
+/**
+ * The most keys that the objects may be under. Each costs an evaluation of all principals and of the custody
+ * rules.
+ */
+const MAX_OLD_KEYS = 20;
+
+/** Replaces the unique ids in a policy by ARNs, as the calls that return a policy do. */
+export type ShowPolicy = (stored: string) => Promise<string>;
+
+/**
+ * A key that objects are under now. `name` is undefined for SSE-S3, and `history` is undefined for a key of
+ * another account.
+ */
+interface OldKey {
+  readonly name: KeyName | undefined;
+  readonly history: KeyHistory | undefined;
+  readonly materials: readonly string[];
+}
+
+/**
+ * Returns the preview. `sources` MUST be the view of one account. Rejects with SubjectError if that account
+ * lacks the bucket or the key.
+ */
+export async function previewRekey(
+  sources: ReporterParts,
+  show: ShowPolicy,
+  { Bucket, KeyId, Prefix: prefix = '', IsExact: isExact = false }: PreviewRekeyRequest,
+): Promise<PreviewRekeyResponse> {
+  const { rows } = sources;
+  const bucket = isBucketName(Bucket) ? await getBucket(rows, Bucket) : undefined;
+  if (bucket === undefined) throw new SubjectError(`your account has no bucket ${Bucket}`);
+  const uploads = await rows.scan(uploadTable, `${bucket.id}/${prefix}`, { limit: 1 });
+  const scope = { bucket, prefix, isExact, affectsWriters: prefix === '' || uploads.length > 0 };
+  const key = await findKey(rows, bucket, KeyId);
+  const { arn, aliases, gate } = await protectionOf(rows, show, key.name, key);
+  if (arn === undefined || gate === undefined) throw new SubjectError(`the key ${KeyId} was deleted`);
+  const old = (await oldKeysOf(rows, scope)).filter(
+    ({ history }) => history?.nameInFacts !== key.nameInFacts,
+  );
+  if (old.length > MAX_OLD_KEYS)
+    throw new SubjectError(`the objects are under more than ${MAX_OLD_KEYS} keys: move a folder at a time`);
+  const move: Move = {
+    scope,
+    bucket: await withArns(await bucketGate(rows, bucket), show),
+    from: await Array.fromAsync(old, ({ name, history }) => protectionOf(rows, show, name, history)),
+    to: { arn, aliases, gate, isManaged: key.record?.manager === 'AWS' },
+  };
+  const isInStore = Boolean(key.record?.inStore ?? key.record?.inExternalStore);
+  const check = new Losses(move);
+  const { losses, steps } = await check.find(await principalsOf(rows, move));
+  return {
+    KeyArn: arn,
+    Losses: losses,
+    Steps: steps,
+    LaterSteps: check.laterSteps(),
+    ...(isInStore && bucket.value.versioning !== 'Enabled' && { Advice: versioningAdvice(bucket.id) }),
+    ...(await compareCustody(sources, bucket, old, key)),
+  };
+}
+
+/**
+ * Returns the advice to turn on versioning. Deleted objects are retrieved from a restored copy of the server,
+ * which cannot reach key stores.
+ */
+const versioningAdvice = (bucket: string): string =>
+  'The new key is in a custom or external key store, so lockholm backup retrieve cannot recover objects that you delete. ' +
+  'To keep deleted objects in the bucket, enable versioning: ' +
+  `aws s3api put-bucket-versioning --bucket ${bucket} --versioning-configuration Status=Enabled`;
+
+async function compareCustody(
+  sources: ReporterParts,
+  bucket: StoredBucket,
+  old: readonly OldKey[],
+  key: KeyHistory,
+): Promise<Pick<PreviewRekeyResponse, 'Worse' | 'Unchecked'>> {
+  const Unchecked = old.flatMap(({ name, history }) =>
+    name && !history
+      ? `The key ${keyArn(name, name.id)} belongs to another account, so its custody cannot be compared with the new key’s.`
+      : [],
+  );
+  const from = old.flatMap(({ history, materials }) => (history ? { key: history, materials } : []));
+  if (from.length === 0) return { Worse: [], Unchecked };
+  try {
+    return { Worse: await worseAnswers(sources, bucket, from, withNewestMaterial(key)), Unchecked };
+  } catch (error) {
+    if (!(error instanceof SubjectError || error instanceof TooManyWays)) throw error;
+    return {
+      Worse: [],
+      Unchecked: [...Unchecked, `The custody answers were not compared: ${error.message}.`],
+    };
+  }
+}
+
+function withNewestMaterial(key: KeyHistory): KeyInUse {
+  const current = key.record && currentMaterialIfAny(key.record)?.id;
+  const material = key.materials.find(({ id }) => id === current) ?? key.materials.at(-1);
+  return { key, materials: material ? [material.id] : [] };
+}
+
+/** Looks a name up as KMS does for the bucket's owner, in the bucket's Region. */
+async function findKey(rows: Rows, { value }: StoredBucket, name: string): Promise<KeyHistory> {
+  const resource = parseKeyId(name) ? `key/${name}` : name;
+  const arn = name.startsWith('arn:') ? name : `arn:aws:kms:${value.region}:${value.account}:${resource}`;
+  const { kind, keys } = await findSubject(rows, arn);
+  if (kind !== 'key' || keys[0] === undefined) throw new SubjectError(`${name} is not a KMS key`);
+  return keys[0];
+}
+
+/**
+ * Returns the keys of the objects and uploads. If the whole bucket is re-encrypted, its default key counts
+ * too.
+ */
+async function oldKeysOf(rows: Rows, { bucket, prefix, isExact }: Scope): Promise<readonly OldKey[]> {
+  const { account, encryption } = bucket.value;
+  const stored = await materialsIn(rows, bucket, prefix, isExact);
+  // Objects under customer-provided keys are not re-encrypted.
+  const moving = stored.filter(({ material }) => material !== customerKeysName(bucket.id));
+  const byKey = Map.groupBy(moving, ({ key }) => key && keyArn(key, key.id));
+  const old = await Array.fromAsync(byKey.values(), async (under): Promise<OldKey> => {
+    const name = under[0]?.key;
+    const history = await (name ? kmsKeyHistory(rows, name) : s3RootHistory(rows, account));
+    return { name, history, materials: under.map(({ material }) => material) };
+  });
+  if (prefix !== '') return old;
+  const history =
+    encryption.algorithm === 'AES256'
+      ? await s3RootHistory(rows, account)
+      : await findKey(rows, bucket, encryption.key ?? 'alias/aws/s3').catch(ignoreUnknown);
+  // A default key that cannot be found counts as SSE-S3, which every user of the bucket can use.
+  const name = history?.name;
+  if (byKey.has(name && keyArn(name, name.id))) return old;
+  return [...old, { name, history, materials: history ? withNewestMaterial(history).materials : [] }];
+}
+
+function ignoreUnknown(error: unknown): undefined {
+  if (!(error instanceof SubjectError)) throw error;
+}
+
+async function protectionOf(
+  rows: Rows,
+  show: ShowPolicy,
+  name: KeyName | undefined,
+  history: KeyHistory | undefined,
+): Promise<Protection> {
+  if (name === undefined) return { aliases: [] };
+  const arn = keyArn(name, name.id);
+  if (history?.record === undefined) return { arn, aliases: [] };
+  const { aliases } = await findSubject(rows, arn);
+  return { arn, aliases, gate: await withArns(await keyGate(rows, history.record), show) };
+}
+
+const withArns = async (gate: Gate, show: ShowPolicy): Promise<Gate> => ({
+  ...gate,
+  policy: gate.policy && (await show(gate.policy)),
+});
+
+/**
+ * Returns the account's users, roles and root, the other accounts that a policy mentions, and the anonymous
+ * caller.
+ */
+async function principalsOf(rows: Rows, { bucket, from }: Move): Promise<readonly PrincipalNode[]> {
+  const { account } = bucket;
+  const permissions = new CallerPermissions(rows);
+  const own: PrincipalNode[] = [];
+  for (const kind of ['role', 'user'] as const)
+    for await (const { value } of new Directory(rows).list(account, kind))
+      own.push({
+        kind: 'entity',
+        id: value.id,
+        name: userOrRoleArn(value),
+        account,
+        callers: entityCallers(value),
+        own: await permissionsOf(value, permissions),
+      });
+  const ownIds = new Set(own.map(({ id }) => id));
+  const outsider = (id: AccountId): PrincipalNode => {
+    // A grant names its grantee by a unique id, whose account cannot be looked up on behalf of this tenant.
+    const callers = accountCallers(id, (member) => isUniqueId(member) && !ownIds.has(member));
+    return { kind: 'account', id, name: rootArn(id), account: id, callers };
+  };
+  const policies = [bucket, ...from.map(({ gate }) => gate)].map((gate) => gate?.policy ?? '').join();
+  const others = [...new Set(policies.match(/[0-9]{12}/g))].flatMap((id) => parseAccountId(id) ?? []);
+  return [
+    ...own,
+    { kind: 'entity', id: account, name: rootArn(account), account, callers: rootCallers(account) },
+    ...others.filter((id) => id !== account).map(outsider),
+    { kind: 'anonymous', id: ANYBODY, name: ANYBODY, account: undefined, callers: anonymousCallers },
+  ];
+}

@@ -1,0 +1,24 @@
+import { joinChanges } from '@lockholm/platform/database/table';
+import { imagesAndGrantsOf, scheduleRemoval } from '../cleanup.ts';
+import { operation } from '../ec2.ts';
+import { onOwnSnapshot } from '../rules/targets.ts';
+import { snapshotTable } from '../tables.ts';
+import { withShares } from './snapshot-attributes.ts';
+
+/**
+ * EC2 API reference, "DeleteSnapshot". Volumes and copies that were made from the snapshot keep their blocks.
+ * The commit also ends the sharing with other accounts, and schedules the removal of the disk image.
+ */
+export const deleteSnapshot = operation('DeleteSnapshot', {
+  on: onOwnSnapshot(),
+  accepts: 'all',
+  audit: ['SnapshotId'],
+  readOnly: false,
+  run: (_input, call, found) =>
+    call.commit(
+      joinChanges(
+        withShares(snapshotTable.delete(found), found.value, []),
+        scheduleRemoval(call, imagesAndGrantsOf(found.value), call.time),
+      ),
+    ),
+});

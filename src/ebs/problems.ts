@@ -1,0 +1,49 @@
+/**
+ * Defines the monitoring alerts for the volume host, and how each one is detected. `minutes` is how long a
+ * problem must last before its alert fires.
+ */
+
+import { setTimeout as delay } from 'node:timers/promises';
+import type { VolumeReply } from '@lockholm/keys/volume-host/messages';
+import type { Problems } from '@lockholm/platform/service/problems';
+import { listed } from '@lockholm/platform/service/problems';
+import type { Ec2 } from './ec2.ts';
+
+/** The volume host's status. It is undefined if no volume has needed the host yet. */
+type HostStatus = Partial<VolumeReply<'status'>> | undefined;
+
+const HOST_WAIT_MS = 1000;
+
+export const ec2Problems: Problems<Ec2, HostStatus> = {
+  read: volumeHostStatus,
+  kinds: {
+    VolumesFailing: {
+      level: 'critical',
+      minutes: 1,
+      summary: 'The volume host does not answer, or cannot read or write volumes.',
+      advice:
+        '`lockholm status` shows the cause. If the disk is full, enlarge it or have tenants delete snapshots; writes then resume. ' +
+        'After an I/O error, repair the disk and restart the server. If a separate host is permanently lost, run `lockholm machine mark-lost volume-host`.',
+      detect: (_, host) => listed(host?.problems),
+    },
+    VolumeNotServed: {
+      level: 'critical',
+      minutes: 5,
+      summary: 'An attached volume could not be opened again after a restart.',
+      advice:
+        'Look for `cannot be served` in the server log. Usually its KMS key is disabled, its key store is disconnected or its grant was revoked. ' +
+        'The tenant corrects that or detaches the volume; the server retries every minute.',
+      detect: ({ attachments }) => listed([...attachments.failures.keys()]),
+    },
+  },
+};
+
+async function volumeHostStatus({ volumeHost }: Ec2): Promise<HostStatus> {
+  if (volumeHost.state === 'unused') return undefined;
+  const silent = { problems: [volumeHost.problem ?? 'the volume host does not answer'] };
+  if (volumeHost.problem !== undefined) return silent;
+  return Promise.race([
+    volumeHost.call('status', {}).catch(() => silent),
+    delay(HOST_WAIT_MS, silent, { ref: false }),
+  ]);
+}

@@ -1,0 +1,128 @@
+/** The IAM operations on instance profiles, each of which holds at most one role (IAM API reference). */
+
+import type { AddRoleToInstanceProfileRequest } from '@lockholm/base/aws/shapes/iam';
+import { deleteConflict, limitExceeded, noSuchEntity } from '@lockholm/platform/auth/directory/errors';
+import { joinChanges } from '@lockholm/platform/database/table';
+import { showInstanceProfile } from '../entity-responses.ts';
+import type { Iam, IamCall } from '../iam.ts';
+import { operation } from '../operation.ts';
+import { pageOf, pageOfList } from '../paging.ts';
+import { arnOfNamed, namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
+import { requireValidTags } from '../rules.ts';
+
+export const createInstanceProfile = operation('CreateInstanceProfile', {
+  on: newEntity('instance-profile', 'InstanceProfileName'),
+  readOnly: false,
+  async run({ InstanceProfileName: name, Path: path = '/', Tags = [] }, call, _found, { directory }) {
+    const { account, time: created } = call;
+    const tags = requireValidTags(Tags);
+    const { value, change } = await directory.create('instance-profile', {
+      account,
+      name,
+      path,
+      created,
+      tags,
+      role: null,
+    });
+    await call.commit(change);
+    return { InstanceProfile: await showInstanceProfile(directory, value) };
+  },
+});
+
+export const getInstanceProfile = operation('GetInstanceProfile', {
+  on: namedEntity('instance-profile', 'InstanceProfileName'),
+  readOnly: true,
+  run: async (_input, _call, { value }, { directory }) => ({
+    InstanceProfile: await showInstanceProfile(directory, value),
+  }),
+});
+
+export const deleteInstanceProfile = operation('DeleteInstanceProfile', {
+  on: namedEntity('instance-profile', 'InstanceProfileName'),
+  readOnly: false,
+  async run(_input, call, profile, { directory }) {
+    if (profile.value.role !== null)
+      throw deleteConflict('Cannot delete entity, must remove roles from instance profile first.');
+    await call.commit(await directory.delete('instance-profile', profile));
+  },
+});
+
+export const listInstanceProfiles = operation('ListInstanceProfiles', {
+  on: wholeAccount,
+  readOnly: true,
+  async run(input, { account }, _found, { directory }) {
+    const { items, ...page } = await pageOf(
+      input,
+      (after) => directory.list(account, 'instance-profile', { path: input.PathPrefix, after }),
+      ({ value }) => value.name,
+    );
+    const shown = await Promise.all(items.map(({ value }) => showInstanceProfile(directory, value)));
+    return { InstanceProfiles: shown, ...page };
+  },
+});
+
+export const listInstanceProfilesForRole = operation('ListInstanceProfilesForRole', {
+  on: namedEntity('role', 'RoleName'),
+  readOnly: true,
+  async run(input, _call, role, { directory }) {
+    const profiles = await Promise.all(
+      role.value.instanceProfiles.map((id) => directory.byId('instance-profile', id)),
+    );
+    const shown = await Promise.all(
+      profiles.flatMap((each) => (each === undefined ? [] : [showInstanceProfile(directory, each.value)])),
+    );
+    const { items, ...page } = await pageOfList(
+      input,
+      shown,
+      ({ InstanceProfileName }) => InstanceProfileName,
+    );
+    return { InstanceProfiles: items, ...page };
+  },
+});
+
+/**
+ * Adds a role to a profile. An instance launched with the profile gets the role's permissions, so the caller
+ * also needs iam:PassRole.
+ */
+export const addRoleToInstanceProfile = operation('AddRoleToInstanceProfile', {
+  on: {
+    ...namedEntity('instance-profile', 'InstanceProfileName'),
+    async alsoNeeds({ RoleName }: AddRoleToInstanceProfileRequest, call: IamCall, iam: Iam) {
+      const role = await arnOfNamed(call, iam, 'role', RoleName);
+      const values = { 'iam:passedtoservice': 'ec2.amazonaws.com' };
+      return [{ action: 'iam:PassRole', resource: role, entity: role, values }];
+    },
+  },
+  readOnly: false,
+  async run({ RoleName }, call, profile, { directory }) {
+    if (profile.value.role !== null)
+      throw limitExceeded('Cannot exceed quota for InstanceSessionsPerInstanceProfile: 1');
+    const role = await directory.require(call.account, 'role', RoleName);
+    await call.commit(
+      joinChanges(
+        await directory.change('instance-profile', profile, { role: role.value.id }),
+        await directory.change('role', role, {
+          instanceProfiles: [...role.value.instanceProfiles, profile.value.id],
+        }),
+      ),
+    );
+  },
+});
+
+export const removeRoleFromInstanceProfile = operation('RemoveRoleFromInstanceProfile', {
+  on: namedEntity('instance-profile', 'InstanceProfileName'),
+  readOnly: false,
+  async run({ RoleName }, call, profile, { directory }) {
+    const role = await directory.require(call.account, 'role', RoleName);
+    if (profile.value.role !== role.value.id)
+      throw noSuchEntity(`The role with name ${RoleName} cannot be found in the instance profile.`);
+    await call.commit(
+      joinChanges(
+        await directory.change('instance-profile', profile, { role: null }),
+        await directory.change('role', role, {
+          instanceProfiles: role.value.instanceProfiles.filter((id) => id !== profile.value.id),
+        }),
+      ),
+    );
+  },
+});

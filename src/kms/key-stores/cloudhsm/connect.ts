@@ -1,0 +1,150 @@
+/**
+ * Connects a CloudHSM key store: logs in to its HSM cluster as `kmsuser`, and replaces that user's password
+ * with a new password that only Lockholm has.
+ *
+ * The order is: save the new password in the database as `next`, set it in the HSMs, then let it replace the
+ * `current` password in the database. After an interruption at any point one of the two stored passwords is
+ * valid, and the next attempt finds out which.
+ */
+
+import type { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import type { RowsChange } from '@lockholm/platform/database/rows-contract';
+import { joinChanges } from '@lockholm/platform/database/table';
+import type { KmsEvent } from '../../events.ts';
+import {
+  dropCredentials,
+  holdsCredential,
+  isConnected,
+  type KeyStoreRecord,
+  KMS_USER,
+  putCredential,
+  replaceKeyStore,
+  type StoredKeyStore,
+} from '../../key-store.ts';
+import type { AttemptTimer } from '../../timers.ts';
+import { type ConnectionFailure, connectionFailure, noCredential } from './failures.ts';
+import { findLogin } from './find-login.ts';
+import type { Login } from './login.ts';
+import type { StoreParts } from './stores.ts';
+
+/** The pause before a store that failed for a temporary reason is retried. */
+const RETRY_MS = 3_000;
+
+/**
+ * Runs the connect job, unless a later attempt superseded it. A failed login marks the store FAILED, and
+ * schedules a retry if the cause is temporary.
+ */
+export async function connectStore(timer: AttemptTimer, parts: StoreParts): Promise<void> {
+  const stored = await findConnectingStore(timer, parts);
+  if (stored === undefined) return;
+  const store = stored.value;
+  if (!holdsCredential(store)) return fail(stored, noCredential, parts);
+  // Log in exclusively (`true`), which fails if another client is logged in as kmsuser: a new password would
+  // end its session.
+  const found = await findLogin(store, parts, true);
+  if ('failure' in found) return fail(stored, found.failure, parts);
+  try {
+    if (found.with === 'current') await setNewPassword(found.login, store, parts);
+    await finish(timer, found.login.hsmId, parts);
+  } finally {
+    found.login.connection.close();
+  }
+}
+
+/**
+ * Returns the store if this attempt is still the latest one. A store that failed for a temporary reason is
+ * retried too.
+ */
+async function findConnectingStore(
+  { account, region, storeId, attempt }: AttemptTimer,
+  { keyStores }: StoreParts,
+): Promise<StoredKeyStore | undefined> {
+  const stored = await keyStores.get({ account, region }, storeId);
+  const waits = stored?.value.state === 'CONNECTING' || stored?.value.state === 'FAILED';
+  return waits && stored.value.attempt === attempt ? stored : undefined;
+}
+
+async function setNewPassword(login: Login, store: KeyStoreRecord, parts: StoreParts): Promise<void> {
+  const { rows, credentials } = parts;
+  const kept = await credentials.find(store, 'next');
+  const next = kept ?? (await credentials.create(store));
+  if (kept === undefined) {
+    const change = await putCredential(rows, store, 'next', next);
+    await commitWithStoreEvent(store, 'CustomKeyStoreConnecting', change, { hsmId: login.hsmId }, parts);
+  }
+  const password = await credentials.open(store, next);
+  await login.connection.call('changePassword', { user: KMS_USER, password });
+}
+
+async function finish(timer: AttemptTimer, hsmId: string, parts: StoreParts): Promise<void> {
+  const { rows, credentials, connections } = parts;
+  const stored = await findConnectingStore(timer, parts);
+  const next = stored && (await credentials.find(stored.value, 'next'));
+  // Stop if the store was disconnected meanwhile. The disconnect job then tries both stored passwords.
+  if (stored === undefined || next === undefined) return;
+  const { error: _, ...store } = stored.value;
+  const credential = { state: 'own', since: next.created } as const;
+  const connected: KeyStoreRecord = { ...store, state: 'CONNECTED', credential };
+  const change = joinChanges(
+    replaceKeyStore(stored, connected),
+    await putCredential(rows, store, 'current', next),
+    await dropCredentials(rows, store, ['next']),
+    parts.timers.eraseAt(parts.clock.now()),
+  );
+  await commitWithStoreEvent(store, 'CustomKeyStoreConnected', change, { hsmId }, parts);
+  void connections.warm();
+}
+
+/**
+ * Marks a connected store as failed after its HSMs refused the password, because it was changed or the user
+ * was deleted. The password is not tried again, not even after a restart.
+ */
+export async function markPasswordRefused(
+  { account, region, id, attempt }: KeyStoreRecord,
+  refusal: HsmError,
+  parts: StoreParts,
+): Promise<void> {
+  try {
+    const stored = await parts.keyStores.get({ account, region }, id);
+    if (stored === undefined || !isConnected(stored.value) || stored.value.attempt !== attempt) return;
+    await fail(stored, connectionFailure([refusal]), parts);
+    parts.connections.close(stored.value);
+  } catch (error) {
+    parts.warn('a key store that the HSMs refuse could not be marked as failed', { store: id, error });
+  }
+}
+
+async function fail(stored: StoredKeyStore, failure: ConnectionFailure, parts: StoreParts): Promise<void> {
+  const store = stored.value;
+  // `passing` means that the failure is temporary.
+  const again = failure.passing ? parts.timers.connectAt(store, parts.clock.now() + RETRY_MS) : {};
+  if (store.state === 'FAILED' && store.error === failure.code) return parts.rows.commit(again);
+  const failed = { ...store, state: 'FAILED', error: failure.code } as const;
+  const { code: connectionErrorCode, message } = failure;
+  const change = joinChanges(replaceKeyStore(stored, failed), again);
+  await commitWithStoreEvent(
+    store,
+    'CustomKeyStoreConnectionFailed',
+    change,
+    { connectionErrorCode, message },
+    parts,
+  );
+}
+
+/** Commits a change together with an event that names the store and its cluster. */
+export function commitWithStoreEvent(
+  { account, region, id, name, clusterId }: KeyStoreRecord,
+  event: KmsEvent['name'],
+  change: RowsChange,
+  more: KmsEvent['additionalEventData'],
+  { events }: StoreParts,
+): Promise<void> {
+  return events.commit(change, {
+    ...events.begin(),
+    account,
+    region,
+    name: event,
+    resources: [],
+    additionalEventData: { customKeyStoreId: id, customKeyStoreName: name, clusterId, ...more },
+  });
+}

@@ -1,0 +1,41 @@
+/** Declares the alerts for custom key stores, and the conditions that raise them. */
+
+import type { Problems } from '@lockholm/platform/service/problems';
+import { idsWhere } from '@lockholm/platform/service/problems';
+import type { startKms } from './start.ts';
+
+type StartedKms = Awaited<ReturnType<typeof startKms>>;
+type KeyStoreStates = readonly { readonly id: string; readonly state: string }[];
+
+export const kmsProblems: Problems<StartedKms, KeyStoreStates> = {
+  read: async ({ keyStores }) =>
+    [
+      ...(await Array.fromAsync(keyStores.everywhere(), ({ value }) => value)),
+      ...(await keyStores.allExternal()),
+    ].map(({ id, state }) => ({ id, state })),
+  kinds: {
+    KeyStoreUnusable: {
+      level: 'critical',
+      minutes: 5,
+      summary: 'A custom key store has failed to connect, so its keys cannot be used.',
+      advice:
+        '`lockholm status` shows the error code. The tenant disconnects the key store, fixes the cause, and connects it again. See docs/kms/custom-key-stores.md ' +
+        'or docs/kms/external-key-stores.md for the error codes.',
+      detect: (_, stores) => idsWhere(stores, ({ state }) => state === 'FAILED'),
+    },
+    ExternalKeyStoreFailing: {
+      level: 'warning',
+      // One failed call marks its store as failing for 15 minutes. The alert waits longer, so that a single
+      // failure raises no alert.
+      minutes: 20,
+      summary: 'The latest call to the proxy of a connected external key store has failed.',
+      advice:
+        'The server log has the endpoint and the cause. Check the network and `xks-allow-list`, and tell the tenant, who runs the proxy.',
+      detect: ({ proxies }, stores) =>
+        idsWhere(
+          stores,
+          ({ id, state }) => state === 'CONNECTED' && proxies.outcomes.recentFailure(id) !== undefined,
+        ),
+    },
+  },
+};

@@ -1,0 +1,61 @@
+/** Formats a custom key store as DescribeCustomKeyStores returns it. */
+
+import type { CustomKeyStoresListEntry } from '@lockholm/base/aws/shapes/kms';
+import type { HsmClusters } from '../hsm-clusters.ts';
+import type { AnyKeyStore } from '../key-store.ts';
+import type { Kms } from '../kms.ts';
+import { isSameCertificate } from '../rules/key-stores.ts';
+
+export async function describeStore(stored: AnyKeyStore, kms: Kms): Promise<CustomKeyStoresListEntry> {
+  const store = await withCertificates(stored, kms.clusters);
+  return { ...keyStoreListEntry(store), ...failuresOf(store, kms) };
+}
+
+/**
+ * Returns a store's record as it is shown, according to its cluster's certificates: with the current CA, and
+ * the state FAILED if a certificate has expired. That state is not stored, because renewing the certificate
+ * ends it without a reconnect.
+ */
+async function withCertificates(store: AnyKeyStore, clusters: HsmClusters): Promise<AnyKeyStore> {
+  if (store.type !== 'AWS_CLOUDHSM') return store;
+  const { trustAnchor, hsms = [] } = (await clusters.find(store, store.clusterId)) ?? {};
+  const hasFailed = store.state === 'CONNECTED' && hsms.some(({ isExpired }) => isExpired);
+  return {
+    ...store,
+    ...(trustAnchor !== undefined && !isSameCertificate(trustAnchor, store.trustAnchor) && { trustAnchor }),
+    ...(hasFailed && { state: 'FAILED', error: 'INSUFFICIENT_CLOUDHSM_HSMS' }),
+  };
+}
+
+/**
+ * Returns Lockholm's own members, which describe the failed uses of keys that this node has seen. As on AWS,
+ * a store stays CONNECTED while its proxy fails, or its HSMs lack a key.
+ */
+function failuresOf({ id, state }: AnyKeyStore, { proxies, storeBackend }: Kms): CustomKeyStoresListEntry {
+  if (state !== 'CONNECTED') return {};
+  const proxyFailure = proxies.outcomes.recentFailure(id);
+  const missing = storeBackend.missingKeys(id);
+  return {
+    ...(proxyFailure !== undefined && { XksProxyFailure: proxyFailure }),
+    ...(missing.length > 0 && { MissingKeys: missing.map((KeyArn) => ({ KeyArn })) }),
+  };
+}
+
+const keyStoreListEntry = (store: AnyKeyStore): CustomKeyStoresListEntry => ({
+  CustomKeyStoreId: store.id,
+  CustomKeyStoreName: store.name,
+  ...(store.type === 'AWS_CLOUDHSM'
+    ? { CloudHsmClusterId: store.clusterId, TrustAnchorCertificate: store.trustAnchor }
+    : {
+        XksProxyConfiguration: {
+          Connectivity: 'PUBLIC_ENDPOINT',
+          AccessKeyId: store.accessKeyId,
+          UriEndpoint: store.endpoint,
+          UriPath: store.path,
+        },
+      }),
+  ConnectionState: store.state,
+  ...(store.state === 'FAILED' && store.error !== undefined && { ConnectionErrorCode: store.error }),
+  CreationDate: store.created,
+  CustomKeyStoreType: store.type,
+});

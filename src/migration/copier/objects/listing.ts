@@ -1,0 +1,166 @@
+/**
+ * Lists the source and destination buckets of a copy side by side, one object key at a time. Only one page
+ * and the versions of the current key are in memory.
+ */
+import { SOURCE_PARAMETER } from '@lockholm/base/aws/migration';
+import type { S3Query } from '@lockholm/platform/bucket/s3-wire';
+import type { BucketConnection, OpenJob } from './connection.ts';
+import { Obstacle, RequestError } from './errors.ts';
+import { type ListedVersion, nameOf, parseVersionPage, type VersionPage } from './page.ts';
+
+const PAGE_SIZE = 1000;
+/**
+ * The page size for listing one key. It is small, because the listing also returns other keys with that
+ * prefix.
+ */
+const KEY_PAGE_SIZE = 100;
+/** These limits stop an endless listing from a faulty or hostile store. */
+const MAX_VERSIONS_OF_KEY = 5_000_000;
+const MAX_EMPTY_PAGES = 10_000;
+
+/** The versions of a key at the source and at the destination, newest first. */
+export interface KeyPair {
+  readonly key: string;
+  readonly sourceVersions: readonly ListedVersion[];
+  readonly destinationVersions: readonly ListedVersion[];
+}
+
+interface KeyHistory {
+  readonly key: string;
+  readonly versions: ListedVersion[];
+}
+
+interface Listing {
+  readonly connection: Pick<BucketConnection, 'fetch'>;
+  readonly isLockholm: boolean;
+  readonly prefix: string;
+  readonly pageSize: number;
+}
+
+const listSource = (job: OpenJob, prefix: string, pageSize: number) =>
+  listKeys({ connection: job.source, isLockholm: job.isSourceLockholm, prefix, pageSize });
+
+/**
+ * Whether the source may list delete markers apart from versions. AWS and Lockholm never do, but other stores
+ * may.
+ */
+export const mayMisorder = (job: OpenJob): boolean =>
+  !job.isSourceLockholm && job.sourceEndpoint.url !== undefined;
+
+/** Yields each key of the destination. A bucket that does not exist yet counts as empty. */
+async function* listDestination(job: OpenJob, prefix: string, pageSize: number): AsyncGenerator<KeyHistory> {
+  try {
+    yield* listKeys({ connection: job.destination, isLockholm: true, prefix, pageSize });
+  } catch (error) {
+    if (!(error instanceof RequestError && error.code === 'NoSuchBucket')) throw error;
+  }
+}
+
+/** Yields each key that has a version on either side, in S3's order. Throws RequestError or Obstacle. */
+export async function* listPairs(job: OpenJob): AsyncGenerator<KeyPair> {
+  const sourceKeys = listSource(job, job.prefix, PAGE_SIZE);
+  const destinationKeys = listDestination(job, job.prefix, PAGE_SIZE);
+  let [source, destination] = [await nextOf(sourceKeys), await nextOf(destinationKeys)];
+  for (;;) {
+    const isDestinationFirst = source && destination && compareKeys(destination.key, source.key) < 0;
+    const first = isDestinationFirst ? destination : (source ?? destination);
+    if (first === undefined) return;
+    const { key } = first;
+    yield await inTrueOrder(job, {
+      key,
+      sourceVersions: versionsOf(key, source),
+      destinationVersions: versionsOf(key, destination),
+    });
+    if (source?.key === key) source = await nextOf(sourceKeys);
+    if (destination?.key === key) destination = await nextOf(destinationKeys);
+  }
+}
+
+/** Lists one key on both sides. */
+export async function listPair(job: OpenJob, key: string): Promise<KeyPair> {
+  const destinationVersions = versionsOf(key, await nextOf(listDestination(job, key, KEY_PAGE_SIZE)));
+  const sourceVersions = versionsOf(key, await nextOf(listSource(job, key, KEY_PAGE_SIZE)));
+  return inTrueOrder(job, { key, sourceVersions, destinationVersions });
+}
+
+/**
+ * Returns the pair with the source's versions in their true order. AWS and Lockholm list a key's versions and
+ * delete markers together, but other stores may list all of one kind first. If the dates do not determine the
+ * order, the key is listed again with one entry per page, which reveals it.
+ */
+async function inTrueOrder(job: OpenJob, pair: KeyPair): Promise<KeyPair> {
+  const { key, sourceVersions } = pair;
+  if (!mayMisorder(job)) return pair;
+  const markers = sourceVersions.filter(({ size }) => size === undefined).length;
+  const isDescending = sourceVersions.every(
+    ({ date }, i) => date < (sourceVersions[i - 1]?.date ?? Number.POSITIVE_INFINITY),
+  );
+  if (markers === 0 || markers === sourceVersions.length || isDescending) return pair;
+  // If all versions were copied already, reuse the order that the earlier run determined.
+  const places = new Map(pair.destinationVersions.map(({ sourceName }, i) => [sourceName, i]));
+  const placeOf = (version: ListedVersion) => places.get(nameOf(version)) ?? -1;
+  if (sourceVersions.every((version) => placeOf(version) >= 0))
+    return { ...pair, sourceVersions: sourceVersions.toSorted((a, b) => placeOf(a) - placeOf(b)) };
+  return { ...pair, sourceVersions: versionsOf(key, await nextOf(listSource(job, key, 1))) };
+}
+
+const versionsOf = (key: string, history: KeyHistory | undefined): readonly ListedVersion[] =>
+  history?.key === key ? history.versions : [];
+
+async function nextOf(histories: AsyncGenerator<KeyHistory>): Promise<KeyHistory | undefined> {
+  const next = await histories.next();
+  return next.done ? undefined : next.value;
+}
+
+/** Compares keys as S3 does, by their UTF-8 bytes. JavaScript's order differs beyond U+FFFF. */
+const compareKeys = (a: string, b: string): number =>
+  a === b ? 0 : Buffer.compare(Buffer.from(a), Buffer.from(b));
+
+async function* listKeys(listing: Listing): AsyncGenerator<KeyHistory> {
+  let current: KeyHistory | undefined;
+  for await (const { entries } of listPages(listing)) {
+    // Sort by key, to bring each key's versions and delete markers together if the store separates them. The
+    // sort is stable, so it keeps their order.
+    for (const [key, version] of entries.toSorted(([a], [b]) => compareKeys(a, b))) {
+      if (current?.key !== key) {
+        if (!key.startsWith(listing.prefix) || (current && compareKeys(key, current.key) < 0))
+          throw new Obstacle('bad-listing');
+        if (current) yield current;
+        current = { key, versions: [] };
+      }
+      if (current.versions.push(version) > MAX_VERSIONS_OF_KEY) throw new Obstacle('bad-listing');
+    }
+  }
+  if (current) yield current;
+}
+
+async function* listPages(listing: Listing): AsyncGenerator<VersionPage> {
+  let emptyPages = 0;
+  for (let position: S3Query | undefined = {}; position !== undefined; ) {
+    const page: VersionPage = await fetchPage(listing, position);
+    emptyPages = page.entries.length === 0 ? emptyPages + 1 : 0;
+    if (emptyPages > MAX_EMPTY_PAGES || JSON.stringify(page.next) === JSON.stringify(position))
+      throw new Obstacle('bad-listing');
+    yield page;
+    position = page.next;
+  }
+}
+
+async function fetchPage(listing: Listing, position: S3Query): Promise<VersionPage> {
+  const { connection, isLockholm, prefix, pageSize } = listing;
+  const get = (query: S3Query) =>
+    connection.fetch({
+      method: 'GET',
+      query: { ...query, ...position, prefix, 'encoding-type': 'url', 'max-keys': String(pageSize) },
+    });
+  if (position['continuation-token'] === undefined) {
+    try {
+      const body = await get({ versions: '', ...(isLockholm && { [SOURCE_PARAMETER]: '' }) });
+      return await parseVersionPage(body, 'ListVersionsResult');
+    } catch (error) {
+      if (!(error instanceof RequestError && error.status === 501)) throw error;
+    }
+  }
+  // The store does not implement ListObjectVersions, so use ListObjectsV2.
+  return parseVersionPage(await get({ 'list-type': '2' }), 'ListBucketResult');
+}

@@ -1,0 +1,89 @@
+/**
+ * Encodes the audit log's blocks (compressed runs of entries) as the frames that a backup stores:
+ * docs/internals/formats/backup-repository.md, "The journal".
+ *
+ * A frame has a block's compressed bytes, but not its header or its MAC. So a frame depends on neither the
+ * kind of database nor the server's keys. Frames are authenticated by the MAC of the backup archive. That MAC
+ * covers the frames inside the archive, and the names of separate log files, each of which contains the
+ * file's hash.
+ */
+
+import { JOURNAL_FOLDER } from '@lockholm/base/files/data-files';
+import { type JournalBlock, type JournalEntry, JournalError } from '../contract.ts';
+import { decodeBlock } from './format.ts';
+
+const FRAME_HEADER_SIZE = 17;
+/** This bounds the memory that a hostile frame can take. A block has at most half as much. */
+const MAX_DATA = 2 * 1024 * 1024;
+
+export interface LogFrame extends JournalBlock {
+  /**
+   * Whether the block is the first of a segment. Old entries are deleted in whole segments, so a restore must
+   * keep their boundaries.
+   */
+  readonly beginsSegment: boolean;
+}
+
+/** A file with the frames of the entries from `first` on. `end` is exclusive. */
+export interface LogFile {
+  readonly first: number;
+  readonly end: number;
+  readonly sha256: string;
+}
+
+const digits = (index: number): string => String(index).padStart(12, '0');
+
+export const logFilePath = ({ first, end, sha256 }: LogFile): string =>
+  `${JOURNAL_FOLDER}/${digits(first)}-${digits(end)}-${sha256}`;
+
+/** Returns undefined unless the path is that of a log file. */
+export function parseLogFilePath(path: string): LogFile | undefined {
+  const [, first, end, sha256] = /^journal\/(\d{12})-(\d{12})-([0-9a-f]{64})$/.exec(path) ?? [];
+  return sha256 === undefined ? undefined : { first: Number(first), end: Number(end), sha256 };
+}
+
+export function encodeLogFrame({ first, count, beginsSegment, data }: LogFrame): Buffer {
+  const head = Buffer.alloc(FRAME_HEADER_SIZE);
+  head.writeBigUInt64BE(BigInt(first), 0);
+  head.writeUInt32BE(count, 8);
+  head.writeUInt8(Number(beginsSegment), 12);
+  head.writeUInt32BE(data.length, 13);
+  return Buffer.concat([head, data]);
+}
+
+const malformed = (): JournalError =>
+  new JournalError('corrupt', 'A block of the audit log in the backup is damaged.');
+
+/** Yields the frames of a stream of bytes. Rejects with JournalError `corrupt`. */
+export async function* readLogFrames(
+  chunks: AsyncIterable<Buffer> | Iterable<Buffer>,
+): AsyncGenerator<LogFrame> {
+  let rest = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    rest = Buffer.concat([rest, chunk]);
+    while (rest.length >= FRAME_HEADER_SIZE) {
+      const size = rest.readUInt32BE(13);
+      if (size > MAX_DATA) throw malformed();
+      if (rest.length < FRAME_HEADER_SIZE + size) break;
+      yield {
+        first: Number(rest.readBigUInt64BE(0)),
+        count: rest.readUInt32BE(8),
+        beginsSegment: rest.readUInt8(12) === 1,
+        data: rest.subarray(FRAME_HEADER_SIZE, FRAME_HEADER_SIZE + size),
+      };
+      rest = rest.subarray(FRAME_HEADER_SIZE + size);
+    }
+  }
+  if (rest.length > 0) throw malformed();
+}
+
+/** Decompresses a block. Throws JournalError `corrupt`. */
+export function entriesOfBlock({ first, count, data }: JournalBlock): readonly JournalEntry[] {
+  try {
+    const events = decodeBlock(data);
+    if (events.length === count) return events.map((event, i) => ({ ...event, index: first + i }));
+  } catch {
+    // The bytes are not a block, which is reported like a wrong count.
+  }
+  throw malformed();
+}

@@ -1,0 +1,186 @@
+/**
+ * Reads, creates and extends the *head* of the journal, which stores the audit log. The head is an
+ * authenticated record of the journal's extent and last block. Entries are added or expired only by
+ * atomically replacing the head. New events first wait in *batches*. They then get their indexes, and are
+ * stored in compressed *blocks*. Blocks are grouped into *segments*, which expire as a whole.
+ */
+
+import { hash } from 'node:crypto';
+import { setImmediate as turn } from 'node:timers/promises';
+import { entryAccount, entryTime, isOwnEvent } from '@lockholm/audit-verifier/log/entry';
+import { DAY_MS } from '@lockholm/base/clock';
+import { randomUUID } from '@lockholm/base/crypto/random';
+import { assertDefined } from '@lockholm/base/ids';
+import { MIB } from '@lockholm/base/lru-cache';
+import type { LogAuthenticator } from '../../database/rows-contract.ts';
+import {
+  type BlockHeader,
+  blockFacts,
+  encodeBlock,
+  type Head,
+  headFacts,
+  type LogRecord,
+  macOf,
+  recordSize,
+} from './format.ts';
+import type { BatchRange, BatchSource, JournalStore, NewBlock } from './store.ts';
+
+/** A block ends at this size. With one more event of the largest size, it stays below BLOCK_MAX. */
+const BLOCK_BYTES = MIB / 2;
+
+export interface LogParts<Store = JournalStore> {
+  readonly store: Store;
+  readonly authenticator: LogAuthenticator;
+}
+
+export interface StoredHead {
+  readonly head: Head;
+  readonly mac: Uint8Array;
+}
+
+/**
+ * Returns the head, and the range of ids of the waiting batches. A head that equals `known` is not verified
+ * again.
+ */
+export async function readHead(
+  { store, authenticator }: LogParts<BatchSource>,
+  known?: StoredHead,
+): Promise<StoredHead & { readonly waiting?: BatchRange | undefined }> {
+  const row = await store.readHead();
+  if (row === undefined) throw store.damaged('its head is missing');
+  const { content, mac, waiting } = row;
+  if (known !== undefined && Buffer.compare(mac, known.mac) === 0) return { head: known.head, mac, waiting };
+  const [isValid] = await authenticator.verify([{ ...headFacts(content), mac }]);
+  if (!isValid) throw store.damaged('its head is not authentic');
+  return { head: JSON.parse(content.toString()), mac, waiting };
+}
+
+/**
+ * Creates an empty journal that starts at the index `first`. Does nothing if the store has a journal, or the
+ * remains of a journal.
+ */
+export async function createHead(
+  { store, authenticator }: LogParts,
+  { name, first = 0, isImporting }: Pick<Head, 'name' | 'isImporting'> & { readonly first?: number },
+): Promise<void> {
+  const start = { first, size: first, last: '', lastTime: 0, segment: first, segmentTime: 0, isImporting };
+  const head: Head = { v: 1, id: randomUUID(), name, ...start, writers: {}, horizon: 0, tampered: 0 };
+  const content = Buffer.from(JSON.stringify(head));
+  await store.createHead({ content, mac: await macOf(authenticator, headFacts(content)) });
+}
+
+/** One atomic update of the journal. */
+export interface Extension {
+  readonly events?: readonly LogRecord[];
+  /** Milliseconds since the epoch. */
+  readonly now: number;
+  /** Whether the events begin a segment. By default they do after a day, or if the store asks for it. */
+  readonly isNewSegment?: boolean | undefined;
+  readonly changes?: Partial<
+    Pick<Head, 'first' | 'writers' | 'horizon' | 'tampered' | 'isImporting' | 'imported'>
+  >;
+  /**
+   * The ids of the batches to delete. `refused` are those among them that are kept as evidence of tampering.
+   */
+  readonly taken?: readonly bigint[];
+  readonly refused?: readonly bigint[];
+}
+
+/**
+ * Appends events and replaces the head. Returns undefined if the head had changed, or if the database's reply
+ * was lost.
+ */
+export async function extendLog(
+  { store, authenticator }: LogParts,
+  { head: before, mac: oldMac }: StoredHead,
+  { events = [], now, changes, taken = [], refused = [], isNewSegment }: Extension,
+): Promise<StoredHead | undefined> {
+  const blocks = await buildBlocks(before, events, now);
+  const isDue = isNewSegment ?? (store.isSegmentFull || Math.abs(now - before.segmentTime) >= DAY_MS);
+  const head: Head = { ...before, ...changes, ...endOf(before, blocks, events, now, isDue) };
+  const content = Buffer.from(JSON.stringify(head));
+  const [mac, macs] = await Promise.all([
+    macOf(authenticator, headFacts(content)),
+    authenticator.authenticate(blocks.map(({ first, header }) => blockFacts(head.id, first, header))),
+  ]);
+  const signed = blocks.map((block, i) => ({ ...block, mac: assertDefined(macs[i], 'MAC') }));
+  const extension = { oldMac, head: { content, mac }, segment: head.segment, blocks: signed, taken, refused };
+  return (await store.extend(extension)) ? { head, mac } : undefined;
+}
+
+function endOf(
+  head: Head,
+  blocks: readonly Block[],
+  events: readonly LogRecord[],
+  now: number,
+  isDue: boolean,
+) {
+  const block = blocks.at(-1);
+  const event = events.at(-1);
+  if (block === undefined || event === undefined) return {};
+  const isNewSegment = head.size === head.segment || isDue;
+  return {
+    size: head.size + events.length,
+    last: hash('sha256', block.header),
+    lastTime: entryTime(event),
+    ...(isNewSegment && { segment: head.size, segmentTime: now }),
+  };
+}
+
+type Block = Omit<NewBlock, 'mac'>;
+
+async function buildBlocks(head: Head, events: readonly LogRecord[], now: number): Promise<readonly Block[]> {
+  const blocks: Block[] = [];
+  let start = 0;
+  let bytes = 0;
+  let previous = head.last;
+  for (const [at, event] of events.entries()) {
+    bytes += recordSize(event);
+    if (bytes < BLOCK_BYTES && at < events.length - 1) continue;
+    // Compressing a block takes a few milliseconds, so calls get a turn between two of them.
+    if (start > 0) await turn();
+    const block = buildBlock(head.size + start, events.slice(start, at + 1), previous, now);
+    blocks.push(block);
+    [start, bytes, previous] = [at + 1, 0, hash('sha256', block.header)];
+  }
+  return blocks;
+}
+
+export function buildBlock(
+  first: number,
+  events: readonly LogRecord[],
+  previous: string,
+  now: number,
+): Block {
+  const accounts = new Map<string, [account: string, earliest: number, latest: number]>();
+  let latest = now;
+  let bytes = 0;
+  let hasOwn = false;
+  for (const event of events) {
+    const { facts } = event;
+    const account = facts?.account ?? entryAccount(event);
+    const time = facts?.time ?? entryTime(event);
+    const times = accounts.get(account);
+    if (times === undefined) accounts.set(account, [account, time, time]);
+    else if (time < times[1]) times[1] = time;
+    else if (time > times[2]) times[2] = time;
+    latest = Math.max(latest, time);
+    bytes += recordSize(event);
+    hasOwn ||= facts === undefined ? isOwnEvent(event) : facts.type === 'LockholmEvent';
+  }
+  const data = encodeBlock(events);
+  const header: BlockHeader = {
+    count: events.length,
+    digest: hash('sha256', data),
+    previous,
+    time: latest,
+    ...(!hasOwn && { callsOnly: true }),
+  };
+  return {
+    first,
+    header: Buffer.from(JSON.stringify(header)),
+    data,
+    bytes,
+    accounts: [...accounts.values()],
+  };
+}

@@ -1,0 +1,90 @@
+/** Validates bucket policies before they are stored. The error messages are S3's. */
+import type { Call } from '@lockholm/base/aws/call';
+import { ServiceError } from '@lockholm/base/errors';
+import type { StepBudget } from '@lockholm/base/scheduling/step-budget';
+import { type PolicyDocument, PolicyError, parsePolicy, type Statement } from '@lockholm/policy/document';
+import { compileWildcards, matches } from '@lockholm/policy/pattern';
+import { accessDenied, malformedPolicy } from '../../errors.ts';
+import { bucketArn } from '../names.ts';
+import type { StoredBucket } from '../rows.ts';
+import type { S3 } from '../s3.ts';
+import { isBlocked, reachOf } from './public-access.ts';
+
+/** The maximum policy size (S3 user guide, "Policies and permissions in Amazon S3"). */
+const MAX_POLICY_BYTES = 20 * 1024;
+const ACTION = /^(?:\*|s3:.+)$/i;
+
+/**
+ * Validates a policy and returns it in stored form, in which unique ids replace the ARNs of users and roles.
+ * Throws MalformedPolicy, or AccessDenied if Block Public Access forbids it.
+ */
+export async function validateBucketPolicy(
+  text: string,
+  { id, value }: StoredBucket,
+  { caller, budget }: Call<never>,
+  { principals, rows }: Pick<S3, 'principals' | 'rows'>,
+): Promise<string> {
+  if (Buffer.byteLength(text) > MAX_POLICY_BYTES)
+    throw malformedPolicy('Policies must not exceed the maximum allowed size of 20480 bytes');
+  const { statements } = parse(text);
+  for (const statement of statements) checkStatement(statement, id, budget);
+  const stored = await withIds(text, principals);
+  if (reachOf(statements).isPublic && (await isBlocked('BlockPublicPolicy', value, rows)))
+    throw accessDenied(
+      `User: ${caller.arn} is not authorized to perform: s3:PutBucketPolicy on resource: "${bucketArn(id)}" because public policies are prevented by the BlockPublicPolicy setting in S3 Block Public Access.`,
+    );
+  return stored;
+}
+
+function checkStatement(
+  { action, resource, effect, principal }: Statement,
+  bucket: string,
+  budget: StepBudget,
+): void {
+  if (action.values.length === 0) throw malformedPolicy('Missing required field Action');
+  if (resource?.values.length === 0) throw malformedPolicy('Missing required field Resource');
+  if (!action.values.every((name) => ACTION.test(name))) throw malformedPolicy('Policy has invalid action');
+  if (!resource?.values.every((name) => isResourceOfBucket(name, bucket, budget)))
+    throw malformedPolicy('Policy has invalid resource');
+  if (effect === 'Allow' && principal?.not) throw malformedPolicy('Allow with NotPrincipal is not allowed.');
+  // These principal types could never match an S3 caller in Lockholm.
+  if (principal?.values.some(({ kind }) => kind === 'CanonicalUser' || kind === 'Federated'))
+    throw malformedPolicy('Invalid principal in policy');
+}
+
+/** Whether the pattern can match the bucket or an object in it. */
+function isResourceOfBucket(resource: string, bucket: string, budget: StepBudget): boolean {
+  const [, name] = /^arn:aws:s3:::([^/]*)/.exec(resource) ?? [];
+  return resource === '*' || (name !== undefined && matches(compileWildcards(name), bucket, budget));
+}
+
+async function withIds(text: string, principals: S3['principals']): Promise<string> {
+  try {
+    return await principals.toIds(text);
+  } catch (error) {
+    throw error instanceof ServiceError ? malformedPolicy('Invalid principal in policy') : error;
+  }
+}
+
+function parse(text: string): PolicyDocument {
+  if (!isObject(text)) throw malformedPolicy("Policies must be valid JSON and the first byte must be '{'");
+  try {
+    return parsePolicy(text, 'resource');
+  } catch (error) {
+    throw error instanceof PolicyError ? malformedPolicy(toS3Message(error)) : error;
+  }
+}
+
+function isObject(text: string): boolean {
+  try {
+    JSON.parse(text);
+    return text.startsWith('{');
+  } catch {
+    return false;
+  }
+}
+
+function toS3Message({ defect, message }: PolicyError): string {
+  if (defect?.kind === 'missing-element') return `Missing required field ${defect.element}`;
+  return defect?.kind === 'invalid-principal' ? 'Invalid principal in policy' : message;
+}

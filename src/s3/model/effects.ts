@@ -1,0 +1,116 @@
+import type { Effects } from '@lockholm/platform/service/effects';
+
+/**
+ * Classifies every S3 action for the custody report, which shows who can read data. An action either reads
+ * data (`reads`), gives control of the resource (`resource`), only describes buckets and objects
+ * (`metadata`), or does none of these (`none`).
+ *
+ * Changing tags is `none`, because the report already assumes that conditions on tags are met. Changing ACLs
+ * is `none`, because ACLs never grant access in Lockholm.
+ */
+export const effects = {
+  GetObject: 'reads',
+  GetObjectVersion: 'reads',
+
+  DeleteBucketPolicy: 'resource',
+  PutAccountPublicAccessBlock: 'resource',
+  PutBucketPolicy: 'resource',
+  PutBucketPublicAccessBlock: 'resource',
+  UpdateObjectEncryption: 'resource',
+
+  AbortMultipartUpload: 'none',
+  BypassGovernanceRetention: 'none',
+  CreateBucket: 'none',
+  DeleteBucket: 'none',
+  DeleteBucketWebsite: 'none',
+  DeleteObject: 'none',
+  DeleteObjectTagging: 'none',
+  DeleteObjectVersion: 'none',
+  DeleteObjectVersionTagging: 'none',
+  GetAccelerateConfiguration: 'metadata',
+  GetAccountPublicAccessBlock: 'metadata',
+  GetAnalyticsConfiguration: 'metadata',
+  GetBucketABAC: 'metadata',
+  GetBucketAcl: 'metadata',
+  GetBucketCORS: 'metadata',
+  GetBucketDefaultStorageClass: 'metadata',
+  GetBucketLocation: 'metadata',
+  GetBucketLogging: 'metadata',
+  GetBucketMetadataTableConfiguration: 'metadata',
+  GetBucketNotification: 'metadata',
+  GetBucketObjectLockConfiguration: 'metadata',
+  GetBucketOwnershipControls: 'metadata',
+  GetBucketPolicy: 'metadata',
+  GetBucketPolicyStatus: 'metadata',
+  GetBucketPublicAccessBlock: 'metadata',
+  GetBucketRequestPayment: 'metadata',
+  GetBucketTagging: 'metadata',
+  GetBucketVersioning: 'metadata',
+  GetBucketWebsite: 'metadata',
+  GetEncryptionConfiguration: 'metadata',
+  GetIntelligentTieringConfiguration: 'metadata',
+  GetInventoryConfiguration: 'metadata',
+  GetLifecycleConfiguration: 'metadata',
+  GetMetricsConfiguration: 'metadata',
+  GetObjectAcl: 'metadata',
+  GetObjectAnnotation: 'none',
+  GetObjectAttributes: 'none',
+  GetObjectLegalHold: 'metadata',
+  GetObjectRetention: 'metadata',
+  GetObjectTagging: 'metadata',
+  GetObjectVersionAcl: 'metadata',
+  GetObjectVersionAnnotation: 'none',
+  GetObjectVersionAttributes: 'none',
+  GetObjectVersionTagging: 'metadata',
+  GetReplicationConfiguration: 'metadata',
+  ListAccessGrantsInstances: 'metadata',
+  ListAccessPoints: 'metadata',
+  ListAccessPointsForObjectLambda: 'metadata',
+  ListAllMyBuckets: 'metadata',
+  ListBucket: 'metadata',
+  ListBucketMultipartUploads: 'metadata',
+  ListBucketVersions: 'metadata',
+  ListJobs: 'metadata',
+  ListMultiRegionAccessPoints: 'metadata',
+  ListMultipartUploadParts: 'metadata',
+  ListObjectAnnotations: 'metadata',
+  ListObjectVersionAnnotations: 'metadata',
+  ListStorageLensConfigurations: 'metadata',
+  ListStorageLensGroups: 'metadata',
+  ListTagsForResource: 'metadata',
+  PutAccelerateConfiguration: 'none',
+  PutAnalyticsConfiguration: 'none',
+  PutBucketAcl: 'none',
+  PutBucketCORS: 'none',
+  PutBucketLogging: 'none',
+  PutBucketNotification: 'none',
+  PutBucketObjectLockConfiguration: 'none',
+  PutBucketOwnershipControls: 'none',
+  PutBucketRequestPayment: 'none',
+  PutBucketTagging: 'none',
+  PutBucketVersioning: 'none',
+  PutBucketWebsite: 'none',
+  PutEncryptionConfiguration: 'none',
+  PutIntelligentTieringConfiguration: 'none',
+  PutLifecycleConfiguration: 'none',
+  PutMetricsConfiguration: 'none',
+  PutObject: 'none',
+  PutObjectAcl: 'none',
+  PutObjectLegalHold: 'none',
+  PutObjectRetention: 'none',
+  PutObjectTagging: 'none',
+  PutObjectVersionAcl: 'none',
+  PutObjectVersionTagging: 'none',
+  PutReplicationConfiguration: 'none',
+  // Re-encryption gives no new access, because moving objects to another key also requires the permission to
+  // read them.
+  RekeyObjects: 'none',
+  TagResource: 'none',
+  UntagResource: 'none',
+} satisfies Effects;
+
+/**
+ * An S3 action. The type is derived from `effects`, so code cannot authorize an action that is not
+ * classified.
+ */
+export type S3Action = `s3:${keyof typeof effects}`;

@@ -1,0 +1,69 @@
+/**
+ * Removes multipart uploads that were never completed or aborted. Their parts use disk space, but do not
+ * appear in object listings.
+ */
+
+import { type Clock, DAY_MS } from '@lockholm/base/clock';
+import { repeat } from '@lockholm/base/scheduling/repeat';
+import { isConflict } from '@lockholm/platform/database/conflict';
+import { ignoreDamage } from '@lockholm/platform/database/damage';
+import type { DeletionGuard } from '@lockholm/platform/database/deletion-guard';
+import type { RowsChange } from '@lockholm/platform/database/rows-contract';
+import { scanSkippingDamage } from '@lockholm/platform/database/scan-all';
+import type { BackupView } from '@lockholm/platform/service/platform';
+import { bucketTable, type StoredBucket } from '../rows.ts';
+import type { S3 } from '../s3.ts';
+import { dropUploadsOfDeletedBuckets } from './deleted-buckets.ts';
+import { type StoredUpload, uploadTable } from './upload-rows.ts';
+import { type DropParts, dropEndedParts, dropParts } from './uploads.ts';
+
+/** The dependencies of the job that removes abandoned uploads. */
+export interface AbandonedParts extends Pick<S3, 'rows' | 'reclaimer'>, Pick<DropParts, 'content'> {
+  readonly deletionGuard: DeletionGuard;
+  readonly clock: Clock;
+  /** Whether an account's uploads are kept, because it is suspended or was recently resumed. */
+  readonly areDeletionsHeld: BackupView['areDeletionsHeld'];
+  /** The age in days at which uploads are removed, or 0 to keep them. It is read again for each run. */
+  readonly days: number;
+  /** Returns false while the clock may be wrong, or the database may be behind its backup repository. */
+  readonly mayDestroy: (now: number) => Promise<boolean>;
+  /** Commits the removal of an upload together with its audit event. */
+  readonly commit: (upload: StoredUpload, bucket: StoredBucket, change: RowsChange) => Promise<void>;
+}
+
+const EVERY_MS = 3_600_000;
+
+/** Removes abandoned uploads and leftover parts, now and every hour. Returns a function that stops that. */
+export function startUploadExpiry(parts: AbandonedParts): () => void {
+  const { reclaimer } = parts;
+  const checkOpen = (): void => reclaimer.checkOpen();
+  const checkNow = (): void =>
+    reclaimer.runInBackground(async () => {
+      await removeAbandoned(parts);
+      await dropUploadsOfDeletedBuckets(parts, checkOpen);
+      await dropEndedParts(parts, parts.deletionGuard, checkOpen);
+    });
+  return repeat(EVERY_MS, checkNow, { startsNow: true });
+}
+
+/** Removes uploads that are at least `days` days old. It does nothing while the clock may be wrong. */
+async function removeAbandoned(parts: AbandonedParts): Promise<void> {
+  const { rows, clock, days } = parts;
+  const now = clock.now();
+  if (days === 0 || !(await parts.mayDestroy(now))) return;
+  for await (const upload of scanSkippingDamage(rows, uploadTable, '')) {
+    if (now - upload.value.created < days * DAY_MS) continue;
+    const bucket = await rows
+      .get(bucketTable, upload.id.slice(0, upload.id.indexOf('/')))
+      .catch(ignoreDamage);
+    if (bucket === undefined || parts.areDeletionsHeld(bucket.value.account)) continue;
+    try {
+      await parts.commit(upload, bucket, uploadTable.delete(upload));
+    } catch (error) {
+      // The upload was just completed or aborted.
+      if (isConflict(error)) continue;
+      throw error;
+    }
+    await dropParts(upload.id, parts);
+  }
+}

@@ -1,0 +1,107 @@
+import { assertDefined } from '@lockholm/base/ids';
+import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
+import type { XmlElement } from '@lockholm/platform/api/rest-xml/xml';
+import { isDamaged } from '@lockholm/platform/database/damage';
+import { checksumKindXml } from '../model/body-checksums.ts';
+import { commonPrefix, LAST, listRows } from '../model/listing.ts';
+import { uploadTable } from '../model/multipart/upload-rows.ts';
+import { parseUploadName, uploadMetadata, uploadRowId } from '../model/multipart/uploads.ts';
+import { operation } from '../operation.ts';
+import { storageClassOf } from './shared/headers.ts';
+import {
+  DAMAGED_OBJECT,
+  encoderOf,
+  type ListParameters,
+  parseList,
+  textParameter,
+  xmlTime,
+} from './shared/list-reply.ts';
+
+interface Input extends ListParameters {
+  readonly keyMarker: string;
+  readonly idMarker: string;
+}
+
+/** S3 API reference, "ListMultipartUploads". */
+export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
+  method: 'GET',
+  on: 'bucket',
+  marker: ['uploads'],
+  action: 's3:ListBucketMultipartUploads',
+  readOnly: true,
+  needsAllRows: true,
+  query: ['prefix', 'delimiter', 'encoding-type', 'max-uploads', 'key-marker', 'upload-id-marker'],
+  decode: (request) => ({
+    ...parseList(request, 'max-uploads'),
+    keyMarker: textParameter(request, 'key-marker'),
+    idMarker: textParameter(request, 'upload-id-marker'),
+  }),
+  audit: ({ prefix }) => ({ prefix }),
+  async run(input, target, _, s3) {
+    const stored = assertDefined(target.bucket, 'bucket');
+    const { id: bucket, value } = stored;
+    const { prefix, delimiter, max, encoding, keyMarker, idMarker } = input;
+    const encode = encoderOf(encoding);
+    const { entries, truncated } = await listRows(
+      s3.rows,
+      { table: uploadTable, bucket, keyOf: (name) => parseUploadName(name).key },
+      { prefix, delimiter, max, after: afterMarkers(input) },
+    );
+    const Upload: XmlElement[] = [];
+    const CommonPrefixes: XmlElement[] = [];
+    const owner = { ID: value.account };
+    for (const { key: name, row } of entries) {
+      await yieldIfDue();
+      if (row === undefined) {
+        CommonPrefixes.push({ Prefix: encode(name) });
+        continue;
+      }
+      // A damaged database row has no value, so its upload is listed with defaults.
+      const { checksum, created = 0, initiator = owner.ID } = row.value ?? {};
+      const { key, id } = parseUploadName(name);
+      Upload.push({
+        Key: encode(key),
+        UploadId: id,
+        Initiator: { ID: initiator },
+        Owner: owner,
+        StorageClass: isDamaged(row)
+          ? DAMAGED_OBJECT.StorageClass
+          : storageClassOf(await uploadMetadata(stored, key, row, s3)),
+        Initiated: xmlTime(created),
+        ...(checksum && checksumKindXml(checksum)),
+      });
+    }
+    const last = entries.at(-1);
+    const next = last && (last.row === undefined ? { key: last.key, id: '' } : parseUploadName(last.key));
+    return {
+      xml: [
+        'ListMultipartUploadsResult',
+        {
+          Bucket: bucket,
+          KeyMarker: encode(keyMarker),
+          UploadIdMarker: idMarker,
+          NextKeyMarker: encode(next?.key ?? ''),
+          NextUploadIdMarker: next?.id ?? '',
+          Prefix: encode(prefix),
+          ...(delimiter !== '' && { Delimiter: encode(delimiter) }),
+          ...(encoding !== undefined && { EncodingType: encoding }),
+          MaxUploads: String(max),
+          IsTruncated: String(truncated),
+          Upload,
+          CommonPrefixes,
+        },
+      ],
+    };
+  },
+});
+
+/**
+ * Returns the position after which the listing resumes. Without an upload id, all uploads of the key are
+ * skipped. If the key is within a common prefix, the whole prefix is skipped.
+ */
+function afterMarkers({ keyMarker, idMarker, prefix, delimiter }: Input): string {
+  if (keyMarker === '') return '';
+  const common = commonPrefix(keyMarker, prefix, delimiter);
+  if (common !== undefined) return common;
+  return uploadRowId('', keyMarker, idMarker === '' ? LAST : idMarker).slice(1);
+}

@@ -1,0 +1,94 @@
+/**
+ * Checks the structure of the database, and shows the operator how to recover from corruption. The scrub, the
+ * background task that repairs damaged data, cannot repair pages and indexes, so the only fix is a restore:
+ * docs/operations/scrub-and-repair.md, "Recover from database corruption".
+ */
+
+import { lstatSync } from 'node:fs';
+import type { BackupCopies } from '@lockholm/backup/readers';
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import { DAY_MS } from '@lockholm/base/clock';
+import { ServiceError } from '@lockholm/base/errors';
+import { quoteForShell } from '@lockholm/base/text/printable';
+import { ignoreCorruption, type Store } from '@lockholm/platform/database/contract';
+import type { Settings } from '@lockholm/settings/settings';
+import type { Check } from './contract.ts';
+
+export interface CorruptionParts {
+  readonly store: Pick<Store, 'verify' | 'damage'>;
+  readonly settings: Pick<Settings, 'data' | 'backup'>;
+  readonly copies?: Pick<BackupCopies, 'lastGoodTime'> | undefined;
+}
+
+/**
+ * Returns the daily check of the database's pages and indexes. Corruption has its own alert, so it does not
+ * count as a failure of the check.
+ */
+export const structureCheck = ({ store }: Pick<CorruptionParts, 'store'>): Check => ({
+  name: 'structure of the database',
+  everyMs: () => DAY_MS,
+  async *walk() {
+    await store.verify().catch(ignoreCorruption);
+    yield {};
+  },
+});
+
+/**
+ * Returns ` --config FILE`, or '' if the server has no configuration file. Without a file, the supervisor
+ * passes the default path, where a file is either missing or was ignored because it belongs to another user.
+ */
+function configFlag(): string {
+  const file = process.env.LOCKHOLM_CONFIG ?? '';
+  try {
+    return [0, process.getuid?.()].includes(lstatSync(file).uid) ? ` --config ${quoteForShell(file)}` : '';
+  } catch {
+    return '';
+  }
+}
+
+/**
+ * Returns the command that restores a backup into a new folder next to the data folder, so that nothing is
+ * overwritten. The command names the configuration file explicitly, because the CLI does not apply the
+ * installed configuration to any other data folder.
+ */
+export const restoreCommand = ({ data, backup }: CorruptionParts['settings'], at?: string): string =>
+  `lockholm backup restore ${quoteForShell(backup ?? 'BACKUP')} --data ${quoteForShell(`${data}-restored`)}` +
+  configFlag() +
+  (at === undefined ? '' : ` --at ${at}`);
+
+/**
+ * Returns the cause and the next step if corruption has been detected, or else undefined. It runs no check.
+ */
+export function describeCorruption({ store, settings, copies }: CorruptionParts): string | undefined {
+  const cause = store.damage();
+  if (cause === undefined) return undefined;
+  const at = copies?.lastGoodTime;
+  const command = restoreCommand(settings, at === undefined ? undefined : isoTime(at));
+  return settings.backup === null
+    ? `${cause}. This server has no backup repository, so keep its data folder, and read ` +
+        `docs/operations/scrub-and-repair.md#recover-from-database-corruption. To restore an on-demand backup: ${command}`
+    : `${cause}. Stop the server, keep its data folder, and run: ${command}`;
+}
+
+/** Throws DatabaseCorruptException if the database is known to be corrupt. */
+export function requireNoCorruption(parts: CorruptionParts): void {
+  const corruption = describeCorruption(parts);
+  if (corruption !== undefined)
+    throw new ServiceError('DatabaseCorruptException', `The database is corrupt: ${corruption}`);
+}
+
+/** Checks the database now. Rejects with DatabaseCorruptException if the check fails. */
+export async function requireIntactStructure(parts: CorruptionParts): Promise<void> {
+  await parts.store.verify().catch(ignoreCorruption);
+  requireNoCorruption(parts);
+}
+
+/** Returns a handler that replaces an error with DatabaseCorruptException if the database is corrupt. */
+export const reportAsCorruption =
+  (parts: CorruptionParts) =>
+  async (error: unknown): Promise<never> => {
+    // If the check itself fails, the original error is the more useful one.
+    if (parts.store.damage() === undefined) await parts.store.verify().catch(() => undefined);
+    requireNoCorruption(parts);
+    throw error;
+  };

@@ -1,6 +1,0 @@
-import { services } from '../../services/index.ts';
-
-/** The types of resource that their services declare as encrypted under KMS keys. */
-export const encryptedTypes = services
-  .flatMap(({ resources }) => resources)
-  .filter(({ encryptedUnder }) => encryptedUnder !== 'none');

@@ -1,0 +1,48 @@
+/**
+ * The options and results of a restore drill (`lockholm backup drill`) and of a retrieval (`lockholm backup
+ * retrieve`). Both work on a temporary restored copy of the server.
+ */
+import type { FindShares } from '@lockholm/keys/seal/offline-unseal';
+import type { BucketRow } from '@lockholm/s3';
+import type { DrillCounts } from '../drill-record.ts';
+
+export interface DrillOptions {
+  /** The absolute path of the folder in which the copy is made. The default is the data folder. */
+  readonly scratch: string | undefined;
+  /** Finds the shares with which a quorum of people unseals the seal. */
+  readonly findShares: FindShares;
+  readonly signal: AbortSignal;
+  readonly progress: (step: 'restored' | 'decrypted', bytes: number) => void;
+}
+
+export interface DrillResult extends DrillCounts {
+  readonly passed: boolean;
+  readonly repository: string;
+  /** The time of the restored recovery point, in milliseconds since the epoch. */
+  readonly restoredTo: number;
+  /** The number of losses that the restore found in what was backed up. */
+  readonly losses: number;
+  /** What the server should have backed up and has not, by kind. */
+  readonly notBackedUp: Readonly<Record<string, number>>;
+}
+
+export interface RetrievalOptions extends DrillOptions {
+  /**
+   * The newest recovery point at or before this time is used. The time is in milliseconds since the epoch.
+   */
+  readonly at: number;
+  readonly bucket: string;
+  /** The key of one object, a prefix that ends with a slash, or empty for the whole bucket. */
+  readonly path: string;
+  /** Called with the bucket as the recovery point has it, before any content is read. It may reject. */
+  checkBucket(bucket: BucketRow): Promise<void>;
+}
+
+export interface RetrievalCopy {
+  /** The time of the restored recovery point, in milliseconds since the epoch. */
+  readonly time: number;
+  /** The damaged files of the repository. They may have hidden a later recovery point. */
+  readonly damage: readonly string[];
+  /** The Unix socket on which the copy answers S3's reads. */
+  readonly socketPath: string;
+}

@@ -1,0 +1,93 @@
+/**
+ * Implements `lockholm serve --check`, which finds problems that would stop a start. It reads the files that
+ * the settings name. It changes nothing, and so can run beside the server.
+ */
+
+import { spawnSync } from 'node:child_process';
+import { accessSync, constants, statSync } from 'node:fs';
+import { messageOf } from '@lockholm/base/errors';
+import { databasePath } from '@lockholm/base/files/data-files';
+import { hardened } from '@lockholm/base/processes/hardening';
+import { quoteForShell } from '@lockholm/base/text/printable';
+import { checkServerFiles } from '@lockholm/operator/tls/tls';
+import { checkKeyHosts, checkStoreHosts } from '@lockholm/operator/unlisted-hosts';
+import { requireSpaceForCopy } from '@lockholm/platform/database/rebuild-space';
+import { remoteHsmHosts } from '@lockholm/settings/hsm-hosts';
+import { withIssuerKeys } from '@lockholm/settings/issuer-files';
+import { namedFiles, type Settings } from '@lockholm/settings/settings';
+import { whyXksIsClosed, XKS_CLOSED_ADVICE } from '@lockholm/settings/xks';
+import { refuseDevelopmentHost } from './development-host.ts';
+import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from './preflight.ts';
+
+/**
+ * Returns what is wrong, as advice for the operator. It contacts no database, bucket or host, and tries no
+ * port.
+ */
+export async function findStartProblems(settings: Settings): Promise<readonly string[]> {
+  const { data, store } = settings;
+  const files = [...namedFiles(settings), ...remoteHsmHosts(settings).map(({ key }) => key)];
+  if (settings.keyHost !== null) files.push(settings.keyHostKey);
+  const checks: readonly (() => unknown)[] = [
+    () => checkEveryStart(settings),
+    () => store === null && requireWholeFolder(data),
+    () => store === null && requireSpaceForCopy(databasePath(data)),
+    () => checkSeal(settings),
+    () => checkServerFiles(settings),
+    () => checkRepository(settings),
+    () => withIssuerKeys(settings),
+    ...files.map((path) => () => requireReadable(path, data)),
+  ];
+  const results = await Promise.allSettled(checks.map(async (check) => check()));
+  return results.flatMap((result) => (result.status === 'rejected' ? messageOf(result.reason) : []));
+}
+
+/** Something that does not stop a start, but would not work after it. */
+export interface StartWarning {
+  /** Whether clients would lose something that they use, or the check could not rule that out. */
+  readonly isInUse: boolean;
+  readonly advice: string;
+}
+
+/** Returns what the settings would leave unusable. It reads the database, and contacts the OIDC issuers. */
+export async function findStartWarnings(settings: Settings): Promise<readonly StartWarning[]> {
+  const closed = whyXksIsClosed(settings);
+  const unlisted = await Promise.all([checkStoreHosts(settings), checkKeyHosts(settings)]);
+  const advice = `The XKS listener would stay closed, because ${closed}. ${XKS_CLOSED_ADVICE}`;
+  return [...(closed === undefined ? [] : [{ isInUse: true, advice }]), ...unlisted.flat()];
+}
+
+/**
+ * A script that tests whether a user can read a file. The option `uid` of `spawnSync` would drop the user's
+ * other groups, such as ssl-cert. A user without a name has no other groups.
+ */
+const READ_AS_USER = `const [uid, gid, path] = process.argv.slice(1);
+try { process.initgroups(+uid, +gid); } catch { process.setgroups([]); }
+process.setgid(+gid);
+process.setuid(+uid);
+fs.accessSync(path, fs.constants.R_OK);`;
+
+/**
+ * Throws unless the server's user can read the file. Root can read every file, so as root the check is
+ * repeated as the server's user, who owns the data folder.
+ */
+export function requireReadable(path: string, data: string): void {
+  accessSync(path, constants.R_OK);
+  const owner = process.getuid?.() === 0 ? statSync(data, { throwIfNoEntry: false }) : undefined;
+  if (owner === undefined || owner.uid === 0) return;
+  const { uid, gid } = owner;
+  const args = ['--eval', READ_AS_USER, `${uid}`, `${gid}`, path];
+  if (spawnSync(process.execPath, hardened(args)).status === 0) return;
+  throw new Error(
+    `The server's user cannot read ${path}. Check the folders above it, and run: chown ${uid} ${quoteForShell(path)}`,
+  );
+}
+
+/** Returns why a key, HSM or volume host could not start on its data folder and seal. */
+export function findHostProblems(settings: Settings): readonly string[] {
+  try {
+    refuseDevelopmentHost(settings);
+    return [];
+  } catch (error) {
+    return [messageOf(error)];
+  }
+}

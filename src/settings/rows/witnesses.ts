@@ -1,0 +1,45 @@
+/**
+ * Declares the setting `witnesses`, which lists the independent services that cosign the audit log's
+ * checkpoints (signed hashes of the log). It applies to a server without multi-party approval. See
+ * docs/audit/verifying-the-audit-log.md.
+ */
+
+import { checkWitnesses, type Witness } from '@lockholm/audit-verifier/log/witnesses';
+import { messageOf } from '@lockholm/base/errors';
+import { hasMore } from '../outdated.ts';
+import { list, type Parser } from '../parsers.ts';
+import { NotAllowed } from '../problems.ts';
+import { setting } from '../row.ts';
+
+const ALLOWED =
+  'for each witness its verifier key, a space and its URL, as a YAML list or separated by commas';
+
+const witnesses: Parser<readonly Witness[]> = (raw) => {
+  const all = list(raw, ALLOWED).map((item) => {
+    const [key = '', url, ...more] = item.split(' ');
+    if (url === undefined || more.length > 0) throw new NotAllowed(ALLOWED);
+    return { key, url };
+  });
+  try {
+    checkWitnesses(all);
+  } catch (error) {
+    throw new NotAllowed(messageOf(error));
+  }
+  return all;
+};
+
+export const witnessRows = {
+  witnesses: setting({
+    takes: '<list>',
+    description:
+      'the witnesses that cosign audit log checkpoints, each as `KEY URL`; see docs/audit/verifying-the-audit-log.md',
+    default: '',
+    defaultText: 'none',
+    parse: witnesses,
+    reloads: true,
+    needsApproval: false,
+    isShared: true,
+    // A restore from older settings is unsafe if they lack one of the current witnesses.
+    ifOutdated: { unsafeIf: (saved, present) => hasMore(present, saved) },
+  }),
+};

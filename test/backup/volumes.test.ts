@@ -1,0 +1,243 @@
+/** Captures of volumes on a host that fails, and their restore from a repository that lacks some. */
+
+import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { readdir } from 'node:fs/promises';
+import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import { verifyChanges } from '../../src/backup/verify/volume-changes.ts';
+import { captureTable, isDifferential, manifestCopy } from '../../src/backup/volumes/capture.ts';
+import { Captures, type CapturesParts } from '../../src/backup/volumes/captures.ts';
+import { restoreVolumes } from '../../src/backup/volumes/restore.ts';
+import { openSession } from '../../src/backup/write/session.ts';
+import { databasePath } from '../../src/base/files/data-files.ts';
+import { listDisks } from '../../src/ebs/index.ts';
+import { GIB, volumeTable } from '../../src/ebs/tables.ts';
+import { VolumeError } from '../../src/keys/volume-host/errors.ts';
+import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
+import { temporaryFolder } from '../platform/audit/sample.ts';
+import { deleteRow, overwriteRow } from '../support/rows.ts';
+import { failWith, ignore, memoryServer, rowOf } from './in-memory.ts';
+
+const A = 'vol-0000000a';
+const B = 'vol-0000000b';
+const account = '111122223333';
+const region = 'eu-central-1';
+const rowIdOf = (id: string) => `${account}/${region}/${id}`;
+const volumeOf = (id: string) => ({ id, account, region, pool: id, size: 1, state: 'ready' });
+const down = new VolumeError('unavailable', 'the host is down');
+const gone = new VolumeError('not-found', 'it is gone');
+
+type Request = Record<'id' | 'source' | 'first' | 'second' | 'after', string> & {
+  index: number;
+  data: Buffer;
+};
+
+/** An image is a text, with one letter for each block. */
+function memoryHost() {
+  const images = new Map<string, string>();
+  const manifests = new Map<string, Buffer>();
+  const blockOf = (id: string, index: number) => images.get(id)?.[index] ?? '';
+  const blocksOf = (id: string) => Array.from(images.get(id) ?? '', (_, index) => ({ index }));
+  const answers = {
+    clone: async ({ id, source }: Request) => void images.set(id, images.get(source) ?? ''),
+    describe: async () => ({ pool: A, size: GIB, encrypted: false }),
+    remove: async ({ id }: Request) => manifests.delete(id),
+    listBlocks: async ({ id }: Request) => ({ blocks: blocksOf(id) }),
+    listChanges: async ({ first, second }: Request) => ({
+      blocks: blocksOf(second).filter(({ index }) => blockOf(first, index) !== blockOf(second, index)),
+    }),
+    hashStored: async ({ id, index }: Request) => ({ sha256: hash('sha256', blockOf(id, index), 'buffer') }),
+    readStored: async ({ id, index }: Request) => ({ data: Buffer.from(blockOf(id, index)) }),
+    writeManifest: async ({ id, data }: Request) => void manifests.set(id, data),
+    readManifest: async ({ id }: Request) => ({ data: manifests.get(id) }),
+    async listManifests({ after }: Request) {
+      assert.equal(after, '', 'a short page is the last');
+      return { ids: [...manifests.keys()] };
+    },
+  };
+  const calls: string[] = [];
+  function call(name: keyof typeof answers, request: Request) {
+    calls.push(name);
+    return answers[name](request);
+  }
+  /** Returns how often the work makes a call. */
+  async function count(name: keyof typeof answers, work: () => Promise<unknown>) {
+    calls.length = 0;
+    await work();
+    return calls.filter((each) => each === name).length;
+  }
+  return { images, manifests, answers, count, host: { machine: 'host', state: 'connected', call } };
+}
+
+/** Each volume is attached, and has a full capture. */
+async function setUp(ids = [A], content = 'abc') {
+  const server = memoryServer();
+  const hosted = memoryHost();
+  const { source, repository } = server;
+  const { rows, clock } = source;
+  const { signal } = new AbortController();
+  const log = { error: ignore, warn: ignore };
+  const capturesParts = { rows, clock, log, signal, host: hosted.host, mayRemove: async () => true };
+  const captures = new Captures(capturesParts as unknown as CapturesParts);
+  source.captures = captures;
+  for (const id of ids) {
+    await overwriteRow(rows, volumeTable.name, rowIdOf(id), { ...volumeOf(id), attachment: {} });
+    hosted.images.set(id, content);
+  }
+  assert.deepEqual(await captures.take(true), { obsolete: [], failed: [], captured: ids });
+  const { volumes, writer } = await openSession(server.parts, repository, assert.ifError);
+  const differences = async () => (await captures.list()).filter(isDifferential);
+  const drain = () => volumes.drain(ignore);
+  return { ...server, ...hosted, rows, captures, capturesParts, volumes, writer, differences, drain };
+}
+
+test('a manifest or block that the host has lost counts as missing, but not during an outage', async () => {
+  const { captures, answers } = await setUp();
+  const [capture = assert.fail()] = await captures.list();
+  const read = () => Promise.all([captures.readManifest(capture), captures.readBlock(capture, [0, ''])]);
+  Object.assign(answers, { readManifest: failWith(gone), readStored: failWith(gone) });
+  assert.deepEqual(await read(), [undefined, undefined]);
+  answers.readManifest = failWith(down);
+  await assert.rejects(read(), down);
+});
+
+test('the host hashes only the changed blocks, unless the earlier manifest is lost', async () => {
+  const { captures, images, answers, count } = await setUp();
+  images.set(A, 'aXc');
+  assert.equal(await count('hashStored', () => captures.take(true)), 1);
+  answers.readManifest = failWith(gone);
+  assert.equal(await count('hashStored', () => captures.take(true)), 3);
+});
+
+test('if the host is down, the backup waits for it only once, and all volumes keep their captures', async () => {
+  const ids = Array.from({ length: 9 }, (_, i) => `vol-0000000${i}`);
+  const { captures, answers, count, drain } = await setUp(ids);
+  Object.assign(answers, { writeManifest: failWith(down), listChanges: failWith(down) });
+  assert.deepEqual(await captures.take(true), { obsolete: [], failed: ids, captured: [] });
+  assert.equal(await count('writeManifest', () => captures.take(true)), 1);
+  assert.deepEqual((await drain()).toSorted(), ids);
+  assert.ok((await count('listChanges', drain)) < ids.length);
+});
+
+test('a volume that is deleted during its capture is not reported as a failure', async () => {
+  const { captures, answers, rows } = await setUp();
+  answers.clone = () => deleteRow(rows, volumeTable.name, rowIdOf(A)).then(failWith(gone));
+  assert.deepEqual(await captures.take(true), { obsolete: await captures.list(), failed: [], captured: [] });
+});
+
+test('a volume whose first capture fails is named once', async () => {
+  const { answers, rows, drain } = await setUp();
+  await overwriteRow(rows, volumeTable.name, rowIdOf(B), volumeOf(B));
+  answers.clone = failWith(gone);
+  assert.deepEqual(await drain(), [B]);
+});
+
+test('an unchanged volume gets no differential capture, and a detached one is checked without the host', async () => {
+  const { answers, rows, drain, differences } = await setUp();
+  assert.deepEqual([await drain(), await differences()], [[], []]);
+  await overwriteRow(rows, volumeTable.name, rowIdOf(A), volumeOf(A));
+  await drain();
+  answers.listChanges = failWith(down);
+  assert.deepEqual(await drain(), []);
+});
+
+test('a differential capture copies only its new blocks, and replaces the previous one', async () => {
+  const { images, drain, count, differences, files } = await setUp();
+  images.set(A, 'Xbc');
+  await drain();
+  const [first = assert.fail()] = await differences();
+  images.set(A, 'XYc');
+  assert.equal(await count('readStored', drain), 1);
+  assert.deepEqual([(await differences()).length, files.has(manifestCopy(first))], [1, false]);
+});
+
+test('a promoted server removes no differential capture before its first snapshot', async () => {
+  const { images, drain, differences, files, writer, state, parts, repository } = await setUp();
+  images.set(A, 'Xbc');
+  await drain();
+  await writer.write(false);
+  const [first = assert.fail()] = await differences();
+  state.timeline = 'restored';
+  const { volumes } = await openSession({ ...parts, continues: () => writer.head?.hash }, repository, ignore);
+  images.set(A, 'XYc');
+  assert.deepEqual([await volumes.drain(ignore), files.has(manifestCopy(first))], [[], true]);
+});
+
+test('a differential capture is not recorded if one of its blocks cannot be read', async () => {
+  const { images, answers, drain, differences } = await setUp();
+  images.set(A, 'Xbc');
+  answers.readStored = async () => ({ data: Buffer.from('damaged') });
+  assert.deepEqual([await drain(), await differences()], [[A], []]);
+});
+
+test('a differential capture is not recorded if its base is dropped meanwhile', async () => {
+  const { captures, rows } = await setUp();
+  const [volume = assert.fail()] = await listDisks(rows);
+  const [base = assert.fail()] = await captures.list();
+  const taking = captures.takeDifferential(volume, { own: [base], base }, () => captures.drop([base]));
+  await assert.rejects(taking, /was dropped/);
+  assert.deepEqual(await captures.list(), []);
+});
+
+test('replacing the capture of one volume leaves the others alone', async () => {
+  const { captures, volumes, images, differences } = await setUp([A, B]);
+  const { obsolete } = await captures.take(true);
+  images.set(A, 'Xbc').set(B, 'Xbc');
+  await volumes.replace(
+    obsolete.filter(({ disk }) => disk === A),
+    ignore,
+  );
+  assert.deepEqual(
+    (await differences()).map(({ disk }) => disk),
+    [A],
+  );
+});
+
+test('the image of a dropped capture stays while a backup may read it', async () => {
+  const { captures, capturesParts, manifests } = await setUp();
+  for (const mayRemove of [false, true]) {
+    capturesParts.mayRemove = async () => mayRemove;
+    await captures.drop();
+    await setImmediate();
+    assert.equal(manifests.size, mayRemove ? 0 : 1);
+  }
+});
+
+test('verify reports a damaged differential capture, and does not mistake other rows for captures', async () => {
+  const { images, drain, differences, commits, writer, repository, files } = await setUp();
+  images.set(A, 'Xbc');
+  await drain();
+  const [capture = assert.fail()] = await differences();
+  commits.push(rowOf(captureTable.name, capture, capture.id), rowOf('other', { id: 'a', base: 'b' }));
+  const head = await writer.write(false);
+  assert.deepEqual(await verifyChanges(repository, head), []);
+  files.delete(manifestCopy(capture));
+  assert.deepEqual(await verifyChanges(repository, head), [`${manifestCopy(capture)} is damaged`]);
+});
+
+test('a restore names the volumes and changes whose manifests are missing, and restores the rest', async (t) => {
+  const { captures, repository } = await setUp([A, B], '');
+  const data = await temporaryFolder(t);
+  const target = await temporaryFolder(t);
+  const restore = () => restoreVolumes(repository, data, target, async () => true);
+  await (await openSqliteStore(databasePath(data))).close();
+  await restore();
+  assert.deepEqual(await readdir(target), [], 'a server without volumes gets no files of a host');
+
+  const saved = (await captures.list()).find(({ disk }) => disk === A) ?? assert.fail();
+  const missing = { ...saved, time: 9000, sha256: hash('sha256', 'missing') };
+  const all = [
+    saved,
+    { ...missing, id: 'backup-a', base: saved.id },
+    { ...missing, id: 'backup-b', disk: B },
+  ];
+  await repository.copy(manifestCopy(saved), Buffer.alloc(0));
+  const store = await openSqliteStore(databasePath(data));
+  await store.commit({ put: [A, B].map((id) => rowOf(volumeTable.name, volumeOf(id), rowIdOf(id))) });
+  await store.commit({ put: all.map((each) => rowOf(captureTable.name, each, each.id)) });
+  await store.close();
+  const { images, losses } = await restore();
+  assert.deepEqual(images, [A, saved.id]);
+  assert.match(losses.join(), new RegExp(`^the changes of ${A} .* missing .*${B} is not in the backup`));
+});

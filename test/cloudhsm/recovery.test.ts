@@ -1,0 +1,155 @@
+/**
+ * The refusals of the calls that mark HSMs as lost and restore them. The cluster and the repository are
+ * stand-ins.
+ */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { getHsmImage, markHsmLost, restoreHsm } from '../../src/cloudhsm/machine-operations/recovery.ts';
+import { createHsm } from '../../src/cloudhsm/operations/create-hsm.ts';
+import { markHsmHostLost } from '../../src/cloudhsm/operator/mark-hsm-host-lost.ts';
+import { MAX_HSMS } from '../../src/cloudhsm/rules/new-cluster.ts';
+import { HsmError } from '../../src/keys/hsm/protocol/errors.ts';
+import { newCall } from '../support/calls.ts';
+
+const cluster = {
+  id: 'cluster-1',
+  state: 'ACTIVE',
+  hsms: [],
+  subnets: {},
+  lost: [{ id: 'hsm-lost', markedLost: 1 }],
+};
+
+/** Runs an operation on a cluster whose image in the server's backup has these bytes. */
+async function run(
+  { bind }: Pick<typeof markHsmLost, 'bind'>,
+  input: Record<string, string>,
+  changed = {},
+  bytes?: Buffer,
+) {
+  const cloudHsm = {
+    images: { newestOf: () => ({ backupId: 'backup-1' }), read: async () => bytes },
+    clusterBackups: { keysSince: async () => [], keysMissingFrom: async () => [] },
+    backups: { get: async () => undefined },
+  };
+  return bind({ cloudHsm } as never, '').run(input, newCall(), () => ({
+    value: { ...cluster, ...changed },
+  }));
+}
+
+const code = 'CloudHsmInvalidRequestException';
+
+test('an image that is missing from the repository, or is not a backup, is not returned', async () => {
+  await assert.rejects(run(getHsmImage, {}), { code: 'ConflictException' });
+  await assert.rejects(run(getHsmImage, {}, {}, Buffer.alloc(100)), {
+    code,
+    message: /not a backup of an HSM/,
+  });
+});
+
+test('an HSM can be marked as lost twice, but only if the cluster has had it', async () => {
+  await run(markHsmLost, { HsmId: 'hsm-lost' });
+  await assert.rejects(run(markHsmLost, { HsmId: 'hsm-other' }), {
+    code: 'CloudHsmResourceNotFoundException',
+  });
+});
+
+test('a restore needs an activated cluster without HSMs, and one of its zones', async () => {
+  for (const [changed, message] of [
+    [{ hsms: [{}] }, /has HSMs/],
+    [{ state: 'INITIALIZED' }, /never activated/],
+    [{}, /no subnet in elsewhere/],
+  ] as const)
+    await assert.rejects(run(restoreHsm, { AvailabilityZone: 'elsewhere' }, changed), { code, message });
+});
+
+interface Situation {
+  readonly cluster?: object;
+  readonly image?: object;
+  readonly backup?: object;
+  readonly callAt?: () => Promise<object>;
+}
+
+/** Adds an HSM on a connected machine with a recovery key, in an account that has reached its limit. */
+async function add({ bind }: Pick<typeof markHsmLost, 'bind'> | typeof createHsm, given: Situation) {
+  const machine = { machine: 'host', machineId: 'm', options: {}, backupTarget: { kind: 'recovery-key' } };
+  const cloudHsm = {
+    host: { forZone: () => machine, find: () => machine, state: () => 'active', callAt: given.callAt },
+    images: { newestOf: () => given.image },
+    backups: { get: async () => given.backup && { value: given.backup }, newestReady: async () => undefined },
+    clusters: { counted: async () => ({ hsms: MAX_HSMS }) },
+  };
+  const value = { ...cluster, subnets: { zone: 'subnet' }, elsewhere: 'm', ...given.cluster };
+  return bind({ ...cloudHsm, cloudHsm } as never, '').run(
+    { AvailabilityZone: 'zone', BackupId: 'backup-1' },
+    newCall(),
+    () => ({ value }),
+  );
+}
+
+test('a cluster is not restored from the backup of another', async () => {
+  const backup = { state: 'READY', clusterId: 'cluster-2' };
+  await assert.rejects(add(restoreHsm, { backup }), { code, message: /is of another cluster/ });
+});
+
+test('an image without a recovery key is sent only to a machine that backs up to the server', async () => {
+  const image = { backupId: 'backup-1', remote: { target: 'server', machine: 'm' } };
+  await assert.rejects(add(restoreHsm, { image }), { code, message: /with --backup-to-server/ });
+});
+
+test('an image under a recovery key is restored only if the machine confirms that it has it', async () => {
+  const image = { backupId: 'backup-1', remote: { target: 'recovery-key', machine: 'm' } };
+  for (const [callAt, message] of [
+    [async () => ({ exists: false }), /does not have the image/],
+    [() => Promise.reject(new HsmError('busy', 'it is busy')), /machine failed: it is busy/],
+  ] as const)
+    await assert.rejects(add(restoreHsm, { image, callAt }), { code, message });
+});
+
+test('a new HSM needs a source of keys, and must be within the limit of its account', async () => {
+  for (const [hsms, message] of [
+    [[], /neither an HSM with its keys nor a backup/],
+    [[{ state: 'DELETE_IN_PROGRESS' }], /is being made or deleted/],
+    [[{ state: 'ACTIVE' }], /which is the limit/],
+  ] as const)
+    await assert.rejects(add(createHsm, { cluster: { hsms } }), { code, message });
+});
+
+/** Returns MarkHsmHostLost for a server on which each of the accounts has HSMs on a lost and a live host. */
+function hostLossFor(...accounts: readonly string[]) {
+  const ids = ['lost', 'alive'];
+  const clusters = accounts.map((account) => ({
+    value: {
+      ...cluster,
+      account,
+      elsewhere: 'lost',
+      machines: ids.map((id) => ({ id, names: [id] })),
+      hsms: ids.map((machine) => ({ id: `hsm-${machine}`, machine, address: machine })),
+    },
+  }));
+  return markHsmHostLost({
+    clusters: { everywhere: () => clusters },
+    host: { remote: [{ machineId: 'alive' }], markedLost: new Set() },
+    images: { newestOf: () => undefined },
+    machines: { load: async () => undefined },
+  } as never);
+}
+
+test('only an unreachable host can be marked as lost, and a cluster with another keeps its keys', async () => {
+  const operation = hostLossFor('000000000000');
+  const markLost = async (Host: string) => operation.run({ Host, DryRun: true }, newCall(), null);
+  for (const name of ['alive', 'unknown'])
+    await assert.rejects(markLost(name), { code: 'NotFoundException' });
+  assert.match(JSON.stringify(await markLost('lost')), /keeps its keys on other machines/);
+});
+
+test('the tenants of a lost host get its event and its approval, which name none of them', async () => {
+  const accounts = ['111111111111', '222222222222'];
+  const operation = hostLossFor(...accounts);
+  assert.ok(operation.approval !== 'none');
+  const described = await operation.approval?.describe({ Host: 'lost' });
+  const call = newCall({ commit: async () => undefined });
+  await operation.run({ Host: 'lost' }, call, null);
+  assert.doesNotMatch(JSON.stringify([described?.effects, call.record.resources]), /\d{12}|cluster-/);
+  assert.match(String(described?.effects), /keeps its keys on other machines.*2/);
+  assert.deepEqual([described?.accounts, call.record.owners], [accounts, accounts]);
+});

@@ -1,0 +1,174 @@
+/** The parts of the operator's suspension that need a controlled clock, a damaged row or a failing host. */
+
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { type ResumeFacts, resumeAccount } from '../../src/backup/operations/resume-account.ts';
+import { RESTORE_ROW, restoreTable, Suspension } from '../../src/backup/restore/suspension.ts';
+import { DAY_MS } from '../../src/base/clock.ts';
+import { FIRST_ACCOUNT as account } from '../../src/base/ids.ts';
+import { showResumed } from '../../src/cli/commands/account/resume.ts';
+import { showSuspended } from '../../src/cli/commands/account/suspend.ts';
+import { awaitSuspendedHsms, clusterTable } from '../../src/cloudhsm/index.ts';
+import { Attachments } from '../../src/ebs/attachments.ts';
+import { volumeJobs } from '../../src/ebs/jobs.ts';
+import { volumeTable } from '../../src/ebs/tables.ts';
+import { reset } from '../../src/operator/dev/reset.ts';
+import { accountTable } from '../../src/platform/auth/accounts.ts';
+import { openRows } from '../../src/platform/database/rows.ts';
+import { hasOverdueJob, jobTable, schedule } from '../../src/platform/jobs/job-record.ts';
+import { JobRunner } from '../../src/platform/jobs/job-runner.ts';
+import { HmacAuthenticator } from '../platform/database/hmac-authenticator.ts';
+import { temporaryStore } from '../platform/database/temporary.ts';
+import { newCall } from '../support/calls.ts';
+import { damageRow, overwriteRow } from '../support/rows.ts';
+
+const OTHER = '111122223333';
+
+async function withSuspendedAccount(t: TestContext, more: object = {}) {
+  const { store, destroy } = await temporaryStore();
+  t.after(destroy);
+  const rows = await openRows(store, new HmacAuthenticator());
+  await overwriteRow(rows, accountTable.name, account, { id: account, suspendedSince: 1, ...more });
+  const suspension = new Suspension(rows);
+  await suspension.load();
+  const clock = { time: 100 * DAY_MS, now: () => clock.time };
+  async function resume() {
+    const call = newCall({ time: clock.time, commit: (change) => rows.commit(change) });
+    return (await resumeAccount({ rows, suspension, clock }).run(
+      { AccountId: account },
+      call,
+      null,
+    )) as ResumeFacts;
+  }
+  return { store, rows, suspension, clock, resume };
+}
+
+test('deletions wait for seven days after the resumption, and those of other accounts never wait', async (t) => {
+  const { rows, suspension, clock, resume } = await withSuspendedAccount(t);
+  const ran: string[] = [];
+  const run = async ({ id }: { id: string }) => void ran.push(id);
+  const areDeletionsHeld = (id: string) => suspension.areDeletionsHeld(id, clock.now());
+  const runner = new JobRunner({
+    rows,
+    clock,
+    guard: { check: async () => undefined } as never,
+    log: () => undefined,
+    owner: 'test',
+    handlers: {
+      destroy: { destructive: true, run },
+      rotate: { destructive: false, run },
+      notice: { destructive: 'needs-trust', isOperatorWork: true, run },
+    },
+    awaitsRecovery: (id) => suspension.awaitsRecovery(id),
+    isSuspended: suspension.isSuspended,
+    areDeletionsHeld,
+  });
+  async function runJobs() {
+    // The first poll may join one that began before the last change.
+    await runner.poll();
+    await runner.poll();
+    await runner.idle();
+    return ran.splice(0).sort();
+  }
+  for (const [id, kind, owner] of [
+    ['deletion', 'destroy', account],
+    ['rotation', 'rotate', account],
+    ['other', 'destroy', OTHER],
+    ['order', 'notice', account],
+  ] as const)
+    await rows.commit(schedule({ id, kind, due: DAY_MS, payload: { account: owner } }));
+  const isErasurePending = () => hasOverdueJob(rows, 'destroy', clock.now(), areDeletionsHeld);
+  assert.equal(await isErasurePending(), true);
+  assert.deepEqual(await runJobs(), ['order', 'other']);
+  assert.equal(await isErasurePending(), false);
+  assert.match((await resume()).Overdue.join(), /destroy deletion/);
+  clock.time += 7 * DAY_MS - 1;
+  assert.deepEqual(await runJobs(), ['rotation']);
+  clock.time += 1;
+  assert.deepEqual(await runJobs(), ['deletion']);
+  await runner.stop();
+});
+
+test('after a rollback, each suspension ends separately, and the grace period follows the last', async (t) => {
+  const { rows, suspension, clock, resume } = await withSuspendedAccount(t, { suspendedBy: 'restore' });
+  await overwriteRow(rows, restoreTable.name, RESTORE_ROW, {
+    id: 'restore',
+    time: 2,
+    promoted: 'rolled-back',
+  });
+  assert.equal(suspension.isAnySuspended(), false, 'audit log retention does not wait for this account');
+  assert.equal((await resume()).StillSuspended, true);
+  assert.equal(suspension.isSuspended(account), true);
+  clock.time += 30 * DAY_MS;
+  await resume();
+  assert.equal(suspension.isSuspended(account), false);
+  assert.equal(suspension.areDeletionsHeld(account, clock.time + 6 * DAY_MS), true);
+});
+
+test("damage to the account's row does not end the suspension, even after a restart", async (t) => {
+  const { store, rows, suspension } = await withSuspendedAccount(t);
+  await damageRow({ store, rows }, accountTable.name, account);
+  for (const each of [suspension, new Suspension(rows)]) {
+    await each.load();
+    assert.equal(each.isSuspendedByOperator(account), true);
+  }
+});
+
+test("HSMs on the tenant's machine, and HSMs and volumes whose hosts do not confirm, are named", async (t) => {
+  const { rows, suspension: backup } = await withSuspendedAccount(t);
+  const hsms = [{ id: 'own', machine: 'machine_own' }, { id: 'silent' }, { id: 'stopped' }];
+  await overwriteRow(rows, clusterTable.name, `${account}/us-east-1/cluster`, { account, hsms });
+  const host = { status: (id: string) => (id === 'silent' ? undefined : { isSuspended: true }) };
+  assert.deepEqual(await awaitSuspendedHsms({ rows, host } as never, account, 0), {
+    onTenantMachines: ['own'],
+    unconfirmed: ['silent'],
+  });
+
+  await overwriteRow(rows, volumeTable.name, `${account}/us-east-1/vol-1`, { account, attachment: {} });
+  const volumeHost = { call: () => Promise.reject(new Error('unreachable')) };
+  const attachments = new Attachments({ rows, backup, volumeHost } as never);
+  assert.deepEqual(await attachments.disconnectAccount(account, 0), ['vol-1']);
+});
+
+test("another account's copy under the suspended account's key waits", async (t) => {
+  const { rows, clock, suspension: backup } = await withSuspendedAccount(t);
+  const payload = { account: OTHER, region: 'us-east-1', id: 'vol-1' };
+  const sourceKey = { keyArn: `arn:aws:kms:us-east-1:${account}:key/${crypto.randomUUID()}` };
+  await overwriteRow(rows, volumeTable.name, `${OTHER}/us-east-1/vol-1`, { ...payload, copy: { sourceKey } });
+  await volumeJobs({ rows, clock, backup } as never)['copy-image']?.run({ payload } as never, {} as never);
+  assert.equal(await rows.count(jobTable, 'copy-image/'), 1);
+});
+
+test('the reset of a --dev server ends the suspension of an account that it deletes', async (t) => {
+  const { rows, suspension } = await withSuspendedAccount(t);
+  await overwriteRow(rows, accountTable.name, OTHER, { id: OTHER, suspendedSince: 1 });
+  await suspension.load();
+  await reset({ rows, suspension, running: [], initialise: async () => undefined }).run(
+    {},
+    newCall({}),
+    null,
+  );
+  assert.deepEqual(suspension.suspendedByOperator, [account]);
+});
+
+test('the commands exit with code 3 if something is not stopped, or the account is still suspended', (t) => {
+  function exitCodeOf(show: () => void) {
+    const write = t.mock.method(process.stdout, 'write', () => true);
+    show();
+    write.mock.restore();
+    const { exitCode = 0 } = process;
+    process.exitCode = undefined;
+    return exitCode;
+  }
+  const suspended = { AccountId: account, SuspendedSince: '', TenantHsms: [], Unconfirmed: [] };
+  const resumed = { AccountId: account, SuspendedEarlier: false, StillSuspended: true, Overdue: [] };
+  for (const json of [false, true]) {
+    const codes = [
+      () => showSuspended(suspended, 'data', json),
+      () => showSuspended({ ...suspended, TenantHsms: ['hsm-1'] }, 'data', json),
+      () => showSuspended({ ...suspended, Unconfirmed: ['vol-1'] }, 'data', json),
+      () => showResumed(resumed, 'data', json),
+    ].map(exitCodeOf);
+    assert.deepEqual(codes, [0, 3, 3, 3]);
+  }
+});

@@ -1,0 +1,78 @@
+/**
+ * Runs `lockholm recover` against a socket with prepared answers, and records the operations that it calls.
+ */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { chownSync, existsSync, statSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { recoveryChoicePath } from '../../src/base/files/data-files.ts';
+import { registerRecover } from '../../src/cli/commands/recover/index.ts';
+import { placeOperatorSocket } from '../../src/operator/socket.ts';
+import { RECOVERY_MODE_ERROR } from '../../src/recovery/recovery-mode.ts';
+import { inThisProcess } from '../support/command-line.ts';
+
+const recoveryMode = { reason: 'It is behind.', isNode: true, forward: { repository: 'repo', point: 'ff' } };
+
+async function recover(state: 'recovery-mode' | 'serving', problems: readonly string[], ...flags: string[]) {
+  await using closing = new AsyncDisposableStack();
+  const data = await mkdtemp(join(tmpdir(), 'lockholm-steps-'));
+  closing.defer(() => rm(data, { recursive: true }));
+  if (process.geteuid?.() === 0) chownSync(data, 65_534, 65_534);
+  const answers: Record<string, object> = {
+    CheckRows: { Count: 0, Incomplete: false, Digest: '', Rows: [], LostEntries: [] },
+    CreateCheckpoint: {},
+    DescribeCustodians: { Custodians: 'null' },
+    GetStatus: { Problems: problems.map((Kind) => ({ Kind, Summary: Kind, Detail: '' })) },
+    DescribeRecovery: state === 'recovery-mode' ? { Pending: { RestoredTo: 'noon', UpToDate: true } } : {},
+  };
+  const changes: string[] = [];
+  const server = createServer(({ url = '' }, response) => {
+    const name = url.split('/').at(-1) ?? '';
+    if (!(name in answers)) changes.push(name);
+    if (state === 'recovery-mode' && !existsSync(recoveryChoicePath(data)))
+      response
+        .writeHead(503)
+        .end(JSON.stringify({ code: RECOVERY_MODE_ERROR, message: 'recovery-mode', recoveryMode }));
+    else
+      response.end(
+        JSON.stringify(
+          answers[name] ?? { SuspendedAccounts: [], SuspendedByOperator: [], UnsecuredAccounts: [] },
+        ),
+      );
+  });
+  closing.defer(() => server.close().closeAllConnections());
+  closing.defer(await placeOperatorSocket(data, (path) => once(server.listen({ path }), 'listening')));
+  const args = ['recover', '--yes', '--data', data, ...flags];
+  const { stderr } = await inThisProcess(
+    (program) => registerRecover(program, { flags: [] } as never),
+    args,
+    {},
+  );
+  if (existsSync(recoveryChoicePath(data)))
+    assert.equal(
+      statSync(recoveryChoicePath(data)).uid,
+      statSync(data).uid,
+      'the server must own what root writes',
+    );
+  assert.equal(process.geteuid?.(), process.getuid?.());
+  return { stderr, changes };
+}
+
+test('in recovery mode, --yes runs the promotion that was announced, and no other step', async () => {
+  assert.deepEqual((await recover('recovery-mode', [])).changes, ['PromoteServer']);
+  const { stderr, changes } = await recover('recovery-mode', ['CheckpointFailing']);
+  assert.match(stderr, /another step needs your decision/);
+  assert.deepEqual(changes, []);
+});
+
+test('--yes alone does not claim a disputed bucket', async () => {
+  const dispute = ['ObjectBucketDisputed'];
+  const { stderr, changes } = await recover('serving', dispute);
+  assert.match(stderr, /add --claim-bucket/);
+  assert.deepEqual(changes, []);
+  assert.deepEqual((await recover('serving', dispute, '--claim-bucket')).changes, ['ClaimStorage']);
+});

@@ -1,0 +1,19 @@
+import assert from 'node:assert/strict';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { quoteForShell } from '../../src/base/text/printable.ts';
+import { restoreCommand } from '../../src/scrub/corruption.ts';
+import { temporaryFolder } from '../support/temporary-folder.ts';
+
+test('the restore command names the settings file, if the server has one', async (t) => {
+  const folder = await temporaryFolder();
+  t.after(() => folder.remove());
+  const file = join(folder.path, 'lockholm.yaml');
+  t.mock.property(process, 'env', { ...process.env, LOCKHOLM_CONFIG: file });
+  const settings = { data: '/srv/data', backup: '/mnt/backup' };
+  const command = 'lockholm backup restore /mnt/backup --data /srv/data-restored';
+  assert.equal(restoreCommand(settings), command);
+  await writeFile(file, '');
+  assert.equal(restoreCommand(settings), `${command} --config ${quoteForShell(file)}`);
+});
