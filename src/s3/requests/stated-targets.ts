@@ -1,7 +1,10 @@
 /**
- * Determines the additional permissions that a write needs if it copies a version during a migration, or
- * restores one with `lockholm backup retrieve`. Such a write states the version's original id and date in its
- * headers (model/migration/source-version.ts).
+ * Determines the additional permission checks (*targets*) for two kinds of write. A *migration* copies an
+ * object version from another S3 service, and a *retrieval* (`lockholm backup retrieve`) restores one from
+ * the backup. Both state the version's original id and date in headers (model/migration/source-version.ts).
+ *
+ * Both need the permission `lockholm:StateObjectDate`. A retrieval also needs a token from the operator
+ * (model/migration/retrieval.ts), and the permission to read the version in its original bucket.
  */
 
 import type { Target } from '@lockholm/base/aws/call';
@@ -19,16 +22,18 @@ import { isObject, NULL_VERSION } from '../model/versions/version-rows.ts';
 import { type ConditionsOf, withObject } from './condition-keys.ts';
 
 interface Write {
+  /** The destination bucket. */
   readonly bucket: StoredBucket | undefined;
   readonly key: string;
+  /** Returns the request's values for a condition key of a policy. */
   readonly conditions: ConditionsOf;
   /** The version's tags. Undefined unless the request creates an object or starts an upload. */
   readonly tags: Tags | undefined;
 }
 
 /**
- * Returns the additional permission checks (targets), or none for an ordinary request. `target` is the check
- * for the write itself.
+ * Returns the additional targets, or none for an ordinary request. `target` is the check for the write
+ * itself. Fails with InvalidArgument for malformed retrieval headers, and AccessDenied for an invalid token.
  */
 export function migrationWriteTargets(
   head: HttpHead,
@@ -37,10 +42,10 @@ export function migrationWriteTargets(
   call: S3Call,
   s3: S3,
 ): MaybePromise<readonly Target[]> {
-  const stating = sourceVersionTargets(head, target);
-  const retrieved = stating.length > 0 && requestedRetrieval(head);
-  if (!retrieved) return stating;
-  return readTargets(retrieved, write, call, s3).then((reads) => [...stating, ...reads]);
+  const dateTargets = sourceVersionTargets(head, target);
+  const retrieved = dateTargets.length > 0 && requestedRetrieval(head);
+  if (!retrieved) return dateTargets;
+  return retrievalReadTargets(retrieved, write, call, s3).then((reads) => [...dateTargets, ...reads]);
 }
 
 /**
@@ -48,7 +53,7 @@ export function migrationWriteTargets(
  * allowed to read the version in its original bucket. Otherwise a retrieval into another bucket would bypass
  * a Deny.
  */
-async function readTargets(
+async function retrievalReadTargets(
   retrieved: Retrieved,
   { bucket, key, conditions, tags }: Write,
   call: S3Call,
@@ -59,13 +64,15 @@ async function readTargets(
   const { account } = bucket.value;
   const retrieval = await requireRetrieval(retrieved, { bucket, key }, call.time, rows);
   const resource = objectArn(retrieval.bucket, key);
-  const named = await getBucket(rows, retrieval.bucket);
-  // Use the original bucket only if this account still owns it. The name of a deleted bucket can pass to
-  // another account.
-  const from = named?.value.account === account ? named : undefined;
-  // The custody report traces copies through this resource in the audit event, even if the source bucket is
-  // gone.
-  if (named === from && retrieval.bucket !== bucket.id) call.record.resources.push(resource);
+  // The original bucket may have been deleted, and another account may have taken its name. That account's
+  // policy and tags must not apply.
+  const found = await getBucket(rows, retrieval.bucket);
+  const isForeign = found !== undefined && found.value.account !== account;
+  const original = isForeign ? undefined : found;
+  // Name the original object in the audit event, even if its bucket is gone. The custody report, which shows
+  // who can read which data, traces copies between buckets through it.
+  if (!isForeign && retrieval.bucket !== bucket.id) call.record.resources.push(resource);
+  // Only a request that creates an object or starts an upload needs the read permissions.
   if (tags === undefined) return [];
   const { version } = retrieved;
   const actions = [
@@ -77,18 +84,19 @@ async function readTargets(
     action,
     resource,
     account,
-    policy: from?.value.policy,
+    policy: original?.value.policy,
     conditions: withObject(
       conditions,
       action,
       { key, version },
-      async () => (from && (await presentTags(from, key, retrieved, s3))) ?? tags,
+      // For `s3:ExistingObjectTag`: the original's current tags, or the request's if the original is gone.
+      async () => (original && (await currentTags(original, key, retrieved, s3))) ?? tags,
     ),
   }));
 }
 
 /** Returns the tags that the version has now, or undefined if it no longer exists. */
-async function presentTags(
+async function currentTags(
   bucket: StoredBucket,
   key: string,
   { version, modified }: Retrieved,
@@ -96,6 +104,7 @@ async function presentTags(
 ): Promise<Tags | undefined> {
   const row = await findVersion(bucket, key, version ?? NULL_VERSION, s3.rows);
   if (row === undefined || !isObject(row)) return undefined;
+  // A later write can reuse the version id `null`, so compare the date too.
   if (version === undefined && row.value.modified !== modified) return undefined;
   return (await openMetadata(bucket, key, row, s3)).head.tags ?? {};
 }

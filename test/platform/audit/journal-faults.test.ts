@@ -219,13 +219,13 @@ describe('a store with authentic blocks of two branches', () => {
   it('cannot exchange a block that a node has followed', async () => {
     const links = new ForkDetector();
     await links.follow(serving(b, c), headAt(a), headAt(c));
-    assert.deepEqual([a, b, rival, c].map(links.isKnown), [true, true, false, true]);
+    assert.deepEqual([a, b, rival, c].map(links.isOnKnownBranch), [true, true, false, true]);
   });
 
   it('need not have the blocks that have expired since a node last looked', async () => {
     const links = new ForkDetector();
     await links.follow(serving(), headAt(a), { ...headAt(c), first: 2 });
-    assert(links.isKnown(c));
+    assert(links.isOnKnownBranch(c));
   });
 
   for (const [what, store, message] of [

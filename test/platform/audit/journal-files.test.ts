@@ -143,7 +143,7 @@ describe('a closed segment', () => {
   ] as const)
     it(what, async (t) => {
       const { folder, files } = await closed(t, bytes, isWriter);
-      await files.places(0);
+      await files.locations(0);
       assert.equal(existsSync(blocksPath(folder, 0, 'index')), hasIndex);
     });
 

@@ -1,10 +1,10 @@
 /**
  * Writes this node's audit events to the journal (the audit log's storage) in batches, each with a MAC. The
- * events of a call that changes the database are stored in that call's commit. Other events are grouped, and
- * stored on their own.
+ * events of a call that changes the database are stored in that call's commit. Other events are queued, and
+ * the events of concurrent calls share one write (group commit).
  */
 
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { messageOf } from '@lockholm/base/errors';
 import { assertDefined } from '@lockholm/base/ids';
 import { MIB } from '@lockholm/base/lru-cache';
@@ -23,8 +23,8 @@ import { Writer } from './writers.ts';
 const BATCH_BYTES = MIB;
 
 /**
- * Returns a database row whose existence blocks this node's appends. If that row exists, this node's MAC key
- * is being replaced, and appends are refused.
+ * Fences off a node whose MAC key is outdated. It names the database row that will exist once a rotation of
+ * the seal replaces that key. The store refuses an append if the row exists.
  */
 export type AppendFence = () => RowRef | undefined;
 
@@ -39,18 +39,19 @@ export class Appender {
   failure: JournalError | undefined;
   /** Gives this process's batches their sequence numbers. */
   writer = new Writer();
+  /** Called after each batch that has been stored. */
   readonly listeners = new Set<() => void>();
   /** The decoded form of the batches that this process has encoded. */
-  readonly own: OwnBatches = new WeakMap();
+  readonly ownBatches: OwnBatches = new WeakMap();
   readonly #parts: LogParts;
   readonly #head: () => Head;
   readonly #fence: AppendFence;
   readonly #commitDelay = new CommitDelay();
   /** The events that were already stored as part of a commit, identified by their envelope buffers. */
   readonly #committed = new WeakSet<Uint8Array>();
-  readonly #commits = new Set<Promise<unknown>>();
+  readonly #pendingCommits = new Set<Promise<unknown>>();
   readonly #queue: PendingBatch[] = [];
-  #work: Promise<void> | undefined;
+  #flushing: Promise<void> | undefined;
   #lastAppend: Promise<void> = Promise.resolve();
 
   constructor(parts: LogParts, head: () => Head, fence: AppendFence = () => undefined) {
@@ -77,7 +78,7 @@ export class Appender {
       batch.bytes += recordSize(each);
     }
     this.#commitDelay.notify(batch.events.length);
-    this.#work ??= this.#run();
+    this.#flushing ??= this.#flushQueue();
     this.#lastAppend = batch.promise;
     return batch.promise;
   }
@@ -87,31 +88,31 @@ export class Appender {
     const events = eventsOf(change);
     for (const each of events) checkEventSize(each);
     const { event: _event, copies: _copies, ...rows } = change;
-    const committing = this.#write(events, (encoded) =>
+    const committing = this.#writeBatch(events, (encoded) =>
       this.#parts.store.commit(encoded, (batch) => store.commit({ ...rows, batch })),
     );
-    this.#commits.add(committing);
-    const result = await committing.finally(() => this.#commits.delete(committing));
+    this.#pendingCommits.add(committing);
+    const result = await committing.finally(() => this.#pendingCommits.delete(committing));
     for (const { envelope } of events) this.#committed.add(envelope);
     return result;
   }
 
   /** Resolves when all earlier appends and commits have settled. */
   async settled(): Promise<void> {
-    await Promise.allSettled([this.#lastAppend, ...this.#commits]);
+    await Promise.allSettled([this.#lastAppend, ...this.#pendingCommits]);
   }
 
   /**
    * Inserts batches until none is pending. It yields first, so that events of the same event loop turn share
    * a batch.
    */
-  async #run(): Promise<void> {
-    await turn();
+  async #flushQueue(): Promise<void> {
+    await nextTurn();
     for (let batch = this.#queue[0]; batch !== undefined; batch = this.#queue[0]) {
       await this.#commitDelay.waitFor(batch.events);
       this.#queue.shift();
       try {
-        await this.#write(batch.events, (encoded) => this.#parts.store.append(encoded, this.#fence()));
+        await this.#writeBatch(batch.events, (encoded) => this.#parts.store.append(encoded, this.#fence()));
         batch.resolve();
       } catch (error) {
         this.failure = journalFailure(error);
@@ -119,10 +120,14 @@ export class Appender {
         for (const { reject } of [batch, ...this.#queue.splice(0)]) reject(this.failure);
       }
     }
-    this.#work = undefined;
+    this.#flushing = undefined;
   }
 
-  async #write<T>(events: readonly LogRecord[], send: (batch: NewBatch) => Promise<T>): Promise<T> {
+  /**
+   * Encodes the events as the writer's next batch, adds its MAC, and stores it with `send`. The outcome is
+   * recorded in the writer, whose later batches tell numbering which batches to expect (writers.ts).
+   */
+  async #writeBatch<T>(events: readonly LogRecord[], send: (batch: NewBatch) => Promise<T>): Promise<T> {
     const { id, size } = this.#head();
     if (this.writer.isIdle) this.writer = new Writer();
     const { writer } = this;
@@ -132,7 +137,7 @@ export class Appender {
     try {
       const { data, decoded } = encodeBatch(header, events, this.#parts.store.compressesBatches);
       const mac = batchMac(writer.name, writer.key, data);
-      this.own.set(data, decoded);
+      this.ownBatches.set(data, decoded);
       isSent = true;
       const result = await send({ data, mac, rawBytes: decoded.bytes });
       writer.settle(header.number, 'stored');
@@ -140,6 +145,7 @@ export class Appender {
       for (const listener of this.listeners) listener();
       return result;
     } catch (error) {
+      // After any other error, such as a lost connection, the store may have the batch.
       const isRefused = isConflict(error) || journalFailure(error).code === 'full';
       writer.settle(header.number, isSent && !isRefused ? 'unknown' : 'refused');
       throw error;

@@ -76,7 +76,7 @@ export class ForkDetector {
    * Returns false if a block is known to belong to a fork. Blocks older than the kept hashes pass, and are
    * checked only by their chain.
    */
-  readonly isKnown = ({ first, header }: HeaderRow): boolean =>
+  readonly isOnKnownBranch = ({ first, header }: HeaderRow): boolean =>
     first < this.#from || this.#hashes.get(first) === hash('sha256', header);
 }
 

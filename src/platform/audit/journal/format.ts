@@ -70,23 +70,29 @@ export interface WriterState {
   readonly time: number;
 }
 
+/** The journal's extent, and the state that numbering needs. It is stored as JSON, with a MAC. */
 export interface Head {
   readonly v: 1;
+  /** A random id. It is an input of each block's MAC, so a block of another journal is not authentic. */
   readonly id: string;
+  /** The name of the node that began the journal. */
   readonly name: string;
   /** The index of the oldest entry that is kept. */
   readonly first: number;
+  /** The index of the next entry. Expired entries count too. */
   readonly size: number;
   /** The hash of the last block's header. */
   readonly last: string;
+  /** The time of the last event. All times are in milliseconds since the epoch. */
   readonly lastTime: number;
   /** The first index of the current segment. Old entries are deleted in whole segments. */
   readonly segment: number;
+  /** When the current segment began. */
   readonly segmentTime: number;
   readonly writers: Readonly<Record<string, WriterState>>;
   /** The journal's size at the last batch of any writer whose state has been dropped. */
   readonly horizon: number;
-  /** When a forged or missing batch was last found, in milliseconds since the epoch; 0 if never. */
+  /** When a forged or missing batch was last found; 0 if never. */
   readonly tampered: number;
   /** Set while entries are being imported after a restore. */
   readonly isImporting?: true | undefined;
@@ -94,14 +100,16 @@ export interface Head {
   readonly imported?: number;
 }
 
+/** Returns the input of a block's MAC. `id` is the journal's id, and `first` is the block's first index. */
 export const blockFacts = (id: string, first: number, header: Uint8Array): MacInput =>
   macFacts('log/block', `${id}/${first}`, header);
+/** Returns the input of the head's MAC. */
 export const headFacts = (content: Uint8Array): MacInput =>
   macFacts('log/head', 'head', hash('sha256', content, 'buffer'));
 
 /**
- * Returns the input of a MAC. `table` contains a slash, which no real table does, so it cannot collide with a
- * row's input.
+ * Returns the input of a MAC. The journal uses the same MAC as database rows, so the input has a row's shape.
+ * `table` contains a slash, which no real table does, so it cannot collide with a row's input.
  */
 export const macFacts = (table: string, id: string, content: Uint8Array) => ({
   table,
@@ -132,12 +140,12 @@ export interface DecodedBatch {
 }
 
 /**
- * Returns a batch, and what `decodeBatch` would return for it, but with the facts of its events. Throws
- * RangeError if the events do not fit.
+ * Encodes a batch as `data`. `decoded` is what `decodeBatch` would return for it, but its events keep their
+ * parsed fields (`facts`). Throws RangeError if the events do not fit.
  *
- * Both results stay in memory until the batch's events get their indexes, and V8 collects the whole heap
- * whenever 32 MiB of buffers have lived that long. So they share their bytes, which are not allocated from
- * Node's pool, where a single view would keep 64 KiB alive.
+ * Both results stay in memory until the batch's events get their indexes. V8 runs a full garbage collection
+ * for every 32 MiB of such long-lived buffers, so they must be small. The two results therefore share one
+ * buffer. It is not allocated from Node's buffer pool, where a single view would keep 64 KiB alive.
  */
 export function encodeBatch(header: BatchHeader, events: readonly LogRecord[], compresses: boolean) {
   const text = JSON.stringify(header);

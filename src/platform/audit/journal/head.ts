@@ -6,7 +6,7 @@
  */
 
 import { hash } from 'node:crypto';
-import { setImmediate as turn } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { entryAccount, entryTime, isOwnEvent } from '@lockholm/audit-verifier/log/entry';
 import { DAY_MS } from '@lockholm/base/clock';
 import { randomUUID } from '@lockholm/base/crypto/random';
@@ -28,6 +28,7 @@ import type { BatchRange, BatchSource, JournalStore, NewBlock } from './store.ts
 /** A block ends at this size. With one more event of the largest size, it stays below BLOCK_MAX. */
 const BLOCK_BYTES = MIB / 2;
 
+/** What every operation on the journal needs: its storage, and the means to compute and verify MACs. */
 export interface LogParts<Store = JournalStore> {
   readonly store: Store;
   readonly authenticator: LogAuthenticator;
@@ -72,10 +73,11 @@ export async function createHead(
 /** One atomic update of the journal. */
 export interface Extension {
   readonly events?: readonly LogRecord[];
-  /** Milliseconds since the epoch. */
+  /** Milliseconds since the epoch. It has no effect without `events`. */
   readonly now: number;
   /** Whether the events begin a segment. By default they do after a day, or if the store asks for it. */
   readonly isNewSegment?: boolean | undefined;
+  /** The fields of the head to replace. */
   readonly changes?: Partial<
     Pick<Head, 'first' | 'writers' | 'horizon' | 'tampered' | 'isImporting' | 'imported'>
   >;
@@ -87,8 +89,8 @@ export interface Extension {
 }
 
 /**
- * Appends events and replaces the head. Returns undefined if the head had changed, or if the database's reply
- * was lost.
+ * Appends events as blocks, and replaces the head with a compare-and-swap on its MAC. Returns the new head,
+ * or undefined if the head had changed or the database's reply was lost.
  */
 export async function extendLog(
   { store, authenticator }: LogParts,
@@ -96,8 +98,8 @@ export async function extendLog(
   { events = [], now, changes, taken = [], refused = [], isNewSegment }: Extension,
 ): Promise<StoredHead | undefined> {
   const blocks = await buildBlocks(before, events, now);
-  const isDue = isNewSegment ?? (store.isSegmentFull || Math.abs(now - before.segmentTime) >= DAY_MS);
-  const head: Head = { ...before, ...changes, ...endOf(before, blocks, events, now, isDue) };
+  const isSegmentDue = isNewSegment ?? (store.isSegmentFull || Math.abs(now - before.segmentTime) >= DAY_MS);
+  const head: Head = { ...before, ...changes, ...advanceHead(before, blocks, events, now, isSegmentDue) };
   const content = Buffer.from(JSON.stringify(head));
   const [mac, macs] = await Promise.all([
     macOf(authenticator, headFacts(content)),
@@ -108,17 +110,18 @@ export async function extendLog(
   return (await store.extend(extension)) ? { head, mac } : undefined;
 }
 
-function endOf(
+/** Returns the fields of the head that change when these blocks are appended. */
+function advanceHead(
   head: Head,
   blocks: readonly Block[],
   events: readonly LogRecord[],
   now: number,
-  isDue: boolean,
+  isSegmentDue: boolean,
 ) {
   const block = blocks.at(-1);
   const event = events.at(-1);
   if (block === undefined || event === undefined) return {};
-  const isNewSegment = head.size === head.segment || isDue;
+  const isNewSegment = head.size === head.segment || isSegmentDue;
   return {
     size: head.size + events.length,
     last: hash('sha256', block.header),
@@ -129,6 +132,7 @@ function endOf(
 
 type Block = Omit<NewBlock, 'mac'>;
 
+/** Splits events into blocks that continue the head's hash chain. */
 async function buildBlocks(head: Head, events: readonly LogRecord[], now: number): Promise<readonly Block[]> {
   const blocks: Block[] = [];
   let start = 0;
@@ -137,8 +141,8 @@ async function buildBlocks(head: Head, events: readonly LogRecord[], now: number
   for (const [at, event] of events.entries()) {
     bytes += recordSize(event);
     if (bytes < BLOCK_BYTES && at < events.length - 1) continue;
-    // Compressing a block takes a few milliseconds, so calls get a turn between two of them.
-    if (start > 0) await turn();
+    // Compressing a block takes a few milliseconds, so yield to the event loop between blocks.
+    if (start > 0) await nextTurn();
     const block = buildBlock(head.size + start, events.slice(start, at + 1), previous, now);
     blocks.push(block);
     [start, bytes, previous] = [at + 1, 0, hash('sha256', block.header)];
@@ -146,6 +150,10 @@ async function buildBlocks(head: Head, events: readonly LogRecord[], now: number
   return blocks;
 }
 
+/**
+ * Compresses events into a block without a MAC, and records each account's range of times for searches.
+ * `first` is the index of the first event, and `previous` is the hash of the preceding block's header.
+ */
 export function buildBlock(
   first: number,
   events: readonly LogRecord[],
@@ -155,7 +163,7 @@ export function buildBlock(
   const accounts = new Map<string, [account: string, earliest: number, latest: number]>();
   let latest = now;
   let bytes = 0;
-  let hasOwn = false;
+  let hasLockholmEvent = false;
   for (const event of events) {
     const { facts } = event;
     const account = facts?.account ?? entryAccount(event);
@@ -166,7 +174,7 @@ export function buildBlock(
     else if (time > times[2]) times[2] = time;
     latest = Math.max(latest, time);
     bytes += recordSize(event);
-    hasOwn ||= facts === undefined ? isOwnEvent(event) : facts.type === 'LockholmEvent';
+    hasLockholmEvent ||= facts === undefined ? isOwnEvent(event) : facts.type === 'LockholmEvent';
   }
   const data = encodeBlock(events);
   const header: BlockHeader = {
@@ -174,7 +182,7 @@ export function buildBlock(
     digest: hash('sha256', data),
     previous,
     time: latest,
-    ...(!hasOwn && { callsOnly: true }),
+    ...(!hasLockholmEvent && { callsOnly: true }),
   };
   return {
     first,

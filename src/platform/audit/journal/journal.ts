@@ -47,38 +47,41 @@ export interface JournalOptions {
   readonly store: JournalStore;
   readonly clock: Clock;
   readonly encodeEvent: (facts: EventFacts) => EncodedEvent;
+  /** The account in whose log the journal reports tampering. */
   readonly home: EventAccount;
   readonly fence?: AppendFence;
 }
 
 /** Numbering fails after this many consecutive runs in which the journal does not grow. */
-const FRUITLESS_RUNS = 100;
+const MAX_STALLED_RUNS = 100;
 /** New events are refused once numbering has failed for this long. */
-const FAILING_MS = 5000;
+const MAX_FAILING_MS = 5000;
 
 /**
  * One node's access to the journal. Until `open` is called, the journal appears empty and refuses appends,
- * because reading and writing need an engine for the MACs.
+ * because reading and writing need an engine (the process that holds the keys) for the MACs.
  */
 export class BlockJournal implements ServerJournal {
   /** Receives an entry's index for each damaged block that `open` or a read finds. */
   readonly damage = new DamageReports<number>();
   readonly #options: JournalOptions;
   #opened: { readonly parts: LogParts; readonly reader: LogReader; readonly appender: Appender } | undefined;
-  readonly #links = new ForkDetector();
+  readonly #forks = new ForkDetector();
   readonly #recent = new RecentEntries();
+  /** The latest head that this node has verified. */
   #stored: StoredHead | undefined;
   #isClosed = false;
   #keepFrom = 0;
   /** When this node last found a loss of its own batches that the head does not record. */
-  #ownLoss = 0;
+  #ownLossAt = 0;
   /** When a read last failed on damage that has not been repaired since. */
-  #failedRead = 0;
+  #failedReadAt = 0;
   /**
-   * While the head is damaged or numbering keeps failing, new events might never be numbered, so they are
-   * refused.
+   * The error with which new events are refused. It is set while the head is damaged or numbering keeps
+   * failing, because those events might never be numbered.
    */
-  #damage: JournalError | undefined;
+  #refusal: JournalError | undefined;
+  /** When numbering began to fail, as a `performance.now` time. */
   #failingSince: number | undefined;
 
   constructor(options: JournalOptions) {
@@ -104,7 +107,7 @@ export class BlockJournal implements ServerJournal {
     parts.store.watchDamage?.(onDamage);
     this.#opened = {
       parts,
-      reader: new LogReader({ ...parts, isKnown: this.#links.isKnown, onDamage }, head),
+      reader: new LogReader({ ...parts, isOnKnownBranch: this.#forks.isOnKnownBranch, onDamage }, head),
       appender: new Appender(parts, head, this.#options.fence),
     };
   }
@@ -132,11 +135,11 @@ export class BlockJournal implements ServerJournal {
   }
   /** When a part of the journal was last found to be forged or missing, in ms since the epoch; 0 if never. */
   get tamperedAt(): number {
-    return Math.max(this.#stored?.head.tampered ?? 0, this.#ownLoss, this.#failedRead);
+    return Math.max(this.#stored?.head.tampered ?? 0, this.#ownLossAt, this.#failedReadAt);
   }
   /** Why the last append failed, until one succeeds. */
   get failure(): JournalError | undefined {
-    return this.#damage ?? this.#opened?.appender.failure;
+    return this.#refusal ?? this.#opened?.appender.failure;
   }
 
   /** This node's writer, and how many of its batches the store has acknowledged. */
@@ -147,7 +150,7 @@ export class BlockJournal implements ServerJournal {
 
   /** Clears the alert about blocks that could not be read. The next failed read raises the alert again. */
   noteRepair(): void {
-    this.#failedRead = 0;
+    this.#failedReadAt = 0;
   }
 
   /**
@@ -189,24 +192,28 @@ export class BlockJournal implements ServerJournal {
     return () => listeners.delete(listener);
   }
 
+  /** Numbers the waiting batches, so that reads include every event acknowledged before this call. */
   readonly catchUp = coalesceRuns(async () => {
     try {
-      await this.#catchUp();
-      // After recovery from damage, keep the failure until a write succeeds. The request pipeline becomes
-      // ready again only after a write, and the retries that attempt a write run only while there is a
-      // failure.
-      if (this.#damage !== undefined) this.#open.appender.failure = this.#damage;
-      [this.#damage, this.#failingSince] = [undefined, undefined];
+      await this.#numberWaitingBatches();
+      // Accept events again, but keep reporting the failure until a write succeeds. The server becomes ready
+      // only after a write, and retry-full-journal.ts attempts one only while `failure` is set.
+      if (this.#refusal !== undefined) this.#open.appender.failure = this.#refusal;
+      [this.#refusal, this.#failingSince] = [undefined, undefined];
     } catch (error) {
       const failure = this.#noteFailure(error);
-      if (failure.code === 'corrupt') this.#damage = failure;
+      if (failure.code === 'corrupt') this.#refusal = failure;
       throw failure;
     }
   });
 
-  /** Yields entries from `index`, or from `first` if that is later. */
+  /**
+   * Yields entries from `index`, or from `first` if that is later. Recent entries come from memory, and the
+   * others from the store. If entries expire during the read, it continues at the new `first`.
+   */
   async *read(index: number, filter?: ReadFilter, onGap?: () => void): AsyncGenerator<JournalEntry> {
-    const passDamage = async (at: number, error: JournalError): Promise<void> => {
+    const skipDamage = async (at: number, error: JournalError): Promise<void> => {
+      // Entries that have just expired look damaged too. The latest head tells the two cases apart.
       await this.catchUp();
       if (onGap === undefined || at < this.first) throw error;
       onGap();
@@ -218,7 +225,7 @@ export class BlockJournal implements ServerJournal {
             if (filter === undefined || (entry.facts === undefined && isOwnEvent(entry))) yield entry;
           next += run.length;
         }
-        for await (const entry of this.#open.reader.read(next, filter, onGap && passDamage)) {
+        for await (const entry of this.#open.reader.read(next, filter, onGap && skipDamage)) {
           yield entry;
           next = entry.index + 1;
         }
@@ -279,7 +286,8 @@ export class BlockJournal implements ServerJournal {
 
   /**
    * Removes the segments that are older than `retentionDays` and end before the index `needed`. `now` is
-   * capped at a day after the last entry.
+   * capped at a day after the last entry, so that a clock that jumps ahead cannot expire the log.
+   * @param announce Called with the index of the first retained entry, before anything is removed.
    */
   async expire(
     retentionDays: number,
@@ -310,13 +318,15 @@ export class BlockJournal implements ServerJournal {
     await this.#options.store.close();
   }
 
+  /** The parts that `open` has created. Throws JournalError before `open` and after `close`. */
   get #open() {
     if (this.#opened === undefined || this.#isClosed)
       throw new JournalError('closed', 'the audit log is closed');
     return this.#opened;
   }
+  /** Throws JournalError while new events are refused. */
   get #appender(): Appender {
-    if (this.#damage !== undefined) throw this.#damage;
+    if (this.#refusal !== undefined) throw this.#refusal;
     return this.#open.appender;
   }
   get #head(): Head {
@@ -325,48 +335,52 @@ export class BlockJournal implements ServerJournal {
 
   /**
    * Numbers the batches that were waiting when the call began. Later ones are left, so that this terminates
-   * under load.
+   * under load. Each run reads the head, which another node may have advanced, and numbers one page of
+   * batches.
    */
-  async #catchUp(): Promise<void> {
+  async #numberWaitingBatches(): Promise<void> {
     const { parts, appender } = this.#open;
     const { clock } = this.#options;
     const { name, acknowledged, isIdle } = appender.writer;
     let newest: bigint | undefined;
     this.#recent.evict();
-    for (let fruitless = 0; ; ) {
+    for (let stalledRuns = 0; ; ) {
       const { waiting, ...stored } = await readHead(parts, this.#stored);
-      fruitless = stored.head.size > this.size ? 0 : fruitless + 1;
-      await this.#accept(stored);
+      stalledRuns = stored.head.size > this.size ? 0 : stalledRuns + 1;
+      await this.#adoptHead(stored);
       newest ??= waiting?.[1];
       if (waiting === undefined || newest === undefined || waiting[0] > newest) break;
-      if (fruitless > FRUITLESS_RUNS)
+      if (stalledRuns > MAX_STALLED_RUNS)
         throw new JournalError('unavailable', 'The audit log has too many batches that are not authentic.');
-      const run = { range: [waiting[0], newest] as const, now: clock.now(), own: appender.own };
-      const numbered = await numberBatches(parts, stored, { ...run, alarm: this.#alarm }).catch(
-        this.#numberingFailed,
-      );
+      const run = { range: [waiting[0], newest] as const, now: clock.now(), own: appender.ownBatches };
+      const numbered = await numberBatches(parts, stored, {
+        ...run,
+        tamperingEvent: this.#tamperingEvent,
+      }).catch(this.#onNumberingError);
       if (numbered === undefined || numbered.events.length === 0) continue;
-      await this.#accept(numbered.stored);
+      await this.#adoptHead(numbered.stored);
       if (numbered.hasOwnBatch) this.#recent.add(stored.head.size, numbered.events);
-      fruitless = 0;
+      stalledRuns = 0;
     }
-    // Check for this node's own lost batches. If all of them were removed, no later batch reveals that to
-    // another node.
-    if (!isIdle && (this.#head.writers[name]?.next ?? 0) <= acknowledged) this.#ownLoss = clock.now();
+    // Numbering detects a removed batch from its writer's next batch, so only the writer can detect the
+    // removal of its last one. An idle writer cannot, because the head may have dropped its state.
+    const lacksLastBatch = (this.#head.writers[name]?.next ?? 0) <= acknowledged;
+    if (!isIdle && lacksLastBatch) this.#ownLossAt = clock.now();
   }
 
-  readonly #numberingFailed = (error: unknown): never => {
+  readonly #onNumberingError = (error: unknown): never => {
     this.#failingSince ??= performance.now();
-    if (performance.now() - this.#failingSince >= FAILING_MS) this.#damage = journalFailure(error);
+    if (performance.now() - this.#failingSince >= MAX_FAILING_MS) this.#refusal = journalFailure(error);
     throw error;
   };
 
-  async #accept(stored: StoredHead): Promise<void> {
-    await this.#links.follow(this.#options.store, this.#head, stored.head);
+  /** Makes `stored` the current head. Rejects with JournalError unless it continues the previous one. */
+  async #adoptHead(stored: StoredHead): Promise<void> {
+    await this.#forks.follow(this.#options.store, this.#head, stored.head);
     this.#stored = stored;
   }
 
-  readonly #alarm = (found: Tampering): EncodedEvent => {
+  readonly #tamperingEvent = (found: Tampering): EncodedEvent => {
     const { encodeEvent, home, clock } = this.#options;
     return encodeEvent(lockholmEvent(JOURNAL_TAMPERED, home, clock.now(), { ...found }));
   };
@@ -385,7 +399,7 @@ export class BlockJournal implements ServerJournal {
 
   #noteFailure(error: unknown): JournalError {
     const failure = journalFailure(error);
-    if (failure.code === 'corrupt') this.#failedRead = this.#options.clock.now();
+    if (failure.code === 'corrupt') this.#failedReadAt = this.#options.clock.now();
     return failure;
   }
 }

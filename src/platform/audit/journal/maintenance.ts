@@ -17,6 +17,7 @@ import type { HeaderRow } from './store.ts';
  */
 const PAGE = 10_000;
 const REPORT_EVERY = 100_000;
+/** How often to try replacing the head, which other nodes may replace first. */
 const TRIES = 10;
 
 /**
@@ -35,17 +36,20 @@ export async function expireSegments(
   let stored = await readHead(parts);
   let { first } = stored.head;
   const segments = await reader.segments();
+  // Advance `first` to the start of each segment whose predecessor has expired.
   for (const segment of segments) {
     if (segment <= first) continue;
     if (segment > Math.min(needed, stored.head.segment)) break;
-    // The list of segments has no MAC, so the age comes from a verified block.
-    // If the last block is damaged, the next one is no older.
-    if ((await reader.headerAt(segment - 1).catch(() => reader.headerAt(segment))).time >= before) break;
+    // The list of segments has no MAC, so the predecessor's age comes from its last block, which is verified.
+    // If that block is damaged, use the next one, which is no older.
+    const lastBlock = await reader.headerAt(segment - 1).catch(() => reader.headerAt(segment));
+    if (lastBlock.time >= before) break;
     first = segment;
   }
   if (stored.head.first < first) await announce?.(first);
   for (let tries = 0; tries < TRIES && stored.head.first < first; tries += 1)
     stored = (await extendLog(parts, stored, { now: 0, changes: { first } })) ?? (await readHead(parts));
+  // Drop the segments that the head excludes, also those that an earlier call has left.
   for (const [i, segment] of segments.entries())
     if ((segments[i + 1] ?? Number.POSITIVE_INFINITY) <= stored.head.first)
       await parts.store.dropSegment(segment);
@@ -57,8 +61,8 @@ export async function expireSegments(
  */
 export async function replaceLogMacs(parts: LogParts, progress: (blocks: number) => void) {
   const { store, authenticator } = parts;
-  // Replace the head's MAC first. A node that has only the former key then cannot add new batches of events
-  // to the log, where it would refuse them as forged.
+  // Replace the head's MAC first, with an update that changes nothing else. A node that has only the former
+  // key then cannot verify the head, so it cannot process new batches of events and refuse them as forged.
   let stored: StoredHead | undefined;
   for (let tries = 0; tries < TRIES && stored === undefined; tries += 1)
     stored = await extendLog(parts, await readHead(parts), { now: 0 });
@@ -70,10 +74,10 @@ export async function replaceLogMacs(parts: LogParts, progress: (blocks: number)
   for (const segment of await store.segments())
     for (let after: number | undefined = -1; after !== undefined; ) {
       const rows: readonly HeaderRow[] = await store.headersAfter(segment, after, PAGE);
-      const facts = rows.map(({ first, header, mac }) => ({ ...blockFacts(id, first, header), mac }));
+      const inputs = rows.map(({ first, header, mac }) => ({ ...blockFacts(id, first, header), mac }));
       const [valid, macs] = await Promise.all([
-        authenticator.verify(facts),
-        authenticator.authenticate(facts),
+        authenticator.verify(inputs),
+        authenticator.authenticate(inputs),
       ]);
       const renewed = rows.map(({ first }, i) => ({ first, mac: assertDefined(macs[i], 'MAC') }));
       await store.replaceMacs(

@@ -24,10 +24,11 @@ export interface Tampering {
   readonly missing: number;
 }
 
+/** The result of checking one page of waiting batches. */
 export interface FilteredPage {
   /** The events that the log does not have yet, in order. */
   readonly events: LogRecord[];
-  /** The ids of all batches that were processed. */
+  /** The ids of all batches that were processed, including the repeated and the refused ones. */
   readonly taken: bigint[];
   /** The ids of the batches that are forged or may be replays. */
   readonly refused: bigint[];
@@ -35,7 +36,10 @@ export interface FilteredPage {
   hasOwnBatch: boolean;
 }
 
-/** Reads the first batches of a range, and leaves out those that are forged or repeated. */
+/**
+ * Reads the first batches of a range, and returns the events of those that are authentic and new. It updates
+ * `writers`, and changes nothing in the store.
+ */
 export async function filterBatches(
   { store, authenticator }: LogParts<BatchSource>,
   head: Head,
@@ -44,10 +48,15 @@ export async function filterBatches(
   own?: OwnBatches,
 ): Promise<FilteredPage> {
   const rows = await store.readBatches(range);
-  const others = rows.filter(({ data }) => !own?.has(data));
-  const valid = await verifyBatches(authenticator, head.id, others);
-  const forged = new Set(others.filter((_, i) => !valid[i]));
-  const page: FilteredPage = { events: [], taken: [], refused: [], hasOwnBatch: others.length < rows.length };
+  const unverified = rows.filter(({ data }) => !own?.has(data));
+  const valid = await verifyBatches(authenticator, head.id, unverified);
+  const forged = new Set(unverified.filter((_, i) => !valid[i]));
+  const page: FilteredPage = {
+    events: [],
+    taken: [],
+    refused: [],
+    hasOwnBatch: unverified.length < rows.length,
+  };
   let bytes = 0;
   for (const row of rows) {
     const { id, data } = row;
@@ -67,15 +76,18 @@ export interface Numbering {
   /** Milliseconds since the epoch. */
   readonly now: number;
   readonly own: OwnBatches;
-  /** Encodes the event about tampering. */
-  readonly alarm: (found: Tampering) => LogRecord;
+  /** Encodes the event `JournalTampered`, which is appended after the page's events. */
+  readonly tamperingEvent: (found: Tampering) => LogRecord;
 }
 
-/** Numbers the first batches of a range, and returns them. Returns undefined if another node was faster. */
+/**
+ * Numbers the first batches of a range, and returns their events and the new head. Returns undefined if
+ * another node was faster, or if the database's reply was lost. The caller then reads the head again.
+ */
 export async function numberBatches(
   parts: LogParts,
   stored: StoredHead,
-  { range, now, own, alarm }: Numbering,
+  { range, now, own, tamperingEvent }: Numbering,
 ): Promise<(FilteredPage & { readonly stored: StoredHead }) | undefined> {
   const writers = new WriterStates(stored.head);
   const page = await filterBatches(parts, stored.head, writers, range, own);
@@ -83,9 +95,10 @@ export async function numberBatches(
   if (taken.length === 0) return undefined;
   const found = { forged: refused.length, missing: writers.missing };
   const isTampered = found.forged + found.missing > 0;
-  if (isTampered) events.push(alarm(found));
+  if (isTampered) events.push(tamperingEvent(found));
+  const isLastPage = taken.at(-1) === range[1];
   const changes = {
-    ...writers.finish(stored.head.size + events.length, now, taken.at(-1) === range[1]),
+    ...writers.finish(stored.head.size + events.length, now, isLastPage),
     ...(isTampered && { tampered: now }),
   };
   const extended = await extendLog(parts, stored, { events, now, changes, taken, refused });

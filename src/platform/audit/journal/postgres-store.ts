@@ -5,6 +5,9 @@
  * New events are stored as *batches*. *Numbering* later gives them indexes, and moves them into compressed
  * *blocks*. Blocks are grouped into *segments*, which expire as a whole. The *head* is the row that records
  * the log's extent.
+ *
+ * The SQL functions are in database/postgres/migrations/. `require_primary()` fails on a standby, whose rows
+ * may be outdated. Indexes are cast to `float8`, so that they arrive as numbers instead of strings.
  */
 
 import { randomBelow } from '@lockholm/base/crypto/random';
@@ -43,15 +46,19 @@ const bounded = (column: string, bytes: number): string =>
 const MAC_COLUMN = bounded('mac', 64);
 
 /**
- * The statement that stores a batch. It takes an advisory lock that is private to this node. No timeout ends
- * a commit's wait for a synchronous standby, so each retry would otherwise leave another session behind. With
- * the lock, a retry waits for its predecessor instead, and that wait has a timeout.
+ * The statement that stores a batch. `require_opening` fails until this node has checked that the latest
+ * failover lost no commits (database/postgres/gate.ts).
+ *
+ * The statement takes an advisory lock that is private to this node. No timeout ends a commit's wait for a
+ * synchronous standby, so each retry would otherwise leave another session behind. With the lock, a retry
+ * waits for its predecessor instead, and that wait has a timeout.
  */
 const APPEND = prepare(`SELECT lockholm.log_append($1, $2, $3, $4)
   FROM pg_advisory_xact_lock($6::bigint) WHERE lockholm.require_opening($5)`);
 const HEAD = `SELECT ${bounded('content', HEAD_MAX)}, ${MAC_COLUMN},
   (SELECT min(id) FROM lockholm.log_batch) AS oldest, (SELECT max(id) FROM lockholm.log_batch) AS newest
   FROM lockholm.log_head WHERE lockholm.require_primary()`;
+/** Selects a page of the batches with ids from $1 to $2. `before` is the running total of their bytes. */
 const BATCHES = `SELECT id, ${MAC_COLUMN}, ${bounded('data', BATCH_MAX)} FROM (
     SELECT *, sum(octet_length(data)) OVER (ORDER BY id) - octet_length(data) AS before
     FROM (SELECT * FROM lockholm.log_batch WHERE id BETWEEN $1 AND $2 ORDER BY id LIMIT ${PAGE_BATCHES}) AS page
@@ -73,22 +80,28 @@ const partitionOf = (parent: PartitionedTable, segment: number) => `lockholm."${
 /** The condition on `segment` lets PostgreSQL use the primary key. */
 const inSegment = (segment: number) =>
   `FROM ${partitionOf('log_block', segment)} b WHERE lockholm.require_primary() AND segment = $1`;
-const containing = (segment: number) => `(SELECT max(first) ${inSegment(segment)} AND first <= $2)`;
+/** Selects the first index of the last block that begins at or before the index $2. */
+const blockContaining = (segment: number) => `(SELECT max(first) ${inSegment(segment)} AND first <= $2)`;
+/** Selects a page of blocks from that block on. `data` is the SQL expression for their data. */
 const blockPage = (segment: number, data: string) => `SELECT ${COLUMNS} FROM (
     SELECT *, sum(octet_length(data)) OVER (ORDER BY first) - octet_length(data) AS before
     FROM (SELECT first, header, mac, ${data} AS data ${inSegment(segment)}
-      AND first >= ${containing(segment)} ORDER BY first LIMIT ${BLOCK_PAGE.blocks}) AS page
+      AND first >= ${blockContaining(segment)} ORDER BY first LIMIT ${BLOCK_PAGE.blocks}) AS page
   ) AS sized WHERE before < ${BLOCK_PAGE.bytes} ORDER BY sized.first`;
 /**
  * Omits the data of blocks that contain only API calls. This only saves bandwidth: the reader decides from
  * the verified header whether it needs the data.
  */
-const OWN_DATA = `CASE WHEN position('"callsOnly"' IN header) = 0 THEN data ELSE '' END`;
-const indexPage = (segment: number, order: 'ASC' | 'DESC') => `
+const DATA_UNLESS_CALLS_ONLY = `CASE WHEN position('"callsOnly"' IN header) = 0 THEN data ELSE '' END`;
+/**
+ * Examines a page of the blocks of the account $4, between the indexes $2 and $3. `found` lists those whose
+ * events overlap the times from $5 to $6, and `last` is the last block that was examined.
+ */
+const accountIndexPage = (segment: number, order: 'ASC' | 'DESC') => `
   SELECT count(*)::int, ${order === 'ASC' ? 'max' : 'min'}(first)::float8 AS last,
     array_agg(first::float8 ORDER BY first ${order}) FILTER (WHERE latest >= $5::float8 AND earliest <= $6::float8) AS found
   FROM (SELECT * FROM ${partitionOf('log_account', segment)}
-    WHERE segment = $1 AND account = $4 AND first >= coalesce(${containing(segment)}, $2) AND first < $3
+    WHERE segment = $1 AND account = $4 AND first >= coalesce(${blockContaining(segment)}, $2) AND first < $3
     ORDER BY first ${order} LIMIT ${INDEX_ROWS}) AS page`;
 
 /** The read operations. They work on the connection pool or inside a transaction. */
@@ -118,10 +131,11 @@ class Reads implements BatchSource, BlockSource {
   }
 
   blocksFrom(segment: number, index: number, filter?: ReadFilter) {
-    return this.querySegment<BlockRow>(segment, blockPage(segment, filter ? OWN_DATA : 'data'), [
+    return this.querySegment<BlockRow>(
       segment,
-      index,
-    ]);
+      blockPage(segment, filter ? DATA_UNLESS_CALLS_ONLY : 'data'),
+      [segment, index],
+    );
   }
 
   blocksAt(segment: number, firsts: readonly number[]) {
@@ -130,7 +144,7 @@ class Reads implements BatchSource, BlockSource {
   }
 
   async headerAt(segment: number, index: number) {
-    const sql = `SELECT ${HEADER_COLUMNS} ${inSegment(segment)} AND first = ${containing(segment)}`;
+    const sql = `SELECT ${HEADER_COLUMNS} ${inSegment(segment)} AND first = ${blockContaining(segment)}`;
     return (await this.querySegment<HeaderRow>(segment, sql, [segment, index]))[0];
   }
 
@@ -139,7 +153,7 @@ class Reads implements BatchSource, BlockSource {
     const values = [segment, from, to, account, since, until];
     const [page] = await this.querySegment<Page>(
       segment,
-      indexPage(segment, newestFirst ? 'DESC' : 'ASC'),
+      accountIndexPage(segment, newestFirst ? 'DESC' : 'ASC'),
       values,
       ['log_block', 'log_account'],
     );
@@ -194,7 +208,7 @@ export class PostgresJournalStore extends Reads implements JournalStore {
   readonly isSegmentFull = false;
   readonly #rows: Pick<PostgresStore, 'database' | 'gate' | 'readSnapshot'>;
   readonly #sent = new SentBatches();
-  readonly #lock = 2 ** 32 + randomBelow(2 ** 48 - 2 ** 32);
+  readonly #appendLockKey = 2 ** 32 + randomBelow(2 ** 48 - 2 ** 32);
 
   /** If `transaction` is given, the journal is read and extended in that transaction. */
   constructor(rows: Pick<PostgresStore, 'database' | 'gate' | 'readSnapshot'>, transaction?: Queryable) {
@@ -227,7 +241,7 @@ export class PostgresJournalStore extends Reads implements JournalStore {
       fence?.table,
       fence?.id,
       gate.opening,
-      this.#lock,
+      this.#appendLockKey,
     ]);
   }
 

@@ -36,7 +36,7 @@ export interface ReadOptions {
   readonly isNumbered?: boolean;
 }
 
-/** A view of the files. It shows the audit log as it was at the last `refresh`. */
+/** A view of the files. It shows the audit log as it was when the head was last read. */
 export class JournalFiles {
   readonly #folder: string;
   readonly #files: SegmentFiles;

@@ -3,6 +3,9 @@
  * blocks are grouped into *segments*, which expire as a whole. The *head* records the log's extent. The
  * reader verifies each block's MAC, its digest and, in a sequential read, its link to the previous block. A
  * missing block is an error.
+ *
+ * One kind of block has no MAC (`isLost`): `lockholm audit repair` replaces entries that cannot be recovered
+ * with *placeholders*, which are `EntryLost` events. Such a block may contain nothing else.
  */
 import { hash } from 'node:crypto';
 import { entryAccount, entryTime, isLostEntry } from '@lockholm/audit-verifier/log/entry';
@@ -28,7 +31,7 @@ interface ReaderParts {
   readonly store: BlockSource;
   readonly authenticator: Pick<RowAuthenticator, 'verify'>;
   /** Returns false for a block that is known to belong to a fork of the log. */
-  readonly isKnown?: (row: HeaderRow) => boolean;
+  readonly isOnKnownBranch?: (row: HeaderRow) => boolean;
   /** Called with an entry's index for each block that is found damaged or missing. */
   readonly onDamage?: (index: number) => void;
 }
@@ -69,10 +72,11 @@ export class LogReader {
   async *read(index: number, filter?: ReadFilter, onGap?: GapListener): AsyncGenerator<JournalEntry> {
     for (let next = index; ; next = await this.#findBlockAfter(next))
       try {
-        for await (const { segment, row } of this.#chain(next, filter)) {
+        for await (const { segment, row } of this.#verifiedChain(next, filter)) {
           const { callsOnly, count } = headerOf(row);
-          if (row.isLost || !(filter && callsOnly))
-            yield* this.#entriesOf(segment, row).slice(next - row.first);
+          // The filter selects Lockholm's own events. A header without a MAC cannot prove that it has none.
+          const isFilteredOut = filter !== undefined && callsOnly && !row.isLost;
+          if (!isFilteredOut) yield* this.#entriesOf(segment, row).slice(next - row.first);
           next = row.first + count;
         }
         return;
@@ -87,6 +91,7 @@ export class LogReader {
    * the gap.
    */
   async #findBlockAfter(index: number): Promise<number> {
+    // Only the blocks' first indexes are needed, and the filter lets the store omit most of their data.
     const page = await this.#parts.store.blocksFrom(await this.#segmentOf(index), index, 'own');
     const starts = [...page.map(({ first }) => first), ...(await this.segments())];
     return Math.min(this.#head().size, ...starts.filter((first) => first > index));
@@ -97,7 +102,7 @@ export class LogReader {
    * expired.
    */
   async *readBlocks(index: number): AsyncGenerator<JournalBlock> {
-    for await (const { segment, row } of this.#chain(index)) {
+    for await (const { segment, row } of this.#verifiedChain(index)) {
       const { digest, count } = headerOf(row);
       // `#entriesOf` throws if the block was changed, or if a placeholder block contains anything but lost
       // entries.
@@ -109,7 +114,10 @@ export class LogReader {
   /**
    * Yields blocks whose headers are authentic, and follow one another. Their data is not checked yet.
    */
-  async *#chain(index: number, filter?: ReadFilter): AsyncGenerator<{ segment: number; row: BlockRow }> {
+  async *#verifiedChain(
+    index: number,
+    filter?: ReadFilter,
+  ): AsyncGenerator<{ segment: number; row: BlockRow }> {
     let cursor: Cursor = { next: index, previous: undefined };
     while (cursor.next < this.#head().size) {
       const segment = await this.#segmentOf(cursor.next);
@@ -139,20 +147,21 @@ export class LogReader {
     const link = hash('sha256', row.header);
     const followsPrevious = previous === undefined || previous === header.previous;
     const agreesWithHead = end !== head.size || link === head.last;
-    if (!followsPrevious || !agreesWithHead || this.#parts.isKnown?.(row) === false)
+    if (!followsPrevious || !agreesWithHead || this.#parts.isOnKnownBranch?.(row) === false)
       throw this.#damaged(`entry ${next} belongs to another history`, segment, next);
     return { next: end, previous: link };
   }
 
+  /** Yields an account's entries in a range. A step without an entry reports how far the search has come. */
   async *readAccount(range: AccountRange): AsyncGenerator<AccountStep> {
     const { first, size } = this.#head();
     const segments = await this.segments();
-    const parts = segments.map((segment, i) => ({
+    const ranges = segments.map((segment, i) => ({
       segment,
       from: Math.max(range.from, segment, first),
       to: Math.min(range.to, segments[i + 1] ?? size, size),
     }));
-    for (const { segment, from, to } of range.newestFirst ? parts.reverse() : parts)
+    for (const { segment, from, to } of range.newestFirst ? ranges.reverse() : ranges)
       if (from < to) yield* this.#searchSegment(segment, { ...range, from, to });
   }
 
@@ -166,7 +175,7 @@ export class LogReader {
     return { ...headerOf(row), first: row.first };
   }
 
-  /** Returns an index before which all events are older than `time`. */
+  /** Returns an index before which all events are older than `time`, by binary search over the blocks. */
   async indexBefore(time: number): Promise<number> {
     let { first: low, size: high } = this.#head();
     while (low < high) {
@@ -177,6 +186,7 @@ export class LogReader {
     return low;
   }
 
+  /** Searches the store's index of accounts page by page, and reports the progress after each page. */
   async *#searchSegment(segment: number, range: AccountRange): AsyncGenerator<AccountStep> {
     const { newestFirst } = range;
     for (let { from, to } = range; from < to; ) {
@@ -229,11 +239,12 @@ export class LogReader {
   async #findForged<T extends HeaderRow>(rows: readonly T[]): Promise<T | undefined> {
     const { id } = this.#head();
     const signed = rows.filter(({ isLost }) => !isLost);
-    const facts = signed.map(({ first, header, mac }) => ({ ...blockFacts(id, first, header), mac }));
-    const valid = await this.#parts.authenticator.verify(facts);
+    const inputs = signed.map(({ first, header, mac }) => ({ ...blockFacts(id, first, header), mac }));
+    const valid = await this.#parts.authenticator.verify(inputs);
     return signed.find((_, i) => !valid[i]);
   }
 
+  /** Reports the damage at `index` to `onDamage`, and returns the error to throw. */
   #damaged(what: string, segment: number, index: number): JournalError {
     this.#parts.onDamage?.(index);
     return this.#parts.store.damaged(what, segment);

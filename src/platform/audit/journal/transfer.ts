@@ -13,9 +13,11 @@ import { type LogRecord, recordSize } from './format.ts';
 import { createHead, type Extension, extendLog, type LogParts, readHead, type StoredHead } from './head.ts';
 import { type FilteredPage, filterBatches } from './numbering.ts';
 import { LogReader } from './reader.ts';
-import type { JournalReadSnapshot } from './store.ts';
+import type { BatchRange, JournalReadSnapshot } from './store.ts';
 import { WriterStates } from './writers.ts';
 
+const EMPTY_RANGE: BatchRange = [1n, 0n];
+/** An import appends about this many bytes of events in each atomic update. */
 const CHUNK_BYTES = 4 * MIB;
 
 /** The journal as it is in one read snapshot of the database. */
@@ -32,11 +34,9 @@ export interface LogSnapshot {
   readonly stored: StoredHead;
   /** The events that have no index yet, without duplicates. The snapshot's rows may depend on them. */
   readonly unnumbered: readonly LogRecord[];
-  /**
-   * The ids of the batches of those events. `writers` has the states of the processes that store batches, as
-   * they will be after those batches are numbered.
-   */
+  /** The ids of all waiting batches. */
   readonly taken: readonly bigint[];
+  /** The states of the processes that store batches, as they will be after those batches are numbered. */
   readonly writers: WriterStates;
 }
 
@@ -47,7 +47,7 @@ export async function snapshotLog(parts: LogParts<JournalReadSnapshot['journal']
   const reader = new LogReader(parts, () => head);
   const writers = new WriterStates(head);
   const pages: FilteredPage[] = [];
-  for (let [from, newest] = waiting ?? [1n, 0n]; from <= newest; ) {
+  for (let [from, newest] = waiting ?? EMPTY_RANGE; from <= newest; ) {
     const page = await filterBatches(parts, head, writers, [from, newest]);
     pages.push(page);
     from = (page.taken.at(-1) ?? newest) + 1n;
@@ -81,23 +81,24 @@ export async function importLog(parts: LogParts, log: ImportedLog): Promise<void
   await createHead(parts, { name: log.name, first: log.first, isImporting: true });
   let stored: StoredHead = await readHead(parts);
   if (!stored.head.isImporting) return;
-  const starts = new Set(log.segments);
+  const segmentStarts = new Set(log.segments);
   let events: LogRecord[] = [];
   let bytes = 0;
   let now = 0;
   const flush = async (changes: Extension['changes'] = {}) => {
-    const isNewSegment = starts.has(stored.head.size);
+    const isNewSegment = segmentStarts.has(stored.head.size);
     const extended = await extendLog(parts, stored, { events, now, isNewSegment, changes });
     if (extended === undefined)
       throw new JournalError('unavailable', 'Another process is writing the audit log.');
     [stored, events, bytes] = [extended, [], 0];
   };
   for await (const entry of log.entries) {
+    // Skip the entries that an interrupted import has stored.
     if (entry.index < stored.head.size) continue;
     const expected = stored.head.size + events.length;
     if (entry.index !== expected)
       throw new JournalError('corrupt', `Entry ${expected} is missing from the audit log that is imported.`);
-    if (bytes >= CHUNK_BYTES || (bytes > 0 && starts.has(expected))) await flush();
+    if (bytes >= CHUNK_BYTES || (bytes > 0 && segmentStarts.has(expected))) await flush();
     // Use the events' own times instead of the clock, so that the import does not restart their retention
     // period.
     now = bytes === 0 ? entryTime(entry) : Math.max(now, entryTime(entry));
@@ -105,5 +106,6 @@ export async function importLog(parts: LogParts, log: ImportedLog): Promise<void
     bytes += recordSize(entry);
   }
   await flush();
+  // Mark the import as complete, now that the head has its final size.
   await flush({ isImporting: undefined, imported: stored.head.size });
 }

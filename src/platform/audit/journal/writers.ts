@@ -14,6 +14,7 @@ import { randomBytes } from '@lockholm/base/crypto/random';
 import type { BatchHeader, Head, WriterState } from './format.ts';
 
 const HOUR_MS = 3_600_000;
+/** The head always keeps the states of this many latest writers. Others are dropped after an idle day. */
 const KEEP_WRITERS = 32;
 
 /** The result of storing a batch. With `unknown`, the batch may have been stored, or may still be. */
@@ -22,17 +23,17 @@ export type Outcome = 'stored' | 'refused' | 'unknown';
 /** Assigns sequence numbers to the batches of one process, and tracks their outcomes. */
 export class Writer {
   readonly name = randomBytes(12).toString('base64url');
-  /** The key of its MACs, once an engine has derived it. */
+  /** The key of its MACs, once it has been derived (batch-mac.ts). */
   key: KeyObject | undefined;
   /** The highest number that the store has acknowledged, or -1. */
   acknowledged = -1;
   #next = 0;
   #stored = 0;
   #lastUse = performance.now();
-  /** The numbers that may still arrive. */
-  readonly #open = new Set<number>();
+  /** The numbers of the batches that may still arrive in the store. A batch's header lists them as `open`. */
+  readonly #inFlight = new Set<number>();
   /** The numbers whose outcome is unknown, each with the time until which it may still arrive. */
-  readonly #unknown = new Map<number, number>();
+  readonly #unknownUntil = new Map<number, number>();
 
   /**
    * Whether the writer has been idle for an hour. It MUST then be replaced, because the state of an idle
@@ -52,20 +53,21 @@ export class Writer {
    * call `settle` with the batch's number.
    */
   begin(base: number): BatchHeader {
-    for (const [number, until] of this.#unknown)
+    for (const [number, until] of this.#unknownUntil)
       if (until < performance.now()) {
-        this.#unknown.delete(number);
-        this.#open.delete(number);
+        this.#unknownUntil.delete(number);
+        this.#inFlight.delete(number);
       }
     const number = this.#next++;
-    const open = [...this.#open];
-    this.#open.add(number);
+    const open = [...this.#inFlight];
+    this.#inFlight.add(number);
     return { v: 1, writer: this.name, number, stored: this.#stored, open, base };
   }
 
+  /** Records a batch's outcome. If that is `unknown`, the batch counts as in flight for another hour. */
   settle(number: number, outcome: Outcome): void {
-    if (outcome === 'unknown') this.#unknown.set(number, performance.now() + HOUR_MS);
-    else this.#open.delete(number);
+    if (outcome === 'unknown') this.#unknownUntil.set(number, performance.now() + HOUR_MS);
+    else this.#inFlight.delete(number);
     if (outcome !== 'stored') return;
     this.#stored += 1;
     this.#lastUse = performance.now();
@@ -81,6 +83,7 @@ export class WriterStates {
   missing = 0;
   readonly #head: Head;
   readonly #writers: Map<string, WriterState>;
+  /** The writers that have a new batch in this run. */
   readonly #active = new Set<string>();
 
   constructor(head: Head) {
@@ -94,9 +97,12 @@ export class WriterStates {
   }
 
   /**
-   * Classifies a batch, and records it if it is new. A batch is `stale` if it may be a replay from a writer
-   * whose state was removed: its writer is unknown, and its `base` is below `horizon`, the size of the log at
-   * the last batch of any removed writer.
+   * Classifies a batch. If it is `new`, updates its writer's state and `missing`.
+   *
+   * - `new`: its number is the writer's highest so far, or the batch was in flight and has arrived late.
+   * - `repeated`: any other number of that writer. The batch is a replay or a retry.
+   * - `stale`: it may be a replay from a writer whose state was dropped. Its writer is unknown, and it was
+   *   written (`base`) before the log reached the last batch of a dropped writer (`horizon`).
    */
   admit(batch: BatchHeader): 'new' | 'repeated' | 'stale' {
     const known = this.#writers.get(batch.writer);
@@ -104,12 +110,12 @@ export class WriterStates {
     const state = known ?? NEW_WRITER;
     const awaited = new Set(state.open);
     if (batch.number >= state.next) {
+      // Of the batches that the writer lists as in flight, these have not arrived yet.
       const open = batch.open.filter((number) => number >= state.next || awaited.has(number));
-      // The writer counts only acknowledged batches. Add those that it lists as in flight, but that have
-      // already arrived.
-      const stored = batch.stored + batch.open.length - open.length;
-      this.missing += Math.max(0, stored - state.stored);
-      this.#writers.set(batch.writer, { ...state, next: batch.number + 1, open, stored: stored + 1 });
+      // The others have arrived, and so should every batch that the writer counts as acknowledged.
+      const expected = batch.stored + batch.open.length - open.length;
+      this.missing += Math.max(0, expected - state.stored);
+      this.#writers.set(batch.writer, { ...state, next: batch.number + 1, open, stored: expected + 1 });
     } else if (awaited.delete(batch.number)) {
       this.#writers.set(batch.writer, { ...state, open: [...awaited], stored: state.stored + 1 });
     } else return 'repeated';
@@ -118,19 +124,20 @@ export class WriterStates {
   }
 
   /**
-   * Returns the fields for the next head. Set `mayForget` only if no batch is left waiting: it allows idle
-   * writers to be dropped.
+   * Returns the writers' states for the next head, at the log's new `size` and the current `time`.
+   * `mayDropIdle` allows the states of idle writers to be dropped. Set it only if no batch is left waiting,
+   * because a dropped writer's batch would count as `stale`.
    */
-  finish(size: number, time: number, mayForget: boolean): Pick<Head, 'writers' | 'horizon'> {
+  finish(size: number, time: number, mayDropIdle: boolean): Pick<Head, 'writers' | 'horizon'> {
     const all = [...this.#writers]
       .map(([name, state]) => [name, this.#active.has(name) ? { ...state, size, time } : state] as const)
       .sort(([, a], [, b]) => b.size - a.size);
-    const forgotten = new Map(
-      all.slice(KEEP_WRITERS).filter(([, state]) => mayForget && state.time < time - DAY_MS),
+    const dropped = new Map(
+      all.slice(KEEP_WRITERS).filter(([, state]) => mayDropIdle && state.time < time - DAY_MS),
     );
     return {
-      writers: Object.fromEntries(all.filter(([name]) => !forgotten.has(name))),
-      horizon: forgotten.values().reduce((most, state) => Math.max(most, state.size), this.#head.horizon),
+      writers: Object.fromEntries(all.filter(([name]) => !dropped.has(name))),
+      horizon: dropped.values().reduce((most, state) => Math.max(most, state.size), this.#head.horizon),
     };
   }
 }

@@ -61,7 +61,7 @@ export const toBase64 = (bytes: Uint8Array): string =>
  * Salvages the metadata of a damaged frame. It searches for `text`, the metadata's first characters, and
  * returns undefined unless the metadata is still valid JSON.
  */
-export function guessMeta<Meta extends { readonly header: string }>(bytes: Buffer, text: string) {
+export function salvageMeta<Meta extends { readonly header: string }>(bytes: Buffer, text: string) {
   try {
     const at = bytes.indexOf(text);
     const size = bytes.readUInt32BE(at - HEAD_SIZE + CHECKED_FROM);

@@ -8,7 +8,7 @@ import { hash } from 'node:crypto';
 import type { BlockHeader, LogRecord } from '../format.ts';
 import { buildBlock } from '../head.ts';
 import { encodeFrame, findFrames } from './frames.ts';
-import { type BlockMeta, type BlockPlace, endOf, metaOf } from './segments.ts';
+import { type BlockLocation, type BlockMeta, endOf, metaOf } from './segments.ts';
 
 /** The number of placeholders that fit in a block. */
 const LOST_PER_BLOCK = 500;
@@ -20,19 +20,20 @@ export interface DamagedSegment {
   /** What is left of the segment's file. */
   readonly bytes: Buffer;
   /** The blocks that the segment's index file lists, if that file is intact. */
-  readonly index: readonly BlockPlace[];
+  readonly index: readonly BlockLocation[];
 }
 
 /** Returns a placeholder event for a lost entry. `time` is the time of a neighbouring block, if any. */
 type Placeholder = (time: number | undefined) => LogRecord;
 
 const headerOf = ({ header }: BlockMeta): BlockHeader => JSON.parse(header);
-const fits = (meta: BlockMeta, data: Buffer): boolean => hash('sha256', data) === headerOf(meta).digest;
+const matchesDigest = (meta: BlockMeta, data: Buffer): boolean =>
+  hash('sha256', data) === headerOf(meta).digest;
 
 const intactFrames = (bytes: Buffer) =>
   new Map(
     findFrames<BlockMeta>(bytes)
-      .filter(({ meta, data }) => fits(meta, data))
+      .filter(({ meta, data }) => matchesDigest(meta, data))
       .map((frame) => [frame.meta.first, frame]),
   );
 
@@ -71,10 +72,11 @@ export function repairSegment(segment: DamagedSegment, placeholder: Placeholder)
   return { bytes: Buffer.concat(frames), lost };
 }
 
+/** Recovers a block whose frame is damaged but whose data is intact, with the metadata in the index file. */
 function recoverBlock({ bytes, index }: DamagedSegment, first: number) {
-  const place = index.find((each) => each.first === first);
-  if (place === undefined) return undefined;
-  const { size, end, ...meta } = place;
+  const location = index.find((each) => each.first === first);
+  if (location === undefined) return undefined;
+  const { size, end, ...meta } = location;
   const data = bytes.subarray(end - size, end);
-  return fits(meta, data) ? { meta, data } : undefined;
+  return matchesDigest(meta, data) ? { meta, data } : undefined;
 }

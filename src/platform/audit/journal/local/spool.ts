@@ -21,16 +21,16 @@ import { PreallocatedFile } from './preallocated-file.ts';
 
 const NAMES = ['spool-a', 'spool-b'] as const;
 /** The spool switches to the other file after this many bytes. */
-const TURN_BYTES = MIB;
+const SWITCH_BYTES = MIB;
 /**
  * Calls are refused while a file has this many bytes that are not numbered, because they are also in memory.
  */
 const MAX_BYTES = 256 * MIB;
 /**
  * A batch of at most this size has the events of one or two calls, which suggests that the server is
- * otherwise idle.
+ * otherwise idle. Such a batch may be written synchronously.
  */
-const LONE_BYTES = 3072;
+const SMALL_BATCH_BYTES = 3072;
 
 interface SpoolFile {
   readonly file: PreallocatedFile;
@@ -89,7 +89,7 @@ export class Spool {
    * failed.
    */
   async append(id: bigint, { data, mac }: LogBatch): Promise<void> {
-    if (this.#current.end >= TURN_BYTES && this.#isNumbered(this.#other)) {
+    if (this.#current.end >= SWITCH_BYTES && this.#isNumbered(this.#other)) {
       [this.#current, this.#other] = [this.#other, this.#current];
       this.#current.end = 0;
     }
@@ -97,7 +97,7 @@ export class Spool {
     if (current.end >= MAX_BYTES)
       throw new JournalError('unavailable', 'The audit log has too many events that are not numbered.');
     const frame = encodeFrame({ id: String(id), mac: toBase64(mac) }, data);
-    await current.file.write(frame, current.end, data.length <= LONE_BYTES);
+    await current.file.write(frame, current.end, data.length <= SMALL_BATCH_BYTES);
     current.end += frame.length;
     current.last = id;
     current.file.preallocate(current.end);

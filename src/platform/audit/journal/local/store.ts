@@ -2,15 +2,16 @@
  * Stores the audit log in the data folder of a single server:
  * docs/internals/formats/journal-local.md.
  *
- * A batch of new events waits in one of two places until *numbering* gives the events their indexes. If its
- * call changes the database, the batch is a row in SQLite, written in the same transaction. Otherwise it is
- * in the *spool*, a write-ahead file. Both get their ids from one counter, so numbering can merge them in the
- * order in which they were sent. An attacker with write access to the database can choose ids too, so the ids
- * that this store returns also encode which place a batch is in.
+ * New events are first stored in a *batch*, where they wait until *numbering* gives them their indexes. If
+ * the call changes the database, its batch is *committed*: it is a row in SQLite, written in the same
+ * transaction. Any other batch is *spooled*: it is in the spool, a write-ahead file. Both kinds get their ids
+ * from one counter, so numbering can merge them in the order in which they were sent.
  *
- * `extend` appends the numbered events as *blocks* to a *segment* file. It then replaces the *head* file,
- * which records the log's extent. That replacement is the commit point. The batches are deleted afterwards.
- * If the server crashes in between, numbering finds them again, and drops them as duplicates.
+ * Numbering stores its result with `extend`, in three steps:
+ * 1. Append the events as compressed *blocks* to the current *segment* file. After a crash here, readers
+ *    ignore these blocks, and the next `extend` removes them.
+ * 2. Replace the *head* file, which records the log's extent. This is the commit point.
+ * 3. Delete the batches. After a crash here, numbering drops the batches that remain as duplicates.
  *
  * The head is not in SQLite, so that a rollback of the database does not also roll back the audit log.
  */
@@ -46,9 +47,10 @@ const SEGMENT_BYTES = 256 * MIB;
 /** The most blocks in a segment. It bounds the segment's list of blocks, which is kept in memory. */
 const SEGMENT_BLOCKS = 8192;
 /**
- * A batch in SQLite whose id is this far ahead of the spool's is forged, and must not exhaust the counter.
+ * At startup, the counter continues after the highest stored id. It ignores an id in SQLite that is this far
+ * ahead of the spool's, because that id is forged and could exhaust the counter.
  */
-const MAX_LEAD = 2n ** 32n;
+const MAX_ID_LEAD = 2n ** 32n;
 /** The size limit of the file that keeps forged batches as evidence. */
 const EVIDENCE_BYTES = 64 * MIB;
 
@@ -79,21 +81,29 @@ const headFile = ({ content, mac }: HeadRow, spooled: bigint): HeadFile => ({
   head: JSON.parse(content.toString()),
 });
 
-const rangeOf = (ids: readonly bigint[]): { readonly waiting?: BatchRange } =>
+const waitingRange = (ids: readonly bigint[]): { readonly waiting?: BatchRange } =>
   ids.length === 0
     ? {}
     : { waiting: [ids.reduce((a, b) => (a < b ? a : b)), ids.reduce((a, b) => (a > b ? a : b))] };
 
-/** The lowest bit of an id outside this store is 1 for a commit, and 0 for the spool. */
-const ofCommit = (id: bigint): bigint => 2n * id + 1n;
-const ofSpool = (id: bigint): bigint => 2n * id;
-const idsWith = (bit: bigint, ids: readonly bigint[]) =>
-  ids.filter((id) => (id & 1n) === bit).map((id) => id >> 1n);
+/**
+ * Callers of this store see *tagged* ids: the stored id, with an extra lowest bit for the kind of batch. An
+ * attacker who inserts a row into SQLite can choose its id, but cannot make it collide with a spooled batch.
+ */
+const SPOOLED = 0n;
+const COMMITTED = 1n;
+const tagSpooled = (id: bigint): bigint => 2n * id + SPOOLED;
+const tagCommitted = (id: bigint): bigint => 2n * id + COMMITTED;
+const untag = (id: bigint): bigint => id >> 1n;
+/** Selects the tagged ids of one kind of batch, and returns their stored ids. */
+const storedIds = (kind: bigint, tagged: readonly bigint[]) =>
+  tagged.filter((id) => (id & 1n) === kind).map(untag);
 
+/** Returns the batches of both kinds in order, with tagged ids. */
 const merge = (committed: readonly WaitingBatch[], spooled: readonly WaitingBatch[]): WaitingBatch[] =>
   [
-    ...committed.map((batch) => ({ ...batch, id: ofCommit(batch.id) })),
-    ...spooled.map((batch) => ({ ...batch, id: ofSpool(batch.id) })),
+    ...committed.map((batch) => ({ ...batch, id: tagCommitted(batch.id) })),
+    ...spooled.map((batch) => ({ ...batch, id: tagSpooled(batch.id) })),
   ].sort(byId);
 
 type Database = BatchTable & Pick<SqliteStore, 'readSnapshot'>;
@@ -123,11 +133,12 @@ class LocalStore implements JournalStore {
   readonly #files: SegmentFiles;
   readonly #committed: CommittedBatches;
   readonly #writes = new TaskQueue();
-  #opened: Spool | undefined;
+  #openedSpool: Spool | undefined;
   #head: HeadFile | undefined;
+  /** The counter for the stored ids of batches. */
   #lastId = 0n;
-  /** Whether an extension may have left files that the head does not include. */
-  #isDirty = true;
+  /** Whether an `extend` may have been interrupted, by an error or by a crash before this start. */
+  #needsRollback = true;
 
   constructor(folder: string, database: Database, segmentBytes: number) {
     [this.#folder, this.#database, this.#segmentBytes] = [folder, database, segmentBytes];
@@ -139,15 +150,16 @@ class LocalStore implements JournalStore {
     this.#head = await readHeadFile(this.#folder, this);
     const names = await readdir(this.#folder);
     await this.#checkSegments(segmentsIn(names));
+    // Remove the temporary files of interrupted atomic replacements.
     for (const name of names) if (name.endsWith('.new')) await rm(join(this.#folder, name));
     // A crashed server may have left a head that is not durable yet. Sync it before the spool drops the
     // batches that it includes.
     await syncFolder(this.#folder);
     const spooled = this.#head?.spooled ?? 0n;
     const committed = await this.#committed.ids();
-    this.#opened = await Spool.open(this.#folder, spooled);
+    this.#openedSpool = await Spool.open(this.#folder, spooled);
     this.#lastId = this.#spool.waiting.at(-1)?.id ?? spooled;
-    const limit = this.#lastId + MAX_LEAD;
+    const limit = this.#lastId + MAX_ID_LEAD;
     for (const id of committed) if (id > this.#lastId && id < limit) this.#lastId = id;
   }
 
@@ -159,28 +171,29 @@ class LocalStore implements JournalStore {
   readonly damaged: BlockSource['damaged'] = (...args) => this.#files.damaged(...args);
 
   async readHead() {
-    const committed = (await this.#committed.ids()).map(ofCommit);
+    const committed = (await this.#committed.ids()).map(tagCommitted);
     return (
       this.#head && {
         ...this.#head,
-        ...rangeOf([...committed, ...this.#spool.waiting.map(({ id }) => ofSpool(id))]),
+        ...waitingRange([...committed, ...this.#spool.waiting.map(({ id }) => tagSpooled(id))]),
       }
     );
   }
 
   /**
-   * Lists both places in one event loop turn. Otherwise a batch could overtake one that was acknowledged
-   * before it was sent.
+   * Returns a page of the oldest batches. It lists the committed and the spooled batches in the same event
+   * loop turn. Otherwise the page could have a batch, but lack one that was acknowledged before it was sent.
    */
   async readBatches([, newest]: BatchRange) {
     const ids = await this.#committed.ids();
     const spooled = [...this.#spool.waiting];
-    const { batches, next } = await this.#committed.read(ids.filter((id) => ofCommit(id) <= newest));
-    const last = next === undefined ? newest : ofCommit(next) - 1n;
+    const { batches, next } = await this.#committed.read(ids.filter((id) => tagCommitted(id) <= newest));
+    // If SQLite returned only some of its batches, the page ends before the first one that it left out.
+    const lastId = next === undefined ? newest : tagCommitted(next) - 1n;
     let bytes = 0;
     return merge(batches, spooled).filter(({ id, data }) => {
       bytes += data.length;
-      return id <= last && bytes - data.length < Math.min(BATCH_PAGE_BYTES, this.#segmentBytes);
+      return id <= lastId && bytes - data.length < Math.min(BATCH_PAGE_BYTES, this.#segmentBytes);
     });
   }
 
@@ -206,26 +219,26 @@ class LocalStore implements JournalStore {
     return this.#writes.run(async () => {
       const before = assertDefined(this.#head, 'head of the audit log');
       if (Buffer.compare(oldMac, before.mac) !== 0) return false;
-      if (this.#isDirty) await this.#rollBack(before);
-      this.#isDirty = true;
+      if (this.#needsRollback) await this.#rollBack(before);
+      this.#needsRollback = true;
       await this.#keepEvidence(refused);
-      const publish = blocks.length > 0 ? await this.#files.append(segment, blocks) : undefined;
-      const spooled = idsWith(0n, taken).at(-1) ?? before.spooled;
+      const publishBlocks = blocks.length > 0 ? await this.#files.append(segment, blocks) : undefined;
+      const spooled = storedIds(SPOOLED, taken).at(-1) ?? before.spooled;
       this.#head = await this.#writeHead(headFile(head, spooled));
-      this.#isDirty = false;
-      publish?.();
+      this.#needsRollback = false;
+      publishBlocks?.();
       this.#spool.release(spooled);
-      this.#committed.drop(idsWith(1n, taken));
-      // Loading a segment that has just been closed writes its index.
-      if (segment !== before.head.segment) await this.#files.places(before.head.segment);
-      await this.#measure(segment);
+      this.#committed.drop(storedIds(COMMITTED, taken));
+      // If a new segment has begun, load the previous one, which writes its index file.
+      if (segment !== before.head.segment) await this.#files.locations(before.head.segment);
+      await this.#updateIsSegmentFull(segment);
       return true;
     });
   }
 
   async headersAfter(segment: number, after: number, limit: number) {
-    const places = (await this.#files.places(segment)).filter(({ first }) => first > after);
-    return places.slice(0, limit).map((place) => this.#files.headerOf(place));
+    const locations = (await this.#files.locations(segment)).filter(({ first }) => first > after);
+    return locations.slice(0, limit).map((location) => this.#files.headerOf(location));
   }
 
   replaceMacs(segment: number, blocks: readonly Pick<HeaderRow, 'first' | 'mac'>[]): Promise<void> {
@@ -233,7 +246,7 @@ class LocalStore implements JournalStore {
   }
 
   watchDamage(listener: (index: number) => void): void {
-    this.#files.onCut = listener;
+    this.#files.onTruncated = listener;
   }
 
   inspectBlocks(segment: number, index: number) {
@@ -249,8 +262,8 @@ class LocalStore implements JournalStore {
   }
 
   /**
-   * Opens a read snapshot. SQLite's snapshot has exactly the commits and deletions that were sent before this
-   * event loop turn, so it matches the current head.
+   * Opens a read snapshot. It takes the head and the spool, and requests SQLite's snapshot, in the same event
+   * loop turn. That snapshot has exactly the commits and deletions that were sent earlier, so they agree.
    */
   async readSnapshot(): Promise<JournalReadSnapshot> {
     const head = this.#head;
@@ -267,7 +280,7 @@ class LocalStore implements JournalStore {
         headerAt,
         findBlocks,
         damaged,
-        readHead: async () => head && { ...head, ...rangeOf(batches.map(({ id }) => id)) },
+        readHead: async () => head && { ...head, ...waitingRange(batches.map(({ id }) => id)) },
         readBatches: async ([oldest]) => batches.filter(({ id }) => id >= oldest),
       },
     };
@@ -278,52 +291,62 @@ class LocalStore implements JournalStore {
   }
 
   get #spool(): Spool {
-    return assertDefined(this.#opened, 'spool');
+    return assertDefined(this.#openedSpool, 'spool');
   }
 
-  /** Throws unless the head fits the segments. Notes a missing first segment, and damage in the last one. */
+  /**
+   * Throws JournalError if the head is missing or older than the segment files. Adds a missing first segment,
+   * and the gaps in the last segment, to `damagedAtOpen`.
+   */
   async #checkSegments(segments: readonly number[]): Promise<void> {
     if (this.#head === undefined) {
       if (segments.length > 0) throw this.damaged('its head is missing');
       return;
     }
     const { first, segment, size } = this.#head.head;
-    // An unfinished extension may have started one new segment, at the index `size`.
+    // An interrupted `extend` may have started one new segment, at the index `size`.
     if (segments.some((each) => each > segment && each !== size))
       throw this.damaged('its head is older than its segments');
     if (size === first) return;
     if (first < segment && !segments.includes(first)) this.damagedAtOpen.push(first);
     for (const index of await this.#findGaps(segment)) this.damagedAtOpen.push(index);
-    await this.#measure(segment);
+    await this.#updateIsSegmentFull(segment);
   }
 
   /** Returns the first index of each run of entries that the last segment lacks. */
   async #findGaps(segment: number): Promise<readonly number[]> {
-    const places = await this.#files.places(segment);
+    const locations = await this.#files.locations(segment);
     const size = this.#head?.head.size ?? 0;
-    return [segment, ...places.map(endOf)].filter((next, i) => next !== (places[i]?.first ?? size));
+    // Each block must begin where the previous one ends, and the last one must end at `size`.
+    return [segment, ...locations.map(endOf)].filter((next, i) => next !== (locations[i]?.first ?? size));
   }
 
   /**
    * Updates `isSegmentFull`. A damaged segment counts as full, because new blocks could overwrite what its
    * repair needs.
    */
-  async #measure(segment: number): Promise<void> {
-    const places = await this.#files.places(segment);
-    const bytes = places.reduce((sum, place) => sum + place.bytes, 0);
-    const isDamaged = this.damagedAtOpen.some((index) => index >= segment);
-    this.isSegmentFull = isDamaged || bytes >= this.#segmentBytes || places.length >= SEGMENT_BLOCKS;
+  async #updateIsSegmentFull(segment: number): Promise<void> {
+    const locations = await this.#files.locations(segment);
+    const bytes = locations.reduce((sum, location) => sum + location.bytes, 0);
+    this.isSegmentFull =
+      this.#wasDamagedAtOpen(segment) || bytes >= this.#segmentBytes || locations.length >= SEGMENT_BLOCKS;
+  }
+
+  #wasDamagedAtOpen(lastSegment: number): boolean {
+    return this.damagedAtOpen.some((index) => index >= lastSegment);
   }
 
   /**
-   * Removes the blocks of an unfinished extension. That may also have replaced the head file, so the head is
-   * restored first.
+   * Undoes an interrupted `extend`, which may have replaced the head file, begun a segment at the index
+   * `size`, or appended blocks to the last segment. The head is restored first.
    */
   async #rollBack(head: HeadFile): Promise<void> {
     await this.#writeHead(head);
     const { segment, size } = head.head;
     await this.#files.remove(size);
-    if (this.damagedAtOpen.some((index) => index >= segment)) await this.#files.cutAfter(segment, size);
+    // Appending no blocks truncates the file after its last intact block. In a damaged segment, that could
+    // remove bytes that a repair needs.
+    if (this.#wasDamagedAtOpen(segment)) await this.#files.truncateUncommitted(segment, size);
     else if (size > segment) await this.#files.append(segment, []);
   }
 
@@ -333,14 +356,15 @@ class LocalStore implements JournalStore {
     return head;
   }
 
+  /** Appends the batches that numbering has refused to the file `refused`, as evidence of tampering. */
   async #keepEvidence(refused: readonly bigint[]): Promise<void> {
     if (refused.length === 0) return;
     const path = join(this.#folder, 'refused');
     if (((await stat(path).catch(ignoreMissing))?.size ?? 0) >= EVIDENCE_BYTES) return;
-    const { batches } = await this.#committed.read(idsWith(1n, refused));
+    const { batches } = await this.#committed.read(storedIds(COMMITTED, refused));
     const frames = merge(batches, this.#spool.waiting)
       .filter(({ id }) => refused.includes(id))
-      .map(({ id, data, mac }) => encodeFrame({ id: String(id >> 1n), mac: toBase64(mac) }, data));
+      .map(({ id, data, mac }) => encodeFrame({ id: String(untag(id)), mac: toBase64(mac) }, data));
     await appendFile(path, Buffer.concat(frames), { mode: 0o600, flush: true });
   }
 }
