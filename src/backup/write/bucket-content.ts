@@ -30,6 +30,7 @@ export class BucketContent {
    */
   async copy(name: string, generation: string, ref: FileRef): Promise<boolean> {
     const { min, max } = assertDefined(ref.sizes, 'sizes of an object');
+    // Without a source, `copy` only checks whether the repository has the file.
     if (await this.#repository.copy(name, null)) return true;
     return this.#withRetries(async () => {
       const source = await this.#bucket.locate(generation).open();
@@ -37,7 +38,9 @@ export class BucketContent {
         const chunk = await source.fill(Buffer.allocUnsafe(COPY_CHUNK), at).catch(ignoreLost);
         if (chunk === undefined) return undefined;
         const end = at + chunk.length;
-        return end > max || (chunk.length < COPY_CHUNK && end < min) ? undefined : chunk;
+        const isLast = chunk.length < COPY_CHUNK;
+        const hasWrongSize = end > max || (isLast && end < min);
+        return hasWrongSize ? undefined : chunk;
       };
       try {
         source.prefetch?.({ start: 0, end: max + COPY_CHUNK });

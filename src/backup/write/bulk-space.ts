@@ -55,8 +55,12 @@ export class SpaceGauge {
 export class BulkSpace implements BackupSpace {
   readonly #clock: Pick<Clock, 'now'>;
   readonly #readState: () => Pick<BackupState, 'space' | 'shortfall'> | undefined;
-  /** The content that the last measurement may not include, oldest first, and its sum. */
+  /**
+   * The bytes of content that the last measurement may not include, in steps, oldest first. `until` is the
+   * time at which a step ends.
+   */
   readonly #commits: { readonly until: number; bytes: number }[] = [];
+  /** The sum of the bytes in `#commits`. */
   #committed = 0;
   /** The bytes that bulk work is writing now. */
   #claimed = 0;
@@ -114,11 +118,13 @@ export class BulkSpace implements BackupSpace {
   /** Drops the commits that the last measurement includes, and returns the state. */
   #forgetMeasured() {
     const state = this.#readState();
-    const measured = state === undefined ? Infinity : (state.space?.time ?? -Infinity);
-    // After the clock was set back, no measurement would ever seem later than the earlier commits.
+    const measuredAt = state === undefined ? Infinity : (state.space?.time ?? -Infinity);
+    // Also drop steps that end in the future. After the clock was set back, no measurement would seem to
+    // include them.
     const latest = this.#clock.now() + STEP_MS;
-    const kept = this.#commits.findIndex(({ until }) => until > measured && until <= latest);
-    for (const { bytes } of this.#commits.splice(0, kept === -1 ? Infinity : kept)) this.#committed -= bytes;
+    const firstKept = this.#commits.findIndex(({ until }) => until > measuredAt && until <= latest);
+    const dropped = this.#commits.splice(0, firstKept === -1 ? Infinity : firstKept);
+    for (const { bytes } of dropped) this.#committed -= bytes;
     return state;
   }
 }

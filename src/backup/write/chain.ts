@@ -49,7 +49,10 @@ export interface ChainParts {
   readonly isInBucket: boolean;
 }
 
-/** Adds the damaged and missing files from `snapshot` up to the point number `last` to `damage`. */
+/**
+ * Adds the damaged and missing files from `snapshot` up to the point number `last` to `damage`. It stores its
+ * progress in `damage.checked`, so that the next check of the same chain reads only what is new.
+ */
 export async function checkChain(
   repository: Repository,
   { source, damage, isInBucket }: ChainParts,
@@ -67,6 +70,7 @@ export async function checkChain(
   const canResume = earlier !== undefined && (isInBucket || Math.abs(now - earlier.time) < REREAD_MS);
   const start = canResume ? earlier : { number: snapshot.number - 1, hash: snapshot.previous, time: now };
   const { number, hash } = await checkPoints(check, start, last);
+  // Reject if the whole repository is gone, as on an unmounted disk. That is an outage, and not damage.
   if (check.found.length > 0) await requireRepository(repository);
   for (const name of check.found) damage.add(name);
   damage.checked = { snapshot: snapshot.id, number, hash, time: start.time, snapshotDue };
@@ -100,7 +104,11 @@ async function checkPoints(check: ChainCheck, start: ChainLink, last: number): P
     if (number <= start.number) continue;
     const point = await readIfIntact(check, name);
     if (point === undefined) continue;
+    // A point without changes needs its own snapshot. `snapshot` is the last intact one, so a later one is
+    // damaged or missing.
     const needsLaterSnapshot = !point.summary.hasChanges && number > snapshot.number;
+    // Each point has the hash of the point before it. If that does not match, the earlier point counts as
+    // damaged, unless it precedes the chain.
     const isLinkBroken = lastRead.number === number - 1 && point.summary.previous !== lastRead.hash;
     if (needsLaterSnapshot) found.push(snapshotName(point.summary));
     else if (isLinkBroken) found.push(pointName(Math.max(number - 1, snapshot.number)));

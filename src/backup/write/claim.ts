@@ -38,6 +38,7 @@ export async function claimRepository({ repository, newest, source }: ClaimParts
     content: null,
   };
   const archive = new ArchiveWriter(repository, pointName(point.number));
+  // Repeat the audit events that had no index in the log yet, because every point has those of its instant.
   for await (const [head, body] of readRecords(repository, newest))
     if (unnumberedIn(head, body).length > 0) await archive.add(head, body);
   await archive.publish(point, source.authenticator, outlineOf(point));

@@ -2,9 +2,19 @@
  * Copies the content (objects, volume blocks and files of the audit log's Merkle tree) that the database rows
  * of a recovery point or snapshot refer to.
  *
- * Each large file gets its own copy in the repository. Small objects are byte ranges of shared files (packs),
- * and are collected in one archive of ranges. A second archive, the content index, lists what was copied and
- * what was lost. The *reserve* is the repository's last free space, which is kept for keys and permissions.
+ * A large object or a block gets its own file in the repository, a *copy*. On the server, small objects are
+ * byte ranges of shared files (packs). The backup collects them in one *archive of ranges*. A second archive,
+ * the *content index*, lists what was copied. `ContentWriter.write` takes these steps:
+ *
+ * 1. It reads the rows, queues the content that they refer to, and copies each queue when it is full.
+ * 2. It copies the remaining small objects, and publishes the archive of ranges.
+ * 3. It copies the remaining large objects, and the volumes.
+ * 4. It publishes the index. The existence of the index therefore proves that everything else is durable.
+ *
+ * Two kinds of content are left out without an error. Content is *lost* if it is missing or damaged on the
+ * server, and the index then has a `lost` record (losses.ts). Content is *skipped* if it would use the
+ * repository's *reserve*, the last free space, which is kept for keys and permissions. The index then counts
+ * its bytes by account.
  */
 
 import { open } from 'node:fs/promises';
@@ -38,19 +48,24 @@ import type { BackupSource } from './source.ts';
 const BATCH = 4096;
 const COPIES_AT_ONCE = 4;
 const READS_AT_ONCE = 16;
+/** The summary of an index names this many rows as examples of its losses. */
 const MAX_LOST_ROWS = 3;
+/** The path in a `lost` record if the row itself is damaged, so that its content is unknown. */
+const NO_PATH = '';
 /**
- * The maximum size of a span, a run of ranges whose position the index records. A restore of one small object
- * reads one span (../restore/spans.ts).
+ * A *span* is a run of consecutive records in the archive of ranges. The index records where each span is, so
+ * that a restore of one small object reads only its span (../restore/spans.ts). A span ends at this size.
  */
 const SPAN_BYTES = 256 * 1024;
 
+/** A piece of content that is queued for copying. */
 interface ContentRef {
   readonly ref: FileRef;
+  /** The table and id of the row that refers to the content, separated by a space. */
   readonly row: string;
-  /** The owner, if the content is an object's. Other content may use the reserve. */
+  /** The owner, if the content is an object's. Content without an owner is never skipped. */
   readonly account: string | undefined;
-  /** The content's name in the bucket. It is undefined if the content is in the data folder. */
+  /** The content's name in the external bucket that stores objects. Undefined if it is in the data folder. */
   readonly generation: string | undefined;
 }
 
@@ -71,7 +86,11 @@ export interface RetriedRow {
   readonly stored: readonly Stored<object>[];
 }
 
-/** Like `ContentWriter.write`. If the repository refuses a write, it writes an index that skips content. */
+/**
+ * Runs `ContentWriter.write` with a writer from `create`. If the repository refuses a write, as a full one
+ * does, a second writer starts again while `reserve` is paused. That writer skips the content of objects and
+ * volumes, so that the index can still be written.
+ */
 export async function writeContent(
   create: () => ContentWriter,
   rows: () => Iterable<CopiedRow> | AsyncIterable<CopiedRow>,
@@ -97,20 +116,22 @@ export class ContentWriter {
   readonly #bucket: BucketContent | undefined;
   readonly #withRetries: WithRetries;
   readonly #index: ArchiveWriter;
-  readonly #archive: ArchiveWriter;
-  readonly #files: ContentRef[] = [];
-  readonly #ranges: RangeRef[] = [];
-  readonly #captures: Capture[] = [];
-  readonly #name: string;
+  readonly #rangeArchive: ArchiveWriter;
+  readonly #queuedFiles: ContentRef[] = [];
+  readonly #queuedRanges: RangeRef[] = [];
+  readonly #queuedCaptures: Capture[] = [];
+  readonly #indexName: string;
   readonly #lostRows = new Set<string>();
+  /** The S3 buckets whose rows are damaged, so that their owners are unknown. */
   readonly #damagedBuckets = new Set<string>();
   readonly #reserve: Reserve | undefined;
-  #skipped: Record<string, number> | undefined;
+  /** The bytes that were skipped, by account. Undefined if nothing was skipped. */
+  #skippedBytes: Record<string, number> | undefined;
   #diskAccounts: Promise<ReadonlyMap<string, string>> | undefined;
-  #lost = 0;
+  #lostCount = 0;
   /**
-   * The current span: the latest ranges of the archive, which are from one file and in order. It is not in
-   * the index yet.
+   * The current span, which is not in the index yet. Its ranges are from the pack `path`, and their offsets
+   * in the pack ascend from `first` to `last`. `start` is its position in the archive of ranges.
    */
   #span: { readonly path: string; readonly first: number; last: number; readonly start: number } | undefined;
 
@@ -128,11 +149,11 @@ export class ContentWriter {
     this.#reserve = reserve;
     this.#withRetries = createRetrier(repository, isOnDemand);
     this.#bucket = source.bucket && new BucketContent(source.bucket, repository, this.#withRetries);
-    this.#name = name;
+    this.#indexName = name;
     this.#repository = repository;
     this.#source = source;
     this.#index = new ArchiveWriter(repository, name);
-    this.#archive = new ArchiveWriter(repository, rangesName(name));
+    this.#rangeArchive = new ArchiveWriter(repository, rangesName(name));
   }
 
   /**
@@ -143,69 +164,80 @@ export class ContentWriter {
     parts: { repository: RepositoryAccess; source: BackupSource; reserve?: Reserve },
     { table, stored }: RetriedRow,
   ): Promise<boolean> {
+    // The trial discards its archives, and reports no damage. It runs as an on-demand backup, which does not
+    // retry.
     const repository = { ...parts.repository, append: async () => undefined };
-    const trial = new ContentWriter(repository, { ...parts.source, report() {} }, '', true, parts.reserve);
-    for (const each of stored) await trial.#addStored(table, each);
+    const source = { ...parts.source, report() {} };
+    const trial = new ContentWriter(repository, source, '', true, parts.reserve);
+    for (const each of stored) await trial.#addContentOf(table, each);
     await trial.#flushRanges();
-    await trial.#flushLarge();
-    return trial.#lost === 0 && trial.#skipped === undefined;
+    await trial.#flushFilesAndCaptures();
+    return trial.#lostCount === 0 && trial.#skippedBytes === undefined;
   }
 
-  /**
-   * Copies the content of the rows. The index is published last, so its existence proves that the rest is
-   * durable.
-   */
+  /** Copies the content of `rows` and of `retried`, and returns the published index. */
   async write(
     rows: Iterable<CopiedRow> | AsyncIterable<CopiedRow>,
     retried: readonly RetriedRow[] = [],
   ): Promise<Archive<ContentSummary>> {
-    for (const { table, stored } of retried) for (const each of stored) await this.#addStored(table, each);
+    for (const { table, stored } of retried) for (const each of stored) await this.#addContentOf(table, each);
     for await (const row of rows) {
       await this.#addRow(row);
-      if (this.#ranges.length >= BATCH) await this.#flushRanges();
-      if (this.#files.length >= BATCH) await this.#flushFiles();
+      if (this.#queuedRanges.length >= BATCH) await this.#flushRanges();
+      if (this.#queuedFiles.length >= BATCH) await this.#flushFiles();
     }
     await this.#flushRanges();
-    await this.#endSpan();
-    const { authenticator } = this.#source;
-    // An interrupted attempt may have published the ranges already. If its ranges differ from this attempt's,
-    // one of the attempts could not read some, so report a loss.
-    if (!(await this.#archive.publishUnlessTaken(authenticator, this.#skippedFacts()))) {
-      const name = rangesName(this.#name);
-      const earlier = await openArchive<ContentSummary>(this.#repository, name).catch(ignoreDamage);
-      this.#skipped = earlier?.summary.skipped ?? this.#skipped;
-      if (this.#skipped === undefined) await this.#addLost(name, 'some small objects');
-    }
+    await this.#publishRanges();
     // Small objects can be restored from here on, however long the large ones take.
-    await this.#flushLarge();
+    await this.#flushFilesAndCaptures();
     const summary = {
-      lost: this.#lost,
-      ...(this.#lost > 0 && { lostRows: [...this.#lostRows] }),
+      lost: this.#lostCount,
+      ...(this.#lostCount > 0 && { lostRows: [...this.#lostRows] }),
       ...(retried.length > 0 && { retried: retried.map(({ name }) => name) }),
-      ...this.#skippedFacts(),
+      ...this.#skippedSummary(),
     };
-    return this.#index.publish(summary, authenticator);
+    return this.#index.publish(summary, this.#source.authenticator);
   }
 
   /** Removes the uploads of a `write` that has failed. */
   async discard(): Promise<void> {
-    for (const { uploadId } of [this.#index, this.#archive]) await this.#repository.removeUnique(uploadId);
+    for (const { uploadId } of [this.#index, this.#rangeArchive])
+      await this.#repository.removeUnique(uploadId);
   }
 
-  #skippedFacts(): Pick<ContentSummary, 'skipped'> {
-    return this.#skipped ? { skipped: this.#skipped } : {};
+  /**
+   * Publishes the archive of ranges, unless an interrupted attempt has done so. If that attempt's ranges
+   * differ from these, one of the attempts could not copy some. They count as lost, unless an attempt has
+   * skipped content.
+   */
+  async #publishRanges(): Promise<void> {
+    await this.#endSpan();
+    const { authenticator } = this.#source;
+    if (await this.#rangeArchive.publishUnlessTaken(authenticator, this.#skippedSummary())) return;
+    const name = rangesName(this.#indexName);
+    const earlier = await openArchive<ContentSummary>(this.#repository, name).catch(ignoreDamage);
+    this.#skippedBytes = earlier?.summary.skipped ?? this.#skippedBytes;
+    if (this.#skippedBytes === undefined) await this.#addLost(name, 'some small objects');
+  }
+
+  #skippedSummary(): Pick<ContentSummary, 'skipped'> {
+    return this.#skippedBytes ? { skipped: this.#skippedBytes } : {};
   }
 
   #skip(account: string, bytes: number): void {
-    this.#skipped ??= {};
-    this.#skipped[account] = (this.#skipped[account] ?? 0) + bytes;
+    this.#skippedBytes ??= {};
+    this.#skippedBytes[account] = (this.#skippedBytes[account] ?? 0) + bytes;
   }
 
   /**
    * Runs `write` and returns true, unless these `bytes` of an account's content would use the repository's
    * reserve.
    */
-  async #ifSpace(account: string | undefined, bytes: number, write: () => Promise<void>): Promise<boolean> {
+  async #writeIfSpace(
+    account: string | undefined,
+    bytes: number,
+    write: () => Promise<void>,
+  ): Promise<boolean> {
     const run = () => write().then(() => true);
     if (account === undefined || this.#reserve === undefined) return run();
     return (await this.#reserve.spend(bytes, run)) ?? false;
@@ -214,39 +246,39 @@ export class ContentWriter {
   async #addRow(raw: CopiedRow): Promise<void> {
     // Record a damaged row as lost. That makes the recovery point incomplete, so pruning keeps the last good
     // copy of the row and of its content.
-    if (raw.isDamaged) return this.#addLost('', `${raw.table} ${raw.id}`);
+    if (raw.isDamaged) return this.#addLost(NO_PATH, `${raw.table} ${raw.id}`);
     const table = this.#source.tableNamed(raw.table);
-    if (table.files !== 'none') await this.#addStored(table, decodeRow<object>(raw));
+    if (table.files !== 'none') await this.#addContentOf(table, decodeRow<object>(raw));
   }
 
-  async #addStored(table: Table<object>, stored: Stored<object>): Promise<void> {
+  /** Queues the content that a row refers to. Only a bundle of the Merkle tree is copied at once. */
+  async #addContentOf(table: Table<object>, stored: Stored<object>): Promise<void> {
     if (table.files === 'none') return;
     const row = `${table.name} ${stored.id}`;
     const bucket = table.charges === 'none' ? undefined : table.charges.of(stored)?.bucket;
     const account = bucket && (await this.#ownerOf(bucket));
     for (const ref of table.files.of(stored.value)) {
-      if (table.name === captureTable.name) this.#captures.push(stored.value as Capture);
+      if (table.name === captureTable.name) this.#queuedCaptures.push(stored.value as Capture);
       else if (table.name === bundleTable.name) await this.#copyBundle(ref, row, stored.value as Bundle);
-      else this.#addRef(ref, row, account);
+      else this.#enqueue(ref, row, account);
       if (!ref.isList) continue;
-      const list = () => this.#source.listedFiles(table, stored);
-      const listed = await this.#withRetries(list).catch((error: unknown) => {
-        // These failures are temporary, so the copy is retried.
-        if (error instanceof EngineError || error instanceof StoreError || error instanceof BucketError)
-          throw error;
-        if ((error as NodeJS.ErrnoException).syscall !== undefined)
-          ignoreLost(error as NodeJS.ErrnoException);
-      });
-      if (listed === undefined) await this.#addLost(ref.path, row);
-      else
-        await this.#index.add([
-          'list',
-          ref.path,
-          offsetOf(ref),
-          listed.map(({ sizes: _, gmac: __, ...file }) => file),
-        ]);
-      for (const each of listed ?? []) this.#addRef(each, row, account);
+      for (const part of await this.#addList(table, stored, ref, row)) this.#enqueue(part, row, account);
     }
+  }
+
+  /**
+   * Reads content that lists further files, such as the parts of a multipart object. Adds the list to the
+   * index, and returns its files. A list that cannot be read is recorded as lost.
+   */
+  async #addList(table: Table<object>, stored: Stored<object>, ref: FileRef, row: string) {
+    const read = () => this.#source.listedFiles(table, stored);
+    const files = await this.#withRetries(read).catch(ignoreLostList);
+    if (files === undefined) await this.#addLost(ref.path, row);
+    else {
+      const entries = files.map(({ sizes: _sizes, gmac: _gmac, ...file }) => file);
+      await this.#index.add(['list', ref.path, offsetOf(ref), entries]);
+    }
+    return files ?? [];
   }
 
   /**
@@ -262,11 +294,11 @@ export class ContentWriter {
     return stored?.value.account ?? bucket;
   }
 
-  #addRef(ref: FileRef, row: string, account: string | undefined): void {
+  #enqueue(ref: FileRef, row: string, account: string | undefined): void {
     const { range } = ref;
     const generation = this.#bucket && generationOf(ref);
-    if (range === 'whole') this.#files.push({ ref, row, account, generation });
-    else this.#ranges.push({ ref, row, account, generation, at: range.at, size: range.size });
+    if (range === 'whole') this.#queuedFiles.push({ ref, row, account, generation });
+    else this.#queuedRanges.push({ ref, row, account, generation, at: range.at, size: range.size });
   }
 
   /**
@@ -280,44 +312,50 @@ export class ContentWriter {
     if (bytes?.length !== size || isHole(bytes)) return this.#addLost(path, row);
     if (new Gmac(gmac).update(bytes).digest() !== gmac) return this.#addLost(path, row);
     const span = this.#span;
-    if (span && (span.path !== path || at < span.last || this.#archive.size - span.start >= SPAN_BYTES))
+    if (span && (span.path !== path || at < span.last || this.#rangeArchive.size - span.start >= SPAN_BYTES))
       await this.#endSpan();
-    this.#span ??= { path, first: at, last: at, start: this.#archive.size };
+    this.#span ??= { path, first: at, last: at, start: this.#rangeArchive.size };
     this.#span.last = at;
-    return this.#archive.add(['range', path, at], bytes);
+    return this.#rangeArchive.add(['range', path, at], bytes);
   }
 
+  /** Adds the current span to the index. */
   async #endSpan(): Promise<void> {
     if (this.#span === undefined) return;
     const { path, first, last, start } = this.#span;
     this.#span = undefined;
-    await this.#index.add(['span', path, first, last, start, this.#archive.size - start]);
+    await this.#index.add(['span', path, first, last, start, this.#rangeArchive.size - start]);
   }
 
+  /** Records in the index that the content at `path`, which `row` refers to, is missing or damaged. */
   #addLost(path: string, row: string): Promise<void> {
-    this.#lost += 1;
-    if (path !== '' && path !== rangesName(this.#name)) this.#source.report({ kind: 'content', path, row });
+    this.#lostCount += 1;
+    const isServerFile = path !== NO_PATH && path !== rangesName(this.#indexName);
+    if (isServerFile) this.#source.report({ kind: 'content', path, row });
     if (this.#lostRows.size < MAX_LOST_ROWS) this.#lostRows.add(row);
     return this.#index.add(['lost', path, row]);
   }
 
+  /**
+   * Copies the queued small objects, one pack at a time. The ranges of a pack fit or are skipped together.
+   */
   async #flushRanges(): Promise<void> {
-    for (const [path, ranges] of Map.groupBy(this.#ranges.splice(0), ({ ref }) => ref.path)) {
+    for (const [path, ranges] of Map.groupBy(this.#queuedRanges.splice(0), ({ ref }) => ref.path)) {
       ranges.sort((a, b) => a.at - b.at);
       const bytes = ranges.reduce((sum, { size }) => sum + size, 0);
-      if (await this.#ifSpace(ranges[0]?.account, bytes, () => this.#copyRanges(path, ranges))) continue;
+      if (await this.#writeIfSpace(ranges[0]?.account, bytes, () => this.#copyRanges(path, ranges))) continue;
       for (const { account = '', size } of ranges) this.#skip(account, size);
     }
   }
 
-  async #flushLarge(): Promise<void> {
+  async #flushFilesAndCaptures(): Promise<void> {
     await this.#flushFiles();
-    for (const capture of this.#captures) await this.#copyCapture(capture);
+    for (const capture of this.#queuedCaptures) await this.#copyCapture(capture);
   }
 
   async #flushFiles(): Promise<void> {
-    while (this.#files.length > 0) {
-      const files = this.#files.splice(0, COPIES_AT_ONCE);
+    while (this.#queuedFiles.length > 0) {
+      const files = this.#queuedFiles.splice(0, COPIES_AT_ONCE);
       for (const [{ ref, row, account = '' }, outcome] of await this.#copyGroup(files)) {
         if (outcome === 'copied') await this.#index.add(['file', ref.path]);
         else if (outcome === 'lost') await this.#addLost(ref.path, row);
@@ -341,13 +379,18 @@ export class ContentWriter {
   async #copyFile({ ref, account, generation }: ContentRef): Promise<CopyOutcome> {
     const name = copyName(ref.path);
     let isCopied = false;
-    const hasSpace = await this.#ifSpace(account, ref.sizes?.max ?? 0, async () => {
+    const hasSpace = await this.#writeIfSpace(account, ref.sizes?.max ?? 0, async () => {
       isCopied = await (this.#bucket && generation
         ? this.#bucket.copy(name, generation, ref)
         : this.#repository.copy(name, { ...ref, path: pathWithin(this.#source.data, ref.path) }));
     });
     if (hasSpace) return isCopied ? 'copied' : 'lost';
-    return (await this.#repository.copy(name, null)) ? 'copied' : 'skipped';
+    return (await this.#hasCopy(ref.path)) ? 'copied' : 'skipped';
+  }
+
+  /** Whether the repository has a copy of the file already. Such a file needs no space. */
+  #hasCopy(path: string): Promise<boolean> {
+    return this.#repository.copy(copyName(path), null);
   }
 
   /**
@@ -366,31 +409,32 @@ export class ContentWriter {
   /** Copies content that `read` returns. Calls `read` only if the repository lacks the content. */
   async #copyFrom(path: string, row: string, read: () => Promise<Uint8Array | undefined>): Promise<void> {
     const isCopied =
-      (await this.#repository.copy(copyName(path), null)) ||
+      (await this.#hasCopy(path)) ||
       (await this.#repository.copy(copyName(path), (await this.#withRetries(read)) ?? null));
     await (isCopied ? this.#index.add(['file', path]) : this.#addLost(path, row));
   }
 
   /**
-   * Copies a capture, the frozen image of a volume. Blocks are named by their hashes, so each is copied once,
-   * however many captures have it.
+   * Copies a capture, the frozen image of a volume: first its manifest, which lists the hashes of its blocks,
+   * and then the blocks. Blocks are named by their hashes, so each is copied once, however many captures have
+   * it.
    */
   async #copyCapture(capture: Capture): Promise<void> {
-    const repository = this.#repository;
     const { captures } = this.#source;
     const path = manifestPath(capture.id);
     // Try the repository first, so that a capture which is already there does not need the host.
     const manifest =
-      (await Manifest.readFromRepository(repository, capture)) ??
+      (await Manifest.readFromRepository(this.#repository, capture)) ??
       (await this.#withRetries(() => captures.readManifest(capture)));
     if (manifest === undefined) return this.#addLost(path, capture.disk);
     await this.#copyFrom(path, capture.disk, async () => manifest.bytes);
     const account = (await this.#accountsOfDisks()).get(capture.disk) ?? capture.disk;
     for (const entry of manifest) {
-      const block = blockPath(entry[1]);
+      const [, hash] = entry;
+      const block = blockPath(hash);
       const copy = () => this.#copyFrom(block, capture.disk, () => captures.readBlock(capture, entry));
-      if (await this.#ifSpace(account, BLOCK_SIZE, copy)) continue;
-      if (await repository.copy(copyName(block), null)) await this.#index.add(['file', block]);
+      if (await this.#writeIfSpace(account, BLOCK_SIZE, copy)) continue;
+      if (await this.#hasCopy(block)) await this.#index.add(['file', block]);
       else this.#skip(account, BLOCK_SIZE);
     }
   }
@@ -406,7 +450,7 @@ export class ContentWriter {
    * Copies small objects from the bucket. They are stored as ranges of their packs, so that the backup can
    * also be restored into a folder.
    */
-  async #copyUnpacked(bucket: BucketContent, ranges: readonly RangeRef[]): Promise<void> {
+  async #copyRangesFromBucket(bucket: BucketContent, ranges: readonly RangeRef[]): Promise<void> {
     for (let first = 0; first < ranges.length; first += READS_AT_ONCE) {
       const group = ranges.slice(first, first + READS_AT_ONCE);
       const read = await Promise.all(group.map(({ generation = '', size }) => bucket.read(generation, size)));
@@ -414,8 +458,9 @@ export class ContentWriter {
     }
   }
 
+  /** Adds ranges of the pack `path` to the archive of ranges. They MUST be sorted by offset. */
   async #copyRanges(path: string, ranges: readonly RangeRef[]): Promise<void> {
-    if (this.#bucket && ranges[0]?.generation) return this.#copyUnpacked(this.#bucket, ranges);
+    if (this.#bucket && ranges[0]?.generation) return this.#copyRangesFromBucket(this.#bucket, ranges);
     await using file = await open(pathWithin(this.#source.data, path), 'r').catch(ignoreLost);
     for (const { start, end, members } of adjacentRuns(ranges)) {
       const run = file && (await readUpTo(file, start, end - start).catch(ignoreLost));
@@ -425,6 +470,17 @@ export class ContentWriter {
   }
 }
 
+/**
+ * A handler for `catch` that returns undefined if a list of files is gone or damaged. It rethrows temporary
+ * failures, so that the copy is retried.
+ */
+function ignoreLostList(error: unknown): undefined {
+  if (error instanceof EngineError || error instanceof StoreError || error instanceof BucketError)
+    throw error;
+  if ((error as NodeJS.ErrnoException).syscall !== undefined) ignoreLost(error as NodeJS.ErrnoException);
+}
+
+/** Groups ranges that follow each other without a gap, so that each group takes one read. */
 function adjacentRuns(sorted: readonly RangeRef[]) {
   const runs: { start: number; end: number; members: RangeRef[] }[] = [];
   for (const range of sorted) {

@@ -57,19 +57,26 @@ const isTransient = (error: unknown): boolean => isDatabaseDown(error) || error 
  */
 export class ContinuousBackup implements Backup {
   readonly #parts: ContinuousParts;
-  readonly #child: CallProcess;
+  readonly #repositoryProcess: CallProcess;
   readonly #damage: KnownDamage;
   readonly #maintenance = new TaskQueue();
-  readonly #writePoint = coalesceRuns(() => this.#write());
+  /** Writes a recovery point that begins after the call. Concurrent calls share one point. */
+  readonly #writePoint = coalesceRuns(() => this.#writeNextPoint());
+  /** Retries all losses, and then runs the maintenance, whose snapshot repairs the known damage. */
   readonly #maintainForRepair = coalesceRuns(() =>
     this.#inTerm(() => this.#retryAllLosses().then(() => this.maintain(false))),
   );
   /** The changes whose callers stopped waiting before they were backed up. */
-  readonly #late = new LateChanges();
+  readonly #lateChanges = new LateChanges();
+  /** Counts the attempts to write a recovery point. `#lateChanges` identifies a change by this count. */
   #pointsBegun = 0n;
+  /** Aborts the work of the current session. Each session has its own controller. */
   #abort = new AbortController();
+  /** The current session, which may still be opening. Undefined after a failure. */
   #opening: Promise<BackupSession> | undefined;
+  /** The last session that has opened. It stays set after a failure. */
   #session: BackupSession | undefined;
+  /** Stops the timer. Undefined until `start` is called. */
   #stopPolling: (() => void) | undefined;
   /** The work that is freeing space in a full repository. No session opens until it has settled. */
   #freeing: Promise<unknown> | undefined;
@@ -78,14 +85,16 @@ export class ContinuousBackup implements Backup {
   /** Whether the last session ended with a refused write. */
   #isFull = false;
   #isStopped = false;
+  /** Whether the next recovery point is written with a snapshot. */
   #wantsSnapshot = false;
   /** Whether the last `#retryLosses` found a snapshot due, and so has started the maintenance. */
   #isSnapshotDue = false;
   /** Set if the next recovery point is written for `writeLastPoint`. */
-  #wantsLast: { readonly isFinal: boolean } | undefined;
+  #lastPointRequest: { readonly isFinal: boolean } | undefined;
+  // The schedule of `#tick`, by `performance.now`. A time of 0 starts the task at the next tick.
   #lastCapture = Number.NEGATIVE_INFINITY;
   #nextPoint = 0;
-  #nextRetry = 0;
+  #nextLossRetry = 0;
   #nextMaintenance = 0;
   #maintenanceRetryMs = RETRY_MS;
   /** The last failure. It is cleared only when both the recovery points and their content have caught up. */
@@ -94,11 +103,11 @@ export class ContinuousBackup implements Backup {
   /** Whether no recovery point was written since the last failure. */
   #isDown = false;
   /** One function for each pending wait, which ends it if it has timed out. */
-  readonly #waits = new Set<(isDiskNearlyFull: boolean) => void>();
+  readonly #waitChecks = new Set<(isDiskNearlyFull: boolean) => void>();
 
   constructor(parts: ContinuousParts) {
     this.#parts = parts;
-    this.#child = repositoryProcess(parts);
+    this.#repositoryProcess = repositoryProcess(parts);
     this.#damage = new KnownDamage(parts.source);
   }
 
@@ -117,14 +126,14 @@ export class ContinuousBackup implements Backup {
       repaired: () => this.#repairing,
       run: (work) => this.#inTerm(work),
       writePoint: (last) => {
-        this.#wantsLast = last ?? this.#wantsLast;
+        this.#lastPointRequest = last ?? this.#lastPointRequest;
         return this.#writePoint();
       },
     });
   }
 
   get hasLateChanges(): boolean {
-    return this.#late.exist;
+    return this.#lateChanges.exist;
   }
 
   /** Whether calls do not wait, because the repository has failed. */
@@ -136,10 +145,12 @@ export class ContinuousBackup implements Backup {
     return this.#isStalled ? 'it does not respond' : (this.#failure?.problem ?? this.#maintenanceFailure);
   }
 
+  /** Whether the repository's process has made no progress for too long. */
   get #isStalled(): boolean {
-    return this.#child.silentMs > STALL_MS;
+    return this.#repositoryProcess.silentMs > STALL_MS;
   }
 
+  /** Whether a wait for the repository can succeed now. */
   get #isAvailable(): boolean {
     return this.#stopPolling !== undefined && !this.isDown && !this.#isStopped && !this.#parts.isClosed();
   }
@@ -159,8 +170,8 @@ export class ContinuousBackup implements Backup {
     this.#isStopped = true;
     this.#stopPolling?.();
     this.#abort.abort(new Error('the server stopped'));
-    this.#child.kill();
-    for (const check of this.#waits) check(false);
+    this.#repositoryProcess.kill();
+    for (const check of this.#waitChecks) check(false);
   }
 
   /** Returns the newest recovery point, without writing to the repository. */
@@ -169,17 +180,19 @@ export class ContinuousBackup implements Backup {
   }
 
   read<T>(work: (repository: RepositoryAccess) => Promise<T>): Promise<T> {
-    return work(accessThrough(this.#child, new AbortController().signal));
+    return work(accessThrough(this.#repositoryProcess, new AbortController().signal));
   }
 
   async save(wait: SaveWait = 'long'): Promise<boolean> {
     const { briefWaitMs, idleMs } = this.#parts.source.deployment;
-    const [began, point] = [performance.now(), this.#pointsBegun + 1n];
-    const limitMs = wait === 'brief' && this.#late.isOverdue ? 0 : limitOf(wait, briefWaitMs);
+    const began = performance.now();
+    // The next point to begin is the first that is sure to have the caller's changes.
+    const neededPoint = this.#pointsBegun + 1n;
+    const limitMs = wait === 'brief' && this.#lateChanges.isOverdue ? 0 : limitOf(wait, briefWaitMs);
     const write = () => retry(this.#writePoint, { isTransient, attempts: 5, pauseMs: POLL_MS });
     if (await this.#wait(write, { idleMs, limitMs })) return true;
-    if (performance.now() - began >= limitMs) this.#late.add(point);
-    else if (this.#isAvailable) this.#report(POINT_IS_WAITING, { isWaiting: true });
+    if (performance.now() - began >= limitMs) this.#lateChanges.add(neededPoint);
+    else if (this.#isAvailable) this.#setProblem(POINT_IS_WAITING, { isWaiting: true });
     return false;
   }
 
@@ -190,7 +203,7 @@ export class ContinuousBackup implements Backup {
 
   /** Returns whether the repository accepts writes now. */
   probe(): Promise<boolean> {
-    return this.#wait(() => this.#use((session) => session.probe()));
+    return this.#wait(() => this.#withSession((session) => session.probe()));
   }
 
   /**
@@ -244,6 +257,8 @@ export class ContinuousBackup implements Backup {
       return this.#writePoint();
     };
     const run = async () => {
+      // Maintenance needs a current recovery point. If the last point is damaged, the first attempt ends the
+      // session, and the second begins a new chain.
       await retry(this.#writePoint, {
         isTransient: (error) => error instanceof FileDamage,
         attempts: 2,
@@ -255,11 +270,7 @@ export class ContinuousBackup implements Backup {
       try {
         await run().catch(async (error: unknown) => {
           if (!isRefusedWrite(error)) throw error;
-          this.#fail(this.#abort, error);
-          const access = accessThrough(this.#child, this.#abort.signal, this.#parts.term?.confirm);
-          const freeing = freeFullRepository(this.#parts, access, now, allowsIncomplete);
-          this.#freeing = Promise.allSettled([freeing]);
-          await freeing.then(run);
+          await this.#freeSpace(error, now, allowsIncomplete).then(run);
         });
         this.#maintenanceFailure = undefined;
         this.#maintenanceRetryMs = RETRY_MS;
@@ -278,7 +289,19 @@ export class ContinuousBackup implements Backup {
     });
   }
 
-  /** Runs work that was requested from outside the leader's term, so that its commits require that term. */
+  /** Ends the session after the repository has refused a write, and removes what is no longer needed. */
+  #freeSpace(refusal: unknown, now: boolean, allowsIncomplete: boolean): Promise<void> {
+    this.#endSession(this.#abort, refusal);
+    const access = accessThrough(this.#repositoryProcess, this.#abort.signal, this.#parts.term?.confirm);
+    const freeing = freeFullRepository(this.#parts, access, now, allowsIncomplete);
+    this.#freeing = Promise.allSettled([freeing]);
+    return freeing;
+  }
+
+  /**
+   * Runs requested work as part of this node's term (its period as the leader), so that the work's commits
+   * fail once the node no longer leads. A single server has no term.
+   */
   #inTerm<T>(work: () => Promise<T>): Promise<T> {
     return this.#parts.term?.run(work) ?? work();
   }
@@ -292,26 +315,28 @@ export class ContinuousBackup implements Backup {
     this.#maintenanceRetryMs = Math.min(2 * this.#maintenanceRetryMs, MAINTAIN_EVERY_MS);
   }
 
+  /** Ends the waits that have timed out, and starts the tasks that are due. */
   #tick(): void {
-    const isFull = this.#waits.size > 0 && this.#parts.isDiskNearlyFull();
-    for (const check of this.#waits) check(isFull);
+    const isDiskNearlyFull = this.#waitChecks.size > 0 && this.#parts.isDiskNearlyFull();
+    for (const check of this.#waitChecks) check(isDiskNearlyFull);
     if (this.#isStalled) {
-      this.#report('it does not respond');
+      this.#setProblem('it does not respond');
       this.#session?.writer.releaseDatabase();
       return;
     }
     if (this.#parts.isClosed()) return;
-    // Failures are reported where they occur.
+    // The tasks report their own failures, so their rejections are ignored here.
     const now = performance.now();
     if (now >= this.#nextPoint) {
       this.#nextPoint = now + POINT_EVERY_MS;
       this.#writePoint().catch(() => undefined);
+      // If skipped content fits into the repository now, start the maintenance, whose snapshot copies it.
       void this.#session?.canCatchUp().then((isDue) => {
         if (isDue) this.#nextMaintenance = 0;
       });
     }
-    if (now >= this.#nextRetry && this.#session !== undefined && !this.#isDown) {
-      this.#nextRetry = now + POINT_EVERY_MS;
+    if (now >= this.#nextLossRetry && this.#session !== undefined && !this.#isDown) {
+      this.#nextLossRetry = now + POINT_EVERY_MS;
       void this.#retryLosses(this.#session);
     }
     if (now >= this.#nextMaintenance && (this.#failure === undefined || this.#isFull)) {
@@ -324,7 +349,10 @@ export class ContinuousBackup implements Backup {
     }
   }
 
-  /** Starts a recovery point or a snapshot if that would end a loss. */
+  /**
+   * Starts a recovery point or a snapshot if that would end a loss: content that the server could not read
+   * when the backup wanted it (losses.ts).
+   */
   async #retryLosses(session: BackupSession): Promise<void> {
     const isDue = session.needsSnapshot();
     if (isDue && !this.#isSnapshotDue) this.#nextMaintenance = 0;
@@ -347,52 +375,58 @@ export class ContinuousBackup implements Backup {
     }
   }
 
-  async #write(): Promise<void> {
-    const last = this.#wantsLast;
-    this.#wantsLast = undefined;
+  /** Writes one recovery point. Only `#writePoint` calls it, so that two calls never overlap. */
+  async #writeNextPoint(): Promise<void> {
+    const last = this.#lastPointRequest;
+    this.#lastPointRequest = undefined;
     const isClosed = this.#parts.isClosed();
     // Fail instead of returning. After a success, the caller could remove content that the last recovery
     // point still needs.
     if (isClosed && last === undefined) throw new Error('the server is handed over');
-    return this.#use(async ({ writer, gauge }, signal) => {
+    return this.#withSession(async ({ writer, gauge }, signal) => {
       const withSnapshot = this.#wantsSnapshot;
       this.#wantsSnapshot = false;
       this.#nextPoint = performance.now() + POINT_EVERY_MS;
-      const [saved, point] = [this.#parts.beforeReadSnapshot(), ++this.#pointsBegun];
+      const onDurable = this.#parts.beforeReadSnapshot();
+      const attempt = ++this.#pointsBegun;
       const time = this.#parts.source.clock.now();
-      await saved(await writer.write(withSnapshot, isClosed && last?.isFinal));
+      await onDurable(await writer.write(withSnapshot, isClosed && last?.isFinal));
       gauge.update(time);
-      this.#late.savedUpTo(point);
+      this.#lateChanges.savedUpTo(attempt);
       if (signal.aborted) return;
       this.#isDown = false;
+      // Calls wait for the backup again from now on, but the problem ends only once the content is copied
+      // too.
       if (this.#failure !== undefined)
         writer.copied().then(
-          () => signal.aborted || this.#report(undefined),
+          () => signal.aborted || this.#setProblem(undefined),
           () => undefined,
         );
     });
   }
 
-  async #use(work: (session: BackupSession, signal: AbortSignal) => Promise<void>): Promise<void> {
+  /** Runs `work` with the current session, and ends that session if `work` fails. */
+  async #withSession(work: (session: BackupSession, signal: AbortSignal) => Promise<void>): Promise<void> {
     const opening = this.#open();
     const abort = this.#abort;
     try {
       await work(await opening, abort.signal);
     } catch (error) {
-      this.#fail(abort, error);
+      this.#endSession(abort, error);
       throw error;
     }
   }
 
+  /** Returns the current session, and opens one if there is none. */
   #open(): Promise<BackupSession> {
     if (this.#isStopped || this.#stopPolling === undefined)
       return Promise.reject(new Error('the backup is not running'));
     const abort = this.#abort;
-    const failed = (error: unknown): void => this.#fail(abort, error);
+    const failed = (error: unknown): void => this.#endSession(abort, error);
     this.#opening ??= (async () => {
       try {
         await this.#freeing;
-        const access = accessThrough(this.#child, abort.signal, this.#parts.term?.confirm);
+        const access = accessThrough(this.#repositoryProcess, abort.signal, this.#parts.term?.confirm);
         this.#session = await openSession(this.#parts, access, failed, this.#damage);
         // An idle server writes no recovery point, so it takes a probe to find out whether an outage is over.
         await this.#session.probe();
@@ -405,8 +439,8 @@ export class ContinuousBackup implements Backup {
     return this.#opening;
   }
 
-  /** Ends the session that `abort` belongs to. */
-  #fail(abort: AbortController, error: unknown): void {
+  /** Ends the session that `abort` belongs to because of `error`, unless that session has ended already. */
+  #endSession(abort: AbortController, error: unknown): void {
     if (abort.signal.aborted) return;
     abort.abort(error);
     this.#abort = new AbortController();
@@ -416,11 +450,12 @@ export class ContinuousBackup implements Backup {
     this.#isFull = isRefusedWrite(error);
     this.#lastCapture = Number.NEGATIVE_INFINITY;
     this.#nextPoint = performance.now() + RETRY_MS;
-    this.#report(messageOf(error));
+    this.#setProblem(messageOf(error));
     if (error instanceof BackupError && error.code === 'behind') this.#parts.behind(error);
   }
 
-  #report(problem: string | undefined, { isWaiting = false } = {}): void {
+  /** Sets or clears the problem in the status, and logs when a problem begins or ends. */
+  #setProblem(problem: string | undefined, { isWaiting = false } = {}): void {
     const { log, path } = this.#parts;
     if (problem !== undefined && this.#failure === undefined)
       log.error('the backup cannot continue', { path, problem });
@@ -444,16 +479,16 @@ export class ContinuousBackup implements Backup {
     if (!this.#isAvailable) return false;
     const began = performance.now();
     const { promise, resolve } = Promise.withResolvers<boolean>();
-    const check = (isFull: boolean): void => {
-      const idle = performance.now() - Math.max(began, this.#child.lastProgress);
+    const check = (isDiskNearlyFull: boolean): void => {
+      const idle = performance.now() - Math.max(began, this.#repositoryProcess.lastProgress);
       const isLate = idle > idleMs || performance.now() - began >= limitMs;
-      if (!this.#isAvailable || isLate || (needsSpace && isFull)) resolve(false);
+      if (!this.#isAvailable || isLate || (needsSpace && isDiskNearlyFull)) resolve(false);
     };
-    this.#waits.add(check);
+    this.#waitChecks.add(check);
     work().then(
       () => resolve(true),
       () => resolve(false),
     );
-    return promise.finally(() => this.#waits.delete(check));
+    return promise.finally(() => this.#waitChecks.delete(check));
   }
 }

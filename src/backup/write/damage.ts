@@ -8,6 +8,12 @@
  * is listed here is replaced from the server.
  *
  * The list lasts as long as the process, even if the repository is reopened.
+ *
+ * A file is *due* until a snapshot has tried to repair it. It then has one of three outcomes:
+ *
+ * - `repaired`: the file was replaced.
+ * - `superseded`: the file is still damaged, but the newest recovery point does not need it.
+ * - `lost`: the file is a copy that is still needed, and the server has no intact content to replace it.
  */
 
 import { JOURNAL_FOLDER } from '@lockholm/base/files/data-files';
@@ -19,6 +25,7 @@ import { pointNumberOf } from '../repository/repository.ts';
 import type { BackupSource } from './source.ts';
 
 const isCopy = (name: string): boolean => name.startsWith('files/');
+/** Whether a copy, whose name is `files/XX/PATH`, is a file of the audit log. */
 const isLogFile = (name: string): boolean => name.startsWith(`${JOURNAL_FOLDER}+`, 'files/00/'.length);
 
 /** How far the chain (the last snapshot, and the recovery points after it) has been read back: chain.ts. */
@@ -35,15 +42,20 @@ export interface CheckedChain {
 
 /** The damaged files that this process has found, and the outcome of their repair. */
 export class KnownDamage {
+  /** The progress of chain.ts. It is kept here, because it must outlast a session too. */
   checked: CheckedChain | undefined;
-  /** Whether the server may now have what the last snapshot lacks. */
+  /**
+   * Set when a repair is requested, because the server may now have what the last snapshot lacks. Maintenance
+   * can then repeat that snapshot early.
+   */
   mayBeRepaired = false;
   readonly #source: Pick<BackupSource, 'report'>;
   /** The files that wait for a snapshot. */
   readonly #due = new Set<string>();
   /**
-   * The files that are still damaged. They stay listed even if only earlier recovery points need them now,
-   * because they may be needed again later.
+   * The files that are still damaged, with their outcomes. A file counts as `superseded` until an attempt to
+   * replace it fails. It stays listed even if only earlier recovery points need it now, because it may be
+   * needed again later.
    */
   readonly #damaged = new Map<string, 'superseded' | 'lost'>();
 
@@ -60,7 +72,8 @@ export class KnownDamage {
   }
 
   /**
-   * Records a damaged or missing file. The check of the chain repairs the identity file, without a snapshot.
+   * Records a damaged or missing file, and makes it due. It ignores the identity file (repository.json),
+   * which chain.ts repairs without a snapshot.
    */
   add(name: string): void {
     if (name === IDENTITY_FILE || this.#damaged.get(name) === 'superseded') return;
@@ -100,10 +113,11 @@ export class KnownDamage {
   }
 
   /**
-   * Wraps the access, so that a damaged copy counts as absent, and a new copy replaces it. A file of the
-   * audit log is never lost, because a snapshot fails unless it has all entries. The new file for those
-   * entries has another name if a restore has packed them into other blocks, and the old one is then
-   * superseded.
+   * Wraps the access, so that a damaged copy counts as absent, and a new copy replaces it.
+   *
+   * A file of the audit log never becomes `lost`, because a snapshot fails unless it has all entries. If the
+   * snapshot does not replace such a file, it has stored those entries under another name, as it does after a
+   * restore has packed them into other blocks.
    */
   guard(access: RepositoryAccess): RepositoryAccess {
     return {
@@ -120,6 +134,10 @@ export class KnownDamage {
   }
 }
 
+/**
+ * Whether a file belongs to a recovery point before the snapshot, and is not a backup of an HSM cluster that
+ * the snapshot still uses.
+ */
 const precedes = (name: string, snapshot: RecoveryPoint | undefined): boolean =>
   snapshot !== undefined &&
   pointNumberOf(name) < snapshot.number &&

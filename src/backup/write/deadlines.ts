@@ -24,11 +24,13 @@ export const limitOf = (wait: SaveWait, briefMs: number): number =>
   wait === 'long' ? LONG_WAIT_MS : briefMs;
 
 /**
- * Tracks the changes that were not backed up before their callers' deadlines. Each is identified by a mark,
- * which is a number that only increases.
+ * Tracks the changes that were not backed up before their callers' deadlines. The caller identifies a change
+ * by a *mark*, a number that grows with time, such as a count of recovery points.
  */
 export class LateChanges {
+  /** The mark of the first change that missed its deadline, until that change is backed up. */
   #overdue: bigint | undefined;
+  /** The highest mark of a late change, until that change is backed up. */
   #newest: bigint | undefined;
 
   get exist(): boolean {
@@ -45,6 +47,7 @@ export class LateChanges {
     if (this.#newest === undefined || mark > this.#newest) this.#newest = mark;
   }
 
+  /** Records that all changes up to and including `mark` are backed up. */
   savedUpTo(mark: bigint): void {
     if (this.#overdue !== undefined && this.#overdue <= mark) this.#overdue = undefined;
     if (this.#newest !== undefined && this.#newest <= mark) this.#newest = undefined;

@@ -26,7 +26,8 @@ export function describeInstant(
   const { sealGeneration: seal } = domain.inForce;
   const { schema, position } = readSnapshot;
   const folder = deployment.pointFolder(data);
-  // A point can consist of changes only if the database still lists every change since the previous point.
+  // `hasChanges` means that the point is incremental. That is possible only if the schema is the same, and
+  // the server still has every change and every audit log entry since the previous point.
   const hasChanges =
     before?.schema === schema &&
     BigInt(before.position) >= BigInt(readSnapshot.feedStart) &&

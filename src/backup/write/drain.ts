@@ -20,6 +20,7 @@ export interface DrainParts {
   repaired(): Promise<unknown>;
   /** Runs `work` as work of the leader, so that its commits fail once this node no longer leads. */
   run<T>(work: () => Promise<T>): Promise<T>;
+  /** Writes a recovery point. `last` is set for the last point of a hand-over. */
   writePoint(last?: { readonly isFinal: boolean }): Promise<void>;
 }
 
@@ -30,10 +31,11 @@ const LOST = 'some content is lost or damaged, and lockholm backup verify names 
  * fails.
  */
 export function drainingWriter(parts: DrainParts): BackupWriter {
-  const run = <T>(work: (session: BackupSession) => Promise<T>) => parts.run(() => parts.open().then(work));
-  const within = <T>(signal: AbortSignal, work: (session: BackupSession) => Promise<T>) =>
+  const withSession = <T>(work: (session: BackupSession) => Promise<T>) =>
+    parts.run(() => parts.open().then(work));
+  const withSessionUntil = <T>(signal: AbortSignal, work: (session: BackupSession) => Promise<T>) =>
     unlessAborted(
-      run(work),
+      withSession(work),
       signal,
       () => new BackupError('unavailable', `the time ran out while ${progress()}`),
     );
@@ -57,6 +59,7 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
   ): Promise<RecoveryPoint> {
     async function write(): Promise<RecoveryPoint> {
       await parts.writePoint(last);
+      // Another writer means that the session has failed meanwhile, so `writer.head` may be outdated.
       if ((await parts.open()).writer !== writer)
         throw new BackupError('unavailable', 'the repository has failed');
       return assertDefined(writer.head, 'point').summary;
@@ -91,14 +94,15 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
       return progress();
     },
     catchUp: (signal) =>
-      within(signal, (session) => captureVolumes(session).then(() => session.writer.copied())),
+      withSessionUntil(signal, (session) => captureVolumes(session).then(() => session.writer.copied())),
     drain: (signal) =>
-      within(signal, async (session) => {
+      withSessionUntil(signal, async (session) => {
         // If a volume cannot be captured, still back up the rows and objects before reporting the failure.
         await captureVolumes(session).catch((error: unknown) =>
           writeWithContent(session).then(() => Promise.reject(error)),
         );
         let point = await writeWithContent(session);
+        // Try once more to copy what the server could not read, because a repair may have brought it back.
         if (session.lacksContent()) {
           await Promise.all([parts.repaired(), session.writer.copied()]);
           await session.writer.retries.findReady(true);
@@ -108,8 +112,8 @@ export function drainingWriter(parts: DrainParts): BackupWriter {
           return { point, lost: `the repository lacks ${skippedContentText(point.shortfall)}` };
         return { point, lost: session.lacksContent() ? LOST : undefined };
       }),
-    writeLastPoint: (isFinal) => run((session) => writeLastPoint(session, isFinal)),
-    writePoint: () => run(() => parts.writePoint()),
+    writeLastPoint: (isFinal) => withSession((session) => writeLastPoint(session, isFinal)),
+    writePoint: () => withSession(() => parts.writePoint()),
   };
 }
 

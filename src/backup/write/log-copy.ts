@@ -105,14 +105,16 @@ export async function writeLogFiles(
 ): Promise<readonly string[]> {
   const { first, size } = instant.extent;
   const earlier = await findEarlierFiles(repository, source, instant);
+  // A file ends where a segment of the log begins, so that it expires as a whole, and where a file of the
+  // previous snapshot ends, so that it can be used again.
   const ends = new Set([...instant.segments, ...earlier.files.map(({ end }) => end), size]);
   const trusted = new Map(earlier.isTrusted ? earlier.files.map((file) => [file.first, file]) : []);
   const paths: string[] = [];
   let from = first;
   for (const end of [...ends].filter((index) => first < index && index <= size).sort((a, b) => a - b)) {
     const known = trusted.get(from);
-    const isThere = known?.end === end && (await repository.copy(copyName(logFilePath(known)), null));
-    paths.push(isThere ? logFilePath(known) : await writeLogFile(repository, instant, from, end));
+    const isInRepository = known?.end === end && (await repository.copy(copyName(logFilePath(known)), null));
+    paths.push(isInRepository ? logFilePath(known) : await writeLogFile(repository, instant, from, end));
     from = end;
   }
   return paths;

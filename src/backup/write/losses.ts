@@ -18,7 +18,10 @@ import type { KnownDamage } from './damage.ts';
 import type { BackupSource } from './source.ts';
 import { openAuthentic } from './verify-macs.ts';
 
-/** The number of rows that are kept in memory. It takes a snapshot to copy the content of further rows. */
+/**
+ * The number of rows whose losses are *listed* in memory, and can be retried one by one. Any other loss is
+ * *unlisted*, and only a snapshot ends it.
+ */
 export const MAX_LISTED = 1000;
 
 export interface Loss {
@@ -46,15 +49,18 @@ export class Losses {
   readonly #parts: LossesParts;
   readonly #rows = new Map<string, Loss>();
   /** The number of the last finished snapshot. */
-  #snapshot = 0;
+  #lastSnapshot = 0;
   /** The number of the last recovery point with losses that `#rows` does not list. */
-  #unlisted: number | undefined;
-  /** The newest recovery point, until the indexes that lead to it have been read. */
-  #unread: RecoveryPoint | undefined;
+  #lastUnlisted: number | undefined;
+  /**
+   * The newest recovery point at the start, until `load` has read the indexes up to it. Undefined if that
+   * point has no losses.
+   */
+  #unloadedHead: RecoveryPoint | undefined;
 
   constructor(parts: LossesParts, head: RecoveryPoint | undefined) {
     this.#parts = parts;
-    this.#unread = head?.lacking === 0 ? undefined : head;
+    this.#unloadedHead = head?.lacking === 0 ? undefined : head;
   }
 
   /** The losses by row: a table and an id, or the id of a volume or EBS snapshot. */
@@ -64,9 +70,10 @@ export class Losses {
 
   /** The number of rows with losses, where all unlisted ones count as one. Undefined until it is known. */
   get count(): number | undefined {
-    const known = this.#rows.size + (this.#unlisted === undefined ? 0 : 1);
-    if (this.#unread === undefined) return known;
-    return Math.max(known, this.#unread.lacking ?? 0) || undefined;
+    const known = this.#rows.size + (this.#lastUnlisted === undefined ? 0 : 1);
+    if (this.#unloadedHead === undefined) return known;
+    // Before `load` has finished, a count of 0 proves nothing.
+    return Math.max(known, this.#unloadedHead.lacking ?? 0) || undefined;
   }
 
   /** Whether losses are listed, and none is a damaged row. A snapshot cannot do more than a retry then. */
@@ -76,29 +83,32 @@ export class Losses {
 
   /** Whether there are unlisted losses, and so many listed ones have ended that a snapshot is worthwhile. */
   get needsSnapshot(): boolean {
-    return this.#unlisted !== undefined && this.#rows.size <= MAX_LISTED / 2;
+    return this.#lastUnlisted !== undefined && this.#rows.size <= MAX_LISTED / 2;
   }
 
   /** Reads the indexes from the last finished snapshot up to the recovery point that the constructor got. */
   async load(): Promise<void> {
-    if (this.#unread === undefined) return;
-    const indexes = await Array.fromAsync(findIndexesWithLosses(this.#parts, this.#unread));
+    if (this.#unloadedHead === undefined) return;
+    const indexes = await Array.fromAsync(findIndexesWithLosses(this.#parts, this.#unloadedHead));
     for (const each of indexes.reverse()) await this.add(each);
-    this.#unread = undefined;
+    this.#unloadedHead = undefined;
   }
 
-  /** Applies an index. Its records are read only if it has losses. */
+  /**
+   * Applies an index: removes the losses that it ends, and adds those that it records. An index ends only the
+   * losses of its own recovery point and earlier ones.
+   */
   async add({ number, isSnapshot, index }: FinishedIndex): Promise<void> {
     const lost = await this.#readLost(index);
-    if (number < this.#snapshot || (number === this.#snapshot && !isSnapshot)) return;
-    const ended = (isSnapshot ? [...this.#rows.keys()] : (index?.summary.retried ?? [])).filter(
-      (row) => (this.#rows.get(row)?.number ?? Infinity) <= number,
-    );
+    const isSuperseded = number < this.#lastSnapshot || (number === this.#lastSnapshot && !isSnapshot);
+    if (isSuperseded) return;
+    const copiedAgain = isSnapshot ? [...this.#rows.keys()] : (index?.summary.retried ?? []);
+    const ended = copiedAgain.filter((row) => (this.#rows.get(row)?.number ?? Infinity) <= number);
     for (const row of ended) this.#rows.delete(row);
-    if (isSnapshot) this.#snapshot = number;
-    if (isSnapshot && (this.#unlisted ?? 0) <= number) this.#unlisted = undefined;
+    if (isSnapshot) this.#lastSnapshot = number;
+    if (isSnapshot && (this.#lastUnlisted ?? 0) <= number) this.#lastUnlisted = undefined;
     for (const [row, isRowDamaged] of lost.rows) this.#addRow(row, { number, isRowDamaged });
-    if (lost.hasMore) this.#addUnlisted(number);
+    if (lost.hasUnlisted) this.#addUnlisted(number);
     const rows = ended.filter((row) => !this.#rows.has(row));
     if (rows.length > 0) this.#parts.source.report({ kind: 'loss-ended', rows });
   }
@@ -110,35 +120,41 @@ export class Losses {
   }
 
   #addUnlisted(number: number): void {
-    this.#unlisted = Math.max(this.#unlisted ?? 0, number);
+    this.#lastUnlisted = Math.max(this.#lastUnlisted ?? 0, number);
   }
 
-  /** Returns the first rows that an index lacks, each with whether the row itself was damaged. */
+  /**
+   * Returns up to `MAX_LISTED` rows that an index lacks, each with whether the row itself was damaged. An
+   * index that cannot be read counts as having unlisted losses.
+   */
   async #readLost(index: Archive<ContentSummary> | undefined) {
     const rows = new Map<string, boolean>();
-    let hasMore = index === undefined;
-    if (!index?.summary.lost) return { rows, hasMore };
+    let hasUnlisted = index === undefined;
+    if (!index?.summary.lost) return { rows, hasUnlisted };
     try {
       for await (const [head] of readRecords(this.#parts.repository, index)) {
         if (head[0] !== 'lost') continue;
         const [, path, row] = head;
         // A loss in the archive of ranges does not name its rows.
-        if (path === rangesName(index.name) || (rows.size >= MAX_LISTED && !rows.has(row))) hasMore = true;
+        if (path === rangesName(index.name) || (rows.size >= MAX_LISTED && !rows.has(row)))
+          hasUnlisted = true;
         else {
-          rows.set(row, path === '');
-          if (path !== '') await this.#checkCopy(copyName(path));
+          const isRowDamaged = path === '';
+          rows.set(row, isRowDamaged);
+          if (!isRowDamaged) await this.#checkCopy(copyName(path));
         }
       }
     } catch (error) {
       ignoreDamage(error);
-      hasMore = true;
+      hasUnlisted = true;
     }
-    return { rows, hasMore };
+    return { rows, hasUnlisted };
   }
 
   /**
-   * Content also counts as lost if its copy is damaged, and the server could not replace it. An earlier
-   * process may have found that, so this one must not take the copy's existence as a success.
+   * Reads the copy of lost content, if there is one, and records it if it is damaged. An earlier process may
+   * have reported the loss for that reason. Without this check, a retry would take the existence of the copy
+   * as a success.
    */
   async #checkCopy(name: string): Promise<void> {
     const { repository, damage } = this.#parts;
@@ -162,9 +178,12 @@ async function* findIndexesWithLosses(
     const point = await open<RecoveryPoint>(pointName(number));
     if (point === undefined) return;
     const { id, content } = point.summary;
-    const ofSnapshot = numberedName('content', number, `${id}-all`);
-    if (written.has(ofSnapshot)) return yield { number, isSnapshot: true, index: await open(ofSnapshot) };
-    if (content === null || (head.pending.includes(point.name) && !written.has(content))) continue;
+    const snapshotIndex = numberedName('content', number, `${id}-all`);
+    if (written.has(snapshotIndex))
+      return yield { number, isSnapshot: true, index: await open(snapshotIndex) };
+    if (content === null) continue;
+    const isStillCopying = head.pending.includes(point.name) && !written.has(content);
+    if (isStillCopying) continue;
     const index = await open<ContentSummary>(content);
     if (index?.summary.lost !== 0 || index.summary.retried) yield { number, isSnapshot: false, index };
   }

@@ -5,6 +5,11 @@
  * The *chain* is the last snapshot with the recovery points after it. The *reserve* is the repository's last
  * free space, which is kept for keys and permissions. Content that does not fit outside the reserve is
  * skipped, and is called the *shortfall*.
+ *
+ * A snapshot is *complete* if it lacks nothing. Its `lost` counts what the server could not read, and is
+ * undefined while its content is being copied. Its `skipped` has the bytes that did not fit. Pruning removes
+ * only the recovery points before a complete snapshot, unless the operator sets `allowsIncomplete`. The
+ * parameter `now` stands for `lockholm backup prune --now`, which ignores the retention period.
  */
 
 import { DAY_MS } from '@lockholm/base/clock';
@@ -44,7 +49,7 @@ export interface SessionState {
    * that this snapshot needs.
    */
   isSuccessor: boolean;
-  /** The damage that the last attempt to prune encountered. */
+  /** The damage that stopped the last attempt to prune, and the id of that attempt (`attemptId`). */
   obstacle?: { readonly attempt: string; readonly reason: string } | undefined;
 }
 
@@ -52,6 +57,7 @@ export interface MaintenanceParts extends ChainParts {
   /** The repository's id. */
   readonly id: string;
   readonly source: BackupSource;
+  /** Returns the retention period. */
   readonly days: () => number;
   /** The clock guard, which stops pruning after a jump of the clock. */
   readonly guard: Pick<ClockGuard, 'check'>;
@@ -72,8 +78,9 @@ const RETRY_SNAPSHOT_MS = 3_600_000;
 /** After this many incomplete snapshots within a day, the end of a loss starts no further snapshot. */
 const MAX_INCOMPLETE = 4;
 
+/** After a snapshot that has skipped content, the next attempt to copy that content waits this long. */
 const RETRY_CATCH_UP_MS = 30_000;
-const MAX_ATTEMPTS = 3;
+const MAX_SNAPSHOT_ATTEMPTS = 3;
 /** A file of 64 KiB or more is rounded up to blocks of 4 KiB, which takes at most this factor. */
 const FILE_OVERHEAD = 17 / 16;
 
@@ -125,14 +132,16 @@ async function repairChain(parts: MaintenanceParts, writePoint: WritePoint): Pro
 }
 
 /**
- * Returns the time after which the next snapshot is due. A snapshot that lacks something is repeated early,
- * but only once: nothing is pruned meanwhile, so more snapshots would fill the repository.
+ * Returns the age of the last snapshot, in milliseconds, at which the next one is due. A snapshot that lacks
+ * something is repeated early, but only once: nothing is pruned meanwhile, so more snapshots would fill the
+ * repository.
  */
 function snapshotInterval(parts: MaintenanceParts): number {
   const { state, damage, writer } = parts;
   const [last, before] = state.snapshots.toReversed();
   if (last?.lost === 0 && writer.losses.count === 0) return DAY_MS;
-  if ((damage.mayBeRepaired && !writer.losses.areOnlyContent) || needsSnapshotForLosses(parts)) return 0;
+  const mayFindRepairedRows = damage.mayBeRepaired && !writer.losses.areOnlyContent;
+  if (mayFindRepairedRows || needsSnapshotForLosses(parts)) return 0;
   return last?.lost && before?.lost ? DAY_MS : RETRY_SNAPSHOT_MS;
 }
 
@@ -172,17 +181,19 @@ async function pruneByRetention(parts: MaintenanceParts, writePoint: WritePoint)
   const kept = await findFirstToKeep(parts);
   // Do not repeat an attempt that damage has stopped. Each attempt reads a whole snapshot, and would find the
   // same damage.
-  if (kept !== undefined && state.obstacle?.attempt !== attemptOf(parts, kept))
+  if (kept !== undefined && state.obstacle?.attempt !== attemptId(parts, kept))
     await pruneBefore(parts, kept).then(() => parts.reserve.resume(), ignoreCorruption);
   if (writer.shortfall.current && (await removeExpiredContent(parts))) parts.reserve.resume();
 }
 
-const attemptOf = ({ state }: PruningParts, kept: RecoveryPoint): string =>
+/** Identifies an attempt to prune by the oldest snapshot that it keeps, and by the newest snapshot. */
+const attemptId = ({ state }: PruningParts, kept: RecoveryPoint): string =>
   `${kept.id} ${state.snapshots.at(-1)?.id}`;
 
 /**
- * Returns whether a snapshot could copy the skipped content. The count may include overwritten content, so
- * `mayGuess` allows an attempt each hour even if it does not fit.
+ * Returns whether the repository has space for a snapshot that copies the skipped content. The shortfall
+ * overstates the need if some of that content was overwritten since. So with `mayGuess`, one attempt each
+ * hour needs space only for the snapshot's rows and small objects.
  */
 export async function canCatchUp(
   { writer, reserve, source, state }: MaintenanceParts,
@@ -192,12 +203,12 @@ export async function canCatchUp(
   if (shortfall === undefined || source.store.damage() !== undefined) return false;
   const space = await reserve.available();
   const last = state.snapshots.at(-1);
-  const forSnapshot = 2 * (last?.size ?? 0);
+  const snapshotBytes = 2 * (last?.size ?? 0);
   const bytes = Object.values(shortfall.bytes).reduce((sum, each) => sum + each, 0);
   const age = Math.abs(source.clock.now() - (last?.time ?? 0));
   // An attempt that has just failed is not repeated at once, because each one stores all rows.
   if (last?.skipped && age < RETRY_CATCH_UP_MS) return false;
-  return space > forSnapshot + (mayGuess && age >= RETRY_SNAPSHOT_MS ? 0 : bytes);
+  return space > snapshotBytes + (mayGuess && age >= RETRY_SNAPSHOT_MS ? 0 : bytes);
 }
 
 /**
@@ -206,16 +217,19 @@ export async function canCatchUp(
  */
 async function renewSnapshot(parts: MaintenanceParts, writePoint: WritePoint, allowsIncomplete: boolean) {
   const { writer, reserve } = parts;
-  let unread: readonly string[] = [];
-  for (let attempts = 0; attempts < MAX_ATTEMPTS; attempts++) {
-    const wasBehind = writer.shortfall.current !== undefined;
-    if (wasBehind) await freeSpace(parts, true, allowsIncomplete).then(() => reserve.resume());
-    unread = await captureVolumes(parts, writePoint, true);
+  let uncaptured: readonly string[] = [];
+  for (let attempts = 0; attempts < MAX_SNAPSHOT_ATTEMPTS; attempts++) {
+    const hadShortfall = writer.shortfall.current !== undefined;
+    if (hadShortfall) await freeSpace(parts, true, allowsIncomplete).then(() => reserve.resume());
+    uncaptured = await captureVolumes(parts, writePoint, true);
     await takeSnapshot(parts, writePoint);
-    // Volumes are not renewed while content is behind, so they need another snapshot after a catch-up.
-    if (writer.shortfall.current ? wasBehind : !wasBehind || unread.length === 0) break;
+    const hasShortfall = writer.shortfall.current !== undefined;
+    const mustFreeSpace = hasShortfall && !hadShortfall;
+    // Volumes are not captured during a shortfall, so they need another snapshot once it has ended.
+    const mustCaptureVolumes = hadShortfall && !hasShortfall && uncaptured.length > 0;
+    if (!mustFreeSpace && !mustCaptureVolumes) break;
   }
-  return unread;
+  return uncaptured;
 }
 
 /**
@@ -237,10 +251,10 @@ async function makeSpaceForNewest(parts: MaintenanceParts): Promise<boolean> {
 
 /** Takes the snapshot for which `makeSpaceForNewest` has removed content. Rejects unless it is complete. */
 async function replaceLastComplete(parts: MaintenanceParts, writePoint: WritePoint) {
-  const unread = await renewSnapshot(parts, writePoint, false);
+  const uncaptured = await renewSnapshot(parts, writePoint, false);
   const newest = parts.state.snapshots.at(-1);
   if (!isComplete(newest)) throw noCompletePoint(newest);
-  return unread;
+  return uncaptured;
 }
 
 /** Takes a new snapshot, and prunes everything before it. */
@@ -249,11 +263,12 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
   requireIntactDatabase(source);
   if (source.hasRefusedRows() && !allowsIncomplete) throw nothingPruned(ROWS_CONTRADICT_LOG);
   const last = state.snapshots.at(-1);
-  let unread = await renewSnapshot(parts, writePoint, allowsIncomplete);
+  let uncaptured = await renewSnapshot(parts, writePoint, allowsIncomplete);
+  // Check again, because the snapshot's verification may have found damage.
   requireIntactDatabase(source);
   if (source.hasRefusedRows() && !allowsIncomplete) throw nothingPruned(ROWS_CONTRADICT_LOG);
   if (!allowsIncomplete && (await makeSpaceForNewest(parts)))
-    unread = await replaceLastComplete(parts, writePoint);
+    uncaptured = await replaceLastComplete(parts, writePoint);
   const newest = state.snapshots.at(-1);
   if (newest === undefined || newest.id === last?.id || (newest.lost !== 0 && !allowsIncomplete))
     throw nothingPruned(describeSnapshotLoss(newest));
@@ -263,10 +278,10 @@ async function pruneNow(parts: MaintenanceParts, writePoint: WritePoint, allowsI
       `a new snapshot lacks ${skippedContentText({ since: newest.time, bytes: newest.skipped })}. ` +
         `Add space, or discard the last recovery point that has all its content with ${ALLOW_INCOMPLETE}`,
     );
-  if (unread.length > 0 && !allowsIncomplete)
+  if (uncaptured.length > 0 && !allowsIncomplete)
     throw new BackupError(
       'damaged',
-      `${unread.join(', ')} could not be read, so nothing is pruned: see the server log, or use ${ALLOW_INCOMPLETE}`,
+      `${uncaptured.join(', ')} could not be read, so nothing is pruned: see the server log, or use ${ALLOW_INCOMPLETE}`,
     );
   await pruneBefore(parts, newest, allowsIncomplete);
   reserve.resume();
@@ -377,18 +392,20 @@ async function captureVolumes(
   writePoint: WritePoint,
   withSnapshot: boolean,
 ): Promise<readonly string[]> {
-  // Earlier captures must stay while the repository may lack blocks of their replacements.
-  const keepAll = async () => [...new Set((await source.captures.list()).map(({ disk }) => disk))];
-  if (writer.shortfall.current) return keepAll();
+  // During a shortfall, no volume counts as captured. The earlier captures must stay, because the repository
+  // may lack blocks of their replacements.
+  const listAllDisks = async () => [...new Set((await source.captures.list()).map(({ disk }) => disk))];
+  if (writer.shortfall.current) return listAllDisks();
   const { obsolete, failed } = await source.captures.take(withSnapshot);
   if (obsolete.length > 0) {
     await writePoint(false);
     await writer.copied();
-    if (writer.shortfall.current) return keepAll();
+    if (writer.shortfall.current) return listAllDisks();
   }
   return [...failed, ...(await volumes.replace(obsolete, () => writePoint(false)))];
 }
 
+/** Takes a snapshot, waits for its content, and reports the outcome for the damaged files that were due. */
 async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Promise<void> {
   const { source, pruner, writer, state, damage } = parts;
   // The snapshot may end the shortfall, but the recovery points before it stay incomplete.
@@ -398,13 +415,17 @@ async function takeSnapshot(parts: MaintenanceParts, writePoint: WritePoint): Pr
   await writer.copied();
   const last = state.snapshots.at(-1);
   state.snapshots = await listSnapshots(pruner.repository, source);
+  // The writer discards a snapshot of a corrupt database, and such a snapshot has repaired nothing.
   const isDiscarded = source.store.damage() !== undefined && state.snapshots.at(-1)?.id === last?.id;
   if (isDiscarded) return;
   damage.settle(due);
   state.isSuccessor = false;
 }
 
-/** Returns the oldest snapshot that the retention needs, or undefined if nothing may be pruned now. */
+/**
+ * Returns the oldest snapshot that the retention needs: the last complete one from before the retention
+ * period. Returns undefined if nothing may be pruned now.
+ */
 async function findFirstToKeep(parts: PruningParts): Promise<RecoveryPoint | undefined> {
   const { id, source, days, guard, pruner, state } = parts;
   if (source.store.damage() !== undefined) return undefined;
@@ -421,16 +442,21 @@ async function findFirstToKeep(parts: PruningParts): Promise<RecoveryPoint | und
     state.snapshots[0]?.number ?? 0,
   );
   const snapshots = [...earlier, ...state.snapshots];
-  const limit = time - days() * DAY_MS;
+  const retentionStart = time - days() * DAY_MS;
   // A snapshot that was taken while the clock was behind must not displace those before it.
-  const recent = snapshots.find((each) => each.time > limit && each.time <= time)?.number ?? Infinity;
-  const kept = snapshots.findLast(
-    (each) => isComplete(each) && (each.number === first || (each.time <= limit && each.number < recent)),
-  );
+  const firstRecent = snapshots.find((each) => each.time > retentionStart && each.time <= time);
+  const isOld = (each: RecoveryPoint) =>
+    each.time <= retentionStart && each.number < (firstRecent?.number ?? Infinity);
+  // The first retained snapshot qualifies at any age, so that a pruning that was interrupted is finished.
+  const kept = snapshots.findLast((each) => isComplete(each) && (each.number === first || isOld(each)));
   const record = await getBackup(source.rows, id);
   return kept === undefined || kept.number <= (record?.value.firstPoint ?? 1) ? undefined : kept;
 }
 
+/**
+ * Removes everything before the snapshot `kept`. Damage in the repository is recorded for repair, and rejects
+ * with FileDamage.
+ */
 async function pruneBefore(
   parts: PruningParts,
   kept: RecoveryPoint,
@@ -445,7 +471,7 @@ async function pruneBefore(
     if (!(error instanceof FileDamage)) throw error;
     await requireRepository(pruner.repository);
     damage.add(error.file);
-    state.obstacle = { attempt: attemptOf(parts, kept), reason: `the backup's ${printable(error.message)}` };
+    state.obstacle = { attempt: attemptId(parts, kept), reason: `the backup's ${printable(error.message)}` };
     throw error;
   });
   state.obstacle = undefined;

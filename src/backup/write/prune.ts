@@ -33,6 +33,7 @@ import type { RecoveryPointWriter } from './recovery-point-writer.ts';
 import type { BackupSource } from './source.ts';
 import { isOfEarlierSeal, openAuthentic } from './verify-macs.ts';
 
+/** Unused copies are removed in batches of this size. */
 const UNUSED_AT_ONCE = 10_000;
 
 export interface KnownSnapshot extends RecoveryPoint, Omit<ContentSummary, 'lost'> {
@@ -114,22 +115,29 @@ export class Pruner {
   /**
    * The audit log files whose hashes were checked. Every snapshot names them again, and one check is enough.
    */
-  readonly #intact = new Set<string>();
-  #used: Set<number> | undefined;
-  readonly #listBases: () => Promise<ReadonlySet<string>>;
+  readonly #intactLogFiles = new Set<string>();
+  /**
+   * The hashed names of the copies that the writer has used during this pruning. Undefined at other times.
+   */
+  #usedWhilePruning: Set<number> | undefined;
+  readonly #listCaptureIds: () => Promise<ReadonlySet<string>>;
   readonly #scratch: string;
 
   /**
-   * `listBases` returns the ids of the server's current captures (frozen copies of volumes). The backed-up
-   * changes that are based on those are kept. `scratch` is the folder for temporary files.
+   * `listCaptureIds` returns the ids of the server's current captures (frozen copies of volumes). The
+   * backed-up changes that are based on those are kept. `scratch` is the folder for temporary files.
    */
-  constructor(repository: RepositoryAccess, listBases: () => Promise<ReadonlySet<string>>, scratch: string) {
+  constructor(
+    repository: RepositoryAccess,
+    listCaptureIds: () => Promise<ReadonlySet<string>>,
+    scratch: string,
+  ) {
     this.#scratch = scratch;
-    this.#listBases = listBases;
+    this.#listCaptureIds = listCaptureIds;
     this.repository = {
       ...repository,
       copy: (name, source) => {
-        this.#used?.add(fingerprintOf(name));
+        this.#usedWhilePruning?.add(fingerprintOf(name));
         return repository.copy(name, source);
       },
     };
@@ -146,11 +154,11 @@ export class Pruner {
   ): Promise<void> {
     const { repository } = this;
     const content = assertDefined(kept.content ?? undefined, 'content index');
-    const images = kept.clusters.map(({ copy }) => copy);
-    const own = [pointName(kept.number), snapshotName(kept), content, rangesName(content)];
+    const hsmBackups = kept.clusters.map(({ copy }) => copy);
+    const archives = [pointName(kept.number), snapshotName(kept), content, rangesName(content)];
     // Check the snapshot first, because it is about to become the only way to restore.
-    for (const name of own) await checkArchive(repository, name).catch(blameFile(name));
-    for (const name of images) await readCopy(repository, name).catch(blameFile(name));
+    for (const name of archives) await checkArchive(repository, name).catch(blameFile(name));
+    for (const name of hsmBackups) await readCopy(repository, name).catch(blameFile(name));
     await this.#checkCopies(kept, content);
     // The marker names the oldest retained point. If it does not fit, it is tried again after each removal.
     // Until then, the removed recovery points look like damage to a reader.
@@ -159,14 +167,13 @@ export class Pruner {
     await repository.removePointsBefore(kept, async () => {
       isMarked ||= await mark();
     });
-    this.#used = new Set();
+    this.#usedWhilePruning = new Set();
     try {
-      // After this wait, every earlier copy is in an index. Later copies are added to `#used` as they are
-      // made.
+      // After this wait, every earlier copy is in an index. Later copies are in `#usedWhilePruning`.
       await writer.copied();
-      await this.#removeUnused(this.#used, content, writer);
+      await this.#removeUnused(this.#usedWhilePruning, content, writer);
     } finally {
-      this.#used = undefined;
+      this.#usedWhilePruning = undefined;
     }
     if (!isMarked) await putFile(repository, startName(kept.number), '');
   }
@@ -179,8 +186,8 @@ export class Pruner {
   async #checkCopies({ segments }: RecoveryPoint, index: string): Promise<void> {
     const { repository } = this;
     for (const name of segments.map(copyName)) {
-      await (this.#intact.has(name) ? findCopy : readCopy)(repository, name).catch(blameFile(name));
-      this.#intact.add(name);
+      await (this.#intactLogFiles.has(name) ? findCopy : readCopy)(repository, name).catch(blameFile(name));
+      this.#intactLogFiles.add(name);
     }
     for await (const [head] of readRecords(repository, await openArchive(repository, index)))
       if (head[0] === 'file')
@@ -198,20 +205,23 @@ export class Pruner {
   ): Promise<void> {
     const { repository } = this;
     const head = writer.head?.summary;
+    // Stop if an index is missing, because the copies that only it names would look unused.
     for await (const name of head ? findAbsentIndexes(repository, head) : [])
       throw new FileDamage(name, missingFile(name).message);
-    let bases: ReadonlySet<string> | undefined;
+    let captureIds: ReadonlySet<string> | undefined;
     const isNeeded = (name: string): boolean =>
-      recent.has(fingerprintOf(withoutAlias(name))) || bases?.has(baseOfCopy(name) ?? '') === true;
+      recent.has(fingerprintOf(withoutAlias(name))) || captureIds?.has(baseOfCopy(name) ?? '') === true;
     const checks = { requireSoleWriter: () => requireSoleWriter(repository, writer), isNeeded };
     const unused: string[] = [];
     const named = namedCopies(repository, keptIndex);
     for await (const name of unusedCopies(listCopies(repository), named, this.#scratch)) {
-      bases ??= await this.#listBases();
-      if (!isNeeded(name) && unused.push(name) === UNUSED_AT_ONCE)
-        await repository.removeCopies(unused.splice(0), checks);
+      captureIds ??= await this.#listCaptureIds();
+      if (isNeeded(name)) continue;
+      unused.push(name);
+      if (unused.length === UNUSED_AT_ONCE) await repository.removeCopies(unused.splice(0), checks);
     }
     await repository.removeCopies(unused, checks);
+    // Remove the copies that are encrypted under an earlier seal.
     await repository.removeEarlierCopies();
   }
 }

@@ -8,6 +8,14 @@
  * and the copy continues in the background. Snapshots are written there too, unless the point cannot be
  * restored without its own snapshot, that is, begins a new *chain*.
  *
+ * `write` takes these steps:
+ *
+ * 1. It reads the database and the audit log at one instant, and backs up the HSMs.
+ * 2. It stops if nothing has changed. Otherwise it adds the point to the database's record of the backup.
+ * 3. It writes the changes since the previous point, or else the snapshot that begins a new chain.
+ * 4. It starts to copy the content (content.ts), and waits briefly for that.
+ * 5. It publishes the point, which becomes the *head*: the newest point of the repository.
+ *
  * After any failure the writer is discarded. The next one continues from what the repository has, as after a
  * crash.
  */
@@ -50,6 +58,9 @@ const MAX_KEPT_ROWS = 50_000;
 /** How often the database is read for one recovery point, if passwords of key stores keep changing. */
 const MAX_READ_SNAPSHOTS = 5;
 
+/** Registers work that continues after its recovery point is published, and returns that work. */
+type InBackground = <T>(work: Promise<T>) => Promise<T>;
+
 export interface RecoveryPointWriterParts {
   readonly source: BackupSource;
   readonly repository: RepositoryAccess;
@@ -62,7 +73,10 @@ export interface RecoveryPointWriterParts {
   /** Whether this is an on-demand backup. */
   readonly isOnDemand: boolean;
   readonly reserve?: Reserve;
-  /** Records what the repository is about to hold. */
+  /**
+   * Adds a point to the database's record of the backup. It is called before the point is written, so that
+   * the record never understates what the repository holds.
+   */
   readonly announce: (point: RecoveryPoint) => Promise<void>;
   /** Called when work in the background fails. */
   readonly failed: (error: unknown) => void;
@@ -72,6 +86,7 @@ export interface RecoveryPointWriterParts {
  * Writes the recovery points and snapshots of an open repository, and tracks the copying of their content.
  */
 export class RecoveryPointWriter {
+  /** The newest readable recovery point. */
   head: Archive<RecoveryPoint> | undefined;
   /** Counts the content that was skipped because the repository was full. */
   readonly shortfall: SkippedContentCounter;
@@ -84,7 +99,8 @@ export class RecoveryPointWriter {
   /** Work that may still read files of the data folder. */
   readonly #work = new Set<Promise<unknown>>();
   /** The open read snapshots (consistent views) of the database. */
-  readonly #cuts = new Set<ReadSnapshot>();
+  readonly #readSnapshots = new Set<ReadSnapshot>();
+  /** Whether the next point must begin a new chain, because an archive of the current chain is damaged. */
   #isChainBroken: boolean;
   /** Whether the last snapshot of this writer may lack rows. */
   #isUnverified = false;
@@ -134,7 +150,7 @@ export class RecoveryPointWriter {
   /** Reads the losses of earlier writers, and copies the content that they left unfinished. */
   resume(): void {
     void this.#track(this.losses.load());
-    this.#finish([...this.#pending]);
+    this.#finishPending([...this.#pending]);
   }
 
   /**
@@ -142,10 +158,11 @@ export class RecoveryPointWriter {
    * them.
    */
   adopt(snapshots: readonly RecoveryPoint[]): void {
-    this.#finish(snapshots.map(snapshotName).filter((name) => !this.#pending.has(name)));
+    this.#finishPending(snapshots.map(snapshotName).filter((name) => !this.#pending.has(name)));
   }
 
-  #finish(names: readonly string[]): void {
+  /** Copies the content of the named recovery points and snapshots, in the background. */
+  #finishPending(names: readonly string[]): void {
     const { repository, source } = this.#parts;
     const finish = async (): Promise<void> => {
       for (const name of names) {
@@ -180,7 +197,7 @@ export class RecoveryPointWriter {
    * Closes all read snapshots of the database, which would delay erasures. Work that still needs them fails.
    */
   releaseDatabase(): void {
-    for (const readSnapshot of this.#cuts) void this.#release(readSnapshot);
+    for (const readSnapshot of this.#readSnapshots) void this.#release(readSnapshot);
   }
 
   /**
@@ -201,29 +218,26 @@ export class RecoveryPointWriter {
     return written;
   }
 
-  async #write(withSnapshot: boolean, isFinal: boolean, inBackground: <T>(work: Promise<T>) => Promise<T>) {
+  async #write(withSnapshot: boolean, isFinal: boolean, inBackground: InBackground) {
     const { source, repository, isOnDemand } = this.#parts;
     const before = this.#headOfThisSeal();
     const retried = await this.retries.takeReady();
-    const { point: described, ...instant } = await this.#readSnapshot(withSnapshot);
+    const { point: described, ...instant } = await this.#readInstant(withSnapshot);
     const point: RecoveryPoint = isFinal ? { ...described, isFinal } : described;
-    if (
-      before &&
-      !withSnapshot &&
-      instant.unnumbered.length === 0 &&
-      retried.length === 0 &&
-      (await this.#isRedundant(point, before))
-    ) {
+    const isRequired = withSnapshot || instant.unnumbered.length > 0 || retried.length > 0;
+    if (before && !isRequired && (await this.#isRedundant(point, before))) {
       await this.#release(instant.readSnapshot);
       return before;
     }
     await this.#parts.announce(point);
     const archive = new ArchiveWriter(repository, pointName(point.number));
+    // A point that begins a chain has no records of its own, so its snapshot must be written first.
     if (before === undefined || !point.hasChanges) {
       const copying = inBackground(this.#copyContentOf(await this.#writeSnapshot(point, instant)));
       await (isOnDemand ? copying : waitBriefly(copying));
       return (await this.#publish(archive, point)).summary;
     }
+    // Any other point has the changes since `before`. Keep the rows that refer to content, to copy it.
     const rows: CopiedRow[] = [];
     await writeRows(
       archive,
@@ -232,6 +246,7 @@ export class RecoveryPointWriter {
       before.position,
       (row) => rows.length < MAX_KEPT_ROWS && rows.push(row),
     );
+    // The snapshot is written later from the same read snapshot of the database, which must stay open.
     if (withSnapshot) this.#pending.add(snapshotName(point));
     else await this.#release(instant.readSnapshot);
     await writeBlocks(archive, instant, before.journal.size);
@@ -239,10 +254,11 @@ export class RecoveryPointWriter {
     const content =
       rows.length + retried.length === 0 ? null : numberedName('content', point.number, point.id);
     if (content !== null) this.#pending.add(name);
-    if (content !== null && rows.length < MAX_KEPT_ROWS)
+    const hasAllRows = rows.length < MAX_KEPT_ROWS;
+    if (content !== null && hasAllRows)
       await waitBriefly(inBackground(this.#copyContent(name, { ...point, content }, () => rows, retried)));
     const published = await this.#publish(archive, { ...point, content });
-    if (rows.length === MAX_KEPT_ROWS) void inBackground(this.#copyContentOf(published));
+    if (!hasAllRows) void inBackground(this.#copyContentOf(published));
     if (withSnapshot)
       void inBackground(
         this.#writeSnapshot(point, instant).then(
@@ -258,35 +274,34 @@ export class RecoveryPointWriter {
    * backups (images) have every key that the rows name. If a key store's password changes in between, the
    * rows could lack the password that the images expect, so both steps are repeated.
    */
-  async #readSnapshot(renew: boolean): Promise<Instant & { readonly point: RecoveryPoint }> {
+  async #readInstant(renew: boolean): Promise<Instant & { readonly point: RecoveryPoint }> {
     const { source, repository, id, isOnDemand, damage } = this.#parts;
     const number = this.lastNumber + 1;
-    const intact = (point: RecoveryPoint | undefined) =>
+    const intactImages = (point: RecoveryPoint | undefined) =>
       point?.clusters.filter(({ copy }) => !damage?.has(copy)) ?? [];
-    let known: RecoveryPoint['clusters'] = intact(this.#headOfThisSeal());
-    const record =
+    let known: RecoveryPoint['clusters'] = intactImages(this.#headOfThisSeal());
+    const rotation =
       source.domain.inForce.sealGeneration > 1 ? await getRotationRecord(source.rows) : undefined;
-    for (let cuts = 1; ; cuts++) {
+    for (let attempt = 1; ; attempt++) {
       const passwords = source.passwordChanges();
       const time = source.clock.now();
-      const keys = source.domain.inForce.keys;
+      const keysBefore = source.domain.inForce.keys;
       const instant = await source.readSnapshot();
-      this.#cuts.add(instant.readSnapshot);
+      this.#readSnapshots.add(instant.readSnapshot);
       const { images, stale } = await source.clusters.take(known, renew, async (image, path) => {
         const copy = numberedName('clusters', number, image.backupId);
         if (!(await repository.copy(copy, { path })))
           throw new BackupError('unavailable', `${path} cannot be read`);
         return { ...image, copy };
       });
-      if (
-        passwords === source.passwordChanges() ||
-        images.every((image) => known.includes(image)) ||
-        cuts === MAX_READ_SNAPSHOTS
-      ) {
+      const isConsistent =
+        passwords === source.passwordChanges() || images.every((image) => known.includes(image));
+      if (isConsistent || attempt === MAX_READ_SNAPSHOTS) {
         const remote = isOnDemand
           ? []
-          : await takeRemoteImages(source, repository, intact(this.head?.summary), number);
-        const domainKeys = [...new Set([...keys, ...source.domain.inForce.keys].map(({ id }) => id))];
+          : await takeRemoteImages(source, repository, intactImages(this.head?.summary), number);
+        // List the domain keys from before and after the read, because they may have been rotated meanwhile.
+        const domainKeys = [...new Set([...keysBefore, ...source.domain.inForce.keys].map(({ id }) => id))];
         return {
           ...instant,
           point: {
@@ -294,7 +309,7 @@ export class RecoveryPointWriter {
             previous: this.head?.hash ?? '',
             repository: id,
             isOnDemand,
-            ...(record && { rotations: record.proofs }),
+            ...(rotation && { rotations: rotation.proofs }),
             number,
             time,
             domainKeys,
@@ -308,6 +323,7 @@ export class RecoveryPointWriter {
     }
   }
 
+  /** Whether `point` would only repeat `before`, including what `before` says about missing content. */
   async #isRedundant(point: RecoveryPoint, before: RecoveryPoint): Promise<boolean> {
     return (
       !this.#isChainBroken &&
@@ -335,6 +351,7 @@ export class RecoveryPointWriter {
     throw new ReplacedError(`${name} was written by another process, which has replaced this server`);
   }
 
+  /** Completes the archive of a recovery point, and makes the point the head. */
   async #publish(archive: ArchiveWriter, point: RecoveryPoint): Promise<Archive<RecoveryPoint>> {
     const { repository, source } = this.#parts;
     // Check that the previous recovery point is still there. The disk may have been swapped, or another
@@ -380,6 +397,7 @@ export class RecoveryPointWriter {
     return archive.publish({ ...point, segments, content, isVerified }, source.authenticator);
   }
 
+  /** Copies the content of a published recovery point or snapshot, whose rows it reads back. */
   async #copyContentOf(archive: Archive<RecoveryPoint>): Promise<void> {
     const { repository, source } = this.#parts;
     await this.#copyContent(archive.name, archive.summary, () =>
@@ -399,8 +417,12 @@ export class RecoveryPointWriter {
     this.breakChain();
   };
 
+  /**
+   * Copies the content of `rows` unless its index exists, and records that the recovery point or snapshot
+   * `archiveName` is no longer pending.
+   */
   async #copyContent(
-    of: string,
+    archiveName: string,
     point: RecoveryPoint,
     rows: () => Iterable<CopiedRow> | AsyncIterable<CopiedRow>,
     retried: readonly RetriedRow[] = [],
@@ -413,16 +435,16 @@ export class RecoveryPointWriter {
       (await repository.size(content)) === undefined
         ? await writeContent(create, rows, reserve, retried)
         : await openArchive<ContentSummary>(repository, content).catch(ignoreDamage);
-    const isSnapshot = of === snapshotName(point);
+    const isSnapshot = archiveName === snapshotName(point);
     // Count first. Each recovery point must either list this archive as pending, or include its losses.
     await this.losses.add({ number: point.number, isSnapshot, index });
     this.shortfall.count(point, isSnapshot, index?.summary.skipped);
-    this.#pending.delete(of);
+    this.#pending.delete(archiveName);
   }
 
   async #release(readSnapshot: ReadSnapshot): Promise<void> {
     // Ignore a failure. It means that the database is closed, which ends the read snapshot too.
-    if (this.#cuts.delete(readSnapshot)) await readSnapshot.close().catch(() => undefined);
+    if (this.#readSnapshots.delete(readSnapshot)) await readSnapshot.close().catch(() => undefined);
   }
 
   /** Registers background work. Failed work stays registered, so that `copied` keeps rejecting. */

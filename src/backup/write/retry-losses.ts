@@ -32,6 +32,7 @@ export class LossRetries {
   readonly #rounds = new TaskQueue();
   /** When the next trial is due, by `performance.now`, and the pause before it. */
   readonly #trials = new WeakMap<Loss, { readonly at: number; readonly pauseMs: number }>();
+  /** The names of the rows whose losses the next recovery point can end. */
   readonly #ready = new Set<string>();
   #runningRounds = 0;
 
@@ -67,7 +68,10 @@ export class LossRetries {
     return (await Array.fromAsync(names, (name) => this.#read(name).catch(() => []))).flat();
   }
 
-  /** Never rejects. The row stays lost after a failure, and the component that has failed reports it. */
+  /**
+   * Returns whether a row was deleted, or a trial could read all its content. Never rejects: the row stays
+   * lost after a failure, and the component that has failed reports it.
+   */
   async #isReady(name: string, loss: Loss, now: boolean): Promise<boolean> {
     const row = await this.#read(name).catch(() => undefined);
     if (row === undefined) return false;
@@ -82,10 +86,13 @@ export class LossRetries {
     return isReadable;
   }
 
+  /**
+   * Reads the current state of a row. `name` is a table and an id with a space between them, or else the id
+   * of a volume or EBS snapshot, whose content is named by the rows of its captures.
+   */
   async #read(name: string): Promise<RetriedRow> {
     const { rows, captures, tableNamed } = this.#parts.source;
     const space = name.indexOf(' ');
-    // The content of a volume or EBS snapshot is named by the rows of its captures.
     const [table, ids] =
       space < 0
         ? [

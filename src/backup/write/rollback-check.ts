@@ -8,7 +8,10 @@
  * If that point is damaged, the one before it is compared. An attacker gains nothing from this, because an
  * attacker who can damage the point can also remove it.
  *
- * A *timeline* is a server's history since its last restore.
+ * A *timeline* is a server's history since its last restore. A *successor* is a server that was restored from
+ * the repository, and has continued it on a new timeline. The *head* is the newest intact recovery point.
+ * Each rotation of the seal changes the key of the MACs, so a server can authenticate only the points of its
+ * current seal.
  */
 
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
@@ -67,9 +70,9 @@ async function relationTo(id: string, number: number, source: BackupSource): Pro
 }
 
 /**
- * Returns the error for a recovery point that the server cannot account for. For a former repository the
- * error does not cause recovery mode, because that repository's later history proves nothing about this
- * server.
+ * Returns the error for a recovery point that is not in the server's history. The error stops the server. It
+ * also puts the server in recovery mode, except for a former repository, whose later history proves nothing
+ * about this server.
  */
 const unprovenPointError = (relation: Relation, message: string): BackupError =>
   relation === 'former' ? new BackupError('behind', message) : new OutdatedError(message, false);
@@ -79,7 +82,8 @@ const otherHistoryError = (finding: string, relation: Relation): BackupError =>
     relation,
     `${finding} That recovery point belongs to another history: check that --backup names this server's current repository`,
   );
-const unprovenSuccessor = (name: string, relation: Relation): BackupError =>
+/** Returns the error for a recovery point that cannot be authenticated, and may be a successor's. */
+const possibleSuccessorError = (name: string, relation: Relation): BackupError =>
   unprovenPointError(
     relation,
     `${name} cannot be authenticated. Check that --backup names this server's current repository. If it does, ` +
@@ -107,7 +111,7 @@ export async function readHead(repository: Repository, source: BackupSource) {
     const id = await storedId().catch(() => head.summary.repository);
     const relation = await relationTo(id, pointNumberOf(name), source);
     if (error instanceof BackupError && error.code === 'damaged' && (await awaitsNewSeal(id, source)))
-      throw unprovenSuccessor(name, relation);
+      throw possibleSuccessorError(name, relation);
     if (error instanceof ReplacedError && relation !== 'current')
       throw otherHistoryError(
         `${name} was written after a rotation of the seal by another server.`,
@@ -187,9 +191,12 @@ export async function hasPoint(
 ): Promise<boolean> {
   const { size, lastEvent } = point.summary.journal;
   if (BigInt(point.summary.position) > BigInt(position)) return false;
+  // The point's entries have all expired from the log, so there is nothing to compare.
   if (size <= log.first) return true;
   // Compare the events' ids, because an old copy of the database may have grown to the same size with other
-  // events. If the recovery point's records are damaged, only its summary is compared.
+  // events. The log must have the point's last entry at the same index. Each of the point's unnumbered events
+  // must follow that entry, or still be unnumbered. If the point's records are damaged, only its summary is
+  // compared.
   const missing = new Set(await unnumberedOf(repository, point).catch(ignoreDamage));
   for (const { id } of log.unnumbered ?? []) missing.delete(id);
   for await (const { id, index } of log.read(size - 1)) {
@@ -243,13 +250,15 @@ export async function requireCurrentHead(repository: Repository, parts: SessionP
   }
   if (!isAuthentic) {
     if (await awaitsNewSeal(id, source))
-      throw unprovenSuccessor(head.name, await relationTo(id, pointNumberOf(head.name), source));
+      throw possibleSuccessorError(head.name, await relationTo(id, pointNumberOf(head.name), source));
     throw new BackupError('damaged', `${head.name} was written by another server: use a new repository`);
   }
   // From here on the recovery point is authentic, unlike `id`.
   const behind = behindText(path, head.summary);
   const { timeline, number } = head.summary;
   const relation = await relationTo(head.summary.repository, number, source);
+  // On the same timeline, the server's own data was rolled back. On another, a successor wrote the point, or
+  // the repository is the wrong one.
   if (timeline === source.timeline())
     throw new RolledBackError(
       `${behind} Its data was put back, or it is a copy.`,

@@ -193,7 +193,10 @@ export async function freeFullRepository(
   );
 }
 
-/** Returns a function that adds a point to the server's record of the repository `id`. */
+/**
+ * Returns a function that adds a point to the server's record of the repository `id`. It also marks that
+ * repository as in use again, and at its first call marks all other repositories as left.
+ */
 function pointRecorder(
   { source, path, days, bucket }: SessionParts,
   repository: Pick<RepositoryAccess, 'keepsVersions'>,
@@ -202,7 +205,7 @@ function pointRecorder(
   sealGeneration: () => number,
 ): (point: RecoveryPoint) => Promise<void> {
   const provider = bucket && { provider: new URL(bucket.settings.endpoint).host };
-  let hasLeftOthers = false;
+  let hasLeftOtherRepositories = false;
   const addToRecord = async (point: RecoveryPoint): Promise<void> => {
     const keepsVersions = bucket !== undefined && (await repository.keepsVersions());
     await updateBackup(source.rows, id, (known) => {
@@ -228,8 +231,8 @@ function pointRecorder(
         point,
       );
     });
-    if (!hasLeftOthers) await leaveOtherRepositories(source.rows, id);
-    hasLeftOthers = true;
+    if (!hasLeftOtherRepositories) await leaveOtherRepositories(source.rows, id);
+    hasLeftOtherRepositories = true;
   };
   // If corruption has made the record unreadable, new changes must still be saved. The custody report cannot
   // understate anything then, because it fails on the same row.

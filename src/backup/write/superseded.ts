@@ -3,6 +3,13 @@
  * removes the objects that were overwritten or deleted before some recovery point. That point and all later
  * ones keep their content. Earlier points keep their database rows, and are incomplete until a snapshot
  * allows them to be pruned.
+ *
+ * The method is mark and sweep, with temporary files in place of sets, because the content may not fit in
+ * memory. A piece of content is identified by its *place*, a hash of its file and offset.
+ *
+ * 1. `followPoints` replays the rows from a snapshot to the kept point, and marks their places as needed.
+ * 2. `findSuperseded` also marks the content of later points, and yields the files that have no needed place.
+ * 3. `removeSuperseded` writes the marker `thinned/N`, and removes those files.
  */
 
 import { hash } from 'node:crypto';
@@ -108,6 +115,7 @@ async function addRowStates(
 /** Adds the places that the last state of each row names to `needed`. */
 async function addPlacesOfLastStates(states: SpilledPairs, needed: SpillFile): Promise<void> {
   for await (const pairs of states.read()) {
+    // A map keeps only the last value of each key, which is the row's newest state.
     for (const lastState of new Map(pairs).values()) {
       const [_serial, ...places] = lastState.split(' ');
       for (const place of places) needed.add(place);
@@ -120,7 +128,7 @@ export interface SupersededOptions {
   readonly onlyComplete: boolean;
   /**
    * If set, nothing is removed unless the kept recovery point and those before it were all written by this
-   * time.
+   * time, and no earlier call has removed content for that point.
    */
   readonly until?: number;
   /** If set, nothing is removed unless that frees at least this many bytes. */
@@ -140,8 +148,8 @@ export async function removeSuperseded(
 ): Promise<boolean> {
   await using needed = new SpillFile(source.data);
   const { number, time } = await followPoints(repository, source, snapshot, onlyComplete, needed);
-  if (until !== undefined && (time > until || (await repository.size(thinnedName(number))) !== undefined))
-    return false;
+  const isThinned = async () => (await repository.size(thinnedName(number))) !== undefined;
+  if (until !== undefined && (time > until || (await isThinned()))) return false;
   const superseded = () => findSuperseded(repository, number, needed, source.data);
   if (minBytes > 0 && !(await hasBytes(repository, superseded(), minBytes))) return false;
   const mark = () => putMarker(repository, thinnedName(number));
@@ -193,7 +201,7 @@ async function* findSuperseded(
     if (pointNumberOf(index) > number) await keepIndexedContent(repository, index, needed);
     else await addCandidates(repository, index, inventory);
   }
-  // If a list is needed, so are its parts.
+  // If a list of files is needed, such as that of a multipart object, so are its parts.
   for await (const [, place] of parts.select('in', needed)) await keep(needed, place);
   const archives = await findSupersededRanges(repository, number, inventory);
   for await (const [, path] of copies.select('not-in', needed))

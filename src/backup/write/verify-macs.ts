@@ -17,6 +17,8 @@ import { type CopiedRow, type RecoveryPoint, rowOfRecord } from '../repository/r
 import type { Repository } from '../repository/repository.ts';
 import { type BackupSource, findTable, type SealedSource } from './source.ts';
 
+const MACS_AT_ONCE = 500;
+
 /**
  * Reads the summary of an archive (a recovery point, a snapshot or an index), and checks its MAC. Rejects
  * with BackupError `damaged`, or with `behind` if a server with a later seal wrote it.
@@ -71,11 +73,13 @@ export async function* readContentRows(
   const page: Row[] = [];
   try {
     for await (const [head, body] of readRecords(repository, archive)) {
-      // `head[3]` is the row's version, and 0 means that the row was deleted.
-      if (head[0] !== 'row' || head[3] === 0) continue;
-      if (head[5] === 'damaged') yield rowOfRecord(head, body);
-      else if (findTable(source, head[1])?.files !== 'none' && page.push(rowOfRecord(head, body)) === 500)
-        yield* authentic(page.splice(0));
+      if (head[0] !== 'row') continue;
+      const [, table, , version, , fault] = head;
+      const isDeleted = version === 0;
+      if (isDeleted) continue;
+      if (fault === 'damaged') yield rowOfRecord(head, body);
+      else if (findTable(source, table)?.files !== 'none') page.push(rowOfRecord(head, body));
+      if (page.length === MACS_AT_ONCE) yield* authentic(page.splice(0));
     }
     yield* authentic(page);
   } catch (error) {

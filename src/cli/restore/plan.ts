@@ -94,33 +94,20 @@ export function draftRestore(
     throw refusal(
       `${recovery} has no ${SETTINGS_COPY}: name the recovery folder that lockholm init wrote. For a tenant’s secrets without it, add --as tenant-hsm-host.`,
     );
-  const changes: Record<string, string> = { 'recovery-folder': recovery };
-  // Use this environment's proxies, because the new machine may be in another network than the lost machine.
-  const answers = config === layout.settings ? given : withEnvironmentProxies(given);
-  if (config === layout.settings)
-    requirePrivateFile(config, [given['https-proxy'] ?? null, given['http-proxy'] ?? null]);
-  for (const [key, answer = ''] of Object.entries(answers)) changes[key] = answer;
-  const load = () => loadWithChanges(config, dirname(layout.settings), changes);
-  let settings = load();
+  const changes = changesFromFlags(given, recovery, config, config === layout.settings);
+  const load = (applied: RestoreDraft['changes']) =>
+    loadWithChanges(config, dirname(layout.settings), applied);
+  let settings = load(changes);
+  // Loading validates a change, and updates the defaults that depend on it, such as paths in the data folder.
+  const change = (key: string, value: string | undefined): void => {
+    if (value === undefined) return;
+    changes[key] = value;
+    settings = load(changes);
+  };
   const { entries, enrollments } = planEnrollments(codes, layout, hostsIn(settings));
-  if (enrollments.length > 0) {
-    changes.machines = JSON.stringify(entries);
-    settings = load();
-  }
-  // Restore into a subfolder of a mount point. The restore ends by renaming its folder, and a rename cannot
-  // replace a mount point.
-  if (isMountPoint(settings.data) && namesIn(settings.data).every(isOfNestedRestore)) {
-    changes.data = join(settings.data, 'data');
-    settings = load();
-  }
-  // If `init` chose the folder for on-demand backups and it is gone, choose a new folder beside the current
-  // repository.
-  const chosen = findChosenOnDemandBackupFolder(loadWithChanges(config, dirname(layout.settings), {}));
-  if (chosen !== undefined && chosen === settings.onDemandBackups && !existsSync(chosen)) {
-    const folder = (settings.backup && chooseOnDemandBackupFolder(settings.backup)) ?? '';
-    if (folder !== chosen) changes['on-demand-backups'] = folder;
-    settings = load();
-  }
+  if (enrollments.length > 0) change('machines', JSON.stringify(entries));
+  change('data', chooseDataSubfolder(settings));
+  change('on-demand-backups', replaceOnDemandBackupFolder(load({}), settings));
   const isMissing = (path: string) =>
     !existsSync(path) && enrollments.every(({ keyFile }) => keyFile !== path);
   if (settings.keyHost !== null && isMissing(settings.keyHostKey))
@@ -151,6 +138,37 @@ export async function planRestore(draft: RestoreDraft, isContinued = false): Pro
   if (copy !== undefined && source !== 'survived') await requireUnusedRepository(readable, backup);
   if (source === 'backup' || !existsSync(layout.unit)) await requireFreePorts({ layout, settings });
   return { ...draft, backup, source };
+}
+
+/**
+ * Returns the settings that the flags change. Unless the configuration file is this machine's own, they
+ * include this environment's proxies, because the new machine may be in another network than the lost one.
+ */
+function changesFromFlags(given: Answers, recovery: string, config: string, isOwnConfig: boolean) {
+  if (isOwnConfig) requirePrivateFile(config, [given['https-proxy'] ?? null, given['http-proxy'] ?? null]);
+  const answers = isOwnConfig ? given : withEnvironmentProxies(given);
+  const changes: Record<string, string> = { 'recovery-folder': recovery };
+  for (const [key, answer = ''] of Object.entries(answers)) changes[key] = answer;
+  return changes;
+}
+
+/**
+ * Returns a subfolder to restore into, if the data folder is an unused mount point. The restore ends by
+ * renaming its folder, and a rename cannot replace a mount point.
+ */
+const chooseDataSubfolder = ({ data }: Settings): string | undefined =>
+  isMountPoint(data) && namesIn(data).every(isOfNestedRestore) ? join(data, 'data') : undefined;
+
+/**
+ * Returns a new folder for on-demand backups, if `init` chose the one in the configuration file and it is
+ * gone. The new folder is beside the current repository, or is the empty string if no folder can be there.
+ * Returns undefined if the setting stays as it is.
+ */
+function replaceOnDemandBackupFolder(inFile: Settings, current: Settings): string | undefined {
+  const chosen = findChosenOnDemandBackupFolder(inFile);
+  if (chosen === undefined || chosen !== current.onDemandBackups || existsSync(chosen)) return undefined;
+  const folder = (current.backup && chooseOnDemandBackupFolder(current.backup)) ?? '';
+  return folder === chosen ? undefined : folder;
 }
 
 /** Whether a file in a mount point was left by an earlier restore into its subfolder `data`. */

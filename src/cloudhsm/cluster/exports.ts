@@ -309,8 +309,8 @@ export async function recordLastExports(
     parts.host.state(removed) === 'zeroized' &&
     (await parts.clusters.get(cluster, cluster.id))?.value.wasCutShort;
   const canReportLater = !mayLoseExports && others.some(({ id }) => parts.host.state(id) !== 'zeroized');
-  const isRecorded = cluster.hsms.some(({ id, heard }) => id === removed && heard);
-  if (cluster.state !== 'ACTIVE' || cluster.unheard || canReportLater || isRecorded) return;
+  const isOutcomeStored = cluster.unheard || cluster.hsms.some((hsm) => hsm.id === removed && hsm.heard);
+  if (cluster.state !== 'ACTIVE' || canReportLater || isOutcomeStored) return;
   if (!isComplete && parts.host.status(removed) === undefined)
     throw new HsmError('unavailable', `the host has not reported the status of ${removed} yet`);
   if (!isComplete) return mark(cluster, 'unheard', parts, removed);

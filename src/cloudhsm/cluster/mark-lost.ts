@@ -28,10 +28,9 @@ export function markHsmsLost(
     isChosen(hsm) ? { deleted: now, deletedIn: start, markedLost: now, ...hsm } : hsm,
   );
   // A lost HSM may have exported a key after its last report, and after it lost contact with the other HSMs.
-  // The flag `unheard` records that the cluster's exports may be incomplete. An HSM is `heard` if all its
-  // exports are recorded.
-  const unheard = state === 'ACTIVE' && leaving.some(({ heard }) => !heard) && { unheard: true };
-  const change = replaceCluster(stored, { ...left, lost, ...unheard });
+  const areExportsRecorded = leaving.every((hsm) => hsm.heard);
+  const mayHaveUnknownExports = state === 'ACTIVE' && !areExportsRecorded;
+  const change = replaceCluster(stored, { ...left, lost, ...(mayHaveUnknownExports && { unheard: true }) });
   // The job that deletes an HSM would have finished its last backup. A separate job now makes that backup
   // from another HSM, or cancels it.
   const backups = leaving.flatMap(({ lastBackup }) => lastBackup ?? []);

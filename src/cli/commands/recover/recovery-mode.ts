@@ -200,14 +200,14 @@ async function countUndone(data: string, restored: string): Promise<number> {
 
 /** Resolves with true when the server answers again. */
 async function waitForServer(data: string): Promise<true> {
-  for (let heard = performance.now(); performance.now() - heard < SILENT_MS; await delay(POLL_MS)) {
+  for (let answeredAt = performance.now(); performance.now() - answeredAt < SILENT_MS; await delay(POLL_MS)) {
     const isPending = existsSync(recoveryChoicePath(data)) || isReplacing(data);
     const recoveryMode = await fetchRecoveryMode(data).catch(() => 'silent' as const);
     if (recoveryMode === 'serving') return true;
     if (recoveryMode === 'silent') continue;
     if (!isPending && recoveryMode.failure !== undefined)
       throw new Failure(`The server is still in recovery mode: ${recoveryMode.failure}.`);
-    heard = performance.now();
+    answeredAt = performance.now();
   }
   throw new Failure(
     'The server does not answer. Read the server log, start it if it has stopped, and run this command again.',

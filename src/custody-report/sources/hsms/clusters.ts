@@ -66,9 +66,15 @@ export class Clusters implements HsmFacts {
     return [...present, ...lastToClose(former)];
   }
 
+  /**
+   * Whether a key export from one of the clusters may be unrecorded. That is so if receipts of exports may be
+   * lost, or if a limit once interrupted their reading and they cannot be read in full now.
+   */
   async #mayHaveUnknownExports(family: readonly ClusterRecord[]): Promise<boolean> {
-    for (const { id, unheard, wasCutShort } of family)
-      if (unheard || (wasCutShort && (await this.askExports(true)).get(id)?.includes(id))) return true;
+    for (const { id, unheard: mayHaveLostReceipts, wasCutShort: hasHitReadLimit } of family) {
+      if (mayHaveLostReceipts) return true;
+      if (hasHitReadLimit && (await this.askExports(true)).get(id)?.includes(id)) return true;
+    }
     return false;
   }
 
