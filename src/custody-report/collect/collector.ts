@@ -77,6 +77,7 @@ export interface Collected {
   checkSoleHolders(facts: readonly Fact[]): Promise<readonly Fact[]>;
 }
 
+/** Returns the facts that follow from copies of the subject's data, such as objects in other buckets. */
 export type FactsOfCopies = (related: Related) => Promise<readonly Fact[]>;
 
 /** Collects the facts for one page of a report. Data that all subjects share is read once, by `open`. */
@@ -90,11 +91,11 @@ export class Collector {
   }
 
   /**
-   * Reads the shared data. Set `again` for later pages of a report, so that the HSMs are not queried again.
-   * Pass `reach` to reuse a graph of IAM principals that is already loaded.
+   * Reads the shared data. For the later pages of a report, the HSMs are not queried again. Pass `reach` to
+   * reuse a graph of IAM principals that is already loaded.
    */
-  static async open(sources: Sources, again = false, reach?: Reach): Promise<Collector> {
-    return new Collector(sources, await readCommon(sources, again, reach));
+  static async open(sources: Sources, isLaterPage = false, reach?: Reach): Promise<Collector> {
+    return new Collector(sources, await readCommon(sources, isLaterPage, reach));
   }
 
   /** Returns a collector that shares all data with this one, but reads other HSMs. */
@@ -175,7 +176,10 @@ export class Collector {
   }
 }
 
-/** Applies the declared deployment. The facts about copies are added first, because they can add parties. */
+/**
+ * Applies the declared deployment. The facts about copies are added first, because they can add parties.
+ * Afterwards, a declared party that no fact gives any access is reported as "Not known" (`untiedFacts`).
+ */
 async function applyDeclaredDeployment(
   facts: readonly Fact[],
   context: SubjectContext,

@@ -24,11 +24,11 @@ import { Callers } from './callers/callers.ts';
 import { Reach } from './callers/reach.ts';
 import { XksProxies } from './callers/xks-proxies.ts';
 import { type ContentProvider, listContentProviders } from './copies/content-providers.ts';
-import { hasNotices } from './copies/disclosures.ts';
+import { hasDisclosures } from './copies/disclosures.ts';
 import { keyHostWarnings } from './machines/key-hosts.ts';
 import { collectKnownNames } from './parties/known-names.ts';
 import { activeCredentials } from './secrets/credentials.ts';
-import { countWarnings } from './secrets/data-keys.ts';
+import { auditLogWarnings } from './secrets/data-keys.ts';
 import { traceRecoveryKeys } from './secrets/recovery-folder.ts';
 import { Stolen, theftWarnings } from './secrets/stolen.ts';
 import { checkDeclarations } from './shared/declared.ts';
@@ -58,12 +58,13 @@ export interface Common {
   /** The providers of external object storage that have held objects. */
   readonly contentProviders: readonly ContentProvider[];
   readonly credentials: readonly Credentials[];
-  /** The accounts in which a keeper of the recovery folder may have a valid session. */
+  /** The accounts in which whoever keeps the recovery folder may have a valid session. */
   readonly accountsWithKeeperSessions: readonly string[];
   readonly accounts: ReadonlyMap<string, Account>;
+  /** Whether deleted key material is still to be erased from the database's files. */
   readonly erasurePending: boolean;
   /** Whether any disclosure under a legal order is on record. */
-  readonly hasNotices: boolean;
+  readonly hasDisclosures: boolean;
   /** Who had access to the server in each period of its history. */
   readonly accessPeriods: readonly AccessPeriod[];
   readonly history: readonly DeclaredSince[];
@@ -76,15 +77,15 @@ export interface Common {
 }
 
 /**
- * Reads the shared state. If `again` is set, as for the later pages of a report, the HSMs are not queried
- * again. If `reach` is given, that graph of principals is reused.
+ * Reads the shared state. For the later pages of a report, the HSMs are not queried again. If `reach` is
+ * given, that graph of principals is reused.
  */
-export async function readCommon(sources: Sources, again: boolean, reach?: Reach): Promise<Common> {
+export async function readCommon(sources: Sources, isLaterPage: boolean, reach?: Reach): Promise<Common> {
   const { rows } = sources;
   // Read the audit log before the database. Otherwise a declaration that is recorded in between would seem to
   // be missing from the database.
   const entries = await sources.declarationsEntries();
-  const [own, domainKeys, recordedBackups, credentials, accounts, erasurePending, history] =
+  const [observedMachine, domainKeys, recordedBackups, credentials, accounts, erasurePending, history] =
     await Promise.all([
       sources.machine(),
       sources.domainKeys(),
@@ -94,9 +95,12 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
       sources.erasurePending(),
       sources.declarations(),
     ]);
-  const machine = withDistinctNodes(own, [sources.declared, ...history.map(({ facts }) => facts)].flat());
+  const machine = withDistinctNodes(
+    observedMachine,
+    [sources.declared, ...history.map(({ facts }) => facts)].flat(),
+  );
   const accountNames = new Map<string, string>(accounts.map(({ id, name }) => [id, name]));
-  const unreachable = await sources.hsm.askExports(again);
+  const unreachable = await sources.hsm.askExports(isLaterPage);
   const hsms = await sources.hsm.names();
   const custodians = await getRules(rows);
   const known = collectKnownNames({
@@ -128,7 +132,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     warnings: [
       ...theftWarnings(stolen),
       ...(await serverWarnings(sources)),
-      ...(await countWarnings(sources)),
+      ...(await auditLogWarnings(sources)),
       ...keyHostWarnings(machine, people),
       ...warnings,
     ],
@@ -143,7 +147,7 @@ export async function readCommon(sources: Sources, again: boolean, reach?: Reach
     unreachable,
     filesTogether: await sources.filesTogether(),
     contentProviders: await listContentProviders(rows),
-    hasNotices: await hasNotices(rows),
+    hasDisclosures: await hasDisclosures(rows),
     disks: await Disks.open(rows),
     callers: new Callers({
       sources,

@@ -19,12 +19,12 @@ import type { AccountCredentials } from './secrets/credentials.ts';
 import { keyOutputsOf } from './secrets/data-keys.ts';
 import { findSecrets } from './secrets/secrets.ts';
 import {
-  arrivedIn,
   exportsOfMaterial,
   type HsmExport,
   type HsmExports,
   hsmExportsOf,
   namesInHsms,
+  withImportingKeys,
 } from './shared/copies.ts';
 import { type ClusterWithMaterial, mayHaveUnknownExports } from './shared/holdings.ts';
 import { isPresent, type KeyHistory } from './shared/key-history.ts';
@@ -66,6 +66,7 @@ export async function findContext(
   const { holdings, formerHoldings, ownLineages, hsmExports } = await findHoldings(sources, common, keys);
   const present = new Set(keys.flatMap(({ materials }) => materials.filter(isPresent).map(({ id }) => id)));
   const keyOutputs = await keyOutputsOf(sources, ownKeys);
+  // Index by the record, so that a renamed copy of a key (`related.interchangeable`) finds the same entry.
   const access = new Map(
     await Promise.all(
       keys.map(async (key) => [key.record ?? key, await callers.accessTo(key, question, cuts)] as const),
@@ -160,7 +161,7 @@ async function findHoldings(
     for (const cluster of withDeclaredHolders(clusters ?? [], people)) found.push({ key, material, cluster });
     if (name.lineage === undefined) continue;
     const owner = (await hsm.ownerOf(name.clusterId)) ?? key.account;
-    hsmExports.set(name.lineage, arrivedIn(keys, await hsmExportsOf(rows, owner, name.lineage)));
+    hsmExports.set(name.lineage, withImportingKeys(keys, await hsmExportsOf(rows, owner, name.lineage)));
     if (clusters !== undefined) ownLineages.add(name.lineage);
   }
   return {

@@ -31,36 +31,36 @@ export async function withDependentFacts(
   const { sources, people, machine, callers, related, stolen, disks, secrets, owners, outsiders } = context;
   const { question, keys } = related;
   const { rows } = sources;
-  const inFiles = [
+  const secretFileFacts = [
     ...settingFileFacts({ people, machine, keys, backups: context.backupGroups, facts }),
     ...dependentFactsOfMachines(context, facts),
   ];
-  const stolenFacts = stolenPlaceFacts([...facts, ...inFiles]);
-  const together = filesTogetherFacts(context, [...facts, ...inFiles]);
-  const inRecovery = recoveryFolderFacts(context, [...facts, ...inFiles]);
-  const inTransit = [
+  const stolenMachineFacts = stolenPlaceFacts([...facts, ...secretFileFacts]);
+  const colocatedFacts = filesTogetherFacts(context, [...facts, ...secretFileFacts]);
+  const recoveryFacts = recoveryFolderFacts(context, [...facts, ...secretFileFacts]);
+  const proxyFacts = [
     ...tlsProxyFacts(context, facts),
     ...tlsProxyExposures(context, callers.reach.issued, facts),
   ];
   const accounts = [...owners, ...outsiders];
   const presharedKeys = stolen ? stolenPresharedKeys(machine, stolen.before) : [];
-  const objectKeys = objectKeyFacts(question, context, [...facts, ...stolenFacts, ...together]);
+  const objectKeys = objectKeyFacts(question, context, [...facts, ...stolenMachineFacts, ...colocatedFacts]);
   const all = [
     ...(await withUntracedImports(sources, keys, facts)),
-    ...inFiles,
-    ...stolenFacts,
-    ...together,
-    ...inRecovery,
-    ...inTransit,
+    ...secretFileFacts,
+    ...stolenMachineFacts,
+    ...colocatedFacts,
+    ...recoveryFacts,
+    ...proxyFacts,
     ...sessionKeyFacts(machine, facts),
     ...objectKeys,
     ...formerFacts(
       context.accessPeriods,
-      [...facts, ...inTransit, ...objectKeys],
+      [...facts, ...proxyFacts, ...objectKeys],
       callers.undeclaredSuppliers,
     ),
     ...(stolen ? await theftFacts(stolen, { rows, presharedKeys, disks, related, secrets, accounts }) : []),
-    ...(context.hasNotices ? await disclosureFacts(rows, related) : []),
+    ...(context.hasDisclosures ? await disclosureFacts(rows, related) : []),
     ...callers.questionFacts(question, facts),
   ];
   return withMigrationSources(all, question);

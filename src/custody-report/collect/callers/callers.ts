@@ -61,7 +61,7 @@ const kindsWithOwnFacts: readonly string[] = [
   XKS_PROVIDER,
 ] satisfies readonly PartyKind[];
 
-const SUPPLIER =
+const SUPPLIER_CAN_SIGN =
   'whoever ran the issuer or supplied its file of web-identity-keys could sign tokens; the supplier is staff, unless supplied-by has a declared name';
 
 /** Produces the facts about API callers. One instance serves all subjects on a page of the report. */
@@ -114,30 +114,22 @@ export class Callers {
    * removed.
    */
   async accessTo(key: KeyHistory, question: Question, cuts: RemovedPermits): Promise<AccountsWithAccess> {
-    const { reach, sources, people, accountNames, proxies } = this.#parts;
+    const { people, accountNames } = this.#parts;
     const { caller } = question;
-    const graph = reach.without(cuts);
-    const isNew = key.isSupposed && key.record === undefined;
-    const gates = [...(await this.#gates(key, question)), ...(isNew ? [newKeyGate(key)] : [])];
-    const found = new Map<string, Path>(await graph.originsOf(gates, parseAccountId(caller?.origin ?? '')));
-    for (const gate of caller?.holder ? gates : []) {
-      const path = (await graph.whoCan(gate)).get(caller?.origin ?? '');
-      if (caller && path && (isCertain(path) || !found.has(caller.origin))) found.set(caller.origin, path);
-    }
-    const [byProxy] = key.record && 'key' in question.subject ? proxies.steps(key.record, cuts) : [];
-    if (byProxy !== undefined) found.set(XKS_PROVIDER, [byProxy]);
-    if (sources.checksNoSignatures()) found.set(ANYBODY, []);
+    const found = await this.#findPaths(key, question, cuts);
     // If all accounts have access, the undeclared ones form one party.
-    const widest = [ANYBODY, ANY_ACCOUNT].find((origin) => found.has(origin));
-    const isCovered = (origin: string) =>
-      widest !== undefined &&
-      origin !== widest &&
+    const wildcard = [ANYBODY, ANY_ACCOUNT].find((origin) => found.has(origin));
+    const isCoveredByWildcard = (origin: string) =>
+      wildcard !== undefined &&
+      origin !== wildcard &&
       origin !== caller?.origin &&
       origin !== XKS_PROVIDER &&
       !origin.startsWith('issuer ') &&
       this.#declaredAs(origin).length === 0;
     const owner = isOwner(question, key.account) ? [key.account as string] : [];
-    const others = [...found.keys()].filter((origin) => !owner.includes(origin) && !isCovered(origin));
+    const others = [...found.keys()].filter(
+      (origin) => !owner.includes(origin) && !isCoveredByWildcard(origin),
+    );
     const tenant = people.tenantOf(key.account, accountNames.get(key.account) ?? '');
     const paths = [...owner, ...others].flatMap((origin) => {
       const steps = found.get(origin);
@@ -156,6 +148,25 @@ export class Callers {
     };
   }
 
+  /** Returns the best path to the key from each origin that has one, and from the question's caller. */
+  async #findPaths(key: KeyHistory, question: Question, cuts: RemovedPermits): Promise<Map<string, Path>> {
+    const { reach, sources, proxies } = this.#parts;
+    const { caller } = question;
+    const graph = reach.without(cuts);
+    const isNew = key.isSupposed && key.record === undefined;
+    const gates = [...(await this.#gates(key, question)), ...(isNew ? [newKeyGate(key)] : [])];
+    const found = new Map<string, Path>(await graph.originsOf(gates, parseAccountId(caller?.origin ?? '')));
+    // A user or role is not an origin, so search backwards from the gates to find its path.
+    for (const gate of caller?.holder ? gates : []) {
+      const path = (await graph.whoCan(gate)).get(caller?.origin ?? '');
+      if (caller && path && (isCertain(path) || !found.has(caller.origin))) found.set(caller.origin, path);
+    }
+    const [byProxy] = key.record && 'key' in question.subject ? proxies.steps(key.record, cuts) : [];
+    if (byProxy !== undefined) found.set(XKS_PROVIDER, [byProxy]);
+    if (sources.checksNoSignatures()) found.set(ANYBODY, []);
+    return found;
+  }
+
   /**
    * Returns the resources whose policies control access to the key. That is usually the key itself. But an
    * SSE-S3 root key has no policy, and the policy of an AWS managed key allows the whole account. For those
@@ -168,12 +179,16 @@ export class Callers {
       return relativeGates(disk, disksUnder(key, relatives));
     const { sources } = this.#parts;
     const { subject, bucketKeys = [], earlier = [] } = question;
-    const isDefault = record?.manager === 'AWS' && bucketKeys[0]?.account === record.account;
-    if (record !== undefined && !isDefault) return [await keyGate(sources.rows, record)];
+    const isDefaultEncryption = record?.manager === 'AWS' && bucketKeys[0]?.account === record.account;
+    if (record !== undefined && !isDefaultEncryption) return [await keyGate(sources.rows, record)];
     const gates = await Array.fromAsync(question.isEmptied ? [] : bucketKeys, ({ bucket }) => {
       const prefix = `${bucketName(bucket.id)}/`;
-      const isOne = 'object' in subject && subject.object.startsWith(prefix);
-      return bucketGate(sources.rows, bucket, isOne ? subject.object.slice(prefix.length) : undefined);
+      const isSingleObject = 'object' in subject && subject.object.startsWith(prefix);
+      return bucketGate(
+        sources.rows,
+        bucket,
+        isSingleObject ? subject.object.slice(prefix.length) : undefined,
+      );
     });
     // A copied object records only its source bucket, so access to any object of that bucket counts.
     const conditions = ['if that bucket still has the source of this copy'];
@@ -181,7 +196,7 @@ export class Callers {
       if (servedBy && under?.key.nameInFacts === nameInFacts)
         gates.push({ ...(await bucketGate(sources.rows, servedBy)), conditions });
     return gates.map((gate) =>
-      isDefault && gate.account === record.account ? { ...gate, isPrivate: true } : gate,
+      isDefaultEncryption && gate.account === record.account ? { ...gate, isPrivate: true } : gate,
     );
   }
 
@@ -195,7 +210,7 @@ export class Callers {
       const holder = (party: string) => ({ fact: 'holder', party, secret: credentialName(origin) }) as const;
       return [
         ...withBasis(recorded('store'), ...this.#declaredAs(origin).map(holder)),
-        ...withBasis(assumed(SUPPLIER), ...this.#suppliersOf(origin).map(holder)),
+        ...withBasis(assumed(SUPPLIER_CAN_SIGN), ...this.#suppliersOf(origin).map(holder)),
       ];
     });
   }

@@ -98,7 +98,7 @@ const namesFederatedUser = (gate: Gate, { names }: GatePolicy): boolean =>
     return [...names, ...grantees].some(isFederatedName);
   });
 
-/** Turns the name of a session into that of its role. */
+/** Turns the name of a session into that of its role. The unique ID of a role begins with `AROA`. */
 function withoutSession(name: string): string {
   const [kind, id = '', rest = ''] = name.split(':', 3);
   if (id.startsWith('AROA')) return `${kind}:${id}`;

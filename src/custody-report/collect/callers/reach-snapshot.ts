@@ -61,21 +61,25 @@ export async function readSnapshot(sources: GraphSources): Promise<Snapshot> {
   const issued = new Issued((await deliveries(ISSUED)).flatMap((each) => issuers.withOrigins(each)));
   const oldestSessionKey = sessionKeysSince();
   const held = new Map<string, Map<string, Permit[]>>();
+  // The audit log names a principal as `ACCOUNT/ID`, and the graph by its ID alone.
   const idOf = (holder: string): string => holder.replace(/^[0-9]{12}\//, '');
   for (const delivery of issued.all) {
     const { accessKeyId, last, sessionKeyCreated = Infinity } = delivery;
     // A session is invalid once the key that signed it has been retired.
     if (sessionKeyCreated < oldestSessionKey) continue;
     const key = accessKeyId === undefined ? undefined : await rows.get(accessKeyTable, accessKeyId);
+    // Skip expired sessions and deleted access keys.
     if (last <= now() || (accessKeyId !== undefined && key === undefined)) continue;
     // A federated user's session counts as a session of the user that created it.
     const isFederated = delivery.of === federatedHolder(originOf(delivery.of));
     const of = key?.value.user ?? (isFederated ? delivery.holder : delivery.of);
     await yieldIfDue();
+    // An access key never expires.
     const permit: Permit =
       last >= Number.MAX_SAFE_INTEGER
         ? { kind: 'access key', on: of, id: accessKeyId ?? 'of unknown id' }
         : { kind: 'session', on: of, id: `valid until ${toIsoTime(last)}` };
+    // Credentials count for each caller in the chain that obtained them, and for that caller's account.
     for (const holder of issued.holdersOf(delivery))
       for (const id of [idOf(holder), originOf(holder)])
         held.getOrInsert(idOf(of), new Map()).getOrInsert(id, []).push(permit);

@@ -98,6 +98,7 @@ export class Reach {
   /** The nodes that another node can act as, each with the gate that leads to it. */
   readonly #gates = new Map<PrincipalNode, Gate>();
   readonly #closures = new Map<PrincipalNode, Promise<Closure>>();
+  /** Caches the results of `#narrow`. */
   readonly #narrowed = new WeakMap<Gate, Promise<Gate>>();
   /** Counts the accounts that gates have added to the graph, by the owner and the kind of the gate. */
   readonly #mentioned = new Map<string, number>();
@@ -115,6 +116,13 @@ export class Reach {
     this.#snapshot = snapshot;
     this.#cuts = cuts;
     this.#steps = new Steps(cuts);
+    this.#addExternalOrigins(snapshot);
+    for (const account of snapshot.accounts) this.#addAccount(account);
+    this.#addUsersAndRoles(snapshot);
+  }
+
+  /** Adds the anonymous caller, the placeholders for unnamed and hidden accounts, and the OIDC issuers. */
+  #addExternalOrigins(snapshot: Snapshot): void {
     const anybody = { id: ANYBODY, name: ANYBODY };
     this.#origins.push(
       { ...anybody, kind: 'anonymous', account: undefined, callers: anonymousCallers },
@@ -142,10 +150,13 @@ export class Reach {
     for (const id of new Set(snapshot.held.values().flatMap((holders) => holders.keys())))
       if (id.startsWith('issuer '))
         this.#origins.push({ kind: 'issuer', id, name: id, account: undefined, callers: anonymousCallers });
-    for (const account of snapshot.accounts) this.#addAccount(account);
+  }
+
+  #addUsersAndRoles(snapshot: Snapshot): void {
     for (const entity of snapshot.entities.values()) {
       const { id, account } = entity;
       const gate = entityGate(entity);
+      // A principal that holds a session of its own is recorded as its own holder.
       const hasSession =
         snapshot.held
           .get(id)
@@ -195,10 +206,10 @@ export class Reach {
 
   /**
    * Returns the best path through any of the gates, by origin: `anybody`, `*`, `issuer HOST` or an account
-   * id.
+   * id. `askedAbout` is an account to search from even if it does not exist and no policy names it.
    */
-  async originsOf(gates: readonly Gate[], also?: AccountId): Promise<ReadonlyMap<string, Path>> {
-    if (also !== undefined) this.#addAccount(also);
+  async originsOf(gates: readonly Gate[], askedAbout?: AccountId): Promise<ReadonlyMap<string, Path>> {
+    if (askedAbout !== undefined) this.#addAccount(askedAbout);
     const found = new Map<string, Path>();
     for (const gate of gates) {
       this.#addMentioned(gate);
@@ -208,7 +219,8 @@ export class Reach {
           this.#closure(origin),
         );
         for (const node of await index.candidates(gate, this.#steps.policyOf(gate))) {
-          const [before = [], known] = [paths.get(node), found.get(origin.id)];
+          const before = paths.get(node) ?? [];
+          const known = found.get(origin.id);
           const last = mayImprove(before, known) && (await this.#step(node, gate));
           if (last && isBetter([...before, last], known)) found.set(origin.id, [...before, last]);
         }
@@ -221,24 +233,25 @@ export class Reach {
    * Searches backwards from a gate. Returns the best path of every node that has one, by the node's name. If
    * `tenant` ends the search early, the result has the paths that were found until then.
    */
-  async whoCan(last: Gate, tenant?: TenantSearch): Promise<ReadonlyMap<string, Path>> {
-    this.#addMentioned(last);
+  async whoCan(resource: Gate, tenant?: TenantSearch): Promise<ReadonlyMap<string, Path>> {
+    this.#addMentioned(resource);
     const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
     const found = new Map<string, Path>();
     const budget = new SearchBudget(this.#maxSteps);
-    const queue: { gate: Gate; rest: Path; to?: PrincipalNode }[] = [{ gate: last, rest: [] }];
+    // Each entry is a gate to examine, the node behind it (`to`), and that node's path to the resource.
+    const queue: { gate: Gate; rest: Path; to?: PrincipalNode }[] = [{ gate: resource, rest: [] }];
     for (const { gate, rest, to } of queue)
       for await (const node of this.#callersOf(index, gate, to, tenant)) {
         const known = found.get(node.name);
-        const isAssumed = to !== undefined && budget.isSpent(node);
-        if (!outranks(rest, known) || (isAssumed && known)) continue;
+        const isOverBudget = to !== undefined && budget.isSpent(node);
+        if (!outranks(rest, known) || (isOverBudget && known)) continue;
         await yieldIfDue();
         budget.spend(node, 1);
-        const step = isAssumed ? unexaminedStep(node, to) : await this.#step(node, gate, to);
+        const step = isOverBudget ? unexaminedStep(node, to) : await this.#step(node, gate, to);
         if (!step || !outranks([step, ...rest], known)) continue;
         found.set(node.name, [step, ...rest]);
-        const own = this.#gates.get(node);
-        if (own !== undefined) queue.push({ gate: own, rest: [step, ...rest], to: node });
+        const gateOfNode = this.#gates.get(node);
+        if (gateOfNode !== undefined) queue.push({ gate: gateOfNode, rest: [step, ...rest], to: node });
       }
     return found;
   }
@@ -345,18 +358,18 @@ export class Reach {
    */
   async #narrow(gate: Gate): Promise<Gate> {
     const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
-    const idle = new Set(
+    const untested = new Set(
       gate.attempts.map(({ changedKeys }) => changedKeys).filter((keys) => keys !== undefined),
     );
     // The gate's policy can also allow callers that are not nodes, such as XKS proxies.
-    for (const keys of idle) if (this.#steps.policyTests(gate, keys)) idle.delete(keys);
+    for (const keys of untested) if (this.#steps.policyTests(gate, keys)) untested.delete(keys);
     for (const node of await this.#candidates(index, gate)) {
       await yieldIfDue();
-      for (const keys of idle) if (this.#steps.dependsOn(node, gate, keys)) idle.delete(keys);
+      for (const keys of untested) if (this.#steps.dependsOn(node, gate, keys)) untested.delete(keys);
     }
     return {
       ...gate,
-      attempts: gate.attempts.filter(({ changedKeys }) => !(changedKeys && idle.has(changedKeys))),
+      attempts: gate.attempts.filter(({ changedKeys }) => !(changedKeys && untested.has(changedKeys))),
     };
   }
 
@@ -405,6 +418,7 @@ export class Reach {
       );
   }
 
+  /** Adds the accounts that a gate's policy or grants name, up to a limit for the gate's owner. */
   #addMentioned(gate: Gate): void {
     const owner = `${gate.account} ${gate.kind}`;
     const [count = 0, before] = [this.#mentioned.get(owner), this.#accounts.size];

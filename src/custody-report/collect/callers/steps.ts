@@ -87,6 +87,7 @@ export class Steps {
    * lower-case prefixes. Attempts that only change condition keys are left out.
    */
   dependsOn(node: PrincipalNode, gate: Gate, prefixes: readonly string[]): boolean {
+    // Evaluate with the values of those keys left unknown (`OPEN`), and note whether a policy asks for one.
     let isTested = false;
     const keys: FixedKeys = (key) => {
       if (!prefixes.some((prefix) => key.startsWith(prefix))) return gate.keys ? gate.keys(key) : OPEN;
@@ -154,16 +155,20 @@ export class Steps {
     return best;
   }
 
+  /**
+   * Evaluates the policies for one call, and returns its step unless the call is never allowed. `bounds`
+   * evaluates a set of callers at once, and returns the allowing statements and the undecided conditions.
+   */
   #evaluate(node: PrincipalNode, gate: Gate, attempt: Attempt, grant?: GrantRecord): AccessStep | undefined {
     const { action, effect } = attempt;
     const { compiled } = this.policyOf(gate);
-    const counts = (each: CompiledStatement) =>
+    const applies = (each: CompiledStatement) =>
       !isRemoved(this.#cuts, resourcePermit(gate, each)) &&
       !(node.kind === 'stranger' && each.source.conditions.some(limitsClaim));
     const {
       allowed,
       by,
-      conditions: open,
+      conditions: undecided,
     } = bounds(
       { ...attempt, callers: node.callers, resourceKeys: gate.keys },
       { resourceAccount: gate.account, policyIsRequired: gate.kind in policyKinds },
@@ -172,26 +177,26 @@ export class Steps {
           only(policy, (each) => !isRemoved(this.#cuts, identityPermit(node, each))),
         ),
         boundary: node.own?.boundary,
-        resource: compiled && attempt.resource !== '*' ? only(compiled, counts) : undefined,
+        resource: compiled && attempt.resource !== '*' ? only(compiled, applies) : undefined,
         grant: grant && grantMatch(node, grant),
       },
     );
     if (allowed === 'never') return undefined;
-    const second =
+    const secondStep =
       attempt.alsoNeeds &&
       this.#evaluate(node, gate, {
         action: attempt.alsoNeeds.action,
         effect,
         resource: attempt.alsoNeeds.resource(gate.account),
       });
-    if (attempt.alsoNeeds && second === undefined) return undefined;
+    if (attempt.alsoNeeds && secondStep === undefined) return undefined;
     const permits = by.toReversed().flatMap(({ kind, statement }) => {
       if (statement === undefined) return grant ? [grantPermit(gate, grant)] : [];
       return [kind === 'identity' ? identityPermit(node, statement) : resourcePermit(gate, statement)];
     });
     const conditions = [
-      ...open,
-      ...(second?.conditions ?? []),
+      ...undecided,
+      ...(secondStep?.conditions ?? []),
       ...(attempt.condition ? [attempt.condition] : []),
       ...(gate.conditions ?? []),
       ...Object.entries(grant?.constraints ?? {}).map(
@@ -277,6 +282,7 @@ const ownerStep = ({ name }: PrincipalNode, { arn, attempts, conditions }: Gate)
   isCertain: conditions === undefined,
 });
 
+/** Returns a step if the node has received the connection key of an attached volume. */
 function holderStep({ name }: PrincipalNode, { arn, holders }: Gate): AccessStep | undefined {
   if (!holders?.includes(name)) return undefined;
   const conditions = ['if it kept the connection key, until that is revoked or the volume is detached'];

@@ -25,20 +25,20 @@ import { bucketArn } from '@lockholm/s3';
 import type { RelatedPlace, RelatedPlaces } from '../shared/related.ts';
 
 /** Whether any disclosure under a legal order is on record. */
-export const hasNotices = async (rows: Rows): Promise<boolean> =>
+export const hasDisclosures = async (rows: Rows): Promise<boolean> =>
   (await rows.scan(noticeTable, '', { limit: 1 })).length > 0;
 
 /** Returns the facts about each authority whose order concerns the evaluated key or data. */
 export async function disclosureFacts(rows: Rows, related: RelatedPlaces) {
   const { subject, bucketKeys = [] } = related.question;
-  const own = 'object' in subject ? [subject.object.replace(/^s3:\/\//, bucketArn(''))] : [];
+  const subjectArns = 'object' in subject ? [subject.object.replace(/^s3:\/\//, bucketArn(''))] : [];
   const doubt =
     'key' in subject
       ? 'has received content that is encrypted under this key, but not the key'
       : 'has received content of which this may be a copy';
   const facts: FactWithoutBasis[] = [];
   // Check the order's account too, because the name of a deleted bucket can pass to another account.
-  for await (const order of ordersOn(rows, own))
+  for await (const order of ordersOn(rows, subjectArns))
     if (bucketKeys.every(({ account }) => account === order.account))
       facts.push(...authorityFacts(order), {
         fact: 'disclosed',
@@ -81,6 +81,7 @@ function namesInOrders({ question, keys, places }: RelatedPlaces): readonly stri
         nameInFacts === sseS3Name(account) ? serviceKeyName(account) : [],
       ),
     ];
+  // Only buckets and objects have `earlierBuckets`. For other data, look up the accounts that have had it.
   return earlierBuckets === undefined
     ? [...question.keys, ...relatives, ...(disk?.earlier ?? [])].map(({ account }) => resourcesName(account))
     : topics('bucket', 'source');

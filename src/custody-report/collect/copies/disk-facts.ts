@@ -31,25 +31,26 @@ export function diskFacts(
 ): readonly Fact[] {
   const { subject, keys, relatives = [] } = question;
   const { host, user } = machine;
-  const exposed = exposures(
+  const dataKeyExposures = exposures(
     VOLUME_KEY,
     dataKeyPeriods(question, now),
     accessPeriods,
     ({ server }) => server.memory,
   );
-  const own = keys.filter(isVolumeKey);
-  const served = 'key' in subject && relatives.length > 0 ? keys : own;
-  if (served.length === 0) return exposed;
-  const materials = own.flatMap((key) => key.materials);
-  const clear = materials.find(({ id }) => id === UNENCRYPTED);
-  const copies = backups
+  // These stand for unencrypted content and for data keys in memory: see ../shared/disks.ts.
+  const pseudoKeys = keys.filter(isVolumeKey);
+  const servedKeys = 'key' in subject && relatives.length > 0 ? keys : pseudoKeys;
+  if (servedKeys.length === 0) return dataKeyExposures;
+  const materials = pseudoKeys.flatMap((key) => key.materials);
+  const unencrypted = materials.find(({ id }) => id === UNENCRYPTED);
+  const backupCopies = backups
     .filter(({ place, secrets }) => place !== DATABASE && secrets.some(({ name }) => name === UNENCRYPTED))
     .map(({ place, backups: [first] }) => ({ place, under: first?.where === 'bucket' ? SEAL : CLEAR }));
   return [
     ...withBasis(
       enforced('the volume host, which serves an attached volume whatever the state of its KMS key', host),
       { fact: 'proc', process: VOLUME_HOST, role: VOLUME_HOST, host, user, state: 'run' },
-      ...served.flatMap(({ nameInFacts: key }) =>
+      ...servedKeys.flatMap(({ nameInFacts: key }) =>
         [VOLUME_HOST, API_PROCESS].map((process) => ({ fact: 'passes', process, key }) as const),
       ),
       ...materials.flatMap(({ id }): readonly FactWithoutBasis[] => [
@@ -57,11 +58,11 @@ export function diskFacts(
         { fact: 'extractable', process: API_PROCESS, material: id, answer: 'no' },
       ]),
     ),
-    ...(clear ? [{ place: DATA_FOLDER, under: CLEAR }, ...copies] : []).flatMap((copy) =>
+    ...(unencrypted ? [{ place: DATA_FOLDER, under: CLEAR }, ...backupCopies] : []).flatMap((copy) =>
       withBasis(recorded('store'), { fact: 'stored', secret: UNENCRYPTED, ...copy }),
     ),
-    ...exposures(UNENCRYPTED, clear?.storagePeriods ?? [], accessPeriods, readersOfContent),
-    ...exposed,
+    ...exposures(UNENCRYPTED, unencrypted?.storagePeriods ?? [], accessPeriods, readersOfContent),
+    ...dataKeyExposures,
   ];
 }
 

@@ -20,14 +20,14 @@ import type { KeyHistory } from '../shared/key-history.ts';
  */
 export const copyFacts = (
   subject: Subject,
-  evaluation: readonly string[],
+  subjectMaterials: readonly string[],
   copies: readonly Copy[],
 ): readonly Fact[] =>
   withBasis(
     recorded('lineage'),
     ...copies.flatMap(({ of, material }): readonly FactWithoutBasis[] => {
       if ('key' in subject) return [{ fact: 'material', key: of.key.nameInFacts, material }];
-      return evaluation.includes(of.material.id)
+      return subjectMaterials.includes(of.material.id)
         ? [{ fact: 'object', object: subject.object, material }]
         : [];
     }),
@@ -46,21 +46,21 @@ export async function withUntracedImports(
 ): Promise<readonly Fact[]> {
   const soles = factsOfKind(facts, 'sole').filter((fact) => !isImportersOnly(fact));
   if (soles.length === 0) return facts;
-  const evaluation = new Map(
+  const ownMaterials = new Map(
     keys.flatMap((key) => key.materials.map((material) => [material.id, { key, material }])),
   );
   const outside = factsOfKind(facts, 'came').flatMap(({ material, from }) =>
     from === 'outside' ? material : [],
   );
-  const mayHaveTwin = async ({ party, material: id }: FactOf<'sole'>): Promise<boolean> => {
-    const own = evaluation.get(id);
+  const mayBeImportedElsewhere = async ({ party, material: id }: FactOf<'sole'>): Promise<boolean> => {
+    const own = ownMaterials.get(id);
     if (own === undefined || own.material.backend === 'client' || !outside.includes(id)) return false;
     // A tenant's answer must not depend on what other accounts have imported.
     if (viewer !== undefined) return true;
     for await (const { account, materialId } of allImports(rows)) {
-      const isCompared = account === own.key.account && own.material.backend === 'engine';
-      const isOthers = soles.some((sole) => sole.material === materialId && sole.party !== party);
-      if (!isCompared && !isOthers && !evaluation.has(materialId)) return true;
+      const hasComparedFingerprint = account === own.key.account && own.material.backend === 'engine';
+      const hasOtherSoleHolder = soles.some((sole) => sole.material === materialId && sole.party !== party);
+      if (!hasComparedFingerprint && !hasOtherSoleHolder && !ownMaterials.has(materialId)) return true;
     }
     return false;
   };
@@ -73,7 +73,7 @@ export async function withUntracedImports(
       ? 'Declare who has each other imported key: lockholm custody declare --only-copy KEY=NAME'
       : ASK_OPERATOR;
   const checked = await Array.fromAsync(facts, async (fact) =>
-    fact.fact === 'sole' && soles.includes(fact) && (await mayHaveTwin(fact))
+    fact.fact === 'sole' && soles.includes(fact) && (await mayBeImportedElsewhere(fact))
       ? withBasis(
           assumed('its only holder may have imported the material twice'),
           { fact: 'holder', party: fact.party, secret: fact.material },

@@ -21,14 +21,14 @@ export function objectKeyFacts(
   facts: readonly Fact[],
 ): readonly Fact[] {
   const parties = earlier.flatMap((each) => {
-    const isOpen = each.under === undefined && hasCopy(each, backups);
-    if (!isOpen && !each.isRewrapped) return [];
+    const hasCopyUnderUnknownKey = each.under === undefined && hasCopy(each, backups);
+    if (!hasCopyUnderUnknownKey && !each.isRewrapped) return [];
     const periods = accessPeriods.filter(
-      ({ from }, index) => isOpen || index === 0 || from <= (each.lastStored ?? Infinity),
+      ({ from }, index) => hasCopyUnderUnknownKey || index === 0 || from <= (each.lastStored ?? Infinity),
     );
     const readers = [
       ...periods.flatMap(({ people }) => people.each('reader')),
-      ...(isOpen ? factsOfKind(facts, 'reader') : []),
+      ...(hasCopyUnderUnknownKey ? factsOfKind(facts, 'reader') : []),
     ];
     return [
       ...periods.flatMap(({ partiesWithAccess, server }) => [...partiesWithAccess, ...server.disks]),

@@ -33,6 +33,7 @@ export function hsmExposures(
   { material, cluster }: { readonly material: MaterialHistory; readonly cluster: HsmCluster },
 ): readonly Fact[] {
   const { accessPeriods, machine } = context;
+  // `open` says when and on which machines the material was unlocked, or could be unlocked automatically.
   const { id, open, mode, backups, savedSecrets = [] } = cluster;
   if (open === undefined) return [];
   const { clusters, to, wasAutoUnlock } = cluster.files ?? {
@@ -46,31 +47,41 @@ export function hsmExposures(
   // worst-case default on another.
   const atMachines = (access: 'disks' | 'memory') => (period: AccessPeriod) =>
     open.machines.flatMap((names) => accessToHsmHost(period, names, machine.host)[access]);
-  const ofBackups = (period: AccessPeriod) =>
+  const backupReaders = (period: AccessPeriod) =>
     withImages.length === 0 ? [] : readersOfStorage(context, period);
 
   // Whether a machine's seal could ever decrypt the HSMs' files, as it can with automatic unlock.
-  const wasSealed = wasAutoUnlock || withImages.some((backup) => hasAutoUnlockImages(backup, clusters));
-  const opened = untilBackupsExpire(periodOf(open.from, open.to, entry), wasSealed ? withImages : []);
-  // Sealed (confidential) memory keeps a provider out only if nothing on the machine's disks unlocks the
-  // HSMs.
-  const isOpenOnDisk =
-    wasSealed ||
+  const wasUnderSeal = wasAutoUnlock || withImages.some((backup) => hasAutoUnlockImages(backup, clusters));
+  const unlockedPeriod = untilBackupsExpire(
+    periodOf(open.from, open.to, entry),
+    wasUnderSeal ? withImages : [],
+  );
+  // Reading a machine's disks is enough if something there unlocks the HSMs. Otherwise it takes their memory.
+  const canUnlockFromDisk =
+    wasUnderSeal ||
     mode === 'automatic' ||
     backups.some(({ sealOpens }) => sealOpens) ||
     savedSecrets.length > 0;
-  const isUnderServersSeal = wasSealed && open.machines.some((names) => names.includes(machine.host));
-  const stored = untilBackupsExpire(periodOf(open.from, to, entry), withImages);
-  const ofFiles = (period: AccessPeriod) => [...atMachines('disks')(period), ...ofBackups(period)];
+  const isUnderServersSeal = wasUnderSeal && open.machines.some((names) => names.includes(machine.host));
+  const filesPeriod = untilBackupsExpire(periodOf(open.from, to, entry), withImages);
+  const fileReaders = (period: AccessPeriod) => [...atMachines('disks')(period), ...backupReaders(period)];
   return [
-    ...exposures(material.id, [opened], accessPeriods, atMachines(isOpenOnDisk ? 'disks' : 'memory')),
+    // The material itself.
+    ...exposures(
+      material.id,
+      [unlockedPeriod],
+      accessPeriods,
+      atMachines(canUnlockFromDisk ? 'disks' : 'memory'),
+    ),
+    // Its ciphertext in the server's backups, which the server's seal decrypts.
     ...exposures(
       encryptedCopyName(material.id),
-      isUnderServersSeal ? [opened] : [],
+      isUnderServersSeal ? [unlockedPeriod] : [],
       accessPeriods,
-      ofBackups,
+      backupReaders,
     ),
-    ...clusters.flatMap((each) => exposures(lockedCopyName(each), [stored], accessPeriods, ofFiles)),
+    // The locked files, which the unlock code decrypts.
+    ...clusters.flatMap((each) => exposures(lockedCopyName(each), [filesPeriod], accessPeriods, fileReaders)),
   ];
 }
 

@@ -11,7 +11,10 @@ import type { People } from '@lockholm/custody-rules/people';
 import type { HsmCluster } from '../../sources/index.ts';
 import type { AccessPeriod } from '../shared/exposures.ts';
 
-/** Returns the size of the cluster's quorum if the report counts it, or else undefined. */
+/**
+ * Returns the size of the cluster's quorum. Returns undefined if the report does not count the quorum,
+ * because one approval is enough, or because a gap or a backup can bypass it.
+ */
 export const countedQuorum = ({ quorum }: HsmCluster): number | undefined =>
   quorum && quorum.size > 1 && quorum.gaps.length + quorum.backups.length + quorum.serverBackups.length === 0
     ? quorum.size
@@ -21,7 +24,7 @@ export const countedQuorum = ({ quorum }: HsmCluster): number | undefined =>
  * The roles that must not hold the unlock code, because they also have an HSM password, the HSMs' files, or
  * an access key that can restore a backup.
  */
-const NO_HOLDERS: readonly PartyKind[] = [
+const ROLES_WITH_OTHER_ACCESS: readonly PartyKind[] = [
   'tenant',
   'hsm-administrator',
   'crypto-user',
@@ -38,15 +41,15 @@ const NO_HOLDERS: readonly PartyKind[] = [
  */
 export function withDeclaredHolders(clusters: readonly HsmCluster[], people: People): readonly HsmCluster[] {
   const holders = people.each('holder');
-  const hasMore = (party: string, code: string) =>
-    NO_HOLDERS.some((kind) => people.of(kind).includes(party)) ||
+  const hasOtherAccess = (party: string, code: string) =>
+    ROLES_WITH_OTHER_ACCESS.some((kind) => people.of(kind).includes(party)) ||
     holders.some((fact) => fact.party === party && fact.secret !== code) ||
     (['root', 'provider', 'account', 'reader'] as const).some((name) =>
       people.each(name).some((fact) => fact.party === party),
     );
   const gaps = clusters
     .filter(({ id }) =>
-      holders.some(({ party, secret }) => secret === unlockName(id) && hasMore(party, secret)),
+      holders.some(({ party, secret }) => secret === unlockName(id) && hasOtherAccess(party, secret)),
     )
     .map(({ id }) => ({ kind: 'declared holder', cluster: id, region: '' }) as const);
   return clusters.map(({ quorum, ...cluster }) =>
@@ -88,7 +91,7 @@ export function approvalFacts(
   const passwordHolders = [people, ...accessPeriods.map((period) => period.people)]
     .flatMap((each) => each.each('holder'))
     .flatMap((fact) => (fact.secret === administratorName(cluster.id) ? fact.party : []));
-  const groups = [
+  const mayApproveAlone = [
     ...administrators.filter((party) => mayBeSeveral(party, people, tenant, k)),
     ...passwordHolders,
   ];
@@ -101,7 +104,7 @@ export function approvalFacts(
     ),
     ...withBasis(
       assumed('it may stand for several administrators, unless each of them is declared'),
-      ...groups.map((party): FactWithoutBasis => ({ fact: 'holder', party, secret })),
+      ...mayApproveAlone.map((party): FactWithoutBasis => ({ fact: 'holder', party, secret })),
     ),
   ];
 }

@@ -23,33 +23,38 @@ export interface HsmUsers {
 }
 
 /**
- * Describes the users of a cluster. `direct` is true if a crypto user owns the key, even if it was later
+ * Describes the users of a cluster. `isUsersKey` is true if a crypto user owns the key, even if it was later
  * imported elsewhere. It is false for the keys of a custom key store, which are never shared with crypto
  * users.
  */
-export function hsmUsers(people: People, tenant: string, of: HsmCluster, direct: boolean): HsmUsers {
-  const { id: cluster } = of;
+export function hsmUsers(
+  people: People,
+  tenant: string,
+  hsmCluster: HsmCluster,
+  isUsersKey: boolean,
+): HsmUsers {
+  const { id: cluster } = hsmCluster;
   // If the report counts a quorum of administrators, only the tenant gets the unlock code. Such a quorum
   // requires that a separate person holds the code, and the tenant stands for that person.
-  const isKept = (party: string, secret: string) =>
-    party === tenant || secret !== unlockName(cluster) || countedQuorum(of) === undefined;
-  const kinds: readonly (readonly [PartyKind, ...string[]])[] = [
+  const holds = (party: string, secret: string) =>
+    party === tenant || secret !== unlockName(cluster) || countedQuorum(hsmCluster) === undefined;
+  const secretsByRole: readonly (readonly [PartyKind, ...string[]])[] = [
     ['hsm-administrator', unlockName(cluster), administratorName(cluster)],
     ['crypto-user', cryptoUserName(cluster)],
   ];
   return {
-    facts: kinds.flatMap(([kind, ...secrets]) => [
+    facts: secretsByRole.flatMap(([kind, ...secrets]) => [
       ...tenantPartyFacts(people, kind),
       ...[tenant, ...people.of(kind)].flatMap((party) =>
         withBasis(
           enforced('the HSMs, which know their users', cluster),
           ...secrets
-            .filter((secret) => isKept(party, secret))
+            .filter((secret) => holds(party, secret))
             .map((secret) => ({ fact: 'holder', party, secret }) as const),
         ),
       ),
     ]),
-    parties: [tenant, ...kinds.flatMap(([kind]) => people.of(kind))],
-    credentials: [administratorName(cluster), ...(direct ? [cryptoUserName(cluster)] : [])],
+    parties: [tenant, ...secretsByRole.flatMap(([kind]) => people.of(kind))],
+    credentials: [administratorName(cluster), ...(isUsersKey ? [cryptoUserName(cluster)] : [])],
   };
 }

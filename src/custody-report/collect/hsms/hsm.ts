@@ -44,7 +44,7 @@ import { hsmExposures, savedSecretsExposures } from './hsm-exposures.ts';
 import { approvalFacts, exportFacts } from './hsm-quorum.ts';
 import { type HsmUsers, hsmUsers } from './hsm-users.ts';
 import { type OtherAccounts, sharingFacts } from './shared-backup-facts.ts';
-import { claimFacts, simulatedPastHosting } from './tenant-machines.ts';
+import { assumedPastHosting, claimFacts } from './tenant-machines.ts';
 
 interface HsmContext extends ExposureContext {
   readonly tenant: string;
@@ -55,32 +55,7 @@ interface HsmContext extends ExposureContext {
 /** Returns the facts about a material in one cluster: users, HSMs, backups and past exposure. */
 export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): readonly Fact[] {
   const { cluster } = holding;
-  const supposed = withBasis(
-    assumed('the question'),
-    ...(cluster.isOnOwnMachine ? (['root', 'provider'] as const) : []).map((fact) => ({
-      fact,
-      party: given.tenant,
-      host: OWN_MACHINE,
-    })),
-  );
-  const { present: claimed, past } = claimFacts(claimsOf(holding), given.tenant, cluster.open?.from ?? 0);
-  const hosting = simulatedPastHosting(
-    given.people.with(supposed),
-    given.machine.host,
-    cluster,
-    claimsOf(holding),
-  );
-  const context = {
-    ...given,
-    people: given.people.with([...supposed, ...claimed]),
-    // A claim is accepted only if it was made before any HSM was placed on the machine, so it also applies to
-    // every past period.
-    accessPeriods: given.accessPeriods.map((period) => ({
-      ...period,
-      people: period.people.with([...past, ...hosting]),
-    })),
-  };
-  const machines = [...supposed, ...claimed, ...hosting.filter(({ fact }) => fact === 'party')];
+  const { context, machines } = withMachineParties(given, holding);
   const secretExposures = savedSecretsExposures(context, cluster, (host) => hostOf(context, host));
   if (cluster.hasNoCopy) return [...machines, ...hsmExposures(context, holding), ...secretExposures];
   return [
@@ -111,6 +86,45 @@ export function hsmFacts(given: HsmContext, holding: ClusterWithMaterial): reado
     ...(cluster.savedSecrets ?? []).flatMap((saved) => savedSecretsFacts(context, cluster, saved)),
     ...secretExposures,
   ];
+}
+
+/**
+ * Adds the root users and hosting providers that the operator's declarations lack: those of a simulated
+ * machine, those of the machines that the tenant has added ("claimed"), and the assumed providers of former
+ * machines. Returns the context with them, and the facts to state about the machines.
+ */
+function withMachineParties(
+  given: HsmContext,
+  holding: ClusterWithMaterial,
+): { readonly context: HsmContext; readonly machines: readonly Fact[] } {
+  const { cluster } = holding;
+  const supposed = withBasis(
+    assumed('the question'),
+    ...(cluster.isOnOwnMachine ? (['root', 'provider'] as const) : []).map((fact) => ({
+      fact,
+      party: given.tenant,
+      host: OWN_MACHINE,
+    })),
+  );
+  const { present: claimed, past } = claimFacts(claimsOf(holding), given.tenant, cluster.open?.from ?? 0);
+  const hosting = assumedPastHosting(
+    given.people.with(supposed),
+    given.machine.host,
+    cluster,
+    claimsOf(holding),
+  );
+  const context = {
+    ...given,
+    people: given.people.with([...supposed, ...claimed]),
+    // A claim is accepted only if it was made before any HSM was placed on the machine, so it also applies to
+    // every past period.
+    accessPeriods: given.accessPeriods.map((period) => ({
+      ...period,
+      people: period.people.with([...past, ...hosting]),
+    })),
+  };
+  const machines = [...supposed, ...claimed, ...hosting.filter(({ fact }) => fact === 'party')];
+  return { context, machines };
 }
 
 const usersOf = ({ people, tenant }: HsmContext, { key, cluster }: ClusterWithMaterial): HsmUsers =>
@@ -189,7 +203,11 @@ function sealOf(
 const storedSecret = ({ cluster, material }: ClusterWithMaterial): string =>
   cluster.device === undefined ? material.id : devicePinName(cluster.device.name);
 
-const encryptedCopyFacts = (
+/**
+ * Returns the contents of an HSM's files or backup: the secret under the storage key, and the storage key
+ * under the unlock code. If `seal` is given, the storage key is also stored under that seal.
+ */
+const keyChainFacts = (
   place: string,
   holding: ClusterWithMaterial,
   seal: string | undefined,
@@ -222,6 +240,7 @@ function readerFacts(
   );
 }
 
+/** Returns the facts about one HSM: its process, its files, and who can connect and log in. */
 function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: HsmMember): readonly Fact[] {
   const { key, material, cluster } = holding;
   const process = hsmName(member.id);
@@ -241,7 +260,7 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
       { fact: 'proc', process, role: 'hsm', host, ...user, state: member.isUnlocked ? 'run' : 'locked' },
       { fact: 'unlocks', secret: unlockName(cluster.id), process },
       { fact: 'place', place, kind: 'hsm', host },
-      ...encryptedCopyFacts(place, holding, isAutoUnlock ? seal : undefined),
+      ...keyChainFacts(place, holding, isAutoUnlock ? seal : undefined),
       ...(isAutoUnlock ? sealFacts : []),
     ),
     ...(isHere ? buildFacts(context.people, context.machine.host, [process]) : []),
@@ -269,6 +288,7 @@ function memberFacts(context: HsmContext, holding: ClusterWithMaterial, member: 
   ];
 }
 
+/** Returns the facts about one backup of the cluster: where it is, what decrypts it, and who reads it. */
 function backupFacts(context: HsmContext, holding: ClusterWithMaterial, backup: HsmBackup): readonly Fact[] {
   const place = hsmBackupName(backup.id);
   const until = backup.until === undefined ? {} : { until: toIsoTime(backup.until) };
@@ -281,7 +301,7 @@ function backupFacts(context: HsmContext, holding: ClusterWithMaterial, backup: 
     ...withBasis(recorded('store'), { fact: 'place', place, kind: 'backup', host, ...until }),
     ...(backup.madeOn?.hasRecoveryKey
       ? recoveryKeyFacts(context, holding, place, madeOn, openedBy)
-      : withBasis(recorded('store'), ...encryptedCopyFacts(place, holding, openedBy))),
+      : withBasis(recorded('store'), ...keyChainFacts(place, holding, openedBy))),
     ...withBasis(recorded('store'), ...(backup.sealOpens ? sealFacts : [])),
     ...(backup.madeOn?.hasRecoveryKey ? [] : restoreFacts(context, holding)),
     ...readerFacts(context, place, isHere, ['attacker-with-backup']),

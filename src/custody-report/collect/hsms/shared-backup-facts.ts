@@ -28,6 +28,7 @@ export function sharingFacts(
 ): readonly Fact[] {
   const origin = account === '*' ? ANYBODY : account;
   const settle = 'Encrypt the data again under a key in a new cluster whose backups you do not share.';
+  // Only the account that the material came from (`source`), or that restored it, has the material.
   if (role !== 'source' && role !== 'restored') {
     const because = {
       founder: `shared the HSM backup ${backupId} that the cluster came from, and may know its unlock code and passwords`,

@@ -58,7 +58,7 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
  * ends the account's declarations about it.) No company is assumed if neither any jurisdiction nor the
  * machine's root user is declared. ../parties/ownership.ts does the same for the machines that have HSMs now.
  */
-export function simulatedPastHosting(
+export function assumedPastHosting(
   people: People,
   serversHost: string,
   { open, members }: HsmCluster,

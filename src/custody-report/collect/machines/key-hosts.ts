@@ -95,10 +95,10 @@ export function keyHostAccessFacts(
     materials: key.materials.filter(({ id, backend }) => backend === 'engine' && stored.has(id)),
   }));
   const hosts = presentKeyHosts(context.machine);
-  const opened = openedFacts(context, keys, facts);
+  const decrypted = decryptedSecretFacts(context, keys, facts);
   return [
-    ...(hosts.length === 0 ? [] : [...useFacts(context, withCopies), ...opened]),
-    ...(hosts.some(({ isKeyStolen }) => isKeyStolen) ? stolenKeyFacts(opened) : []),
+    ...(hosts.length === 0 ? [] : [...useFacts(context, withCopies), ...decrypted]),
+    ...(hosts.some(({ isKeyStolen }) => isKeyStolen) ? stolenKeyFacts(decrypted) : []),
     ...withCopies.flatMap((key) => key.materials.flatMap((each) => earlierMachineFacts(context, key, each))),
     ...formerAdministratorFacts(context),
   ];
@@ -135,7 +135,11 @@ const useFacts = (context: Context, keys: readonly KeyHistory[]): readonly Fact[
  * key decrypts every other secret that is stored under the seal, such as a key store's password or the files
  * of an automatically unlocked HSM. Kinds of secret that are added later are covered too.
  */
-function openedFacts(context: Context, keys: readonly KeyHistory[], facts: readonly Fact[]): readonly Fact[] {
+function decryptedSecretFacts(
+  context: Context,
+  keys: readonly KeyHistory[],
+  facts: readonly Fact[],
+): readonly Fact[] {
   const inEngines = new Set(
     keys.flatMap(({ materials }) => materials.flatMap(({ id, backend }) => (backend === 'engine' ? id : []))),
   );
@@ -149,10 +153,10 @@ function openedFacts(context: Context, keys: readonly KeyHistory[], facts: reado
  * Returns the facts for a stolen pre-shared key. As in ../secrets/theft.ts, the attacker is assumed to be
  * able to get the stored files again.
  */
-const stolenKeyFacts = (opened: readonly Fact[]): readonly Fact[] =>
+const stolenKeyFacts = (decrypted: readonly Fact[]): readonly Fact[] =>
   withBasis(
     assumed('the pre-shared key was in use when a theft was reported'),
-    ...factsOfKind(opened, 'stored').map(
+    ...factsOfKind(decrypted, 'stored').map(
       ({ place }) => ({ fact: 'reader', party: PAST_ATTACKER, place }) as const,
     ),
   );

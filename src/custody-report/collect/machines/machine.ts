@@ -73,13 +73,14 @@ const placeFacts = (people: People, { host }: Machine, place: string, kind: stri
 const EARLIER_SEAL =
   'an earlier seal may be on the machine, such as in the recovery folder, and need no shares';
 
+/** Returns where the seal is stored, and that it is unprotected there unless unsealing needs a quorum. */
 function sealFacts(people: People, machine: Machine): readonly Fact[] {
   const { seal } = machine;
   const isRemote = needsAnotherMachine(seal, people);
   const place = isRemote ? SEAL_SERVICE : seal.inDataFolder ? DATA_FOLDER : SEAL_FILE;
   // The server cannot check the copy in the recovery folder, or the remnants of a removed slot.
-  const isOnlyEarlier = seal.earlierSealSteps !== undefined && seal.slots?.every(isQuorum) === true;
-  const basis = isOnlyEarlier ? assumed(EARLIER_SEAL, 'earlier-seal') : recorded('store');
+  const isOnlyOldSealAutomatic = seal.earlierSealSteps !== undefined && seal.slots?.every(isQuorum) === true;
+  const basis = isOnlyOldSealAutomatic ? assumed(EARLIER_SEAL, 'earlier-seal') : recorded('store');
   return [
     ...(place === DATA_FOLDER ? [] : placeFacts(people, machine, place, isRemote ? REMOTE_SERVICE : 'seal')),
     ...(seal.needsQuorum ? [] : withBasis(basis, { fact: 'stored', secret: SEAL, place, under: CLEAR })),

@@ -16,20 +16,20 @@ import { buildFacts } from '../shared/party-facts.ts';
  *
  * @param keys The keys that protect the content, which passes through the machine in plaintext whenever it is
  *   read.
- * @param own Placeholder keys for what the machine holds now: the data keys of attached volumes, and
- * unencrypted content.
+ * @param pseudoKeys The keys that stand for what the machine holds now: the data keys of attached volumes,
+ *   and unencrypted content.
  * @param dataKeyPeriods The periods in which the machine could get a data key of the content.
  */
 export function volumeMachineFacts(
   { people, accessPeriods }: { readonly people: People; readonly accessPeriods: readonly AccessPeriod[] },
   host: string,
   keys: readonly KeyHistory[],
-  own: readonly KeyHistory[],
+  pseudoKeys: readonly KeyHistory[],
   dataKeyPeriods: readonly StoragePeriod[],
 ): readonly Fact[] {
   const process = volumeHostName(host);
   const place = volumesName(host);
-  const materials = own.flatMap((key) => key.materials);
+  const materials = pseudoKeys.flatMap((key) => key.materials);
   const clear = materials.find(({ id }) => id === UNENCRYPTED);
   const stored: readonly FactWithoutBasis[] = [
     { fact: 'place', place, kind: 'data', host },

@@ -75,6 +75,7 @@ function accountsWithOlderSessions(
   const wereEnded = sessionKeysSince() > established;
   return issued.all.flatMap((delivery) => {
     const { holder, of, last, accessKeyId, sessionKeyCreated = Infinity } = delivery;
+    // An empty `of` stands for lost log entries, which may have issued sessions of the longest duration.
     const end = of === '' ? last + MAX_SESSION_MS : last;
     if (accessKeyId !== undefined || end <= now() || sessionKeyCreated < sessionKeysSince()) return [];
     const isChained = holder.includes(`/${idPrefixes.role}`) && issued.beginningOf(delivery) <= established;
@@ -97,25 +98,31 @@ export function withCustodians(
   // Staff could have kept an access key from before the rules. A tenant cannot see the access keys of other
   // accounts, so its report does not rely on the quorum for those accounts.
   const olderAccessKeys = credentials.filter(({ created }) => created <= custodians.established);
-  const inSession = accountsWithOlderSessions(context.callers.reach.issued, custodians.established, sources);
-  const accounts = [...olderAccessKeys.map(({ account }) => account), ...inSession];
+  const accountsWithSessions = accountsWithOlderSessions(
+    context.callers.reach.issued,
+    custodians.established,
+    sources,
+  );
+  const accounts = [...olderAccessKeys.map(({ account }) => account), ...accountsWithSessions];
   const keptCredentials = new Set(accounts.flatMap((account) => [account, ANY_ACCOUNT].map(credentialName)));
   const ofProxies = credentialName(XKS_PROVIDER);
   if (context.proxies?.credentials.some(({ created }) => created <= custodians.established))
     keptCredentials.add(ofProxies);
-  const isSeen = (secret: string) =>
+  const isVisible = (secret: string) =>
     secret === ofProxies || secret.startsWith(credentialName(sources.viewer ?? ''));
   const needsQuorum = (secret: string) =>
     secret === COMMAND ||
-    (isSeen(secret) && !keptCredentials.has(secret) && !inSession.includes(UNKNOWN_HOLDER));
-  const isPower = (fact: Fact): fact is FactOf<'holder'> =>
+    (isVisible(secret) && !keptCredentials.has(secret) && !accountsWithSessions.includes(UNKNOWN_HOLDER));
+  // The secrets that the server gives to staff on request: the command, and the access keys of accounts.
+  const isStaffPrivilege = (fact: Fact): fact is FactOf<'holder'> =>
     fact.fact === 'holder' &&
     fact.basis.basis === 'enforced' &&
     staff.includes(fact.party) &&
     isApprovable(fact.secret);
-  const isCovered = (fact: Fact) =>
-    isPower(fact) && !people.serversUser.includes(fact.party) && needsQuorum(fact.secret);
-  const secrets = new Set(facts.filter(isPower).map(({ secret }) => secret));
+  // Staff who can act as the server's user are not confined, and can bypass the approvals.
+  const isReplacedByQuorum = (fact: Fact) =>
+    isStaffPrivilege(fact) && !people.serversUser.includes(fact.party) && needsQuorum(fact.secret);
+  const secrets = new Set(facts.filter(isStaffPrivilege).map(({ secret }) => secret));
   const names = custodians.rules.people.map(({ name }) => name);
   const k = weakestQuorum(custodians.rules).persons;
   const shares = [...secrets].flatMap((secret): readonly FactWithoutBasis[] => [
@@ -127,7 +134,7 @@ export function withCustodians(
     .filter((party) => !known.has(party))
     .map((party) => ({ fact: 'party', party, kind: 'approver', owner: OPERATOR }) as const);
   return [
-    ...facts.filter((fact) => !isCovered(fact)),
+    ...facts.filter((fact) => !isReplacedByQuorum(fact)),
     ...withBasis(enforced('the API process, which requires signed approvals', machine.host), ...shares),
     ...withBasis(recorded('store'), ...parties),
   ];

@@ -47,8 +47,7 @@ const isServerRole = (party: string): boolean => SERVER_ROLES.some((role) => rol
  * same applies to shares and earlier quorums: splitting a secret again does not invalidate its old shares.
  *
  * @param suppliers The former suppliers of the signing keys of OIDC issuers. They are no longer declared,
- * although `facts`
- *   may name them as holders of sessions.
+ *   although `facts` may name them as holders of sessions.
  */
 export function formerFacts(
   accessPeriods: readonly AccessPeriod[],
@@ -92,14 +91,14 @@ export function formerFacts(
 /**
  * Returns facts about parties whose jurisdiction has changed since an exposure. The earlier government may
  * have obtained the secret at the time, but cannot compel the party now. So the exposure is repeated for a
- * separate party that has the earlier jurisdiction and no other access. So are the secrets and shares that
- * the party was declared to hold at the time, and what has no date: the doubts about the party, and its
- * shares as an HSM administrator or custodian.
+ * separate party that has the earlier jurisdiction and no other access. That separate party also gets the
+ * secrets and shares that the party was declared to hold at the time. Facts without a date are copied too:
+ * the doubts about the party, and its shares as an HSM administrator or custodian.
  *
  * `facts` MUST have the current jurisdictions of all parties, including inherited ones.
  *
  * @param removed The jurisdictions that accounts have removed from their own declarations, by party or
- * `OWNER`.
+ *   `OWNER`.
  */
 export function earlierJurisdictionFacts(
   accessPeriods: readonly AccessPeriod[],
@@ -113,6 +112,7 @@ export function earlierJurisdictionFacts(
   // A party without a jurisdiction is already subject to every jurisdiction.
   return [...presentJurisdictions].flatMap(([name, jurisdictions]) => {
     const history = jurisdictionHistory(accessPeriods, name, kinds.get(name), selfHosted?.account, removed);
+    // For each access period, the jurisdictions that applied to the party then, and no longer do.
     const ended = history.map((each) =>
       each.filter(
         ({ fact }) => !jurisdictions.some(({ jurisdiction }) => jurisdiction === fact.jurisdiction),
@@ -131,7 +131,8 @@ export function earlierJurisdictionFacts(
         ...undatedExposures(accessPeriods, facts, name, kinds.get(name)),
       ].flatMap((each) => (jurisdiction.until === undefined ? each : clip(each, 0, jurisdiction.until)));
       const doubts = factsOfKind(facts, 'unproven').filter(({ party }) => party === name);
-      // A whole group needs no shares, because its exposures include the secrets that a quorum yields.
+      // Copy shares only if the jurisdiction was the party's own. If it was inherited from a group, such as
+      // the operator, the group's exposures already include the secrets that a quorum yields.
       const shares = factsOfKind(facts, 'share').filter(
         ({ party, basis }) =>
           party === name && party === jurisdiction.fact.party && basis.basis === 'enforced',
@@ -167,7 +168,7 @@ function jurisdictionHistory(
   const isTenant = kind === TENANT;
   const isSelfHosted = (people: People) =>
     people.each('selfhosted').some(({ account }) => account === ownAccount);
-  const own = accessPeriods.map(({ people }) =>
+  const ofParty = accessPeriods.map(({ people }) =>
     jurisdictionsOf(people, party).map((fact) => ({
       fact,
       isOwners: isTenant || (isSelfHosted(people) && (fact.party === OPERATOR || isServerRole(fact.party))),
@@ -177,9 +178,9 @@ function jurisdictionHistory(
     const declared = jurisdictionsOf(people, OWNER);
     return declared.length === 0 && isSelfHosted(people) ? jurisdictionsOf(people, OPERATOR) : declared;
   });
-  const [filledOwn, filledOfOwner] = [fillFromNext(own), fillFromNext(ofOwner)];
+  const [filledOfParty, filledOfOwner] = [fillFromNext(ofParty), fillFromNext(ofOwner)];
   return accessPeriods.map(({ people, from }, index) => {
-    const declared = filledOwn[index] ?? [];
+    const declared = filledOfParty[index] ?? [];
     const runsOwnServer = isSelfHosted(people) && people.worksForOperator(party);
     const inherits = isTenant || (runsOwnServer && declared.every(({ fact }) => fact.party !== party));
     const inherited = inherits ? (filledOfOwner[index] ?? []) : [];
@@ -309,6 +310,7 @@ function clip(exposure: FactOf<'ever'>, from: number, to: number): readonly Fact
   ];
 }
 
+/** Creates the separate party for an earlier jurisdiction, and copies the facts in `kept` to it. */
 function underEarlierJurisdiction(
   kind: string | undefined,
   { fact: jurisdiction, isOwners }: PastJurisdiction,

@@ -49,17 +49,22 @@ const HOLDERS_ARE_YOURS = 'you run the server, so the holders of its device’s 
 /** Returns the facts with owners, hosting companies and inherited jurisdictions filled in. */
 export function applyDeployment(given: readonly Fact[], context: Context, owners: Owners): readonly Fact[] {
   const { people } = context;
-  const isNamed = (account: Owners['accounts'][number]) => declarationOf(people, account);
-  const selfHosted = owners.accounts.every(isNamed) ? owners.accounts.map(isNamed)[0] : undefined;
+  // The subject counts as self-hosted only if all its accounts are declared as such.
+  const selfHostingOf = (account: Owners['accounts'][number]) => declarationOf(people, account);
+  const selfHosted = owners.accounts.every(selfHostingOf) ? owners.accounts.map(selfHostingOf)[0] : undefined;
+  // 1. Make the subject's owner the tenant, and any other tenant an external party.
   const facts = withOwnerAsTenant(given, people, owners)
     .filter(({ fact }) => fact !== 'selfhosted' && fact !== 'hosted')
     .map((fact) => (isOtherTenant(fact, owners) ? { ...fact, ...externalParty(fact.party) } : fact));
+  // 2. If the owner runs the server, give it the operator's people and the other self-hosted accounts.
   const owned = selfHosted ? withOwnAccounts(runByOwner(facts, context, owners, selfHosted), context) : facts;
+  // 3. Assume the missing hosting companies, and let parties inherit their group's jurisdictions.
   const withJurisdictions = withInheritedJurisdictions(
     [...owned, ...hostingFacts(owned, context)],
     context,
     owners,
   );
+  // 4. Add the parties that stand for earlier jurisdictions, and for a former operator.
   const { accessPeriods } = context;
   const isSelfHostedIn = ({ people: declared }: AccessPeriod) =>
     owners.accounts.every((account) => declarationOf(declared, account));
@@ -144,15 +149,15 @@ function runByOwner(
     factsOfKind(facts, 'jurisdiction').flatMap(({ party, jurisdiction }) =>
       parties.includes(party) ? jurisdiction : [],
     );
-  const home = [
+  const homeJurisdictions = [
     ...jurisdictionsOf([OPERATOR, OWNER, ...tenants, ...people.serversUser]),
     ...accounts.flatMap(({ jurisdictions = [] }) => jurisdictions),
   ];
   const hasForeignJurisdiction = (party: string) =>
-    jurisdictionsOf([party]).some((jurisdiction) => !home.includes(jurisdiction));
+    jurisdictionsOf([party]).some((jurisdiction) => !homeJurisdictions.includes(jurisdiction));
   const isAbroad = ({ party, kind }: FactOf<'party'>) =>
     (kind === 'approver' || kind === 'seal-holder') && hasForeignJurisdiction(party);
-  const isCompany = ({ party, kind }: FactOf<'party'>) =>
+  const isIndependentSealHolder = ({ party, kind }: FactOf<'party'>) =>
     kind === 'seal-holder' &&
     ![kind, SLOT_HOLDERS].includes(party) &&
     jurisdictionsOf([party]).length > 0 &&
@@ -160,16 +165,18 @@ function runByOwner(
   const holders = plainBackupHolders(facts)
     .filter((party) => !hasForeignJurisdiction(party))
     .map((party): FactWithoutBasis => ({ fact: 'party', party, kind: UNKNOWN_ROLE, owner: TENANT }));
-  const isOwn = (fact: FactOf<'party'>) =>
+  const worksForOwner = (fact: FactOf<'party'>) =>
     fact.owner === OPERATOR &&
     (isCustodian(fact, machine) || people.worksForOperator(fact.party)) &&
     !isAbroad(fact) &&
-    !isCompany(fact);
+    !isIndependentSealHolder(fact);
   const roots = machinesOf(machine).flatMap(({ host }) =>
     tenants.map((party): FactWithoutBasis => ({ fact: 'root', party, host })),
   );
   return [
-    ...facts.map((fact) => (fact.fact === 'party' && isOwn(fact) ? { ...fact, owner: TENANT } : fact)),
+    ...facts.map((fact) =>
+      fact.fact === 'party' && worksForOwner(fact) ? { ...fact, owner: TENANT } : fact,
+    ),
     ...withBasis(assumed(HOLDERS_ARE_YOURS, 'holders-are-yours'), ...holders),
     declaration,
     ...withBasis(declaration.basis, ...roots),
@@ -203,9 +210,11 @@ function withOwnAccounts(facts: readonly Fact[], { people, accounts }: Context):
  */
 function hostingFacts(facts: readonly Fact[], { people, machine }: Context): readonly Fact[] {
   const kind = 'host-provider';
-  const yours = factsOfKind(facts, 'party').flatMap(({ party, owner }) => (owner === TENANT ? party : []));
-  const yourHosts = factsOfKind(facts, 'root').flatMap(({ party, host }) =>
-    yours.includes(party) ? host : [],
+  const ownersParties = factsOfKind(facts, 'party').flatMap(({ party, owner }) =>
+    owner === TENANT ? party : [],
+  );
+  const ownersHosts = factsOfKind(facts, 'root').flatMap(({ party, host }) =>
+    ownersParties.includes(party) ? host : [],
   );
   const known = [
     // A declaration about an unknown machine, such as the one before a move, says nothing about the server's
@@ -216,7 +225,7 @@ function hostingFacts(facts: readonly Fact[], { people, machine }: Context): rea
   const undeclaredHosts = new Set(
     [...factsOfKind(facts, 'proc'), ...factsOfKind(facts, 'place')]
       .flatMap(({ host }) => host ?? [])
-      .filter((host) => people.each('jurisdiction').length > 0 || yourHosts.includes(host)),
+      .filter((host) => people.each('jurisdiction').length > 0 || ownersHosts.includes(host)),
   ).difference(new Set(known.map(({ host }) => host)));
   if (undeclaredHosts.size === 0) return [];
   // A hosting company that is declared without a machine may provide any of these machines.
@@ -252,15 +261,19 @@ function withInheritedJurisdictions(
       ...own.map((jurisdiction) => ({ jurisdiction, basis: recorded('store') })),
     ])
     .map((declared) => (declared.length > 0 ? declared : asOperator));
-  const yours = ofAccounts.every((each) => each.length > 0) ? ofAccounts.flat() : [];
-  const ofTenants = [...yours, ...(owners.accounts.length === 1 ? owners.tenants.flatMap(ofGroup) : [])];
+  // If any account has no jurisdiction, the owner gets none, and so is subject to every jurisdiction.
+  const ofOwner = ofAccounts.every((each) => each.length > 0) ? ofAccounts.flat() : [];
+  const ofOwnersPeople = [
+    ...ofOwner,
+    ...(owners.accounts.length === 1 ? owners.tenants.flatMap(ofGroup) : []),
+  ];
   const inheritedBy = ({ party, kind, owner }: FactOf<'party'>) => {
-    if (owners.tenants.includes(party)) return yours;
+    if (owners.tenants.includes(party)) return ofOwner;
     if (jurisdictions.has(party) || kind === UNKNOWN_ROLE || people.isUnnamed(party)) return [];
-    const isOperators =
+    const worksForOperator =
       (isCustodian({ party, kind }, machine) || people.worksForOperator(party)) &&
       (owner === OPERATOR || owner === TENANT);
-    return [...(isOperators ? ofGroup(OPERATOR) : []), ...(owner === TENANT ? ofTenants : [])];
+    return [...(worksForOperator ? ofGroup(OPERATOR) : []), ...(owner === TENANT ? ofOwnersPeople : [])];
   };
   return [
     ...facts.filter(

@@ -29,7 +29,7 @@ export async function keyOutputsOf(
  * Returns a warning if part of the audit log is unreadable. That affects all keys, so the warning names no
  * key.
  */
-export async function countWarnings({
+export async function auditLogWarnings({
   keyOutputs,
 }: Pick<Sources, 'keyOutputs'>): Promise<readonly Warning[]> {
   // The empty ARN matches no key, and only tests the audit log. Ignore damage, because answers that need no

@@ -6,9 +6,10 @@
  * keeping the folder, and the folder counts as up to date. credentials.ts covers a folder that is still on
  * the machine.
  *
- * A keeper can use the folder's access keys to obtain sessions and other access keys, which outlive them. The
- * audit log's summary shows which principal obtained those, but not with which of its access keys. So all
- * that the folder's principals have obtained count as the keeper's, and as a former keeper's too.
+ * A "keeper" of the folder can use its access keys to obtain sessions and other access keys, which stay valid
+ * after the folder's keys are deleted. The audit log's summary shows which principal obtained a credential,
+ * but not which access key signed the call. So every credential that the folder's principals have obtained
+ * counts as held by the present and former keepers.
  */
 
 import { FIRST_ACCOUNT, rootArn } from '@lockholm/base/ids';
@@ -73,6 +74,7 @@ export async function traceRecoveryKeys(
   const withSessions = new Set<string>();
   for (const delivery of issued.all) {
     const { accessKeyId, of, last, sessionKeyCreated = Infinity } = delivery;
+    // Skip sessions that have expired, or whose signing key has been retired.
     if (last <= now() || sessionKeyCreated < sessionKeysSince()) continue;
     await yieldIfDue();
     // The first holders cover a principal whose access keys from the folder have been deleted.
@@ -83,6 +85,7 @@ export async function traceRecoveryKeys(
     if (accessKeyId === undefined) withSessions.add(originOf(of));
     else keyIds.add(accessKeyId);
   }
+  // An access key from a time that the audit log does not cover may have come from the folder too.
   const isTraced = ({ accessKeyId, created }: Credentials) =>
     keyIds.has(accessKeyId) || created <= issued.unknownUntil;
   return {
@@ -112,6 +115,7 @@ export function recoveryFolderFacts(
   facts: readonly Fact[],
 ): readonly Fact[] {
   if (!machine.hasRecoveryFolder) return [];
+  // Each secret that a keeper may have, with the `time` since which it may have had it.
   const inFolder = [
     ...accessKeysOfKeepers(machine, credentials).map(({ account, created, isFromRecoveryFolder }) => ({
       secret: credentialName(account),

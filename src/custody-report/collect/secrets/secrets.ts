@@ -86,15 +86,16 @@ export function secretFacts(
 ): readonly Fact[] {
   // Parties that still have access count too, because their jurisdiction or their employer may have changed.
   const withAccess = ({ partiesWithAccess }: AccessPeriod) => partiesWithAccess;
-  // After the root key moved to key hosts, people with access only to the server could no longer get a seal.
-  // ../machines/key-hosts.ts covers what those who are still on the server may have kept.
-  const leftServer = (hasEnginesElsewhere(machine, people) ? machine.keyHosts?.since : undefined) ?? Infinity;
-  const stillOnServer = leftServer === Infinity ? [] : (accessPeriods.at(-1)?.server.disks ?? []);
-  const withSeal = ({ from, partiesWithAccess, keyHosts }: AccessPeriod, index: number) =>
+  // A party could copy the seal on a key host, or on the server before the root key moved to key hosts.
+  // ../machines/key-hosts.ts covers the parties that still have access to the server.
+  const sealMovedAt =
+    (hasEnginesElsewhere(machine, people) ? machine.keyHosts?.since : undefined) ?? Infinity;
+  const stillOnServer = sealMovedAt === Infinity ? [] : (accessPeriods.at(-1)?.server.disks ?? []);
+  const couldCopySeal = ({ from, partiesWithAccess, keyHosts }: AccessPeriod, index: number) =>
     partiesWithAccess.filter(
       (party) =>
         keyHosts.values().some(({ disks }) => disks.includes(party)) ||
-        ((index === 0 ? 0 : from) < leftServer && !stillOnServer.includes(party)),
+        ((index === 0 ? 0 : from) < sealMovedAt && !stillOnServer.includes(party)),
     );
   const factsOf = (secret: StoredSecret): readonly Fact[] => {
     const process = trackedSecrets[secret.kind].inMemoryOf;
@@ -110,7 +111,7 @@ export function secretFacts(
   };
   return [
     ...secrets.filter(({ kind }) => kind !== 'key-material').flatMap(factsOf),
-    ...exposures(SEAL, since(0), accessPeriods, withSeal).map((fact) => ({
+    ...exposures(SEAL, since(0), accessPeriods, couldCopySeal).map((fact) => ({
       ...fact,
       basis: recorded('store'),
     })),

@@ -38,25 +38,26 @@ type DescribeSecret = (
   readonly inFile: readonly string[];
 };
 
-const credential = (secret: string, facts: readonly FactWithoutBasis[]): ReturnType<DescribeSecret> =>
+/** Describes a credential that the API process uses. It is omitted if `facts` gives it no access. */
+const serverCredential = (secret: string, facts: readonly FactWithoutBasis[]): ReturnType<DescribeSecret> =>
   facts.length === 0
     ? { facts, inFile: [] }
     : { facts: [...facts, { fact: 'mem', process: API_PROCESS, secret }], inFile: [secret] };
 
-/** Describes a secret that gives read access to the backups that `isOpened` selects. */
-const opening =
-  (isOpened: (group: BackupGroup) => boolean): DescribeSecret =>
+/** Describes a secret that gives read access to the backups that `givesAccessTo` selects. */
+const backupCredential =
+  (givesAccessTo: (group: BackupGroup) => boolean): DescribeSecret =>
   ({ backups }, secret) =>
-    credential(
+    serverCredential(
       secret,
-      backups.filter(isOpened).map(({ place }) => ({ fact: 'opens', secret, place })),
+      backups.filter(givesAccessTo).map(({ place }) => ({ fact: 'opens', secret, place })),
     );
 
 const describers: Readonly<Record<FileSecret, DescribeSecret>> = {
   // The bucket that stores objects contains no keys, but its credentials may also give access to the backup
   // bucket.
-  'bucket-credentials': opening(({ backups: [first] }) => first?.where === 'bucket'),
-  'database-password': opening(({ place }) => place === DATABASE),
+  'bucket-credentials': backupCredential(({ backups: [first] }) => first?.where === 'bucket'),
+  'database-password': backupCredential(({ place }) => place === DATABASE),
   'volume-host-key': ({ machine, keys, facts }, secret) => {
     const running = factsOfKind(facts, 'proc').map(({ process }) => process);
     const processes = hostsOf(registerOf(machine), 'volume-host')
@@ -73,7 +74,7 @@ const describers: Readonly<Record<FileSecret, DescribeSecret>> = {
           ),
         ]),
     );
-    return credential(secret, served);
+    return serverCredential(secret, served);
   },
   // ../machines/key-hosts.ts describes the access that this key gives. The supervisor process has it in
   // memory, and runs as the server's user.

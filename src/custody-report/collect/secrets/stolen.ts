@@ -75,7 +75,8 @@ export class Stolen {
       accounts,
       accessKeys: await findStolenAccessKeys(rows, theft, accounts),
       clusters: clusters.filter(
-        (cluster) => opensCluster(theft, cluster) || suspects.has(cluster.id) || suspects.has(cluster.family),
+        (cluster) =>
+          isUnlockedByStolenSeal(theft, cluster) || suspects.has(cluster.id) || suspects.has(cluster.family),
       ),
     });
   }
@@ -85,6 +86,7 @@ export class Stolen {
     return stolenBefore(this.theft);
   }
 
+  /** Whether the viewer can see the account. */
   isKnown = (account: string): boolean => this.#accessEnded.has(account);
 
   /**
@@ -153,8 +155,11 @@ export function theftWarnings(stolen: Stolen | undefined): readonly Warning[] {
  * Whether the stolen seal decrypts the files of the HSM cluster, because the cluster could unlock
  * automatically.
  */
-function opensCluster(theft: Theft, { family, start, wasAutoUnlock, elsewhere }: ClusterRecord): boolean {
+function isUnlockedByStolenSeal(
+  theft: Theft,
+  { family, start, wasAutoUnlock, elsewhere }: ClusterRecord,
+): boolean {
   const isUnderSeal = (start === 'automatic' || wasAutoUnlock === true) && elsewhere === undefined;
-  const isOld = theft.rotated === undefined || theft.families?.includes(family) === true;
-  return (isUnderSeal && isOld) || theft.openedFamilies?.includes(family) === true;
+  const predatesRotation = theft.rotated === undefined || theft.families?.includes(family) === true;
+  return (isUnderSeal && predatesRotation) || theft.openedFamilies?.includes(family) === true;
 }

@@ -55,9 +55,9 @@ export async function copiesOf(sources: CopySources, keys: readonly KeyHistory[]
   const all = keys.flatMap((key) => key.materials.map((material) => ({ key, material })));
   const found = await Promise.all(
     all.map(async (of) => {
-      const places = await placesOf(sources, of.key, of.material);
-      const copies = places.map(async (place): Promise<readonly Copy[]> => {
-        const named = materialIn(place);
+      const paths = await pathsOfCopies(sources, of.key, of.material);
+      const copies = paths.map(async (path): Promise<readonly Copy[]> => {
+        const named = parseMaterialPath(path);
         const key = named && (await kmsKeyHistory(sources.rows, named.key));
         return key === undefined || key.nameInFacts === of.key.nameInFacts
           ? []
@@ -83,35 +83,35 @@ export function interchangeableKeys(
     const twins = copies.flatMap(({ of, key }) =>
       of.key.nameInFacts === nameInFacts ? key.nameInFacts : [],
     );
-    const isRelated = (key: KeyHistory) =>
+    const isReplica = (key: KeyHistory) =>
       name !== undefined && key.name?.id === name.id && key.account === account;
-    const isUnbound = ({ record }: KeyHistory) =>
+    const isNotBoundToId = ({ record }: KeyHistory) =>
       record !== undefined && record.keySpec !== 'SYMMETRIC_DEFAULT';
     return all
-      .filter((key) => isRelated(key) || (isUnbound(key) && twins.includes(key.nameInFacts)))
+      .filter((key) => isReplica(key) || (isNotBoundToId(key) && twins.includes(key.nameInFacts)))
       .flatMap((key) => (key.nameInFacts === nameInFacts ? [] : [{ ...key, nameInFacts }]));
   });
 }
 
 /** Returns the keys that have this material, as `<account>/<region>/<key id>/<material id>`. */
-async function placesOf(
+async function pathsOfCopies(
   { rows, hsm }: CopySources,
   { account }: KeyHistory,
   material: MaterialHistory,
 ): Promise<readonly string[]> {
   const fingerprint = material.lineage.find((record) => record.fingerprint !== '')?.fingerprint;
   const twins = fingerprint === undefined ? [] : await sameMaterial(rows, account, fingerprint);
-  const places = new Set(twins.map((twin) => `${account}/${twin}`));
+  const paths = new Set(twins.map((twin) => `${account}/${twin}`));
   for (const { lineage, clusterId } of namesInHsms(material)) {
     if (lineage === undefined) continue;
     const hsmExports = await hsmExportsOf(rows, (await hsm.ownerOf(clusterId)) ?? account, lineage);
-    for (const place of hsmExports.flatMap(({ arrivedIn }) => arrivedIn)) places.add(place);
+    for (const path of hsmExports.flatMap(({ arrivedIn }) => arrivedIn)) paths.add(path);
   }
-  return [...places];
+  return [...paths];
 }
 
-function materialIn(place: string): { readonly key: KeyName; readonly id: string } | undefined {
-  const [account = '', region = '', key = '', id = ''] = place.split('/');
+function parseMaterialPath(path: string): { readonly key: KeyName; readonly id: string } | undefined {
+  const [account = '', region = '', key = '', id = ''] = path.split('/');
   const name = { account: parseAccountId(account), region: parseRegion(region), id: parseKeyId(key) };
   return name.account && name.region && name.id ? { key: name as KeyName, id } : undefined;
 }
@@ -126,17 +126,17 @@ export const namesInHsms = ({ inHsm, sourceHsms }: MaterialHistory): readonly Hs
  * Adds to each export the members of `keys` that imported it. This also finds an import that happened before
  * the export was recorded.
  */
-export const arrivedIn = (
+export const withImportingKeys = (
   keys: readonly KeyHistory[],
   hsmExports: readonly HsmExport[],
 ): readonly HsmExport[] =>
   hsmExports.map((each) => {
-    const given = keys.filter(({ materials }) =>
+    const importers = keys.filter(({ materials }) =>
       materials.some(({ lineage }) =>
         lineage.some(({ arrival }) => arrival?.wrappedHash === each.wrappedHash),
       ),
     );
-    return { ...each, arrivedIn: [...each.arrivedIn, ...given.map(({ nameInFacts }) => nameInFacts)] };
+    return { ...each, arrivedIn: [...each.arrivedIn, ...importers.map(({ nameInFacts }) => nameInFacts)] };
   });
 
 /** Returns all recorded exports of the material from HSMs. */

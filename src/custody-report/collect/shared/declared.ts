@@ -59,13 +59,14 @@ export interface CheckedDeclarations {
  */
 export function checkDeclarations(given: readonly Fact[], known: KnownNames): CheckedDeclarations {
   const declared = withOneNameForAccounts(given, known);
-  const here = declared.map((fact) =>
+  // In a declaration, the host name `this` means the server's machine.
+  const resolved = declared.map((fact) =>
     'host' in fact && fact.host === THIS ? { ...fact, host: known.host } : fact,
   );
   const parties = new Set([
     ...builtInParties,
     ...known.custodians,
-    ...partiesIn(here.filter(({ fact }) => fact !== 'jurisdiction' && fact !== 'confined')),
+    ...partiesIn(resolved.filter(({ fact }) => fact !== 'jurisdiction' && fact !== 'confined')),
   ]);
   // Declaring a jurisdiction for an account also declares that account as a party.
   for (const fact of declared) {
@@ -73,23 +74,25 @@ export function checkDeclarations(given: readonly Fact[], known: KnownNames): Ch
     const { party, basis } = fact;
     if (!known.accounts.flat().includes(party)) continue;
     parties.add(party);
-    here.push({ fact: 'party', party, kind: 'other-account', owner: party, basis });
+    resolved.push({ fact: 'party', party, kind: 'other-account', owner: party, basis });
   }
-  const elsewhere = here.flatMap((fact) =>
+  // Declaring that a known place is on a host makes that host a valid name.
+  const declaredHosts = resolved.flatMap((fact) =>
     fact.fact === 'place' && known.places.includes(fact.place) ? [fact.host ?? known.host] : [],
   );
   const nodes = known.nodes?.present ?? [];
   const names = {
     ...known,
-    hosts: [known.host, ...known.hosts, ...elsewhere, ...nodes.map(({ host }) => host)],
+    hosts: [known.host, ...known.hosts, ...declaredHosts, ...nodes.map(({ host }) => host)],
     users: [...known.users, ...nodes.map(({ user }) => user)],
   };
+  // In a high-availability cluster, a declaration about `this` also applies to the other nodes.
   const onEachNode = declared.flatMap((fact) =>
     'host' in fact && fact.host === THIS && fact.fact !== 'place'
       ? nodes.flatMap(({ host }) => (host === known.host ? [] : { ...fact, host }))
       : [],
   );
-  const checked = here.map((fact) => checkedFact(fact, names, parties, declared));
+  const checked = resolved.map((fact) => checkedFact(fact, names, parties, declared));
   return {
     facts: [
       ...checked.flatMap(({ effectiveFact, because }) =>
@@ -132,6 +135,7 @@ function withOneNameForAccounts(declared: readonly Fact[], { accounts }: KnownNa
 interface CheckedFact {
   /** The fact to use, or undefined if the declaration is ignored. */
   readonly effectiveFact?: Fact;
+  /** Why the declaration is invalid. Undefined if it is valid. */
   readonly because?: string;
 }
 

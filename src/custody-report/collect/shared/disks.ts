@@ -106,6 +106,7 @@ export class Disks {
         relatives: this.#attached.filter(({ dataKey }) => dataKey?.keyArn === subject.key),
       };
     if (disk === undefined) return question;
+    // 1. Find the copies of the content: the relatives, and the source pools whose blocks may still exist.
     const relatives = this.relativesOf(disk);
     const copies: Provenance[] = [...relatives];
     const deletedSources: (number | undefined)[] = [];
@@ -119,30 +120,34 @@ export class Disks {
         );
       }
     }
-    const distinct = new Map(
+    // 2. Find the KMS keys of those copies, and the age of their oldest data key.
+    const byMaterial = new Map(
       copies.map((each) => [`${each.dataKey?.keyArn} ${each.dataKey?.materialId}`, each]),
     );
-    const found = await Array.fromAsync(distinct.values(), (each) => protectionOf(this.#rows, disk, each));
+    const protections = await Array.fromAsync(byMaterial.values(), (each) =>
+      protectionOf(this.#rows, disk, each),
+    );
     // If the first disk of a pool was deleted, the pool's data key is still no older than its KMS key.
     const createdAt = ({ pool, dataKey }: Provenance) =>
       this.#firstOfPool.get(pool)?.created ??
-      found.find(({ history }) => history?.nameInFacts === dataKey?.keyArn)?.history?.record?.created ??
+      protections.find(({ history }) => history?.nameInFacts === dataKey?.keyArn)?.history?.record?.created ??
       0;
     const dataKeysSince = copies
       .filter(({ dataKey }) => dataKey !== undefined)
       .reduce((first, each) => Math.min(first, createdAt(each)), Infinity);
-    // A new key does not change what the volume host sees of an attached volume.
+    // 3. Add the pseudo-key for a data key in the volume host's memory. A new KMS key does not change what
+    // the volume host sees of an attached volume.
     const isAttached = disk.willBeAttached || disk.attachment !== undefined;
-    const isOpen = relatives.some(hasOpenKey) || (disk.supposed === 'replaced' && isAttached);
+    const isKeyInMemory = relatives.some(hasKeyInMemory) || (disk.supposed === 'replaced' && isAttached);
     const keys = [
-      ...found.flatMap(({ history }) => history ?? []),
-      ...(isOpen ? [volumeKeyHistory(VOLUME_KEY, disk)] : []),
+      ...protections.flatMap(({ history }) => history ?? []),
+      ...(isKeyInMemory ? [volumeKeyHistory(VOLUME_KEY, disk)] : []),
       ...question.keys,
     ];
     const materials = [
       ...(question.materials ?? []),
-      ...found.map(({ under }) => under.material),
-      ...(isOpen ? [VOLUME_KEY] : []),
+      ...protections.map(({ under }) => under.material),
+      ...(isKeyInMemory ? [VOLUME_KEY] : []),
     ];
     return {
       ...question,
@@ -162,6 +167,7 @@ export class Disks {
   /** Whether the data folder or a backup may have blocks of the pool. */
   async remains(pool: string, backups: readonly KnownBackup[]): Promise<boolean> {
     if (this.#isOnServer(pool)) return true;
+    // The blocks of the pool were backed up until this time. It is null if they still are.
     const { until = -1 } = (await this.#rows.get(backedUpPoolTable, pool))?.value ?? {};
     return (
       until === null ||
@@ -175,7 +181,7 @@ export class Disks {
 }
 
 /** Whether the volume host has the disk's data key in memory. */
-const hasOpenKey = ({ attachment, dataKey }: Disk): boolean =>
+const hasKeyInMemory = ({ attachment, dataKey }: Disk): boolean =>
   dataKey !== undefined && holdsDataKey(VOLUME_KEY_LIFETIME, attachment !== undefined);
 
 /**
@@ -195,5 +201,5 @@ export function dataKeyPeriods(
 export const disksUnder = (key: KeyHistory, relatives: readonly Disk[]): readonly Disk[] =>
   relatives.filter((disk) => {
     if (!isVolumeKey(key)) return disk.dataKey?.keyArn === key.nameInFacts;
-    return key.materials[0]?.id === UNENCRYPTED ? disk.dataKey === undefined : hasOpenKey(disk);
+    return key.materials[0]?.id === UNENCRYPTED ? disk.dataKey === undefined : hasKeyInMemory(disk);
   });

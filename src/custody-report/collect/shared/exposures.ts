@@ -155,26 +155,28 @@ export function accessPeriodsOf(
   return entries.map(({ from, servers, facts, atWorst }, index) => {
     const people = new People([...facts, ...factsOfKind(atWorst, 'jurisdiction')]);
     const keyHosts = known.keyHosts ?? [];
-    const users = servers.flatMap(({ user }) => people.each('account').filter((each) => each.user === user));
-    const onServer = [
+    const logins = servers.flatMap(({ user }) => people.each('account').filter((each) => each.user === user));
+    // Access to the server comes from its operating system user, from being root or the hosting provider,
+    // from an invalid declaration that is read as the worst case, or from being a former reader.
+    const serverAccess = [
       ...servers.map(({ user }) => ({ memory: people.usersOf(user), disks: people.serversUser })),
-      fullAccess(partiesIn(users)),
+      fullAccess(partiesIn(logins)),
       ...servers.map(({ host }) => accessToHost(people, host)),
       fullAccess(partiesIn(atWorst.filter(({ fact }) => fact !== 'jurisdiction'))),
       fullAccess(formerReaders(people, present)),
     ];
-    const assumedAt = (host: string) =>
+    const assumedProviderAccess = (host: string) =>
       fullAccess(partiesAt(people, 'provider', host).length === 0 ? assumedProviders(present) : []);
     return {
       from,
       to: entries[index + 1]?.from,
       people,
       holdersAtWorst: factsOfKind(atWorst, 'holder'),
-      partiesWithAccess: joinAccess([...onServer, ...keyHosts.map((host) => accessToHost(people, host))])
+      partiesWithAccess: joinAccess([...serverAccess, ...keyHosts.map((host) => accessToHost(people, host))])
         .disks,
-      server: joinAccess([...onServer, ...servers.map(({ host }) => assumedAt(host))]),
+      server: joinAccess([...serverAccess, ...servers.map(({ host }) => assumedProviderAccess(host))]),
       keyHosts: new Map(
-        keyHosts.map((host) => [host, joinAccess([accessToHost(people, host), assumedAt(host)])]),
+        keyHosts.map((host) => [host, joinAccess([accessToHost(people, host), assumedProviderAccess(host)])]),
       ),
       storageProviders: {
         bucket: ofBackups[index] ?? ['backup-provider'],
@@ -206,7 +208,8 @@ function assumedProviders(present: People): readonly string[] {
  * The server counts as one machine even if its host name changes, as it does in a container.
  */
 function fillUndeclaredPeriods(entries: readonly Declarations[]): readonly Declarations[] {
-  const nameOf = ({ servers: [own] }: Declarations, machine: string) =>
+  // A `machine` is a host name, except that the server is always `THIS`.
+  const hostOf = ({ servers: [own] }: Declarations, machine: string) =>
     machine === THIS ? own.host : machine;
   const machineOf = ({ servers: [own] }: Declarations, host: string) => (host === own.host ? THIS : host);
   const added = entries.map((): Fact[] => []);
@@ -216,17 +219,19 @@ function fillUndeclaredPeriods(entries: readonly Declarations[]): readonly Decla
     );
     for (const machine of new Set(byMachine.flatMap((each) => [...each.keys()]))) {
       if (kind === 'root' && machine === THIS) continue;
-      const declared = byMachine.flatMap((ofEntry, index) => {
+      const declaringEntries = byMachine.flatMap((ofEntry, index) => {
         const facts = ofEntry.get(machine);
         return facts ? { index, facts } : [];
       });
+      // The position of the first declaring entry that is not before the current entry.
       let position = 0;
       for (const [index, entry] of entries.entries()) {
-        if (declared[position]?.index === index - 1) position++;
-        const next = declared[position];
-        if (next === undefined || next.index === index || machineOf(entry, machine) !== machine) continue;
-        const removed = declared[position - 1]?.facts ?? [];
-        const host = nameOf(entry, machine);
+        if (declaringEntries[position]?.index === index - 1) position++;
+        const next = declaringEntries[position];
+        const wasNameOfServer = machineOf(entry, machine) !== machine;
+        if (next === undefined || next.index === index || wasNameOfServer) continue;
+        const removed = declaringEntries[position - 1]?.facts ?? [];
+        const host = hostOf(entry, machine);
         added[index]?.push(...[...removed, ...next.facts].map((fact) => ({ ...fact, host })));
       }
     }
@@ -234,6 +239,7 @@ function fillUndeclaredPeriods(entries: readonly Declarations[]): readonly Decla
   return entries.map((entry, index) => ({ ...entry, facts: [...entry.facts, ...(added[index] ?? [])] }));
 }
 
+/** Returns the declarations that a party has a secret, or a share of one. */
 export const secretHolders = (people: People) => [...people.each('holder'), ...people.each('share')];
 
 /**

@@ -104,6 +104,7 @@ async function materialsOf(
   return Array.fromAsync(counted.values(), (under) => resolveMaterial(rows, under));
 }
 
+/** Looks up the keys and the buckets that the content had before it was re-encrypted or copied. */
 async function resolveHistory(
   rows: Rows,
   history: Iterable<EarlierKey>,
@@ -152,19 +153,21 @@ export async function usedMaterials(
   );
 }
 
+/** Looks up an earlier key and its material. Returns undefined if they are unknown or hidden. */
 async function findEarlier(
   rows: Rows,
   { bucket, material }: EarlierKey,
   account: AccountId,
 ): Promise<EarlierMaterial['under']> {
-  const [by, name = '', id] = material.split(' ');
+  // The forms are `kms KEY_ARN MATERIAL_ID`, `s3-root ACCOUNT [ROOT_ID]` and `customer` (SSE-C).
+  const [kind, name = '', id] = material.split(' ');
   const keyName = keyNameOf(name);
   const owner = parseAccountId(name);
   const stored = keyName ? await kmsKeyHistory(rows, keyName) : owner && (await s3RootHistory(rows, owner));
-  const key = by === 'customer' ? customerKeyHistory(bucket, account) : stored;
+  const key = kind === 'customer' ? customerKeyHistory(bucket, account) : stored;
   // If no material ID was recorded, the key has only one material.
-  const found = by === 's3-root' ? s3RootName(name, id) : id || key?.materials[0]?.id;
-  return key && found ? { key, material: found } : undefined;
+  const materialId = kind === 's3-root' ? s3RootName(name, id) : id || key?.materials[0]?.id;
+  return key && materialId ? { key, material: materialId } : undefined;
 }
 
 /**

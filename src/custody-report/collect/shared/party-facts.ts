@@ -39,10 +39,10 @@ export function peopleFacts(people: People, machine: Machine, tenants: readonly 
       .flatMap((tenant) =>
         withBasis(recorded('store'), { ...party('tenant', TENANT), party: tenant } as FactWithoutBasis),
       ),
-    ...accounts(people, machine),
+    ...loginFacts(people, machine),
     ...rootFacts(people, machine.host),
-    ...holders(people),
-    ...attackers(machine),
+    ...sealHolderFacts(people),
+    ...attackerFacts(machine),
     ...withBasis(assumed('a proxy or a tunnel may lead to it, whatever address it listens on'), {
       fact: 'reachable',
       process: API_PROCESS,
@@ -59,11 +59,11 @@ export const tenantPartyFacts = (people: People, kind: PartyKind): readonly Fact
  * releases and dependencies. If only the tenant is root on the host, a release needs the tenant's consent.
  */
 export function buildFacts(people: People, host: string, processes: readonly string[]): readonly Fact[] {
-  const known = new Set(people.each('chooses').map(({ process }) => process));
-  const open = processes.filter((process) => !known.has(process));
+  const withChooser = new Set(people.each('chooses').map(({ process }) => process));
+  const withoutChooser = processes.filter((process) => !withChooser.has(process));
   const declared = people.each('root').filter((root) => root.host === host);
   const roots = declared.length === 0 ? people.of('root') : declared.map((root) => root.party);
-  const isTenants = declared.length > 0 && roots.every((root) => people.owner(root) === TENANT);
+  const isOnlyTenantRoot = declared.length > 0 && roots.every((root) => people.owner(root) === TENANT);
   const chooses = (of: readonly string[], parties: readonly string[], mode: 'auto' | 'tenant') =>
     of.flatMap((process) =>
       parties.map((name): FactWithoutBasis => ({ fact: 'chooses', party: name, process, mode })),
@@ -71,17 +71,18 @@ export function buildFacts(people: People, host: string, processes: readonly str
   return [
     // Root can replace the program, regardless of who is declared to choose releases.
     ...withBasis(enforced('the operating system', host), ...chooses(processes, roots, 'auto')),
-    ...(open.length === 0
+    ...(withoutChooser.length === 0
       ? []
       : withBasis(
           assumed('nobody declared who chooses what runs at the next start'),
-          ...(people.isDeclared('build') ? [] : [party('build', isTenants ? 'build' : OPERATOR)]),
-          ...chooses(open, people.of('build'), isTenants ? 'tenant' : 'auto'),
+          ...(people.isDeclared('build') ? [] : [party('build', isOnlyTenantRoot ? 'build' : OPERATOR)]),
+          ...chooses(withoutChooser, people.of('build'), isOnlyTenantRoot ? 'tenant' : 'auto'),
         )),
   ];
 }
 
-const accounts = (people: People, { user, host }: Machine): readonly Fact[] =>
+/** Returns who can act as the server's operating system user. */
+const loginFacts = (people: People, { user, host }: Machine): readonly Fact[] =>
   people.usersOf(user).flatMap((party) => {
     const by = people.of('staff').includes(party)
       ? 'the operator’s socket, which only this user can open,'
@@ -105,7 +106,8 @@ export function rootFacts(people: People, host: string): readonly Fact[] {
   ];
 }
 
-function holders(people: People): readonly Fact[] {
+/** Assumes that the role `seal-holder` has the seal, unless a holder of it or of a share is declared. */
+function sealHolderFacts(people: People): readonly Fact[] {
   const known = [...people.each('holder'), ...people.each('share')];
   if (known.some(({ secret }) => secret === SEAL)) return [];
   return people.of('seal-holder').flatMap((name) =>
@@ -121,7 +123,7 @@ function holders(people: People): readonly Fact[] {
  * Returns the three hypothetical attackers: with a stolen server, with a stolen backup, and with root on the
  * running machine.
  */
-const attackers = ({ host }: Machine): readonly Fact[] =>
+const attackerFacts = ({ host }: Machine): readonly Fact[] =>
   withBasis(
     assumed('somebody may take it'),
     party('attacker-with-disk', 'nobody'),

@@ -37,8 +37,8 @@ import { distinctKeys, findResource } from './resource-subjects.ts';
  */
 export async function findSubject(rows: Rows, given: string): Promise<FoundSubject> {
   const text = normalizeSubject(given);
-  if (text.startsWith('s3://')) return findStored(rows, text.slice('s3://'.length));
-  if (text.startsWith('sse-s3:')) return findRoot(rows, text.slice('sse-s3:'.length));
+  if (text.startsWith('s3://')) return findBucketOrObject(rows, text.slice('s3://'.length));
+  if (text.startsWith('sse-s3:')) return findS3RootKey(rows, text.slice('sse-s3:'.length));
   const found =
     (await findDiskSubject(rows, text)) ?? (await findResource(rows, text)) ?? (await findInHsms(rows, text));
   if (found !== undefined) return found;
@@ -52,7 +52,7 @@ export async function findSubject(rows: Rows, given: string): Promise<FoundSubje
       `there is no key ${text}, and never was one with key material.${await suggestNames(rows, text)}`,
     );
   const aliased = text.includes('/') ? [] : await keyNames(rows, `alias/${text}`);
-  if (aliased.length === 0) return findStored(rows, text);
+  if (aliased.length === 0) return findBucketOrObject(rows, text);
   if ((await rows.get(bucketTable, text)) !== undefined)
     throw new SubjectError(`${text} is a bucket and an alias: write s3://${text} or alias/${text}`);
   return findSubject(rows, `alias/${text}`);
@@ -66,14 +66,15 @@ export async function findWithHistory(sources: Sources, given: string): Promise<
   const found = await findSubject(sources.rows, given);
   const { kind, materials = [], earlier = [], bucketKeys: [own] = [] } = found;
   if (kind !== 'bucket' || own === undefined) return found;
-  const addsNothing = ({ under, lastStored = Infinity }: EarlierMaterial): boolean =>
+  const isAlreadyCounted = ({ under, lastStored = Infinity }: EarlierMaterial): boolean =>
     materials.includes(under?.material ?? '') ||
     earlier.some(
       (each) => each.under?.material === under?.material && (each.lastStored ?? Infinity) >= lastStored,
     );
   const used = await usedMaterials(sources, own.bucket.id, own.account, own.bucket.value.created);
-  const whole = { ...found, earlier: [...earlier, ...used.filter((each) => !addsNothing(each))] };
-  if (materials.length > 0) return whole;
+  const withHistory = { ...found, earlier: [...earlier, ...used.filter((each) => !isAlreadyCounted(each))] };
+  if (materials.length > 0) return withHistory;
+  // The bucket is empty, so evaluate it by the materials of the deleted objects that may still exist.
   const [backups, { nodes }] = await Promise.all([sources.backups(), sources.machine()]);
   // In a high-availability cluster, every material counts, because PostgreSQL keeps deleted rows even after
   // `storage erase`.
@@ -84,7 +85,7 @@ export async function findWithHistory(sources: Sources, given: string): Promise<
     );
   const known = remaining.flatMap(({ under }) => under ?? []);
   return {
-    ...whole,
+    ...withHistory,
     isEmptied: true,
     keys: distinctKeys(known.map(({ key }) => key)),
     materials: known.map(({ material }) => material),
@@ -181,7 +182,7 @@ async function findKey(rows: Rows, name: KeyName): Promise<FoundSubject> {
   };
 }
 
-async function findRoot(rows: Rows, account: string): Promise<FoundSubject> {
+async function findS3RootKey(rows: Rows, account: string): Promise<FoundSubject> {
   const id = parseAccountId(account);
   const key = id && (await s3RootHistory(rows, id));
   if (key === undefined) throw new SubjectError(`account ${account} has stored nothing under SSE-S3`);
@@ -198,7 +199,7 @@ async function findRoot(rows: Rows, account: string): Promise<FoundSubject> {
   };
 }
 
-async function findStored(rows: Rows, text: string): Promise<FoundSubject> {
+async function findBucketOrObject(rows: Rows, text: string): Promise<FoundSubject> {
   const slash = text.indexOf('/');
   const bucket = slash === -1 ? text : text.slice(0, slash);
   const object = slash === -1 ? undefined : text.slice(slash + 1);
