@@ -1,5 +1,5 @@
 /**
- * Defines the AWS CloudHSM v2 service, and exports what other directories may use. The reset of a `--dev`
+ * Defines the AWS CloudHSM v2 service, and exports what other packages may use. The reset of a `--dev`
  * server keeps the service's tables, because the HSM processes keep running.
  */
 
@@ -64,7 +64,7 @@ export const cloudHsmService = defineService({
   operatorOperations,
 });
 
-// What other folders may use.
+// What other packages may use.
 export { type BackupRecord, hsmBackupTable, PENDING_DAYS, remoteCopiesOf } from './backup.ts';
 export { describeCluster } from './cluster/describe.ts';
 export { weakenQuorum } from './cluster/quorum.ts';

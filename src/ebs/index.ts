@@ -1,6 +1,6 @@
 /**
  * Defines the EC2 service, which implements only EBS volumes and snapshots, and exports what other
- * directories may use.
+ * packages may use.
  */
 
 import * as model from '@lockholm/base/aws/shapes/ec2';
@@ -83,7 +83,7 @@ export const ec2Service = defineService({
   operatorOperations: () => [],
 });
 
-// What other folders may use.
+// What other packages may use.
 
 export type { Attachments } from './attachments.ts';
 export { scheduleFor, scheduleRemoval, Undo } from './cleanup.ts';

@@ -73,7 +73,7 @@ export const iamService = defineService({
   operatorOperations: () => [],
 });
 
-// What other folders may use.
+// What other packages may use.
 
 export { globalTagKey } from './conditions.ts';
 export { iamTarget } from './operation.ts';

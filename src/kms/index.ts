@@ -1,6 +1,6 @@
 /**
  * Defines the KMS service: its tables, operations and background jobs. Also exports the parts of KMS that
- * other directories use.
+ * other packages use.
  */
 
 import * as model from '@lockholm/base/aws/shapes/kms';

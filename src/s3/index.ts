@@ -1,6 +1,6 @@
 /**
  * The S3 service: its definition for the server (operations, tables, protocol and jobs), and the exports that
- * other directories may use. README.md gives an overview.
+ * other packages may use. README.md gives an overview.
  */
 
 import { commonFaults } from '@lockholm/platform/api/errors';

@@ -8,7 +8,7 @@ import type { OperatorOperation } from './operation.ts';
  * The input and output of each operation, by name. It is empty here: each subsystem adds its own operations,
  * with
  *
- *     declare module '.../platform/service/operator/api.ts' {
+ *     declare module '@lockholm/platform/service/operator/api' {
  *       interface OperatorApi extends ApiOf<typeof operatorOperations> {}
  *     }
  *
