@@ -1,8 +1,8 @@
 /**
  * Determines whether AWS can read data under each kind of protection (an "arrangement"), such as an AWS
  * managed key or an external key store. Each arrangement is described as custody facts (statements such as
- * "this process has that secret in memory", defined in custody-rules/facts.ts), and evaluated with the same rules
- * as a Lockholm server.
+ * "this process has that secret in memory", defined in custody-rules/facts.ts), and evaluated with the same
+ * rules as a Lockholm server.
  *
  * Each arrangement gets two answer levels. The first assumes that AWS can read the memory of its machines.
  * The second excludes the services for which AWS states that its operators have no access. A government that

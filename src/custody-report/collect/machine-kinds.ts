@@ -5,8 +5,8 @@
  *
  * An entry produces facts (the input of the report's rules) only about the machine's processes, storage
  * places and secrets. Other code adds the people and companies that have access to every host in those facts:
- * an assumed root user (custody-rules/defaults.ts), a hosting company (parties/ownership.ts) and an attacker who
- * steals the machine (machines/stolen-machine.ts).
+ * an assumed root user (custody-rules/defaults.ts), a hosting company (parties/ownership.ts) and an attacker
+ * who steals the machine (machines/stolen-machine.ts).
  */
 
 import type { Fact } from '@lockholm/custody-rules/facts';

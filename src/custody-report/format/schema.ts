@@ -1,7 +1,7 @@
 /**
  * The JSON schema (draft 2020-12) of the custody report, as `lockholm custody report --json` prints it.
- * The report shows who can read each key, bucket or volume (each "subject"). report.ts and custody-rules/answers.ts
- * document the members.
+ * The report shows who can read each key, bucket or volume (each "subject"). report.ts and
+ * custody-rules/answers.ts document the members.
  */
 
 import { abilityValues, partyGroupValues, theftItemKindValues } from '@lockholm/base/aws/shapes/lockholm';

@@ -9,8 +9,8 @@
  *    it. Most materials are held by the *engine*, the process that performs the server's cryptography.
  *
  * The evidence is the material's *lineage*: the records of its creation, imports and deletion
- * (../shared/key-history.ts). A *receipt* is an HSM's record of an export. custody-rules/facts.ts defines each
- * kind of fact.
+ * (../shared/key-history.ts). A *receipt* is an HSM's record of an export. custody-rules/facts.ts defines
+ * each kind of fact.
  */
 
 import type { AccountId } from '@lockholm/base/ids';

@@ -185,8 +185,8 @@ const unknownParty = (name: string, parties: ReadonlySet<string>): CheckedFact =
 });
 
 /**
- * Checks a jurisdiction. An unrecognised one is kept as written, and custody-rules/rules/authority.ts treats it as
- * every jurisdiction.
+ * Checks a jurisdiction. An unrecognised one is kept as written, and custody-rules/rules/authority.ts treats
+ * it as every jurisdiction.
  */
 function checkedJurisdiction(fact: Fact & { readonly fact: 'jurisdiction' }): CheckedFact {
   const jurisdiction = parseJurisdiction(fact.jurisdiction);

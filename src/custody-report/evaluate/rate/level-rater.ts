@@ -1,7 +1,7 @@
 /**
  * Turns the output of the custody rules into an answer level, from "Yes, permanently" to "No"
- * (custody-rules/levels.ts). It does so for one subject, such as a key or bucket, and any actor: a party (a person,
- * company or role) or a group of parties. "You" means the data's owner.
+ * (custody-rules/levels.ts). It does so for one subject, such as a key or bucket, and any actor: a party (a
+ * person, company or role) or a group of parties. "You" means the data's owner.
  *
  * The level follows from the actor's verdicts on three questions: can it obtain the key material (M), use the
  * key (U), or see plaintext (P)? Two further rules apply:

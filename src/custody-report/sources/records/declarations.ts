@@ -15,8 +15,8 @@ import { scanAll } from '@lockholm/platform/database/scan-all';
 import { defineTable, joinChanges } from '@lockholm/platform/database/table';
 
 /**
- * One declared statement ("fact"), as it appears in the configuration. custody-rules/facts.ts lists the kinds of
- * fact and their fields.
+ * One declared statement ("fact"), as it appears in the configuration. custody-rules/facts.ts lists the kinds
+ * of fact and their fields.
  */
 export interface Declared {
   readonly fact: string;

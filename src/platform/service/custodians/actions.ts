@@ -1,7 +1,7 @@
 /**
  * Stores the operator actions that have been approved by the *custodians*, the people who must jointly
- * approve sensitive operations. audit-verifier/approvals/actions.ts defines the actions. An action's database row
- * also prevents its approved request from being used again.
+ * approve sensitive operations. audit-verifier/approvals/actions.ts defines the actions. An action's database
+ * row also prevents its approved request from being used again.
  */
 
 import type { ApprovedAction } from '@lockholm/audit-verifier/approvals/actions';

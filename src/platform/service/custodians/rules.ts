@@ -1,6 +1,7 @@
 /**
  * Stores the rules for multi-party approval, which state how many of the server's *custodians* (designated
- * approvers) must approve each sensitive operator action. audit-verifier/approvals/rules.ts defines the rules.
+ * approvers) must approve each sensitive operator action. audit-verifier/approvals/rules.ts defines the
+ * rules.
  */
 
 import type { Rules } from '@lockholm/audit-verifier/approvals/rules';
