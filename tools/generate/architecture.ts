@@ -1,8 +1,8 @@
-/** Rewrites the tables that describe the code: its processes, its subsystems, and the parts to audit. */
+/** Rewrites the tables that describe the code: its processes, its packages, and the parts to audit. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { inRoot } from '../bootstrap/project.mjs';
 import { processTable } from '../processes/table.ts';
-import { auditTables, subsystemTables } from '../subsystems/tables.ts';
+import { auditTables, packageTable } from '../subsystems/tables.ts';
 
 const END = '<!-- End of the generated table. -->';
 
@@ -17,5 +17,5 @@ function writeTable(page: string, source: string, table: string): void {
 }
 
 writeTable('docs/internals/processes.md', 'tools/processes/processes.ts', processTable());
-writeTable('ARCHITECTURE.md', 'tools/subsystems/subsystems.ts', subsystemTables());
+writeTable('ARCHITECTURE.md', 'the manifests in src/', packageTable());
 writeTable('SECURITY.md', 'tools/subsystems/subsystems.ts', auditTables());

@@ -1,23 +1,10 @@
-/** The table of subsystems in ARCHITECTURE.md, and the tables of the code to audit in SECURITY.md. */
+/** The table of packages in ARCHITECTURE.md, and the tables of the code to audit in SECURITY.md. */
 import { globSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { inRoot } from '../bootstrap/project.mjs';
+import { readManifest } from '../imports/resolve.ts';
 import { parseFile } from '../processes/imports.ts';
-import { readEntryFiles } from './entry-files.ts';
-import { auditedCode, type Subsystem, sharedLibraries, subsystemGroups } from './subsystems.ts';
-
-/** A subsystem with more entry files gets a link to their list, and one with more dependencies a summary. */
-const MAX_LISTED = 10;
-
-const subsystems = Object.values(subsystemGroups).flat();
-const innermostFirst = subsystems.toSorted(([, a], [, b]) => b.length - a.length);
-const entryFiles = readEntryFiles();
-
-function subsystemOf(file: string): Subsystem {
-  const subsystem = innermostFirst.find(([, directory]) => file.startsWith(directory));
-  if (subsystem === undefined)
-    throw new Error(`src/${file} is in no subsystem of tools/subsystems/subsystems.ts`);
-  return subsystem;
-}
+import { auditedCode, packageGroups } from './subsystems.ts';
 
 function filesIn(directory: string): readonly string[] {
   const files = globSync(`${directory}**/*.ts`, { cwd: inRoot('src') });
@@ -32,47 +19,29 @@ function describeSize(files: readonly string[]): string {
   return (Math.ceil(lines / 1000) * 1000).toLocaleString('en-US');
 }
 
-function describeEntryFiles(directory: string): string {
-  if (directory.startsWith('service-registry/')) return '`index.ts`';
-  const files = entryFiles.get(directory);
-  if (files === undefined) return 'not listed';
-  if (files.length > MAX_LISTED) return `[${files.length} files](src/${directory}README.md#entry-files)`;
-  return files.map((file) => `\`${file.slice(directory.length)}\``).join(', ');
-}
-
-function describeDependencies(subsystem: Subsystem, files: readonly string[]): string {
-  const imports = files
-    .map((file) => parseFile(file))
-    .flatMap(({ always, onDemand }) => [...always, ...onDemand]);
-  const imported = new Set(imports.filter((path) => path.endsWith('.ts')).map(subsystemOf));
-  const names = subsystems
-    .filter((other) => imported.has(other) && other !== subsystem && !sharedLibraries.includes(other))
-    .map(([name]) => name);
-  return names.length > MAX_LISTED ? `${names.length} subsystems` : names.join(', ') || 'none';
-}
-
 const row = (...cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
 const header = (...cells: readonly string[]): string => `${row(...cells)}\n|${'---|'.repeat(cells.length)}`;
 
-function subsystemRow(subsystem: Subsystem): string {
-  const [name, directory, purpose] = subsystem;
-  const files = filesIn(directory).filter((file) => subsystemOf(file) === subsystem);
-  return row(
-    `${name}<br>\`${directory}\``,
-    purpose,
-    describeEntryFiles(directory),
-    describeSize(files),
-    describeDependencies(subsystem, files),
-  );
-}
+/** Returns the Markdown table of the packages. Throws if a package is in no group. */
+export function packageTable(): string {
+  const grouped = Object.values(packageGroups).flat();
+  for (const name of globSync('*/package.json', { cwd: inRoot('src') }).map(dirname))
+    if (!grouped.includes(name))
+      throw new Error(
+        `Add ${name} to a group in tools/subsystems/subsystems.ts and docs/images/packages.dot`,
+      );
 
-/** Returns a Markdown table for each group of subsystems. */
-export function subsystemTables(): string {
-  const columns = header('Subsystem', 'Purpose', 'Entry files', 'Lines', 'Depends on');
-  const tables = Object.entries(subsystemGroups).map(([group, members]) =>
-    [`### ${group}`, '', columns, ...members.map(subsystemRow)].join('\n'),
+  const rows = Object.entries(packageGroups).flatMap(([group, names]) =>
+    names.map((name, index) =>
+      row(
+        index === 0 ? `**${group}**` : '',
+        `[\`${name}\`](src/${name}/README.md)`,
+        readManifest(name).description ?? '',
+        describeSize(filesIn(`${name}/`)),
+      ),
+    ),
   );
-  return tables.join('\n\n');
+  return [header('Group', 'Package', 'Purpose', 'Lines'), ...rows].join('\n');
 }
 
 /** Returns a Markdown table for each kind of code to audit. */
