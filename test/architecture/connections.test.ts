@@ -1,6 +1,7 @@
 /** Every outgoing HTTP connection is created in src/base/net/outgoing.ts, which applies proxies and CAs. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isInAny, serverFolders } from './import-graph.ts';
 import { codeOnly, read, sourceFiles, withoutComments } from './source.ts';
 
 const HTTP_MODULE = /^(?:node:)?(?:https?|http2)$|^(?:undici|@smithy\/(?:node|fetch)-http-handler)$/;
@@ -65,7 +66,7 @@ test('no module but base/net/outgoing.ts and its handler for the SDK can open an
 test('the server takes no proxy from the environment, except in the drill, which is a command', () => {
   assert.deepEqual(
     sourceFiles()
-      .filter((path) => /^src\/(?:server|keys)\//.test(path))
+      .filter((path) => isInAny(path, serverFolders) && !path.startsWith('src/base/'))
       .filter((path) => /\b(?:commandRoute|environmentProxies|withCommandProxies)\b/.test(read(path))),
     ['src/server/drill/copy.ts'],
   );
@@ -74,7 +75,7 @@ test('the server takes no proxy from the environment, except in the drill, which
 test('only the known modules use TLS directly, and each listener restricts its key exchange groups', () => {
   const matching = (pattern: RegExp) =>
     sourceFiles()
-      .filter((path) => /^src\/(?:base|server|keys)\//.test(path) && pattern.test(read(path)))
+      .filter((path) => isInAny(path, serverFolders) && pattern.test(read(path)))
       .toSorted();
   // docs/internals/untrusted-keys.md says who chooses the peer of each.
   assert.deepEqual(matching(/^import \{[^}]*\bconnect\b[^}]*\} from 'node:tls'/m), [

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { SCOPE } from '../../tools/imports/resolve.ts';
+import { packageNames } from './import-graph.ts';
 import { read } from './source.ts';
 
 interface Locked {
@@ -7,6 +9,8 @@ interface Locked {
   readonly license?: string;
   readonly integrity?: string;
   readonly dev?: boolean;
+  /** Whether this is the link to a package in src/. */
+  readonly link?: boolean;
 }
 
 const manifest: Record<string, unknown> = JSON.parse(read('package.json'));
@@ -14,7 +18,7 @@ const folders = ['', 'console/', 'site/', 'examples/ci/vitest/'];
 const installed = folders.flatMap((folder) => {
   const lock: { packages: Record<string, Locked> } = JSON.parse(read(`${folder}package-lock.json`));
   return Object.entries(lock.packages).flatMap(([path, locked]) =>
-    path === '' ? [] : [[folder + path, locked] as const],
+    path.includes('node_modules/') && !locked.link ? [[folder + path, locked] as const] : [],
   );
 });
 
@@ -40,10 +44,13 @@ test('shipped dependencies have permitted licences', () => {
 
 test('dependencies are pinned to exact versions, and locked with integrity', () => {
   const groups = ['dependencies', 'devDependencies', 'optionalDependencies'] as const;
-  const manifests = folders.map((folder) => JSON.parse(read(`${folder}package.json`)));
+  const manifests = [...folders, ...packageNames.map((name) => `src/${name}/`)].map((folder) =>
+    JSON.parse(read(`${folder}package.json`)),
+  );
   for (const [name, version] of manifests.flatMap((each) =>
     groups.flatMap((group) => Object.entries(each[group] ?? {})),
   )) {
+    if (name.startsWith(SCOPE)) continue;
     assert.match(String(version), /^[0-9]+\.[0-9]+\.[0-9]+(?:-[0-9A-Za-z.-]+)?$/, name);
   }
   assert.deepEqual(

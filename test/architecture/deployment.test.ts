@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { isInAny, serverFolders } from './import-graph.ts';
 import { codeOnly, read, sourceFiles } from './source.ts';
 
 /** The names of values that only a node has, or only a single server. */
@@ -13,15 +14,15 @@ const QUESTION = new RegExp(
   ].join('|'),
 );
 
-/** Prefixes of paths in src/server/. */
+/** Prefixes of paths in src/. */
 const MAY_ASK = [
-  'processes/api-process/main.ts',
+  'server/api-process/main.ts',
   // It refuses combinations of settings before there is a deployment.
   'settings/',
   // It has the root key, so it must not load the API process's code.
-  'processes/supervisor/',
+  'server/supervisor/',
   // The report states that more machines hold the seal.
-  'custody/',
+  'custody-report/',
   'operator/custody/',
   // These list the nodes, and the certificates of the database.
   'operator/operations/get-status.ts',
@@ -29,16 +30,16 @@ const MAY_ASK = [
   // Commands run it without a server.
   'operator/unlisted-hosts.ts',
   // Services cannot import the API process. They see `Peers`, which a single server lacks.
-  'services/ebs/operations/complete-snapshot.ts',
-  'services/ebs/operations/put-snapshot-block.ts',
-  'services/ec2/attachments.ts',
-  'services/lockholm/index.ts',
-  'services/s3/start.ts',
-].map((prefix) => `src/server/${prefix}`);
+  'ebs/direct/operations/complete-snapshot.ts',
+  'ebs/direct/operations/put-snapshot-block.ts',
+  'ebs/attachments.ts',
+  'lockholm-api/index.ts',
+  's3/start.ts',
+].map((prefix) => `src/${prefix}`);
 
 test('only the listed code asks whether the server is a node', () => {
   const asking = sourceFiles().filter(
-    (path) => path.startsWith('src/server/') && QUESTION.test(codeOnly(read(path))),
+    (path) => isInAny(path, serverFolders) && QUESTION.test(codeOnly(read(path))),
   );
   assert.deepEqual(
     asking.filter((path) => !MAY_ASK.some((prefix) => path.startsWith(prefix))),

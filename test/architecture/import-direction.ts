@@ -1,19 +1,10 @@
-/** Which code may import which. ARCHITECTURE.md explains the folders. All paths are relative to src/. */
+/**
+ * Which files may import which, beyond what the manifests of the packages say: the layers inside a package,
+ * and the files that only some code may import. All paths are relative to src/.
+ */
 
-import { services } from '../../src/service-registry/index.ts';
 import { readEntryFiles } from '../../tools/subsystems/entry-files.ts';
-
-/** The eight folders of src/, each with the others that it may import. */
-export const folders: Readonly<Record<string, readonly string[]>> = {
-  base: [],
-  keys: ['base'],
-  policy: ['base'],
-  verify: ['base'],
-  custody: ['base', 'policy'],
-  server: ['base', 'keys', 'policy', 'verify', 'custody'],
-  'client-tools': ['base', 'policy', 'custody', 'server'],
-  cli: ['base', 'keys', 'policy', 'verify', 'custody', 'server', 'client-tools'],
-};
+import { isInAny, serviceFolders } from './import-graph.ts';
 
 /**
  * The layers inside a folder, as path prefixes. Each imports only itself and those before it. A file belongs
@@ -36,26 +27,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     'doctor/',
     'commands/',
   ],
-  'server/': [
-    'platform/database/',
-    'platform/jobs/',
-    'platform/audit/',
-    'platform/auth/',
-    'platform/api/',
-    'platform/bucket/',
-    'platform/service/',
-    'platform/machines/',
-    ...services.map(({ name }) => `services/${name}/`),
-    'services/',
-    'settings/',
-    'log-tree/',
-    'rotation/',
-    'durability/',
-    'custody/',
-    'operator/',
-    'processes/',
-  ],
-  'server/durability/': ['backup/', 'recovery/', 'scrub/'],
+  'platform/': ['database/', 'jobs/', 'audit/', 'auth/', 'api/', 'bucket/', 'service/', 'machines/'],
   'server/': ['drill-record.ts', 'startup/', 'api-process/', 'supervisor/', 'key-host/', 'drill/'],
   // In the next three, the last layer is the entry files.
   'custody-report/': [
@@ -107,16 +79,6 @@ const closed = [
   },
 ] as const;
 
-const isInAny = (path: string, prefixes: readonly string[]): boolean =>
-  prefixes.some((prefix) => path.startsWith(prefix));
-
-function breachOfFolders(from: string, to: string): string | undefined {
-  const [own = ''] = from.split('/');
-  const [other = ''] = to.split('/');
-  if (own === other || folders[own]?.includes(other)) return undefined;
-  return `${own}/ may not import ${other}/`;
-}
-
 function breachOfLayers(from: string, to: string): string | undefined {
   for (const [folder, names] of Object.entries(layers)) {
     if (!from.startsWith(folder)) continue;
@@ -144,9 +106,12 @@ function breachOfEntryFiles(from: string, to: string): string | undefined {
   return undefined;
 }
 
+const services = serviceFolders.map((folder) => folder.slice('src/'.length));
+const serviceOf = (path: string) => services.find((folder) => path.startsWith(folder));
+
 function breachOfService(from: string, to: string): string | undefined {
-  const [service] = /^server\/services\/\w+\//.exec(to) ?? [];
-  if (service === undefined || from.startsWith(service) || to === `${service}index.ts`) return undefined;
+  const service = serviceOf(to);
+  if (service === undefined || service === serviceOf(from) || to === `${service}index.ts`) return undefined;
   // Commands import the shapes of operator operations directly, because an index loads its whole service.
   if (from.startsWith('cli/') && to.startsWith(`${service}operator/`)) return undefined;
   return 'a service is imported only through its index.ts';
@@ -195,10 +160,7 @@ export const computesCustodyAnswers = (path: string): boolean =>
 
 /** Returns why the file `from` may not import the file `to`, or undefined if it may. */
 export function forbiddenImport(from: string, to: string): string | undefined {
-  if (to.startsWith('..')) return `${from} imports ${to}, which is outside src/`;
-  // The entry point composes the command line and the server.
   const breach =
-    (from === 'main.ts' ? undefined : breachOfFolders(from, to)) ??
     breachOfLayers(from, to) ??
     breachOfTopics(from, to) ??
     breachOfStages(from, to) ??

@@ -1,5 +1,6 @@
 /** The imports between the project's files. All paths are relative to the clone's root. */
-import { type ReadFile, resolveImport } from '../../tools/imports/resolve.ts';
+import { dirname } from 'node:path/posix';
+import { type ReadFile, readManifest, resolveImport, SCOPE } from '../../tools/imports/resolve.ts';
 import { parseFile } from '../../tools/processes/imports.ts';
 import { importsOf, projectFiles, read } from './source.ts';
 
@@ -10,6 +11,31 @@ export interface Project {
 }
 
 export const project: Project = { files: projectFiles(), read };
+
+/** The names of the packages in src/, such as `base`. */
+export const packageNames: readonly string[] = project.files.flatMap(
+  (path) => /^src\/([^/]+)\/package\.json$/.exec(path)?.[1] ?? [],
+);
+
+/** Returns the dependencies of the package `src/NAME/`, and those of the packages in src/ that it needs. */
+export function neededBy(name: string, { read } = project): readonly string[] {
+  const dependenciesOf = (each: string) => Object.keys(readManifest(each, read).dependencies ?? {});
+  const needed = new Set(dependenciesOf(name));
+  for (const other of needed)
+    if (other.startsWith(SCOPE))
+      for (const next of dependenciesOf(other.slice(SCOPE.length))) needed.add(next);
+  return [...needed];
+}
+
+/** The folders of the package `server` and of all packages that it needs, such as `src/kms/`. */
+export const serverFolders: readonly string[] = [`${SCOPE}server`, ...neededBy('server')].flatMap((name) =>
+  name.startsWith(SCOPE) ? `src/${name.slice(SCOPE.length)}/` : [],
+);
+
+/** The folders of the services that the server runs, such as `src/iam/sts/`. Inner folders come first. */
+export const serviceFolders: readonly string[] = parseFile('service-registry/index.ts')
+  .always.map((file) => `src/${dirname(file)}/`)
+  .toSorted((a, b) => b.length - a.length);
 
 export type Edge = readonly [from: string, to: string];
 

@@ -15,6 +15,7 @@ import {
   importEdges,
   isInAny,
   type Project,
+  serviceFolders,
   specifiersIn,
   staticImports,
 } from './import-graph.ts';
@@ -24,7 +25,7 @@ type Rule = (project: Project) => readonly string[];
 const describe = ([from, to]: Edge): string => `${from} imports ${to}`;
 
 /** The libraries behind the commands that read from AWS, or copy data between servers. */
-export const CLIENT_TOOLS = ['src/client-tools/'];
+export const CLIENT_TOOLS = ['src/aws-clients/', 'src/custody-aws/', 'src/migration/'];
 
 /** The parts of the client tools that other code may import, each with those importers in src/cli/. */
 const CLIENT_TOOL_IMPORTERS: Readonly<Record<string, readonly string[]>> = {
@@ -72,7 +73,7 @@ const COMMANDS_WITH_SERVICES = [
   'src/cli/commands/init',
   'src/cli/setup',
 ];
-const loadsService = (path: string): boolean => /^src\/server\/services\/.*index\.ts$/.test(path);
+const loadsService = (path: string): boolean => serviceFolders.some((folder) => path === `${folder}index.ts`);
 
 /** The most lines without comments that a process with the root key can load. */
 const LINE_LIMITS = [

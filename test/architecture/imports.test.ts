@@ -1,14 +1,13 @@
 import assert from 'node:assert/strict';
-import { isBuiltin } from 'node:module';
 import { test } from 'node:test';
 import { programs } from '../../src/base/program-file.ts';
-import { packageOf, resolveImport } from '../../tools/imports/resolve.ts';
+import { resolveImport } from '../../tools/imports/resolve.ts';
 import { readEntryFiles } from '../../tools/subsystems/entry-files.ts';
-import { folders, forbiddenImport } from './import-direction.ts';
+import { forbiddenImport } from './import-direction.ts';
 import { betweenSiblings, codeIn, findCycles, importEdges, type Project, project } from './import-graph.ts';
 import { CLIENT_TOOLS, importRules } from './import-rules.ts';
 import { withImport, withSpecifier } from './plant.ts';
-import { codeOnly, importsOf, projectFiles, read, sourceFiles } from './source.ts';
+import { codeOnly, importsOf, read, sourceFiles } from './source.ts';
 
 const S3 = 'src/s3/start.ts';
 const SUPERVISOR = 'src/server/supervisor/serve.ts';
@@ -103,28 +102,11 @@ test('the client tools do not use the standard streams, and do not end the proce
   assert.deepEqual(codeIn(project, ...CLIENT_TOOLS).filter(usesTerminal), []);
 });
 
-const manifest: { dependencies: object; optionalDependencies?: object } = JSON.parse(read('package.json'));
-const shipped = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
-
-test('run-time code imports Node and shipped dependencies only, types too', () => {
-  const problems = sourceFiles().flatMap((path) =>
-    importsOf(read(path))
-      .filter((specifier) => !specifier.startsWith('.') && !isBuiltin(specifier))
-      .filter((specifier) => !shipped.includes(packageOf(specifier)))
-      .map(
-        (specifier) => `${path} imports ${specifier}, which package.json does not list under dependencies`,
-      ),
-  );
-  assert.deepEqual(problems, []);
-});
-
-test('the large subsystems list their entry files, and each entry file is used', () => {
+test('the large directories inside packages list their entry files, and each entry file is used', () => {
   const entryFiles = readEntryFiles();
   for (const directory of [
     'keys/hsm/',
-    'custody-report/',
     ...['sources', 'collect', 'evaluate', 'present'].map((stage) => `custody-report/${stage}/`),
-    'backup/',
     'platform/audit/',
     'platform/database/',
   ])
@@ -161,31 +143,17 @@ test('commands make unchecked calls only to draft a request, to run one, and to 
   );
 });
 
-test('src/ has the eight folders, each with a README, and one entry point', () => {
-  const names = projectFiles()
-    .filter((path) => path.startsWith('src/'))
-    .map((path) => path.split('/')[1]);
-  assert.deepEqual(new Set(names), new Set([...Object.keys(folders), 'main.ts']));
-  for (const folder of Object.keys(folders)) assert.match(read(`src/${folder}/README.md`), /^# /);
-});
-
 test('an import against the layout is refused', () => {
   const refused = [
-    ['base/ids.ts', 'keys/engine/protocol/messages.ts'],
-    ['keys/seal/create.ts', 'settings/settings.ts'],
-    ['policy/decide.ts', 'keys/engine/protocol/messages.ts'],
-    ['verify/x.ts', 'platform/audit/contract.ts'],
-    ['verify/x.ts', 'cli/terminal/failure.ts'],
-    ['custody/x.ts', 'custody-report/collect/keys.ts'],
-    ['server/supervisor/x.ts', 'cli/commands/serve.ts'],
     ['kms/keys.ts', 'keys/engine/tokens.ts'],
     ['kms/keys.ts', 'keys/seal/file/file.ts'],
     ['kms/keys.ts', 'keys/algorithms/key-wrap.ts'],
     ['kms/keys.ts', 'keys/hsm/users/users.ts'],
-    ['kms/keys.ts', '../test/architecture/source.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/tokens.ts'],
     ['keys/engine/x.ts', 'keys/hsm/protocol/messages.ts'],
-    ['platform/database/x.ts', 'kms/index.ts'],
+    ['platform/database/x.ts', 'platform/api/pipeline.ts'],
+    ['iam/sts/x.ts', 'iam/operation.ts'],
+    ['ebs/direct/x.ts', 'ebs/attachments.ts'],
     ['s3/envelope/x.ts', 's3/content/x.ts'],
     ['s3/content/x.ts', 's3/model/x.ts'],
     ['s3/model/x.ts', 's3/operation.ts'],
@@ -196,16 +164,10 @@ test('an import against the layout is refused', () => {
     ['custody-report/present/x.ts', 'custody-report/collect/index.ts'],
     ['custody-report/present/x.ts', 'custody-report/evaluate/index.ts'],
     ['custody-report/collect/hsms/x.ts', 'custody-report/collect/callers/issuers.ts'],
-    ['operator/x.ts', 'custody-report/collect/index.ts'],
-    ['operator/x.ts', 'backup/restore/plan.ts'],
     ['operator/x.ts', 'platform/database/sqlite/reads.ts'],
-    ['main.ts', 'backup/restore/plan.ts'],
     ['cli/client/x.ts', 'cli/commands/serve.ts'],
     ['cli/terminal/x.ts', 'cli/client/api-client.ts'],
-    ['operator/x.ts', 'migration/copier/contract.ts'],
-    ['migration/x.ts', 'cli/terminal/output.ts'],
     ['cli/x.ts', 'base/ids.ts'],
-    ['unknown/x.ts', 'base/ids.ts'],
     ['server/unknown/x.ts', 'base/ids.ts'],
   ] as const;
   for (const [from, to] of refused) assert.ok(forbiddenImport(from, to), `${from} ${to}`);

@@ -10,6 +10,7 @@ import {
   isQuickTestSelectedBy,
   isSelectedBy,
 } from '../../tools/verify/subjects.ts';
+import { serviceFolders } from './import-graph.ts';
 import { projectFiles, read } from './source.ts';
 
 const systemTests = filesOfTier('system');
@@ -24,7 +25,7 @@ test('a system test mirrors a folder of src/, or has a line `// Subjects: PATH..
 
 test('every source file selects a system test that is specific to it', () => {
   // Tests that any new folder would select do not count.
-  const specific = systemTests.filter((file) => !isSelectedBy(['src/service-registry/new/index.ts'], file));
+  const specific = systemTests.filter((file) => !isSelectedBy(['src/new/index.ts'], file));
   const sources = files.filter((path) => /^(?:src|console\/src|lib|bin)\//.test(path) && !isPage(path));
   assert.deepEqual(
     sources.filter((path) => !specific.some((file) => isSelectedBy([path], file))),
@@ -109,7 +110,7 @@ for (const [change, included, excluded] of SELECTIONS)
   });
 
 test('a service selects less than a quarter of the system tests', () => {
-  for (const path of files.filter((each) => /^src\/server\/services\/\w+\/index\.ts$/.test(each)))
+  for (const path of serviceFolders.map((folder) => `${folder}index.ts`))
     assert.ok(selectedBy(path).length < systemTests.length / 4, path);
 });
 

@@ -347,7 +347,7 @@ test('retention of the journal and deletion of content wait for the backup', asy
     `CREATE SCHEMA past; ALTER DATABASE ${new URL(database).pathname.slice(1)} SET search_path = past, pg_catalog;
     CREATE FUNCTION past.clock_timestamp() RETURNS timestamptz RETURN pg_catalog.clock_timestamp() - interval '72 hours'`,
   );
-  const past = await startWith('../../operator/orders/clock-ahead.ts', {
+  const past = await startWith('../operator/orders/clock-ahead.ts', {
     CLOCK_AHEAD_MS: String(systemClockOffset),
     LOCKHOLM_BACKUP_STOP_TIMEOUT: '1',
   });

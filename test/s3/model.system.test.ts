@@ -29,7 +29,7 @@ interface ModelShape {
   >;
 }
 
-const MODEL = '../../../.cache/venv/lib/*/site-packages/awscli/botocore/data/s3/2006-03-01/service-2.json';
+const MODEL = '../.cache/venv/lib/*/site-packages/awscli/botocore/data/s3/2006-03-01/service-2.json';
 const [path = ''] = globSync(join(import.meta.dirname, MODEL));
 const model: { operations: Record<string, ModelOperation>; shapes: Record<string, ModelShape> } = JSON.parse(
   readFileSync(path, 'utf8'),

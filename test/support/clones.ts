@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
+import { shareModules } from '../../tools/imports/share-modules.ts';
 import { projectFiles } from '../architecture/source.ts';
 import { processesOf } from './processes.ts';
 
@@ -18,12 +19,12 @@ export function imitateClone(folder: string): void {
 
 /**
  * Copies the project to `folder`, without its tests and the files that git ignores, such as builds and data.
- * The copy shares this clone's node_modules, so that it needs no registry.
+ * The copy shares this clone's libraries, so that it needs no registry.
  */
 export function createFreshClone(folder: string): void {
   for (const file of projectFiles())
     if (!file.startsWith('test/')) cpSync(join(root, file), join(folder, file));
-  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
+  shareModules(folder);
 }
 
 export interface TrialServer {

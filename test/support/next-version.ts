@@ -3,20 +3,13 @@
  * number and one more migration. The upgrade tests use it until a second release exists.
  */
 import { execFile } from 'node:child_process';
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempDisposableSync,
-  readFileSync,
-  realpathSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, mkdtempDisposableSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { lockholmVersion } from '../../src/base/files/version.ts';
 import { newestSchema } from '../../src/platform/database/sqlite/migrate.ts';
+import { shareModules } from '../../tools/imports/share-modules.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 import { builtPackage } from './package.ts';
 
@@ -48,7 +41,7 @@ export function writeNextProgram(folder: string): string {
   const filter = (path: string) => path !== programEnvironment.NODE_COMPILE_CACHE;
   cpSync(realpathSync(dirname(lockholmMain)), program, { recursive: true, filter });
   cpSync(join(root, 'package.json'), join(folder, 'package.json'));
-  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
+  shareModules(folder);
   makeNextVersion(program);
   return join(program, basename(lockholmMain));
 }

@@ -48,7 +48,7 @@ function toIstanbul(path: string, results: readonly Result[]) {
 const criticalFolderOf = ({ path }: FileCoverage) => criticalFolders.find((folder) => isWithin(path, folder));
 
 function folderOf(file: FileCoverage) {
-  const depth = /^src\/server\/(?:platform|services|durability|processes)\//.test(file.path) ? 4 : 3;
+  const depth = /^src\/(?:base|cli|keys|platform|server)\//.test(file.path) ? 3 : 2;
   return criticalFolderOf(file) ?? dirname(file.path).split('/', depth).join('/');
 }
 

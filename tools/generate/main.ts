@@ -7,13 +7,12 @@ import {
   readFileSync,
   rmSync,
   statSync,
-  symlinkSync,
-  unlinkSync,
   utimesSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, matchesGlob } from 'node:path';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
+import { shareModules } from '../imports/share-modules.ts';
 
 /**
  * The files that generators and their formatter read, and the folders that they write to. A generator finds
@@ -58,10 +57,10 @@ export const checkGenerated = async () => {
       cpSync(inRoot(part), join(copy, part), { recursive: true });
     // A later time then shows that a generator wrote the file.
     for (const name of filesOf(copy)) utimesSync(join(copy, name), 0, 0);
-    symlinkSync(inRoot('node_modules'), join(copy, 'node_modules'));
+    shareModules(copy);
     await generate(copy);
-    // The listing would follow this link.
-    unlinkSync(join(copy, 'node_modules'));
+    // The listing would follow its links.
+    rmSync(join(copy, 'node_modules'), { recursive: true });
     const files = filesOf(copy);
     refuse(
       'Generated files are out of date: npm run generate, and commit them.',

@@ -16,6 +16,7 @@ interface Component {
 interface Locked extends Omit<Component, 'name'> {
   readonly integrity: string;
   readonly dev?: boolean;
+  readonly link?: boolean;
   readonly bin?: { readonly node?: string };
 }
 
@@ -28,11 +29,15 @@ export interface Dependency extends Locked {
 /** A clone needs the bundler to run. A package has only the helpers that `rolldown` adds to a bundle. */
 const isBundlerPart = (path: string) => /node_modules\/@(?:rolldown|oxc-project)\//.test(path);
 
+/** A lock file also lists the project itself, its packages in src/, and the links to those. */
+const isThirdParty = ([path, { link }]: readonly [string, Locked]) => path.includes('node_modules/') && !link;
+
 const lockedIn = (folder: string): readonly Dependency[] =>
   Object.entries<Locked>(JSON.parse(readFileSync(inRoot(folder, 'package-lock.json'), 'utf8')).packages)
+    .filter(isThirdParty)
     .filter(
       ([path, { dev, bin }]) =>
-        path !== '' && !dev && !bin?.node && !isBundlerPart(path) && existsSync(inRoot(folder, path)),
+        !dev && !bin?.node && !isBundlerPart(path) && existsSync(inRoot(folder, path)),
     )
     .map(([path, locked]) => ({
       ...locked,

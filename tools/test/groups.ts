@@ -6,7 +6,6 @@
  * order, on every machine, and a new file moves no other file to another group.
  */
 import { readFileSync } from 'node:fs';
-import { crc32 } from 'node:zlib';
 import { expectedSeconds } from './durations.ts';
 import { tierOf } from './tiers.ts';
 
@@ -18,9 +17,6 @@ export interface Group {
   /** Whether engines, HSMs and threads start from the build, and not from the sources. */
   readonly usesBuild: boolean;
 }
-
-/** Each folder of test/ is one group, except for these large ones, which are split into so many. */
-const SPLIT_FOLDERS: Readonly<Record<string, number>> = { server: 4 };
 
 const OWN_PROCESS_MARKER = /^\/\/ Own process: \S/m;
 const FROM_SOURCE_MARKER = /^\/\/ From source: \S/m;
@@ -36,10 +32,8 @@ function canShare(file: string): boolean {
   return !OWN_PROCESS_MARKER.test(text) && !CLOCK_MOCK.test(text);
 }
 
-function groupNameOf(file: string): string {
-  const [, folder = ''] = file.split('/');
-  return `${folder} ${crc32(file) % (SPLIT_FOLDERS[folder] ?? 1)}`;
-}
+/** Each folder of test/ is one group. */
+const groupNameOf = (file: string): string | undefined => file.split('/')[1];
 
 const secondsOf = ({ files }: Group): number => files.reduce((sum, file) => sum + expectedSeconds(file), 0);
 

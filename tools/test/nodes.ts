@@ -14,8 +14,8 @@ import { skipWithout } from '../../test/support/programs.ts';
  */
 const API_TESTS = [
   'test/{platform/auth,system/clients}/*.test.ts',
-  'test/service-registry/**/*.test.ts',
-  'test/{platform/audit,verify}/tenant-*.system.test.ts',
+  'test/{cloudhsm,ebs,iam,kms,lockholm-api,s3,service-registry,tagging,xks}/**/*.test.ts',
+  'test/{platform/audit,audit-verifier}/tenant-*.system.test.ts',
   'test/custody-report/tenant.system.test.ts',
   'test/platform/database/races.system.test.ts',
 ];

@@ -3,6 +3,7 @@
 /** Code on which every server or every test depends. A change here selects all system tests. */
 export const SHARED: readonly string[] = [
   'src/base/',
+  'src/aws-profiles/',
   'src/main.ts',
   'src/keys/engine/',
   'src/server/api-process/',
@@ -26,11 +27,10 @@ export const SHARED: readonly string[] = [
 
 const cli = (...paths: readonly string[]) => paths.map((path) => `src/cli/${path}`);
 
-/** Returns these parts of src/client-tools/, with the code that all its parts share. */
-const clientTools = (...paths: readonly string[]) =>
-  [...paths, 'sdk/', 'selectors'].map((path) => `src/client-tools/${path}`);
+/** The code with which the client tools sign in and call AWS. */
+const AWS_CLIENTS = ['src/aws-clients/'];
 
-const COPIER = [...clientTools('copier/'), ...cli('client/copier', 'terminal/copy-problems')];
+const COPIER = [...AWS_CLIENTS, 'src/migration/copier/', ...cli('client/copier', 'terminal/copy-problems')];
 
 /** Maps commands to the parts of their implementation that are outside src/cli/commands/. */
 export const COMMAND_CODE: Readonly<Record<string, readonly string[]>> = {
@@ -44,7 +44,8 @@ export const COMMAND_CODE: Readonly<Record<string, readonly string[]>> = {
   custodians: cli('client/approval-'),
   custody: [
     ...cli('client/custody-', 'installation/declarations-file', 'declarations/'),
-    ...clientTools('aws-report/'),
+    ...AWS_CLIENTS,
+    'src/custody-aws/',
   ],
   doctor: cli('doctor/'),
   hsm: cli('hsm-client/', 'terminal/file-arguments', 'terminal/secret'),
@@ -62,7 +63,11 @@ export const COMMAND_CODE: Readonly<Record<string, readonly string[]>> = {
   seal: cli('client/seal-'),
 };
 
-const service = (name: string) => `src/service-registry/${name}/`;
+const service = (path: string) => `src/${path}/`;
+
+const SERVICES = ['cloudhsm', 'cloudtrail', 'ebs', 'iam', 'kms', 'lockholm-api', 's3', 'tagging', 'xks'].map(
+  service,
+);
 
 /** Maps groups of tests to the code that they cover in addition to the folder that they mirror. */
 export const RELATED: Readonly<Record<string, readonly string[]>> = {
@@ -75,9 +80,9 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/cli/init-restore': ['src/backup/'],
   'test/cli/init-sign-in': ['src/server/api-process/sign-in/'],
   'test/cli/join-code': ['src/operator/accounts/'],
-  'test/cli/login': ['src/server/api-process/sign-in/', service('sts')],
-  'test/cli/migrate/': [service('lockholm'), service('kms/migration'), service('s3/model/migration')],
-  'test/cli/profiles': clientTools(),
+  'test/cli/login': ['src/server/api-process/sign-in/', service('iam/sts')],
+  'test/cli/migrate/': [service('lockholm-api'), service('kms/migration'), service('s3/model/migration')],
+  'test/cli/profiles': AWS_CLIENTS,
   'test/cli/rekey': [service('s3')],
   'test/cli/tasks': ['src/keys/hsm/', service('cloudhsm'), service('kms/key-stores')],
   'test/cli/theft-steps': [
@@ -85,8 +90,8 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
     'src/custody-report/evaluate/theft/',
     'src/custody-report/present/report/theft.ts',
   ],
-  'test/custody-aws/': clientTools(),
-  'test/migration/copier/': [...clientTools(), service('lockholm'), service('s3/model/migration')],
+  'test/custody-aws/': AWS_CLIENTS,
+  'test/migration/copier/': [...AWS_CLIENTS, service('lockholm-api'), service('s3/model/migration')],
   'test/console/': ['console/', 'src/server/api-process/console/'],
   'test/console/activity': [service('cloudtrail')],
   'test/console/custody': ['src/custody-report/'],
@@ -103,24 +108,28 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/backup/damaged-content': [service('s3/content')],
   'test/backup/volume-host': ['src/keys/volume-host/'],
   'test/custody-report/': ['src/custody-rules/', 'src/policy/', 'src/operator/custody/'],
-  'test/custody-report/tenant': [service('lockholm')],
+  'test/custody-report/tenant': [service('lockholm-api')],
   'test/server/key-host/': ['src/keys/hosts/', 'src/keys/seal/', 'src/platform/machines/'],
   'test/audit-tree/': ['src/audit-verifier/log/'],
   'test/operator/monitoring/': ['src/operator/operations/'],
   'test/operator/custodians/': ['src/audit-verifier/approvals/'],
-  'test/platform/audit/tenant-': [service('cloudtrail'), service('lockholm'), 'src/audit-verifier/tenant/'],
-  'test/platform/auth/': ['src/policy/', service('iam'), service('sts')],
+  'test/platform/audit/tenant-': [
+    service('cloudtrail'),
+    service('lockholm-api'),
+    'src/audit-verifier/tenant/',
+  ],
+  'test/platform/auth/': ['src/policy/', service('iam'), service('iam/sts')],
   'test/platform/bucket/': [service('s3/content')],
   'test/recovery/': ['src/backup/', 'src/audit-tree/history/'],
   'test/seal-rotation/': ['src/keys/seal/', 'src/cli/commands/seal'],
   'test/seal-rotation/device': ['src/keys/pkcs11/'],
   'test/scrub/': ['src/backup/', service('s3/content')],
   'test/cloudhsm/': ['src/keys/hsm/', 'src/keys/hsm-host/'],
-  'test/ebs/direct/': ['src/keys/volume-host/', 'src/backup/volumes/', service('ec2')],
-  'test/ebs/': ['src/keys/volume-host/', service('ebs')],
+  'test/ebs/direct/': ['src/keys/volume-host/', 'src/backup/volumes/', service('ebs')],
+  'test/ebs/': ['src/keys/volume-host/', service('ebs/direct')],
   'test/ebs/attacks-on-policies': ['src/policy/'],
   'test/ebs/volume-host': ['src/keys/hosts/', 'src/platform/machines/'],
-  'test/iam/': ['src/policy/', service('sts')],
+  'test/iam/': ['src/policy/', service('iam/sts')],
   'test/kms/': ['src/keys/algorithms/', service('kms')],
   'test/kms/key-managers': ['src/policy/'],
   'test/kms/key-stores/': ['src/keys/hsm/', 'src/keys/hsm-host/'],
@@ -130,6 +139,11 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/s3/policy-keys': ['src/policy/'],
   'test/s3/public-access': ['src/policy/'],
   'test/iam/sts/': ['src/policy/', 'src/server/api-process/sign-in/', service('iam')],
+  'test/server/hostile-calls': SERVICES,
+  'test/server/leader': [...SERVICES, 'src/audit-tree/', 'src/operator/'],
+  'test/server/node': [...SERVICES, 'src/audit-tree/', 'src/operator/'],
+  'test/server/tls': ['src/operator/'],
+  'test/service-registry/': SERVICES,
   'test/system/chaos/': ['test/system/chaos/children/', service('kms')],
   'test/system/chaos/bulk-work': [service('s3')],
   'test/system/chaos/full-backup': ['src/backup/'],
@@ -137,7 +151,7 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   // This code reads stored rows and exported evidence.
   'test/system/fixtures/': [
     'test/vectors/',
-    ...['cloudhsm', 'ebs', 'ec2', 'iam', 'kms', 's3', 'xks'].map(service),
+    ...['cloudhsm', 'ebs', 'iam', 'kms', 's3', 'xks'].map(service),
     'src/audit-tree/',
     'src/seal-rotation/',
     'src/audit-verifier/',

@@ -112,11 +112,18 @@ function sandboxFlags(folders: readonly string[], packages: readonly string[] = 
   const readable = [
     RANDOM_DEVICE,
     ...folders.map((folder) => join(programFolder, folder)),
-    join(programFolder, '..', 'package.json'),
-    ...(isBundled ? [] : packageFolders(packages)),
+    ...(isBundled
+      ? [join(programFolder, '..', 'package.json')]
+      : [...workspaceFiles(), ...packageFolders(packages)]),
   ];
   return ['--permission', '--no-experimental-sqlite', ...readable.map((path) => `--allow-fs-read=${path}`)];
 }
+
+/** The manifest of `keys`, and the link through which Node resolves that package's imports of `base`. */
+const workspaceFiles = (): readonly string[] => [
+  join(programFolder, 'keys', 'package.json'),
+  join(programFolder, '..', 'node_modules', '@lockholm', 'base'),
+];
 
 /** The packages with algorithms that `node:crypto` lacks. */
 const ENGINE_PACKAGES = ['@noble/curves', '@noble/post-quantum'];

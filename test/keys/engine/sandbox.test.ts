@@ -61,7 +61,8 @@ test('the flags allow nothing but reading the random device and the source of an
       join(source, 'src/keys/algorithms'),
       join(source, 'src/keys/engine'),
       join(source, 'src/keys/seal/file'),
-      join(source, 'package.json'),
+      join(source, 'src/keys/package.json'),
+      join(source, 'node_modules/@lockholm/base'),
       ...['curves', 'hashes', 'post-quantum'].map((name) => join(source, 'node_modules', '@noble', name)),
     ].map((path) => `--allow-fs-read=${path}`),
   );

@@ -41,10 +41,14 @@ test('the flags allow only reading the random device, and the source of an HSM a
   for (const path of readable) {
     assert.match(
       path,
-      /^(?:src\/(?:base|keys\/(?:algorithms|engine|hsm|pkcs11\/constants\.ts))|package\.json|node_modules\/[@a-z0-9/-]+)$/,
+      /^(?:src\/(?:base|keys\/(?:algorithms|engine|hsm|pkcs11\/constants\.ts|package\.json))|node_modules\/[@a-z0-9/-]+)$/,
     );
   }
-  assert.equal(readable.filter((path) => path.startsWith('src/')).length, 5);
+  assert.equal(readable.filter((path) => path.startsWith('src/')).length, 6);
+  assert.deepEqual(
+    readable.filter((path) => path.includes('@lockholm')),
+    ['node_modules/@lockholm/base'],
+  );
 });
 
 test('an HSM ends when its host ends', {

@@ -5,10 +5,16 @@ import { test } from 'node:test';
 import { TAG_MEMBERS } from '../../../src/platform/service/resolvers.ts';
 import { operationTable } from '../../../src/s3/operation-table.ts';
 import { services } from '../../../src/service-registry/index.ts';
-import { findOperations } from './find-operations.ts';
+import { findOperations, serviceFolderOf } from './find-operations.ts';
 import { table } from './table.ts';
 
-const SERVICES = 'src/service-registry/';
+/** The folders of the services that are not named after theirs. */
+const FOLDERS: Readonly<Record<string, string>> = {
+  ebs: 'ebs/direct',
+  ec2: 'ebs',
+  lockholm: 'lockholm-api',
+  sts: 'iam/sts',
+};
 
 /** The files that build the targets of all operations of a service, from members of their declarations. */
 const ADAPTERS = [
@@ -21,9 +27,9 @@ const ADAPTERS = [
 
 /** The other files whose checks belong to no operation, each with the reason. */
 const OUTSIDE_OPERATIONS: Readonly<Record<string, string>> = {
-  'ec2/disclosure.ts': 'It decrypts volumes for a legal order, which is not a call of a tenant.',
+  'ebs/disclosure.ts': 'It decrypts volumes for a legal order, which is not a call of a tenant.',
   's3/kms-errors.ts': 'It only translates the errors of calls that others make.',
-  'sts/assumable-roles.ts':
+  'iam/sts/assumable-roles.ts':
     'It lists the roles for a sign-in. The call that assumes one is authorized by itself.',
 };
 
@@ -54,12 +60,14 @@ const implemented = services.flatMap(({ name: service, model, operations }) =>
   }),
 );
 
-const findings = findOperations([...ADAPTERS, 'ec2/disclosure.ts'].map((file) => SERVICES + file));
+const findings = findOperations([...ADAPTERS, 'ebs/disclosure.ts'].map((file) => `src/${file}`));
 
 /** The `lockholm` service has operations that are declared in the folders of other services. */
 function idOf({ name, file }: { readonly name: string; readonly file: string }): string | undefined {
   const named = implemented.filter((each) => each.name === name);
-  const inFolder = named.find(({ service }) => file.startsWith(`${SERVICES}${service}/`));
+  const inFolder = named.find(
+    ({ service }) => serviceFolderOf(file) === `src/${FOLDERS[service] ?? service}/`,
+  );
   return (inFolder ?? named.find(({ service }) => service === 'lockholm'))?.id;
 }
 
@@ -96,7 +104,7 @@ test('the search finds every operation of the table, and every exempt one', () =
 });
 
 test('every check of a permission belongs to an operation that the search has seen', () => {
-  const known = [...ADAPTERS, ...Object.keys(OUTSIDE_OPERATIONS)].map((file) => SERVICES + file);
+  const known = [...ADAPTERS, ...Object.keys(OUTSIDE_OPERATIONS)].map((file) => `src/${file}`);
   assert.deepEqual(
     findings.otherFiles.filter((file) => !known.includes(file)),
     [],

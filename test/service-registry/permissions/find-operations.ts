@@ -9,10 +9,11 @@
  * ignores the conditions on the way.
  */
 
-import { join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { type Node, NodeFlags, SyntaxKind } from 'typescript/ast';
 import * as is from 'typescript/ast/is';
 import { API, type Checker, type Symbol as CompilerSymbol, SymbolFlags } from 'typescript/sync';
+import { serviceFolders } from '../../architecture/import-graph.ts';
 import { root } from '../../architecture/source.ts';
 
 /** The functions that ask the authorizer, or make a call to another service on the caller's behalf. */
@@ -28,7 +29,7 @@ const CHECKS: ReadonlySet<string> = new Set([
 
 /** The code that operations consist of. The request pipeline itself is outside it. */
 const OPERATION_CODE = [
-  'src/service-registry/',
+  ...serviceFolders,
   'src/platform/service/resolvers.ts',
   'src/platform/service/data-keys.ts',
 ];
@@ -45,6 +46,7 @@ export interface Findings {
 }
 
 const fileOf = (node: Node): string => relative(root, node.getSourceFile().fileName);
+export const serviceFolderOf = (file: string) => serviceFolders.find((folder) => file.startsWith(folder));
 const isOperationCode = (file: string): boolean => OPERATION_CODE.some((path) => file.startsWith(path));
 
 /** Returns a node and its descendants, without types and imports. */
@@ -184,7 +186,7 @@ class References {
     if (is.isClassDeclaration(declaration))
       return declaration.members.filter(({ kind }) => kind === SyntaxKind.Constructor);
     if (!is.isMethodSignatureDeclaration(declaration)) return [declaration];
-    const service = fileOf(declaration).split('/', 4).join('/');
+    const service = serviceFolderOf(fileOf(declaration)) ?? dirname(fileOf(declaration));
     return (this.#members.get(nameOf(declaration.name)) ?? []).filter((member) =>
       fileOf(member).startsWith(service),
     );

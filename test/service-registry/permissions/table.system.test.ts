@@ -15,7 +15,7 @@ import type { Permission, Request } from './row.ts';
 import { OTHER_ACCOUNT, startSite, USER } from './site.ts';
 import { table } from './table.ts';
 
-// Subjects: src/server/services/ src/platform/service/
+// Subjects: src/platform/service/
 await requirePrograms('openssl');
 const site = await startSite();
 after(() => site.stop());

@@ -46,7 +46,7 @@ test('the summary counts against the whole of IAM', async () => {
 test('the tools that tests run are listed with the versions that are pinned', async () => {
   const files = [
     '../../requirements.txt',
-    '../../client-tools/aws-report/requirements.txt',
+    '../../custody-aws/requirements.txt',
     '../../support/programs.ts',
     '../../../package.json',
   ];

@@ -20,7 +20,7 @@ import { findOnPath, requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { clientEnvironment, root } from '../clients/environment.ts';
 
-// Subjects: examples/terraform/ src/server/services/
+// Subjects: examples/terraform/ src/cloudhsm/ src/ebs/ src/iam/ src/kms/ src/s3/ src/tagging/
 await requirePrograms('terraform', 'terraform-provider-aws', 'prometheus');
 
 const admin = await freeAddress();
