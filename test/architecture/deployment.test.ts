@@ -16,6 +16,8 @@ const QUESTION = new RegExp(
 
 /** Prefixes of paths in src/. */
 const MAY_ASK = [
+  // Its `peers` are other HSM hosts, and not nodes.
+  'keys/hsm-host/home.ts',
   'server/api-process/main.ts',
   // It refuses combinations of settings before there is a deployment.
   'settings/',

@@ -5,7 +5,7 @@ import { readManifest, SCOPE } from '../../tools/imports/resolve.ts';
 import { type Project, project } from './import-graph.ts';
 
 /** Returns the project with other texts for some of its files. */
-export function withFiles(changed: Readonly<Record<string, string>>, base = project): Project {
+function withFiles(changed: Readonly<Record<string, string>>, base = project): Project {
   for (const path of Object.keys(changed)) assert.ok(base.files.includes(path), `${path} does not exist`);
   return { files: base.files, read: (path) => changed[path] ?? base.read(path) };
 }

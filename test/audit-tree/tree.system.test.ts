@@ -1,5 +1,6 @@
 /**
- * The tree over a real journal, store and engine. test/audit-verifier/verify-log.system.test.ts has whole servers.
+ * The tree over a real journal, store and engine.
+ * test/audit-verifier/verify-log.system.test.ts has whole servers.
  */
 import assert from 'node:assert/strict';
 import { readFile, rm, writeFile } from 'node:fs/promises';

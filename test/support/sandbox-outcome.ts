@@ -18,9 +18,13 @@ const alsoRefused: Readonly<Record<string, string>> = {
 };
 const ATTEMPTS = 36;
 
-/** To read the probe's own source while it loads. */
+/** Lets a program in test/ read its own source while it loads, and the manifest that makes it a module. */
 export const probeFlags = (probe: string): readonly string[] =>
-  [probe, join(import.meta.dirname, 'sandbox-attempts.ts')].map((path) => `--allow-fs-read=${path}`);
+  [
+    probe,
+    join(import.meta.dirname, 'sandbox-attempts.ts'),
+    join(import.meta.dirname, '../../package.json'),
+  ].map((path) => `--allow-fs-read=${path}`);
 
 /** Ends the process. */
 export async function assertAllRefused(child: ChildProcess): Promise<void> {

@@ -27,7 +27,7 @@ const filesIn = (folder) =>
 const digestOf = (files) =>
   files.reduce((hash, file) => hash.update(readFileSync(file)), createHash('sha256')).digest('hex');
 
-/** The console imports the shapes and helpers of src/base/, the words of src/custody-rules/, and the guides. */
+/** The console imports the shapes and helpers of src/base/, src/custody-rules/ and the guides. */
 const sourceDigest = () =>
   digestOf([
     ...['package-lock.json', 'index.html', 'vite.config.js'].map((name) => inConsole(name)),

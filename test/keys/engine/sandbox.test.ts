@@ -28,7 +28,7 @@ for (const [lane, start] of [
   });
 
 const native = join(import.meta.dirname, '../../support/native-probe.ts');
-const nativeFlags = ['--no-warnings', ...engineFlags(), `--allow-fs-read=${native}`];
+const nativeFlags = ['--no-warnings', ...engineFlags(), ...probeFlags(native)];
 
 test('native code in a signer can only read, and only what the flags allow', withLandlock, async (t) => {
   const folder = await temporaryFolder(t);

@@ -84,7 +84,7 @@ const found = new Set([
   ...operationTable.filter(({ source, objects }) => source ?? objects).map(({ name }) => `s3:${name}`),
 ]);
 const inTable = new Set(table.map(({ operation }) => operation));
-/** A row varies a user's policies, and the bearer of a token has none. See iam/sts/aws-claims.test.ts instead. */
+/** A row varies a user's policies, and the bearer of a token has none. See iam/sts/aws-claims.test.ts. */
 const WITHOUT_USER = 'sts:AssumeRoleWithWebIdentity';
 const exempt = new Set([...Object.keys(WITH_ONE_PERMISSION), WITHOUT_USER]);
 
