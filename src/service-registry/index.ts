@@ -1,6 +1,6 @@
 /**
  * Lists all services that the server implements. The services' sections of init files (which declare
- * resources to create) are applied in this order, and a service may import only the services before it.
+ * resources to create) are applied in this order, so each service comes after those that it uses.
  */
 
 import { cloudHsmService } from '@lockholm/cloudhsm';

@@ -16,7 +16,7 @@ const QUESTION = new RegExp(
 
 /** Prefixes of paths in src/. */
 const MAY_ASK = [
-  // Its `peers` are other HSM hosts, and not nodes.
+  // It locates the HSMs' files, also for commands that run without a server.
   'keys/hsm-host/home.ts',
   'server/api-process/main.ts',
   // It refuses combinations of settings before there is a deployment.
