@@ -17,7 +17,10 @@ test('the example service compiles, and passes the acceptance suite', () => {
   copy.run('tools/generate/main.ts');
   assert.match(copy.read('ARCHITECTURE.md'), /Stores encrypted notes/);
   // The example changes only the server, and the types of the tests take much longer to check.
-  copy.write('tsconfig.server.json', JSON.stringify({ extends: './tsconfig.json', include: ['src/server'] }));
+  copy.write(
+    'tsconfig.server.json',
+    JSON.stringify({ extends: './tsconfig.json', include: ['src/server', 'src/platform/bucket/aws4.d.ts'] }),
+  );
   copy.run('node_modules/.bin/tsc', '--project', 'tsconfig.server.json');
   assert.match(
     copy.run('tools/bootstrap/test.mjs', 'test/service-registry/*.test.ts'),
