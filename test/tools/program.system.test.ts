@@ -104,6 +104,15 @@ test('if a build is killed, the sources run, and the next command builds again',
   assert.equal(folders().length, 1);
 });
 
+test('a clone whose packages are not linked yet is told to install, and is not built', async () => {
+  clone.write('src/platform/package.json', '{}');
+  await assert.rejects(lockholm(), { code: 1, stderr: /lacks @lockholm\/platform\. Run npm run setup\b/ });
+  assert.deepEqual(folders(), []);
+  mkdirSync(inClone('node_modules/@lockholm'));
+  symlinkSync('../../src/platform', inClone('node_modules/@lockholm/platform'));
+  assert.equal((await lockholm()).isBundle, true);
+});
+
 test('a build is discarded if it saw an edit, even one that was undone', async () => {
   const write = (word: string) =>
     `fs.writeFileSync('src/main.ts', ${JSON.stringify(programThatPrints(word))})`;

@@ -8,7 +8,7 @@
 import { createHash } from 'node:crypto';
 import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { Failure, inRoot, pinnedNode, root, run } from './project.mjs';
+import { Failure, inRoot, pinnedNode, root, run, main as runScript } from './project.mjs';
 
 /** The kinds of builds, and the module that each adds to the API process. */
 export const API_PROCESS_MODULES = { clone: '', test: 'test/support/check-bounds.ts' };
@@ -70,9 +70,10 @@ export const ensureBuilt = async (kind) => findBuild(kind) ?? rebuild(kind);
 
 /**
  * Returns the main file of an up-to-date build. If there is none and none can be made, it returns that of the
- * sources, which start more slowly.
+ * sources, which start more slowly. Rejects with Failure if a package of src/ is not installed.
  */
 export async function cloneProgram() {
+  requireLinkedPackages();
   try {
     const main = findBuild('clone') ?? (canBuild() ? await rebuild('clone') : undefined);
     if (main !== undefined) return main;
@@ -81,6 +82,16 @@ export async function cloneProgram() {
     console.error(`Lockholm runs from its sources, because the build failed:\n${error.message}`);
   }
   return inRoot('src', 'main.ts');
+}
+
+/** Without its link in node_modules, a package can be neither bundled nor loaded from the sources. */
+function requireLinkedPackages() {
+  const missing = readdirSync(inRoot('src')).find(
+    (name) =>
+      existsSync(inRoot('src', name, 'package.json')) && !existsSync(inRoot('node_modules/@lockholm', name)),
+  );
+  if (missing !== undefined)
+    throw new Failure(`This clone's node_modules lacks @lockholm/${missing}. Run npm run setup in ${root}.`);
 }
 
 /**
@@ -128,4 +139,4 @@ async function rebuild(kind) {
   return findBuild(kind) ?? rebuild(kind);
 }
 
-if (import.meta.main) console.log(await cloneProgram());
+if (import.meta.main) await runScript(async () => console.log(await cloneProgram()));

@@ -61,6 +61,8 @@ const bundle = async (
     input,
     platform: 'node',
     plugins: [awsModules, lazyBuiltins, ...(apiProcessModule ? [addToApiProcess] : [])],
+    // By default, a package that is not installed is left out of the bundle, with only a warning.
+    onLog: (level, log, handle) => handle(log.code === 'UNRESOLVED_IMPORT' ? 'error' : level, log),
   });
   await sources.write({
     dir,
