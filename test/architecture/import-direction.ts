@@ -56,6 +56,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     '',
   ],
   'custody-report/present/': ['words/', 'report/', 'notes/', 'answer/', 'terminal/', 'html/', ''],
+  // `backup retrieve` uses the copier without the rest of the package.
+  'migration/': ['copier/', ''],
   // The last layer is the rest: requests/, and the files that assemble the service.
   's3/': ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''],
 };
@@ -84,7 +86,8 @@ function breachOfLayers(from: string, to: string): string | undefined {
     if (!from.startsWith(folder)) continue;
     const layerOf = (path: string) => names.findIndex((name) => path.startsWith(`${folder}${name}`));
     if (layerOf(from) === -1) return `the file is in no layer of ${folder}`;
-    if (layerOf(to) > layerOf(from)) return `${names[layerOf(to)]} comes after ${names[layerOf(from)]}`;
+    if (layerOf(to) > layerOf(from))
+      return `${names[layerOf(to)] || 'the rest'} comes after ${names[layerOf(from)]}`;
   }
   return undefined;
 }

@@ -21,6 +21,7 @@ const planted: Record<keyof typeof importRules, readonly (readonly [Project, exp
     [withImport(S3, 'src/keys/engine/tokens.ts'), 'handles key material'],
     [withImport(S3, 'src/platform/database/sqlite/reads.ts'), 'entry file'],
     [withImport(S3, 'src/kms/timers.ts'), 'only through its index.ts'],
+    [withImport('src/migration/copier/sync.ts', 'src/migration/source.ts'), 'comes after copier/'],
   ],
   'there are no import cycles, even through types and dynamic imports': [
     [withImport('src/base/ids.ts', S3), '-> src/base/ids.ts'],
@@ -195,6 +196,11 @@ test('imports are found in every form', () => {
     export * from './d.ts';
     export { e } from './e.ts';
     // import f from './f.ts';
-    const g = await import('./g.ts');`;
-  assert.deepEqual(importsOf(text), ['./a.ts', './b.ts', './c.ts', './d.ts', './e.ts', './g.ts']);
+    const g = await import('./g.ts');
+    type H = import('./h.ts').H;
+    declare module './i.ts' {}`;
+  assert.deepEqual(
+    importsOf(text),
+    [...'abcdeghi'].map((name) => `./${name}.ts`),
+  );
 });

@@ -132,6 +132,22 @@ const rules: Readonly<Record<string, { readonly check: Rule; readonly planted: r
     planted: [withManifest('kms', 'dependencies', { aws4: '1.0.0' })],
   },
 
+  // If the name or the version does not fit a package in src/, npm installs a package from the registry.
+  'a dependency in the scope of the project is a package in src/, in any version': {
+    check: (project) =>
+      manifestPaths.flatMap((path) => {
+        const { dependencies, devDependencies } = manifestAt(project, path);
+        return Object.entries({ ...dependencies, ...devDependencies })
+          .filter(([name]) => name.startsWith(SCOPE))
+          .filter(([name, version]) => version !== '*' || !packageNames.includes(name.slice(SCOPE.length)))
+          .map(([name, version]) => `${path} lists ${name}@${version}`);
+      }),
+    planted: [
+      withManifest('cli', 'dependencies', { '@lockholm/migration': '1.0.0' }),
+      withManifest('cli', 'dependencies', { '@lockholm/unknown': '*' }),
+    ],
+  },
+
   'the server depends on no client of the AWS SDK, even indirectly': {
     check: (project) => neededBy('server', project).filter((name) => name.startsWith('@aws-sdk/')),
     planted: [withManifest('s3', 'dependencies', { '@lockholm/aws-clients': '*' })],

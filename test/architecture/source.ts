@@ -54,7 +54,8 @@ export const codeOnly = memoize((text): string =>
 const importForms =
   /(?:^|[;\n}])\s*(?:import|export)\s[^;'"]*?from\s*['"]([^'"]+)['"]|(?:^|[;\n])\s*import\s*['"]([^'"]+)['"]|\bimport\(\s*['"]([^'"]+)['"]/g;
 
-/** Returns the imports of a module as written, including those of types. */
-export const importsOf = memoize((text): readonly string[] =>
-  [...withoutComments(text).matchAll(importForms)].map((match) => match[1] ?? match[2] ?? match[3] ?? ''),
-);
+/** Returns the imports of a module as written, including those of types, and the modules that it augments. */
+export const importsOf = memoize((text): readonly string[] => {
+  const code = withoutComments(text).replaceAll('declare module ', 'import ');
+  return [...code.matchAll(importForms)].map((match) => match[1] ?? match[2] ?? match[3] ?? '');
+});
