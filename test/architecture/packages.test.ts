@@ -49,7 +49,9 @@ const rules: Readonly<Record<string, { readonly check: Rule; readonly planted: r
       const declared = new Map(manifestPaths.map((path) => [path, dependenciesIn(project, path)]));
       return importedPackages(project)
         .filter(([from, name]) => !declared.get(manifestPathOf(from))?.includes(name))
-        .map(([from, name]) => `${from} imports ${name}, which is no dependency in ${manifestPathOf(from)}`);
+        .map(
+          ([from, name]) => `${from} imports ${name}, which is not a dependency in ${manifestPathOf(from)}`,
+        );
     },
     planted: [
       withSpecifier('src/policy/decide.ts', '@lockholm/kms'),
@@ -88,17 +90,18 @@ const rules: Readonly<Record<string, { readonly check: Rule; readonly planted: r
     ],
   },
 
-  'each export is one file of its package, which other code in src/ imports': {
+  'a package exports exactly the files that other packages import': {
     check(project) {
       const imported = new Set(
         importEdges(project, 'src/').flatMap(([from, to]) =>
           manifestPathOf(from) === manifestPathOf(to) ? [] : to,
         ),
       );
+      const used = imported.intersection(new Set(project.files));
       return packageNames.flatMap((name) =>
         Object.values(readManifest(name, project.read).exports ?? {})
-          .filter((file) => !imported.has(`src/${name}/${file.slice('./'.length)}`))
-          .map((file) => `src/${name}/package.json exports ${file}, which no other package imports`),
+          .filter((file) => !used.has(`src/${name}/${file.slice('./'.length)}`))
+          .map((file) => `src/${name}/package.json exports ${file}, which does not exist or is not imported`),
       );
     },
     planted: [

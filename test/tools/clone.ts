@@ -9,12 +9,19 @@ import { join } from 'node:path';
 
 const tools = join(import.meta.dirname, '..', '..', 'tools');
 
-/** Stands in for `npm ci`: notes that it was called, and links the Node that runs these tests. */
+/**
+ * Stands in for `npm ci`: notes that it was called, and installs the Node that runs these tests. Like npm 10,
+ * it removes the link to that Node. If the clone has a file `old-node`, `ci` leaves out the bundler's binding.
+ */
 const npmScript = `
-import { appendFileSync, existsSync, mkdirSync, symlinkSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
 appendFileSync('npm-calls', process.argv.slice(2).join(' ') + '\\n');
-mkdirSync('node_modules/.bin', { recursive: true });
-if (!existsSync('node_modules/.bin/node')) symlinkSync(${JSON.stringify(process.execPath)}, 'node_modules/.bin/node');
+mkdirSync('node_modules/node-here/bin', { recursive: true });
+if (!existsSync('node_modules/node-here/bin/node'))
+  symlinkSync(${JSON.stringify(process.execPath)}, 'node_modules/node-here/bin/node');
+if (!process.argv.includes('--prefix')) rmSync('node_modules/.bin/node', { force: true });
+if (existsSync('old-node'))
+  mkdirSync('node_modules/@rolldown/' + (process.argv[2] === 'ci' ? 'pluginutils' : 'binding-here'), { recursive: true });
 `;
 
 /**

@@ -71,6 +71,15 @@ describe('npm run up', () => {
     );
   });
 
+  test('adds the native packages that npm leaves out on an old Node', async () => {
+    clone.write('old-node', '');
+    await serveOnce();
+    assert.deepEqual(
+      clone.npmCalls().map((call) => call.split(' --ignore-scripts')[0]),
+      ['ci --omit=dev', 'install --no-save --omit=dev'],
+    );
+  });
+
   test('passes arguments to the server, and its exit code back', async () => {
     const { output, code } = await serveOnce('--listen', '127.0.0.1:1', '--data', 'a folder');
     assert.match(output, /serving \["serve","--listen","127\.0\.0\.1:1","--data","a folder"\]/);

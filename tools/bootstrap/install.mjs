@@ -3,13 +3,24 @@
  * is unchanged, and fails if running programs are using this clone's node_modules.
  */
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname } from 'node:path';
 import { Failure, inRoot, pinnedNode, run } from './project.mjs';
 
 const modules = inRoot('node_modules');
 const stamp = inRoot('node_modules', '.installed-lock');
 /** Follows the digest in the stamp if the development tools were left out. */
 const WITHOUT_TOOLS = ' without development tools';
+const ADD_MISSING = ['install', '--no-save'];
 const FLAGS = ['--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'];
 
 /** @param {string} folder */
@@ -43,7 +54,7 @@ export const ensureInstalled = async () => {
   if (!isInstalled(wanted + WITHOUT_TOOLS)) return reinstall('--include=dev', wanted);
   // `npm install` only adds the missing packages, so a server of this clone can keep running.
   console.log('Adding the development tools that package-lock.json pins (npm install) ...');
-  await install(['install', '--no-save', '--include=dev'], wanted);
+  await install(ADD_MISSING, '--include=dev', wanted);
 };
 
 /** @param {string} wanted */
@@ -56,20 +67,48 @@ const isInstalled = (wanted) => existsSync(pinnedNode) && hasStamp(stamp, wanted
 const reinstall = async (selection, wanted) => {
   await refuseWhileRunning();
   console.log('Installing what package-lock.json pins, Node itself included (npm ci) ...');
-  await install(['ci', selection], wanted);
+  await install(['ci'], selection, wanted);
 };
 
 /**
  * @param {readonly string[]} command
+ * @param {'--include=dev' | '--omit=dev'} selection
  * @param {string} wanted The stamp that records the result.
  */
-const install = async (command, wanted) => {
+const install = async (command, selection, wanted) => {
   const started = Date.now();
-  const { code } = await npm([...command, ...FLAGS]);
-  if (code !== 0) throw new Failure(`npm ${command[0]} failed (exit code ${code}); its messages are above.`);
-  await checkPinnedNode();
+  await changeModules([...command, selection]);
+  // npm leaves out the native packages that need a newer Node than its own. It now runs on the pinned Node.
+  if (lacksBundlerBinding()) await changeModules([...ADD_MISSING, selection]);
   writeStamp(stamp, wanted);
   console.log(`Installed in ${((Date.now() - started) / 1000).toFixed(1)} s.`);
+};
+
+/** @param {readonly string[]} command */
+const changeModules = async (command) => {
+  const { code } = await npm([...command, ...FLAGS]);
+  if (code !== 0) throw new Failure(`npm ${command[0]} failed (exit code ${code}); its messages are above.`);
+  linkPinnedNode();
+  await checkPinnedNode();
+};
+
+const lacksBundlerBinding = () => {
+  const scope = inRoot('node_modules', '@rolldown');
+  return existsSync(scope) && !readdirSync(scope).some((name) => name.startsWith('binding-'));
+};
+
+/**
+ * The Node packages of all platforms declare the same command. Before version 11, npm removes its link when
+ * it skips the packages of the other platforms.
+ */
+const linkPinnedNode = () => {
+  const name = readdirSync(modules).find(
+    (each) => each.startsWith('node-') && existsSync(inRoot('node_modules', each, 'bin', 'node')),
+  );
+  if (name === undefined || existsSync(pinnedNode)) return;
+  mkdirSync(dirname(pinnedNode), { recursive: true });
+  rmSync(pinnedNode, { force: true });
+  symlinkSync(`../${name}/bin/node`, pinnedNode);
 };
 
 /**
@@ -99,15 +138,17 @@ export const ensurePackageInstalled = async (folder) => {
 };
 
 /**
- * Runs the npm that started this script, on npm's own Node. process.execPath would not work: under `npm run`
- * it is the pinned Node in node_modules, which `npm ci` removes.
+ * Runs the npm that started this script. It runs on the pinned Node, so that it installs what that Node can
+ * use. The clone's own `npm ci` replaces the pinned Node, and therefore runs on npm's Node.
  * @param {readonly string[]} args
  * @param {import('./project.mjs').RunOptions} [options]
  */
 export const npm = (args, options) => {
   const { npm_execpath: script, npm_node_execpath: node } = process.env;
   const outside = node && !node.startsWith(modules);
-  return script && outside ? run(node, [script, ...args], options) : run('npm', args, options);
+  if (!script || !outside) return run('npm', args, options);
+  const replacesNode = args[0] === 'ci' && !args.includes('--prefix');
+  return run(replacesNode || !existsSync(pinnedNode) ? node : pinnedNode, [script, ...args], options);
 };
 
 const checkPinnedNode = async () => {
