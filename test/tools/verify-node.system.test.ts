@@ -8,7 +8,7 @@ import { parse } from 'yaml';
 import { inRoot } from '../../tools/bootstrap/project.mjs';
 import { programEnvironment } from '../support/environment.ts';
 import { requirePrograms } from '../support/programs.ts';
-import { createNodeDist, lockNode, NODE_ARCHIVE, NODE_VERSION } from './node-dist.ts';
+import { createNodeDist, lockNode, NODE_ARCHIVE, NODE_VERSION, publishAdvisory } from './node-dist.ts';
 
 // Subjects: tools/release/ .github/workflows/
 await requirePrograms('bash', 'curl', 'gpg', 'gpgv', 'jq', 'openssl');
@@ -30,8 +30,23 @@ function verify(change: string, ...args: readonly string[]) {
 }
 
 test('a package with the official Node passes', () => {
-  const { status, stderr } = verify(lockNode({ arch: 'arm64' }));
+  const { status, stdout, stderr } = verify(lockNode({ arch: 'arm64' }));
   assert.equal(status, 0, stderr);
+  assert.match(
+    stdout,
+    /OpenSSL 3\.5\.9, to which no advisory applies\. The newest advisory is of 2026-12-01/,
+  );
+});
+
+/** The locked Node has OpenSSL 3.5.9, and the newest release of its major version has 3.5.10. */
+const FIXED_IN_NODE = publishAdvisory({ version: '3.5.0', lessThan: '3.5.10' });
+const NOT_FIXED_IN_NODE = publishAdvisory({ version: '3.5.0', lessThan: '3.5.11' });
+const DISCLOSE = 'echo "See CVE-2026-1000." > SECURITY.md';
+
+test('an advisory that no release of Node fixes passes if SECURITY.md names it, and is printed', () => {
+  const { status, stdout, stderr } = verify(`${NOT_FIXED_IN_NODE}; ${DISCLOSE}`);
+  assert.equal(status, 0, stderr);
+  assert.match(stdout, /affected by CVE-2026-1000 \(Low\)\. OpenSSL 3\.5\.11 fixes it/);
 });
 
 const SIGNED = 'SHASUMS256.txt.asc';
@@ -74,6 +89,26 @@ for (const [name, change, message] of [
     lockNode({ version: '26.8.0' }),
     /linux-x64.* lacks the security releases v26\.10\.0, v26\.9\.0/,
   ],
+  ['an advisory that a release of Node fixes', `${FIXED_IN_NODE}; ${DISCLOSE}`, /Update Node to 26\.11\.0/],
+  [
+    'an advisory that SECURITY.md does not name',
+    `${NOT_FIXED_IN_NODE}; echo CVE-2026-10001 > SECURITY.md`,
+    /CVE-2026-1000 .*No release of Node has the fix yet\. Wait/,
+  ],
+  [
+    'an advisory up to and including the bundled OpenSSL',
+    publishAdvisory({ version: '3.5.0', lessThanOrEqual: '3.5.9' }),
+    /affected by CVE-2026-1000/,
+  ],
+  ['a missing list of advisories', 'rm dist/advisories.tar.gz', /OpenSSL is not checked: cannot download/],
+  ['an empty list of advisories', ': > dist/advisories.tar.gz', /OpenSSL is not checked/],
+  ['an advisory in an unknown format', publishAdvisory({ from: '3.5.0' }), /OpenSSL is not checked/],
+  [
+    'a branch of OpenSSL that the advisories do not cover',
+    publishAdvisory({ version: '3.6.0', lessThan: '3.6.2' }),
+    /OpenSSL is not checked: .*branch/,
+  ],
+  ['an index without OpenSSL', 'sed -i s/openssl/other/g dist/index.json', /OpenSSL is not checked/],
   ['a different Node for arm64', lockNode({ content: 'hostile', arch: 'arm64' }), /arm64 differs/],
   [
     'an official download in place of the locked one',
@@ -95,8 +130,8 @@ for (const [name, change, message] of [
     assert.match(stderr, message);
   });
 
-test('--allow-outdated omits only the check for security releases', () => {
-  assert.equal(verify('echo [] > dist/index.json', '--allow-outdated').status, 0);
+test('--allow-outdated omits only the checks for security releases', () => {
+  assert.equal(verify('echo [] > dist/index.json; rm dist/advisories.tar.gz', '--allow-outdated').status, 0);
   assert.equal(verify(lockNode({ content: 'hostile' }), '--allow-outdated').status, 1);
 });
 

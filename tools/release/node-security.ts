@@ -1,7 +1,10 @@
 /**
  * Lists Node's security releases that are newer than the versions pinned in package.json. It reads the
- * changelog in the registry's newest Node package, or else in the installed one. `npm run verify` prints the
- * list, and so does running this file.
+ * changelog in the registry's newest Node package, or else in the installed one. It then lists the advisories
+ * that check-openssl.sh finds for the OpenSSL in those versions.
+ *
+ * `npm run verify` prints the report. So does running this file, which exits with 1 if a source could not be
+ * read.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,6 +14,15 @@ import { inRoot, main, run } from '../bootstrap/project.mjs';
 
 /** If the registry is slow or unreachable, give up early and use the installed changelog. */
 const FETCH_OPTIONS = ['--fetch-retries=0', '--fetch-timeout=20000', '--loglevel=error'];
+
+/** The exit codes with which check-openssl.sh has made its comparison. */
+const COMPARED = [0, 1];
+
+/** `isComplete` is false if a source could not be read. One of the lines then says so. */
+interface Report {
+  readonly lines: readonly string[];
+  readonly isComplete: boolean;
+}
 
 /** Maps the names of packages to versions. */
 type Versions = Readonly<Record<string, string>>;
@@ -89,9 +101,7 @@ const changelogOf = async (name: string, version: string) => {
   }
 };
 
-/** Returns the lines of the report. It never throws, so that a registry outage cannot block other work. */
-export const nodeSecurity = async () => {
-  const pins = pinsOf();
+const checkNode = async (pins: Versions): Promise<Report> => {
   const found = await Promise.all(
     Object.entries(pins).map(async ([name, pinned]) => ({
       name,
@@ -109,7 +119,28 @@ export const nodeSecurity = async () => {
   const lines = lackingLines(pins, available, securityReleases(text ?? installed.text));
   const offline = found.length === 0 || found.some(({ version }) => version === undefined);
   if (offline) lines.push(`known up to Node ${installed.version}: the registry did not answer`);
-  return lines.length === 0 ? ['the pinned Node has every security release'] : lines;
+  if (lines.length === 0) lines.push('the pinned Node has every security release of Node');
+  return { lines, isComplete: !offline };
 };
 
-if (import.meta.main) await main(async () => console.log((await nodeSecurity()).join('\n')));
+const checkOpenssl = (pins: Versions): Promise<Report> =>
+  run('bash', [inRoot('tools/release/check-openssl.sh'), ...Object.values(pins)], { capture: true }).then(
+    ({ code, output }) => ({ lines: output.trimEnd().split('\n'), isComplete: COMPARED.includes(code) }),
+    (error: Error) => ({ lines: [`OpenSSL is not checked: ${error.message}`], isComplete: false }),
+  );
+
+const checkAll = async (): Promise<Report> => {
+  const pins = pinsOf();
+  const [node, openssl] = await Promise.all([checkNode(pins), checkOpenssl(pins)]);
+  return { lines: [...node.lines, ...openssl.lines], isComplete: node.isComplete && openssl.isComplete };
+};
+
+/** Returns the lines of the report. It never throws, so that an outage cannot block other work. */
+export const nodeSecurity = async () => (await checkAll()).lines;
+
+if (import.meta.main)
+  await main(async () => {
+    const { lines, isComplete } = await checkAll();
+    console.log(lines.join('\n'));
+    if (!isComplete) process.exitCode = 1;
+  });

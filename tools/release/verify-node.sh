@@ -7,8 +7,9 @@
 #   1. Node's checksum file has a valid signature by a key in node-release-keys.txt.
 #   2. Node's official archive has the checksum that this file lists.
 #   3. The npm package has the hash in the lock file, and its only command is bin/node of that archive.
-#   4. Node's release index lists no later security release of the same major version. --allow-outdated
-#      omits this check, for builds that are not published.
+#   4. Node's release index lists no later security release of the same major version.
+#   5. check-openssl.sh accepts the OpenSSL in that Node.
+# --allow-outdated omits checks 4 and 5, for builds that are not published.
 #
 # It is a shell script so that the Node that is being verified does not run the verification.
 # The variables RELEASE_*_URL replace the download locations, for tests and mirrors.
@@ -103,3 +104,7 @@ while read -r package version integrity; do
   compare_with_official "$package" "$version"
   echo "$package has the official Node $version."
 done <<< "$locked"
+if [ "${1:-}" != --allow-outdated ]; then
+  mapfile -t versions < <(cut -d ' ' -f 2 <<< "$locked")
+  bash "$(dirname "$0")/check-openssl.sh" "${versions[@]}" || exit 1
+fi

@@ -92,7 +92,8 @@ await main(async () => {
     return;
   }
   // This is only a notice: a new upstream release must not break the build.
-  if (!options.failed) console.log(`Security releases of Node:\n  ${(await nodeSecurity()).join('\n  ')}`);
+  if (!options.failed)
+    console.log(`Security releases of Node and OpenSSL:\n  ${(await nodeSecurity()).join('\n  ')}`);
   if (note !== '') console.log(note);
   process.exitCode = (await runStages(stages, jobs, note)) ? 0 : 1;
 });
