@@ -67,13 +67,14 @@ function noticesIn(path: string): readonly string[] {
   return [`The package has no text of its licence. Its author is ${author?.name ?? author ?? 'not named'}.`];
 }
 
-/** Returns the licence texts, which must accompany the bundled code. */
+/** Returns the licence texts, which must accompany the bundled code, and the notices for outside data. */
 export const licenceNotices = (shipped: readonly Dependency[]) =>
   shipped
     .flatMap(({ path, name, version, license }) => [
       `===== ${name} ${version} (${license}) =====`,
       ...noticesIn(path),
     ])
+    .concat(readFileSync(inRoot('tools/release/data-notices.txt'), 'utf8'))
     .join('\n\n');
 
 const component = (type: 'application' | 'library', { name, version, license }: Component) => ({

@@ -1,8 +1,8 @@
 /**
  * The managed policies that every account has: copies of the most common AWS managed policies, as AWS
  * publishes them, and Lockholm's own policy for auditors. They are read-only and are not stored, and their
- * ARNs are accepted wherever a policy ARN is. test/vectors/README.md says what is known of the origin of
- * the copies.
+ * ARNs are accepted wherever a policy ARN is. tools/release/managed-policies.ts generates the copies from
+ * moto's.
  */
 import { AUDIT_POLICY_NAME } from '@lockholm/policy/own-actions';
 import data from './aws-managed-policies.json' with { type: 'json' };
