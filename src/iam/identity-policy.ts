@@ -1,6 +1,6 @@
 /**
- * Validates new identity-based policies. The order of checks and the messages are AWS's, as reported by IAM
- * clients.
+ * Validates new identity-based policies. The order of checks and the messages follow moto's imitation of IAM:
+ * see put-on-identity.json in test/vectors/README.md.
  */
 
 import { checkingPolicy, malformedPolicy } from '@lockholm/platform/auth/directory/errors';

@@ -145,6 +145,21 @@ test('the rotation of the primary key reaches its replicas, whatever their state
   await decrypts(THIRD, old);
 });
 
+// We have no response of AWS for these two requests.
+test('a single-Region key cannot be replicated, and a replica cannot be rotated on demand', async () => {
+  const code = 'UnsupportedOperationException';
+  const { Arn } = (await call(HOME, 'CreateKey', {})).KeyMetadata;
+  await assert.rejects(call(HOME, 'ReplicateKey', { KeyId: Arn, ReplicaRegion: OTHER }), {
+    code,
+    wireMessage: `${Arn} is not a multi-region key.`,
+  });
+  const replica = arnIn(OTHER, await replicated([OTHER]));
+  await assert.rejects(call(OTHER, 'RotateKeyOnDemand', { KeyId: replica }), {
+    code,
+    wireMessage: `${replica} is a multi-region replica key which is not valid for RotateKeyOnDemand.`,
+  });
+});
+
 test('another Region becomes the primary one, and rotates the keys from then on', async () => {
   const KeyId = await replicated([OTHER, THIRD]);
   await call(HOME, 'EnableKeyRotation', { KeyId, RotationPeriodInDays: 90 });

@@ -27,7 +27,7 @@ interface Recorded {
   /** null: the service sends none. Absent: the source does not give it. */
   readonly message?: string | null;
   readonly members?: unknown;
-  /** Each is `PROJECT: TEST`, or `unknown`. */
+  /** Each is `PROJECT: TEST`. */
   readonly sources: readonly string[];
 }
 

@@ -142,7 +142,7 @@ test('malformed policies are refused with a specific error', () => {
   assert.equal(groups.flatMap(({ rows }) => rows).length, 53);
 });
 
-test("a malformed managed policy is refused with IAM's message", () => {
+test('a malformed managed policy is refused with the expected message', () => {
   type Row = readonly [document: string, message: string | null];
   checkAll(vectors<Group<Row>[]>('put-on-identity'), 47, ([document, message]) => {
     try {
