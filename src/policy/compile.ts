@@ -254,10 +254,14 @@ export function compileCondition(
         : found.some((value) => matchesOne(value, found, evaluation));
     };
   }
+  // AWS documents that an empty string counts as an empty set for ForAllValues. For ForAnyValue, only older
+  // editions of the IAM user guide say so. A Deny therefore compares the string, so that a caller cannot
+  // escape the Deny by sending one.
+  const comparesEmptyString = quantifier === 'ForAnyValue' && effect === 'Deny';
   return (evaluation) => {
     const found: Found = valuesOfKey(key, evaluation) ?? [];
     // An empty set always satisfies ForAllValues and never ForAnyValue, even with IfExists.
-    if (found.every((value) => value === '')) return quantifier === 'ForAllValues';
+    if (!comparesEmptyString && found.every((value) => value === '')) return quantifier === 'ForAllValues';
     return quantifier === 'ForAllValues'
       ? found.every((value) => matchesOne(value, found, evaluation))
       : found.some((value) => matchesOne(value, found, evaluation));

@@ -117,6 +117,12 @@ test('an empty value counts as an empty set', () => {
   assert.equal(applies('Allow', 'ForAnyValue:StringLike', '*', ''), false);
 });
 
+test('an empty value does not escape a Deny with ForAnyValue', () => {
+  assert.equal(applies('Deny', 'ForAnyValue:StringNotEquals', 'x', ''), true);
+  assert.equal(applies('Deny', 'ForAnyValue:StringEquals', '', ''), true);
+  assert.equal(applies('Deny', 'ForAnyValue:StringEquals', 'x', ''), false);
+});
+
 test('a pattern that would spend the budget on backtracking is still decided', () => {
   const pattern = `*${'a'.repeat(2000)}b`;
   const value = 'a'.repeat(10_000);
