@@ -68,6 +68,10 @@ const soaks: NamedPrograms = {
     file: 'test/keys/hsm/simulation/soak.ts',
     about: 'simulates HSM clusters with 10,000 seeds: [--seeds N] [--first N]',
   },
+  policies: {
+    file: 'test/policy/comparison/soak.ts',
+    about: 'compares policy decisions with iam-simulate: [--cases N] [--seed N] [--without RULE] [--faults]',
+  },
   pkcs11: {
     file: 'test/cli/pkcs11-bridge/conformance.ts',
     about: 'runs a PKCS#11 conformance suite against a cluster and SoftHSM',
