@@ -5,6 +5,9 @@
  * An open session writes recovery points, takes a snapshot every day, and prunes what is past the retention.
  * It caches what the repository contains. After a failure the cache may be wrong, so continuous.ts opens a
  * new session.
+ *
+ * A *timeline* is one history of the database. A restore starts a new one, so a repository whose newest
+ * recovery point has another timeline was last written by the server that this one has replaced.
  */
 
 import { leaveOtherRepositories, listBackups, updateBackup, withPoint } from '../record.ts';
@@ -49,10 +52,10 @@ export interface BackupSession {
   /** Rejects if the repository cannot be written. */
   probe(): Promise<void>;
   /**
-   * Takes a snapshot if one is due, and prunes by retention. With `now`, only a new snapshot is kept. The
-   * writer MUST have written a recovery point.
+   * Takes a snapshot if one is due, and prunes by retention. With `prunesAll`, only a new snapshot is kept.
+   * The writer MUST have written a recovery point.
    */
-  maintain(writePoint: WritePoint, now: boolean, allowsIncomplete?: boolean): Promise<void>;
+  maintain(writePoint: WritePoint, prunesAll: boolean, allowsIncomplete?: boolean): Promise<void>;
   /** Whether content was skipped, and there is now space for it. */
   canCatchUp(): Promise<boolean>;
 }
@@ -81,6 +84,7 @@ export async function openSession(
     isSuccessor: head !== undefined && head.summary.timeline !== source.timeline(),
   };
   const reserve = new Reserve(repository);
+  // The writer calls `announce` before it writes a recovery point, so that the server records the point.
   const writer: RecoveryPointWriter = new RecoveryPointWriter({
     source,
     repository,
@@ -120,8 +124,8 @@ export async function openSession(
     needsSnapshot: () => needsSnapshotForLosses(maintenance),
     describe: () => ({ ...describeSession(maintenance), ...(gauge.current && { space: gauge.current }) }),
     probe: () => repository.probe(),
-    maintain: (writePoint, now, allowsIncomplete = false) =>
-      maintain(maintenance, writePoint, now, allowsIncomplete),
+    maintain: (writePoint, prunesAll, allowsIncomplete = false) =>
+      maintain(maintenance, writePoint, prunesAll, allowsIncomplete),
     canCatchUp: async () => writer.incomplete === 0 && canCatchUp(maintenance, false).catch(() => false),
   };
 }
@@ -166,7 +170,7 @@ function describeSession(parts: MaintenanceParts): BackupState {
 export async function freeFullRepository(
   parts: SessionParts,
   access: RepositoryAccess,
-  now: boolean,
+  prunesAll: boolean,
   allowsIncomplete: boolean,
 ): Promise<void> {
   const { source } = parts;
@@ -188,14 +192,14 @@ export async function freeFullRepository(
   });
   await freeSpace(
     { ...parts, id, pruner, writer, state, damage: new KnownDamage(source) },
-    now,
+    prunesAll,
     allowsIncomplete,
   );
 }
 
 /**
  * Returns a function that adds a point to the server's record of the repository `id`. It also marks that
- * repository as in use again, and at its first call marks all other repositories as left.
+ * repository as in use again, and at its first call marks all other repositories as no longer in use.
  */
 function pointRecorder(
   { source, path, days, bucket }: SessionParts,

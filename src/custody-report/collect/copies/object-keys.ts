@@ -11,6 +11,8 @@ import type { Question } from '../shared/question.ts';
  * data key. Rewrapping the object under another KMS key does not change its data key, so every party that
  * could read the object's old database row counts. If the earlier material is unknown, every party that can
  * read a copy now counts too.
+ *
+ * `earlier` lists the key material that the subject's objects were encrypted under before.
  */
 export function objectKeyFacts(
   { earlier = [] }: Question,
@@ -20,16 +22,18 @@ export function objectKeyFacts(
   }: { readonly backups: readonly KnownBackup[]; readonly accessPeriods: readonly AccessPeriod[] },
   facts: readonly Fact[],
 ): readonly Fact[] {
-  const parties = earlier.flatMap((each) => {
-    const hasCopyUnderUnknownKey = each.under === undefined && hasCopy(each, backups);
-    if (!hasCopyUnderUnknownKey && !each.isRewrapped) return [];
+  const parties = earlier.flatMap((material) => {
+    const hasCopyUnderUnknownKey = material.under === undefined && hasCopy(material, backups);
+    if (!hasCopyUnderUnknownKey && !material.isRewrapped) return [];
+    // The first period always counts, and a later one if it began while the old row was still stored.
     const periods = accessPeriods.filter(
-      ({ from }, index) => hasCopyUnderUnknownKey || index === 0 || from <= (each.lastStored ?? Infinity),
+      ({ from }, index) => hasCopyUnderUnknownKey || index === 0 || from <= (material.lastStored ?? Infinity),
     );
     const readers = [
       ...periods.flatMap(({ people }) => people.each('reader')),
       ...(hasCopyUnderUnknownKey ? factsOfKind(facts, 'reader') : []),
     ];
+    // `server.disks` lists the parties that could read the server's disks.
     return [
       ...periods.flatMap(({ partiesWithAccess, server }) => [...partiesWithAccess, ...server.disks]),
       ...readers.map(({ party }) => party),
