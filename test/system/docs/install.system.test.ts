@@ -10,6 +10,7 @@ import {
   chownSync,
   cpSync,
   existsSync,
+  globSync,
   linkSync,
   mkdirSync,
   mkdtempSync,
@@ -143,10 +144,11 @@ test('the bill of materials has every dependency and Node', () => {
   );
   // A package can be there in several versions.
   const listed = components.map(({ name, version }) => `${name}@${version}`);
-  for (const folder of [root, join(root, 'console')]) {
-    const { dependencies } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
+  for (const manifest of globSync('{.,console,src/*}/package.json', { cwd: root })) {
+    const { dependencies } = JSON.parse(readFileSync(join(root, manifest), 'utf8'));
+    // The bill lists third parties, and Lockholm's own packages are part of the product.
     for (const dependency of Object.entries(dependencies).map((entry) => entry.join('@')))
-      assert.ok(listed.includes(dependency), dependency);
+      assert.equal(listed.includes(dependency), !dependency.startsWith('@lockholm/'), dependency);
   }
   assert.ok(!components.some(({ name }) => name === 'typescript' || name === 'vite'));
   assert.deepEqual(
