@@ -9,21 +9,28 @@ import type { Job } from './plan.ts';
 const LONG_STAGES = ['two nodes'];
 
 const LONG_FILES = [
+  'test/audit-verifier/verify-log.system.test.ts',
+  'test/backup/bucket.system.test.ts',
+  'test/backup/damaged-content.system.test.ts',
+  'test/backup/nodes.system.test.ts',
+  'test/backup/volume-host.system.test.ts',
   'test/console/large-bucket.system.test.ts',
   'test/console/tour.system.test.ts',
+  'test/custody-aws/moto.system.test.ts',
+  'test/custody-report/real-options-hosts.system.test.ts',
   'test/custody-report/set-ups.system.test.ts',
-  'test/backup/bucket.system.test.ts',
-  'test/backup/volume-host.system.test.ts',
+  'test/operator/monitoring/alerts.system.test.ts',
   'test/platform/bucket/objects.system.test.ts',
   'test/system/clients/bun-and-cli-v2.system.test.ts',
+  'test/system/docs/hsm.system.test.ts',
   'test/system/docs/install.system.test.ts',
   'test/system/docs/new-service.system.test.ts',
   'test/system/docs/recipes.system.test.ts',
   'test/system/events/events.system.test.ts',
+  'test/system/examples/memory.system.test.ts',
   'test/system/examples/terraform.system.test.ts',
   'test/system/fixtures/0.7.0.system.test.ts',
   'test/tools/cluster/command.system.test.ts',
-  'test/audit-verifier/verify-log.system.test.ts',
 ];
 
 export const isLong = ({ stage, name }: Job): boolean =>
