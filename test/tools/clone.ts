@@ -11,7 +11,7 @@ const tools = join(import.meta.dirname, '..', '..', 'tools');
 
 /**
  * Stands in for `npm ci`: notes that it was called, and installs the Node that runs these tests. Like npm 10,
- * it removes the link to that Node. If the clone has a file `old-node`, `ci` leaves out the bundler's binding.
+ * it removes the link to that Node. If the clone has a file `old-node`, `ci` omits the bundler's binding.
  */
 const npmScript = `
 import { appendFileSync, existsSync, mkdirSync, rmSync, symlinkSync } from 'node:fs';
