@@ -64,7 +64,7 @@ export const cloudHsmService = defineService({
   operatorOperations,
 });
 
-// What other packages may use.
+// Other packages may use these exports.
 export { type BackupRecord, hsmBackupTable, PENDING_DAYS, remoteCopiesOf } from './backup.ts';
 export { describeCluster } from './cluster/describe.ts';
 export { weakenQuorum } from './cluster/quorum.ts';

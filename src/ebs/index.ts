@@ -83,7 +83,7 @@ export const ec2Service = defineService({
   operatorOperations: () => [],
 });
 
-// What other packages may use.
+// Other packages may use these exports.
 
 export type { Attachments } from './attachments.ts';
 export { scheduleFor, scheduleRemoval, Undo } from './cleanup.ts';

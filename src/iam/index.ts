@@ -73,7 +73,7 @@ export const iamService = defineService({
   operatorOperations: () => [],
 });
 
-// What other packages may use.
+// Other packages may use these exports.
 
 export { globalTagKey } from './conditions.ts';
 export { iamTarget } from './operation.ts';

@@ -78,7 +78,7 @@ const reinstall = async (selection, wanted) => {
 const install = async (command, selection, wanted) => {
   const started = Date.now();
   await changeModules([...command, selection]);
-  // npm leaves out the native packages that need a newer Node than its own. It now runs on the pinned Node.
+  // npm leaves out the native packages that need a newer Node than its own. This run uses the pinned Node.
   if (lacksBundlerBinding()) await changeModules([...ADD_MISSING, selection]);
   writeStamp(stamp, wanted);
   console.log(`Installed in ${((Date.now() - started) / 1000).toFixed(1)} s.`);

@@ -28,7 +28,7 @@ import type { BatchRange, BatchSource, JournalStore, NewBlock } from './store.ts
 /** A block ends at this size. With one more event of the largest size, it stays below BLOCK_MAX. */
 const BLOCK_BYTES = MIB / 2;
 
-/** What every operation on the journal needs: its storage, and the means to compute and verify MACs. */
+/** The storage of the journal, and the means to compute and verify MACs. Every operation needs both. */
 export interface LogParts<Store = JournalStore> {
   readonly store: Store;
   readonly authenticator: LogAuthenticator;

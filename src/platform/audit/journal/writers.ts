@@ -110,7 +110,7 @@ export class WriterStates {
     const state = known ?? NEW_WRITER;
     const awaited = new Set(state.open);
     if (batch.number >= state.next) {
-      // Of the batches that the writer lists as in flight, these have not arrived yet.
+      // The writer lists these batches as in flight, and they have not arrived yet.
       const open = batch.open.filter((number) => number >= state.next || awaited.has(number));
       // The others have arrived, and so should every batch that the writer counts as acknowledged.
       const expected = batch.stored + batch.open.length - open.length;
