@@ -41,7 +41,9 @@ export const lockNode = ({
  */
 export function publishAdvisory(...ranges: readonly object[]): string {
   const cna = {
-    affected: [{ versions: ranges.map((range) => ({ status: 'affected', ...range })) }],
+    affected: [
+      { defaultStatus: 'unaffected', versions: ranges.map((range) => ({ status: 'affected', ...range })) },
+    ],
     datePublic: '2026-12-01T00:00:00.000Z',
     metrics: [{ other: { content: { text: 'Low' } } }],
   };

@@ -41,7 +41,17 @@ test('a package with the official Node passes', () => {
 /** The locked Node has OpenSSL 3.5.9, and the newest release of its major version has 3.5.10. */
 const FIXED_IN_NODE = publishAdvisory({ version: '3.5.0', lessThan: '3.5.10' });
 const NOT_FIXED_IN_NODE = publishAdvisory({ version: '3.5.0', lessThan: '3.5.11' });
-const DISCLOSE = 'echo "See CVE-2026-1000." > SECURITY.md';
+const DISCLOSE = 'echo "- CVE-2026-1000: its effect." > SECURITY.md';
+
+/** Adds a second advisory, which a jq filter makes from the harmless one in `dist`. */
+const addAdvisory = (filter: string) => `
+  tar -xzf dist/advisories.tar.gz
+  jq '${filter}' metadata/secjson/CVE-2026-1000.json > metadata/secjson/CVE-2026-1001.json
+  tar -czf dist/advisories.tar.gz metadata`;
+const PRODUCT = '.containers.cna.affected[0]';
+const addRange = (range: object) =>
+  addAdvisory(`${PRODUCT}.versions = [${JSON.stringify({ status: 'affected', ...range })}]`);
+const UNREADABLE = /OpenSSL is not checked: cannot interpret the affected versions of CVE/;
 
 test('an advisory that no release of Node fixes passes if SECURITY.md names it, and is printed', () => {
   const { status, stdout, stderr } = verify(`${NOT_FIXED_IN_NODE}; ${DISCLOSE}`);
@@ -100,6 +110,34 @@ for (const [name, change, message] of [
     publishAdvisory({ version: '3.5.0', lessThanOrEqual: '3.5.9' }),
     /affected by CVE-2026-1000/,
   ],
+  [
+    'an advisory that SECURITY.md mentions but does not list',
+    `${NOT_FIXED_IN_NODE}; echo "We have fixed CVE-2026-1000." > SECURITY.md`,
+    /No release of Node has the fix yet\. Wait/,
+  ],
+  [
+    'a list of advisories that lacks an accepted one',
+    'echo "- CVE-2026-2000: its effect." > SECURITY.md',
+    /OpenSSL is not checked: .*lacks CVE-2026-2000/,
+  ],
+  [
+    'an advisory whose range begins at its fix',
+    addRange({ version: '3.5.10', lessThan: '3.5.10' }),
+    /Update Node/,
+  ],
+  ['an advisory with a wildcard in its limit', addRange({ version: '3.5.0', lessThan: '3.5.*' }), UNREADABLE],
+  ['an advisory for a whole branch', addRange({ version: '3.5' }), UNREADABLE],
+  ['an advisory with an unknown status', addRange({ version: '3.5.9', status: 'unknown' }), UNREADABLE],
+  [
+    'an advisory whose status changes within a range',
+    addAdvisory(
+      `${PRODUCT}.versions += [{version: "3.5.9", lessThan: "*", status: "unaffected", changes: [{at: "3.5.9", status: "affected"}]}]`,
+    ),
+    UNREADABLE,
+  ],
+  ['an advisory that applies by default', addAdvisory(`${PRODUCT}.defaultStatus = "affected"`), UNREADABLE],
+  ['an advisory without versions', addAdvisory(`${PRODUCT}.versions = []`), UNREADABLE],
+  ['an empty advisory', addAdvisory('empty'), /OpenSSL is not checked/],
   ['a missing list of advisories', 'rm dist/advisories.tar.gz', /OpenSSL is not checked: cannot download/],
   ['an empty list of advisories', ': > dist/advisories.tar.gz', /OpenSSL is not checked/],
   ['an advisory in an unknown format', publishAdvisory({ from: '3.5.0' }), /OpenSSL is not checked/],

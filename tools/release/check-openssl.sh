@@ -5,7 +5,8 @@
 # The version of OpenSSL is the member `openssl` in Node's release index. The advisories are the CVE records
 # (CVE JSON 5) in the folder secjson/ of OpenSSL's repository release-metadata, from which OpenSSL generates
 # its page of vulnerabilities. The exit code is:
-#   0  No advisory applies, or no release of Node has the fix yet and SECURITY.md names the advisory.
+#   0  No advisory applies, or no release of Node has the fix yet and SECURITY.md accepts the advisory
+#      with a line that begins with "- CVE-ID:".
 #   1  Another advisory applies.
 #   2  The comparison could not be made.
 #
@@ -32,7 +33,21 @@ download() {
 query() {
   jq --raw-output --arg node "$node" --arg openssl "$openssl" --slurpfile index "$work/index.json" '
     def numbers: [scan("[0-9]+") | tonumber];
-    def ranges: .containers.cna.affected[].versions[] | select(.status == "affected");
+    # A range that begins at its own fix is a typing error, as in CVE-2023-2650. It stands for the branch.
+    def ranges:
+      .containers.cna.affected[].versions[] | select(.status == "affected")
+      | if .version == .lessThan then .version |= sub("[0-9]+$"; "0") else . end;
+    # CVE records can also have wildcards, defaults and changes of status, which `covers` would read as "not
+    # affected". So each range must be plain, unless it has only versions from before OpenSSL 3.
+    def is_plain:
+      def is_release: test("^[0-9]+[.][0-9]+[.][0-9]+$");
+      (.lessThan // .lessThanOrEqual // .version) as $limit
+      | all(.version, $limit; test("^(fips-)?[01][.][0-9a-z.-]+$"))
+        or ((.status | IN("affected", "unaffected")) and .changes == null and (.version | is_release)
+          and ($limit == "*" or (($limit | is_release) and (.version | numbers) <= ($limit | numbers))));
+    def is_understood:
+      any(ranges; true)
+      and all(.containers.cna.affected[]; .defaultStatus == "unaffected" and all(.versions[]; is_plain));
     # A limit of "*" has no numbers, and means that no version has the fix.
     def covers($version):
       (.version | numbers) as $first | (.lessThan // .lessThanOrEqual // .version | numbers) as $limit
@@ -46,7 +61,9 @@ query() {
 
 # Prints the advisories that apply to $openssl, and sets $status to 1 if one of them must stop a release.
 report() {
-  local found newest id severity fixed_in fixed_node problem
+  local unclear found newest id severity fixed_in fixed_node problem
+  unclear=$(query 'map(select(is_understood | not) | .cveMetadata.cveId // "a record") | join(", ")')
+  [ -z "$unclear" ] || not_checked "cannot interpret the affected versions of $unclear."
   [ "$(query 'any(.[] | ranges; (.version | numbers)[:2] == ($openssl | numbers)[:2])')" = true ] ||
     not_checked "the advisories do not cover the branch of OpenSSL $openssl."
   found=$(query '
@@ -67,7 +84,7 @@ report() {
     if [ -n "$fixed_node" ]; then
       echo "$problem Update Node to ${fixed_node#v} or later." >&2
       status=1
-    elif grep -qswF "$id" SECURITY.md; then
+    elif grep -qs "^- $id:" SECURITY.md; then
       echo "$problem No release of Node has the fix yet, and SECURITY.md names the advisory."
     else
       echo "$problem No release of Node has the fix yet. Wait for one, or describe the advisory in" \
@@ -84,6 +101,13 @@ mkdir "$work/metadata"
 tar -xzf "$work/advisories.tar.gz" --strip-components 1 -C "$work/metadata" &&
   jq --slurp . "$work"/metadata/secjson/CVE-*.json > "$work/advisories.json" ||
   not_checked "$advisories has no readable advisories."
+for record in "$work"/metadata/secjson/CVE-*.json; do
+  [ -s "$record" ] || not_checked "the advisory ${record##*/} is empty."
+done
+for id in $(grep -soE '^- CVE-[0-9-]+:' SECURITY.md | grep -oE 'CVE-[0-9-]+' || true); do
+  [ -f "$work/metadata/secjson/$id.json" ] ||
+    not_checked "$advisories lacks $id, which SECURITY.md lists, so it may be outdated."
+done
 status=0
 for node in $(printf '%s\n' "$@" | sort --unique); do
   openssl=$(jq --raw-output --arg node "v$node" '.[] | select(.version == $node) | .openssl // ""' \
