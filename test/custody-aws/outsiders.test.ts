@@ -115,6 +115,32 @@ for (const [name, [Statement, expected]] of Object.entries(cases))
   test(`the external principals of a policy: ${name}`, () =>
     assert.deepEqual(find(JSON.stringify({ Statement })), expected));
 
+// On AWS, a negated operator or NotResource matches a variable without a value. In Lockholm's evaluator, such
+// an Allow does not apply, so the report must not rely on that evaluator's result.
+test('an Allow that negates a policy variable is reported, although the variable may have no value', () => {
+  const team = `\${aws:PrincipalTag/team}`;
+  const negations = [
+    { Resource: undefined, NotResource: `arn:aws:s3:::b/${team}*` },
+    when('StringNotEquals', 'aws:ResourceTag/team', team),
+    when('ForAnyValue:StringNotLike', 'aws:TagKeys', team),
+    // The report supplies values for the following keys.
+    when('StringNotEqualsIgnoreCase', 's3:authType', team),
+    when('StringNotEquals', 'aws:PrincipalAccount', [OWN, team]),
+    when('StringNotEquals', 'aws:ResourceOrgID', `\${aws:PrincipalOrgID}`),
+    when('StringNotLike', 'aws:PrincipalArn', `arn:aws:iam::${OWN}:role/${team}`),
+    when('ArnNotLike', 'aws:PrincipalArn', `arn:aws:iam::${OTHER}:${team}*`),
+  ];
+  for (const negation of negations)
+    for (const [AWS, expected] of [
+      ['*', 'everybody'],
+      [OTHER, other],
+    ]) {
+      const Statement = allow({ Principal: { AWS }, ...negation });
+      const text = JSON.stringify({ Version: '2012-10-17', Statement });
+      assert.equal(policyOpenings(scope, text, guarded)[0]?.to, expected, text);
+    }
+});
+
 test('a policy that does not parse may let everybody in', () => {
   for (const text of ['{', '[]', '{"Version":"2012-10-17"}']) assert.deepEqual(find(text), ['everybody?']);
 });
