@@ -1,7 +1,7 @@
 /**
  * Checks a browser form upload against its signed POST policy, which limits the form's fields and the size of
- * its file. Source: S3 API reference, "Creating a POST policy". The error messages are S3's, as other
- * projects report them.
+ * its file. Source: S3 API reference, "Creating a POST policy". test/vectors/README.md gives the sources of
+ * the error messages.
  */
 import { accessDenied, invalidPolicyDocument } from '../errors.ts';
 
