@@ -57,9 +57,14 @@ test('each AWS managed policy is that of 0.7.0, or the one that the newest relea
   );
 });
 
-test('no AWS managed policy of 0.7.0 is removed, because its Deny statements would stop applying', () => {
+test('no AWS managed policy is removed, because its Deny statements would stop applying', () => {
+  const announced = notes.flatMap(
+    (line) => /^- The AWS managed policy `(.+?)` is now /.exec(line)?.[1] ?? [],
+  );
   assert.deepEqual(
-    Object.keys(FIRST_RELEASE).filter((name) => !policies.some((policy) => policy.name === name)),
+    [...Object.keys(FIRST_RELEASE), ...announced].filter(
+      (name) => !policies.some((policy) => policy.name === name),
+    ),
     [],
   );
 });
