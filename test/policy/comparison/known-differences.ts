@@ -9,7 +9,7 @@
  * A source that begins with "Not settled" leaves the case open. Such a rule restates our own reading.
  */
 import { isIP } from 'node:net';
-import type { Condition } from '../../../src/policy/document.ts';
+import type { Condition, Values } from '../../../src/policy/document.ts';
 import {
   type Caller,
   type Case,
@@ -77,12 +77,18 @@ const listedNames = (listed: readonly string[], { name, source, account }: Calle
   ...(account === undefined ? [] : [listed.includes(account) || listed.includes(rootOf(account))]),
 ];
 
-/** Whether a statement grants access to the caller itself, and not to its role or account. */
-function isDirectGrant({ effect, principal }: Statement, caller: Caller): boolean {
-  if (effect !== 'Allow' || principal === undefined) return false;
-  const { not, values } = principal;
-  if (values.includes('*')) return !not;
-  return not ? !listedNames(values, caller).includes(true) : values.includes(caller.name);
+/** Whether Principal or NotPrincipal matches the caller without naming it, its role or its account. */
+const matchesUnnamed = ({ not, values }: Values, caller: Caller): boolean =>
+  values.includes('*') ? !not : not && !listedNames(values, caller).includes(true);
+
+/** Within one account, copies each Allow with a selected principal into the session policy. */
+function withGrantsInSession(each: Case, isSelected: (principal: Values, caller: Caller) => boolean): Case {
+  const { caller, session, resourcePolicy, resourceAccount } = each;
+  if (session === undefined || caller.account !== resourceAccount) return each;
+  const grants = (resourcePolicy?.statements ?? [])
+    .filter(({ effect, principal }) => effect === 'Allow' && principal && isSelected(principal, caller))
+    .map((grant) => ({ ...grant, principal: undefined, resource: grant.resource ?? EVERYTHING }));
+  return { ...each, session: { ...session, statements: [...session.statements, ...grants] } };
 }
 
 /** The rules apply in this order, so those that copy statements come last. */
@@ -233,14 +239,15 @@ export const rules: readonly Rule[] = [
     source:
       'IAM user guide, "Policy evaluation logic": within an account, permissions that a resource policy grants ' +
       'directly to a session are not limited by an implicit deny in a session policy.',
-    restate(each) {
-      const { caller, session, resourcePolicy, resourceAccount } = each;
-      if (session === undefined || caller.account !== resourceAccount) return each;
-      const grants = (resourcePolicy?.statements ?? [])
-        .filter((statement) => isDirectGrant(statement, caller))
-        .map((grant) => ({ ...grant, principal: undefined, resource: grant.resource ?? EVERYTHING }));
-      return { ...each, session: { ...session, statements: [...session.statements, ...grants] } };
-    },
+    restate: (each) =>
+      withGrantsInSession(each, ({ not, values }, { name }) => !not && values.includes(name)),
+  },
+  {
+    name: 'grant-to-everybody',
+    source:
+      'Not settled. IAM user guide, "Policy evaluation logic": a session policy does not limit a grant to "*" ' +
+      'with a condition on aws:PrincipalArn. We treat every Allow for "*" or with NotPrincipal that way.',
+    restate: (each) => withGrantsInSession(each, matchesUnnamed),
   },
   {
     name: 'root-user',
