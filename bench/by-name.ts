@@ -25,7 +25,7 @@ const benchmarks: NamedPrograms = {
   restore: { file: 'bench/restore.ts', about: 'restoring a million calls' },
   retrieve: { file: 'bench/retrieve.ts', about: 'getting one object among a million back from the backup' },
   scrub: { file: 'bench/scrub.ts', about: 'the cost of the scrub on a busy server' },
-  speed: { file: 'bench/speed.ts', about: 'the table and the chart of the README' },
+  speed: { file: 'bench/speed.ts', about: 'the chart of the README' },
   start: { file: 'bench/start.ts', about: 'a start after a stop and after a kill' },
   upgrade: { file: 'bench/upgrade.ts', about: 'the pause of an upgrade, with a million objects' },
   verify: { file: 'bench/verify.ts', about: 'verifying a long audit log' },

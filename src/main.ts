@@ -315,8 +315,10 @@ export async function programFor(words: readonly string[]): Promise<Command> {
   if (layout !== undefined) program.configureHelp(layout.helpLayout);
   await registerCommands(program, commands, words, layout?.HEADINGS);
   if (!isServe) (await import('@lockholm/cli/program/operator-commands')).markOperatorCommands(program);
-  if (words.some((word) => ['help', '-h', '--help', '--help-all'].includes(word)))
-    (await import('@lockholm/cli/program/add-examples')).addExamples(program);
+  const asksForHelp = words.some((word) => ['help', '-h', '--help', '--help-all'].includes(word));
+  // A group also prints its help if it is given no subcommand.
+  if (asksForHelp || !isServe) (await import('@lockholm/cli/program/previews')).labelPreviews(program);
+  if (asksForHelp) (await import('@lockholm/cli/program/add-examples')).addExamples(program);
   if (!isServe) await (await import('@lockholm/cli/program/guesses')).addGuessHint(program, words);
   return program;
 }

@@ -1,86 +1,105 @@
 /**
- * Draws the results of the speed benchmark as a bar chart in SVG: a row per workload, a column per metric.
+ * Draws the results of the speed benchmark as a chart in SVG. Each workload has a row, with Lockholm's
+ * figures and a bar for each other server that shows how much faster or slower Lockholm is.
  */
 import {
-  cpuTime,
-  describeMachine,
+  type Comparison,
+  compare,
+  comparisonsOf,
   formatFigure,
   type Metric,
   medianOf,
-  PRODUCTION,
   p99Latency,
   type Results,
   type Series,
-  seriesByWorkload,
   throughput,
-  WITHOUT_BACKUP,
 } from './results.ts';
 
-const METRICS = [throughput, p99Latency, cpuTime];
+const WIDTH = 840;
 const MARGIN = 16;
-const LABEL_WIDTH = 216;
-const COLUMN_WIDTH = 196;
-const LONGEST_BAR = 132;
-const LINE_HEIGHT = 17;
-const HEADER_HEIGHT = 52;
-const WIDTH = 2 * MARGIN + LABEL_WIDTH + METRICS.length * COLUMN_WIDTH;
+const LINE_HEIGHT = 20;
+/** Lockholm's own figures, each with the right edge of its column. */
+const FIGURES: readonly (readonly [Metric, number])[] = [
+  [throughput, 330],
+  [p99Latency, 435],
+];
+const LONGEST_BAR = 80;
+/** Returns the position from which the bars of a peer's column start. */
+const axisX = (column: number): number => 542 + column * 195;
 
+const FASTER = 'fill="#0b5cad"';
+const SLOWER = 'fill="#bc5a10"';
 const MUTED = 'fill="#59636e"';
 const BOLD = 'font-weight="bold"';
-const COLORS: Readonly<Record<string, string>> = { [PRODUCTION]: '#0b5cad', [WITHOUT_BACKUP]: '#7fb2e5' };
-const PEER_COLOR = '#a8afb7';
+const RIGHT = 'text-anchor="end"';
 
-const columnX = (column: number): number => MARGIN + LABEL_WIDTH + column * COLUMN_WIDTH;
+const text = (x: number, y: number, content: string, ...attributes: string[]): string =>
+  `<text ${[`x="${x}" y="${y}"`, ...attributes].join(' ')}>${content.replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</text>`;
 
-const text = (x: number, y: number, content: string, attributes = ''): string =>
-  `<text x="${x}" y="${y}"${attributes && ` ${attributes}`}>${content.replaceAll('&', '&amp;').replaceAll('<', '&lt;')}</text>`;
+/** Returns the higher throughput of the two servers divided by the lower one. */
+const factorOf = ({ ratio }: { readonly ratio: number }): number => Math.max(ratio, 1 / ratio);
 
-/** Draws one bar per server, on a linear scale from zero. The best figure is bold. */
-function drawBars(metric: Metric, all: readonly Series[], x: number, top: number): string[] {
-  const values = all.map((series) => medianOf(metric, series));
-  const best = formatFigure(metric.isHigherBetter ? Math.max(...values) : Math.min(...values));
-  return all.flatMap((series, index) => {
-    const value = medianOf(metric, series);
-    const figure = formatFigure(value);
-    const width = Math.max(1, Math.round((LONGEST_BAR * value) / Math.max(...values)));
-    const y = top + (index + 1) * LINE_HEIGHT;
-    return [
-      ...(index === 0 ? [text(x, top, metric.unitOf(series[0]), MUTED)] : []),
-      `<rect x="${x}" y="${y - 10}" width="${width}" height="12" fill="${COLORS[series[0].server] ?? PEER_COLOR}"/>`,
-      text(x + width + 5, y, figure, figure === best ? BOLD : ''),
-    ];
-  });
+/**
+ * Draws a bar to the right of `x` if Lockholm is faster, and to the left if it is slower. The scale is
+ * logarithmic, and ends at the factor `largest`.
+ */
+function drawBar(ours: Series, peer: Series, x: number, y: number, largest: number): string[] {
+  const axis = `<path d="M${x},${y - 14}v${LINE_HEIGHT}" stroke="#818b98"/>`;
+  const result = compare(throughput, ours, peer);
+  if (result.isLevel) return [axis, text(x + 6, y, 'level', MUTED)];
+  const factor = factorOf(result);
+  const width = Math.round((LONGEST_BAR * Math.log(factor)) / Math.log(largest));
+  const bar = (left: number, fill: string) =>
+    `<rect x="${left}" y="${y - 10}" width="${width}" height="12" ${fill}/>`;
+  return result.ratio > 1
+    ? [axis, bar(x, FASTER), text(x - 6, y, `${formatFigure(factor)}× faster`, FASTER, RIGHT)]
+    : [axis, bar(x - width, SLOWER), text(x + 6, y, `${formatFigure(factor)}× slower`, SLOWER)];
 }
 
-const drawWorkload = (workload: string, all: readonly Series[], top: number): string[] => [
-  `<path d="M${MARGIN},${top - LINE_HEIGHT}H${WIDTH - MARGIN}" stroke="#d1d9e0"/>`,
-  text(MARGIN, top, workload, BOLD),
-  ...all.map(([{ server }], index) => text(MARGIN, top + (index + 1) * LINE_HEIGHT, server)),
-  ...METRICS.flatMap((metric, column) => drawBars(metric, all, columnX(column), top)),
+const drawHeader = ({ peers }: Comparison, y: number): string[] => [
+  text(MARGIN, y, 'Lockholm', BOLD),
+  ...FIGURES.map(([{ title }, x]) => text(x, y, title, BOLD, RIGHT)),
+  ...peers.map(([{ server }], column) =>
+    text(axisX(column), y, `against ${server}`, BOLD, 'text-anchor="middle"'),
+  ),
+  `<path d="M${MARGIN},${y + 6}H${WIDTH - MARGIN}" stroke="#d1d9e0"/>`,
+];
+
+const drawRow = ({ workload, ours, peers }: Comparison, y: number, largest: number): string[] => [
+  text(MARGIN, y, workload),
+  ...FIGURES.map(([metric, x]) =>
+    text(x, y, `${formatFigure(medianOf(metric, ours))} ${metric.unitOf(ours[0])}`, RIGHT),
+  ),
+  ...peers.flatMap((peer, column) => drawBar(ours, peer, axisX(column), y, largest)),
 ];
 
 /** The chart has its own white background, so that it is readable on light and on dark pages. */
 export function renderChart(results: Results): string {
-  const elements = METRICS.flatMap(({ title, isHigherBetter }, column) => [
-    text(columnX(column), 26, title, `${BOLD} font-size="14"`),
-    text(columnX(column), 42, `${isHigherBetter ? 'higher' : 'lower'} is better`, MUTED),
-  ]);
-  let y = HEADER_HEIGHT + LINE_HEIGHT;
-  for (const [workload, all] of seriesByWorkload(results)) {
-    elements.push(...drawWorkload(workload, all, y));
-    y += (all.length + 1) * LINE_HEIGHT + 10;
+  const rows = comparisonsOf(results);
+  const largest = Math.max(
+    ...rows.flatMap(({ ours, peers }) => peers.map((peer) => factorOf(compare(throughput, ours, peer)))),
+  );
+  const elements: string[] = [];
+  let y = MARGIN + 10;
+  for (const group of Map.groupBy(rows, ({ peers }) => peers.map(([{ server }]) => server).join()).values()) {
+    for (const [index, row] of group.entries()) {
+      if (index === 0) elements.push(...drawHeader(row, y));
+      y += LINE_HEIGHT;
+      elements.push(...drawRow(row, y, largest));
+    }
+    y += LINE_HEIGHT + 12;
   }
   const notes = [
-    'Lockholm runs with TLS, SSE-KMS and a continuous backup. The other servers have no backup.',
-    `Medians of ${results.runs} runs. The best figure of each group is bold, and each group has its own scale.`,
-    `${describeMachine(results)}.`,
+    'The bars compare throughput on a logarithmic scale. “Level” means that neither server was clearly faster in every run.',
+    `Medians of ${results.runs} runs, on ${results.machine.cores} cores shared with the load generator. Vault and local-kms ran without TLS.`,
   ];
-  elements.push(...notes.map((note, index) => text(MARGIN, y + 4 + index * LINE_HEIGHT, note, MUTED)));
+  const height = y + notes.length * LINE_HEIGHT - 6;
   return [
-    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${y + notes.length * LINE_HEIGHT + 4}" font-family="sans-serif" font-size="12" fill="#1f2328">`,
-    '<title>Throughput, latency and CPU time of Lockholm and other servers</title>',
+    `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${WIDTH} ${height}" font-family="sans-serif" font-size="13" fill="#1f2328">`,
+    '<title>Throughput and latency of Lockholm, and its throughput relative to other servers</title>',
     '<rect width="100%" height="100%" rx="6" fill="#fff"/>',
     ...elements,
+    ...notes.map((note, index) => text(MARGIN, y + index * LINE_HEIGHT, note, MUTED, 'font-size="12"')),
     '</svg>\n',
   ].join('\n');
 }

@@ -1,4 +1,5 @@
 /** The saved results of the speed benchmark, and the figures that are derived from them. */
+import { assertDefined } from '../../src/base/ids.ts';
 import { median, type Report } from '../harness/results.ts';
 
 export const PRODUCTION = 'Lockholm';
@@ -33,7 +34,6 @@ export interface Results {
 
 export interface Metric {
   readonly title: string;
-  readonly isHigherBetter: boolean;
   unitOf(sample: Sample): string;
   measure(sample: Sample): number;
 }
@@ -42,7 +42,6 @@ const amountOf = ({ mib, requests }: Sample): number => mib ?? requests;
 
 export const throughput: Metric = {
   title: 'Throughput',
-  isHigherBetter: true,
   unitOf: ({ mib }) => (mib === undefined ? 'requests/s' : 'MiB/s'),
   measure: (sample) => amountOf(sample) / sample.seconds,
 };
@@ -56,7 +55,6 @@ export const backedUpThroughput: Metric = {
 
 export const medianLatency: Metric = {
   title: 'Median latency',
-  isHigherBetter: false,
   unitOf: () => 'ms',
   measure: ({ p50Ms }) => p50Ms,
 };
@@ -65,7 +63,6 @@ export const p99Latency: Metric = { ...medianLatency, title: 'p99 latency', meas
 
 export const cpuTime: Metric = {
   title: 'CPU time',
-  isHigherBetter: false,
   unitOf: ({ mib }) => (mib === undefined ? 'µs per request' : 'ms per MiB'),
   measure: ({ cpuSeconds, mib, requests }) =>
     mib === undefined ? (1e6 * cpuSeconds) / requests : (1e3 * cpuSeconds) / mib,
@@ -88,6 +85,36 @@ export const medianOf = (metric: Metric, series: Series): number => median(serie
 /** Formats a figure with two significant digits, because runs differ in the second one. */
 export const formatFigure = (value: number): string =>
   value.toLocaleString('en-US', { minimumSignificantDigits: 2, maximumSignificantDigits: 2 });
+
+/** One workload on Lockholm's production configuration, and on the other servers. */
+export interface Comparison {
+  readonly workload: string;
+  readonly ours: Series;
+  readonly peers: readonly Series[];
+}
+
+export const comparisonsOf = (results: Results): Comparison[] =>
+  seriesByWorkload(results).flatMap(([workload, all]) => {
+    const ours = all.find(([{ server }]) => server === PRODUCTION);
+    return ours ? { workload, ours, peers: all.filter(([{ server }]) => !isLockholm(server)) } : [];
+  });
+
+/**
+ * Divides our figure by a peer's in each run. Returns the median of those ratios, and their formatted range.
+ * The two servers are level if that range includes 1.
+ */
+export function compare({ measure }: Metric, ours: Series, peer: Series) {
+  const ratios = ours.map(
+    (sample, run) => measure(sample) / measure(assertDefined(peer[run], 'the paired sample')),
+  );
+  const lowest = formatFigure(Math.min(...ratios));
+  const highest = formatFigure(Math.max(...ratios));
+  return {
+    ratio: median(ratios),
+    range: `${lowest}–${highest}`,
+    isLevel: Number(lowest) <= 1 && Number(highest) >= 1,
+  };
+}
 
 export const describeMachine = ({ machine: { cpu, cores, system, node } }: Results): string =>
   `${cpu}, ${cores} cores shared with the load generator, ${system}, Node.js ${node}`;

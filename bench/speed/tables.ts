@@ -1,18 +1,16 @@
 /** Formats the results of the speed benchmark as Markdown tables. */
 import { readFileSync } from 'node:fs';
-import { assertDefined } from '../../src/base/ids.ts';
 import { projectPath } from '../harness/paths.ts';
-import { median } from '../harness/results.ts';
 import {
   backedUpThroughput,
+  compare,
+  comparisonsOf,
   cpuTime,
   describeMachine,
   formatFigure,
-  isLockholm,
   type Metric,
   medianLatency,
   medianOf,
-  PRODUCTION,
   p99Latency,
   type Results,
   type Series,
@@ -34,34 +32,20 @@ function rangeCell(metric: Metric, series: Series): string {
   return `${[...ends].join('–')} ${metric.unitOf(series[0])}`;
 }
 
-/**
- * Formats our CPU time divided by a peer's: the median of the runs' ratios, and their range. The two are
- * called level if the range, as it is printed, includes 1.
- */
+/** Formats our CPU time divided by a peer's, with the range of the runs. */
 export function ratioCell(ours: Series, peer: Series): string {
-  const ratios = ours.map(
-    (sample, run) => cpuTime.measure(sample) / cpuTime.measure(assertDefined(peer[run], 'the paired sample')),
-  );
-  const lowest = formatFigure(Math.min(...ratios));
-  const highest = formatFigure(Math.max(...ratios));
-  const isLevel = Number(lowest) <= 1 && Number(highest) >= 1;
-  const verdict = isLevel ? 'level with' : `${formatFigure(median(ratios))} ×`;
-  return `${verdict} ${peer[0].server} (${lowest}–${highest})`;
+  const { ratio, range, isLevel } = compare(cpuTime, ours, peer);
+  return `${isLevel ? 'level with' : `${formatFigure(ratio)} ×`} ${peer[0].server} (${range})`;
 }
 
-/**
- * The README's table: the medians of the production configuration, and its CPU time relative to each peer.
- */
+/** The medians of the production configuration, and its CPU time relative to each peer. */
 function renderSummary(results: Results): string {
   const metrics = [throughput, p99Latency, cpuTime];
-  const rows = seriesByWorkload(results).flatMap(([workload, all]) =>
-    all
-      .filter(([{ server }]) => server === PRODUCTION)
-      .map((ours) => {
-        const ratios = all.filter(([{ server }]) => !isLockholm(server)).map((peer) => ratioCell(ours, peer));
-        return [workload, ...metrics.map((metric) => medianCell(metric, ours)), ratios.join(', ')];
-      }),
-  );
+  const rows = comparisonsOf(results).map(({ workload, ours, peers }) => [
+    workload,
+    ...metrics.map((metric) => medianCell(metric, ours)),
+    peers.map((peer) => ratioCell(ours, peer)).join(', '),
+  ]);
   return renderTable(['Workload', ...metrics.map(({ title }) => title), 'Relative CPU time'], rows);
 }
 
@@ -81,11 +65,10 @@ function renderRanges(results: Results): string {
 /** The table of the sizing guide. */
 function renderCeilings(results: Results): string {
   const metrics = [throughput, backedUpThroughput];
-  const rows = seriesByWorkload(results).flatMap(([workload, all]) =>
-    all
-      .filter(([{ server }]) => server === PRODUCTION)
-      .map((ours) => [workload, ...metrics.map((metric) => medianCell(metric, ours))]),
-  );
+  const rows = comparisonsOf(results).map(({ workload, ours }) => [
+    workload,
+    ...metrics.map((metric) => medianCell(metric, ours)),
+  ]);
   return renderTable(['Workload', ...metrics.map(({ title }) => title)], rows);
 }
 
@@ -98,18 +81,18 @@ export const renderTables = (results: Results): string =>
   );
 
 const TABLES_BY_PAGE = {
-  'README.md': renderSummary,
   'docs/deployment/sizing.md': renderCeilings,
-  'docs/internals/measurements.md': renderRanges,
+  'docs/internals/measurements.md': (results: Results) =>
+    `${renderSummary(results)}\n\n${renderRanges(results)}`,
 };
-const CAPTION_AND_TABLE = /^Measured in \d+ runs.*\n(?:\n\|.*)+/m;
+const CAPTION_AND_TABLES = /^Measured in \d+ runs.*(?:\n\n?\|.*)+/m;
 
-/** Returns the path and text of each page that publishes a table, with that table showing these results. */
+/** Returns the path and text of each page that publishes tables, with those tables showing these results. */
 export const renderPages = (results: Results): [path: string, text: string][] =>
   Object.entries(TABLES_BY_PAGE).map(([page, render]) => {
     const path = projectPath(page);
     const text = readFileSync(path, 'utf8');
-    if (!CAPTION_AND_TABLE.test(text))
+    if (!CAPTION_AND_TABLES.test(text))
       throw new Error(`${page} has no table after a line "Measured in N runs".`);
-    return [path, text.replace(CAPTION_AND_TABLE, () => `${renderCaption(results)}\n\n${render(results)}`)];
+    return [path, text.replace(CAPTION_AND_TABLES, () => `${renderCaption(results)}\n\n${render(results)}`)];
   });

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { posix } from 'node:path';
 import { test } from 'node:test';
 import { countLinesWithoutComments } from '../../tools/processes/imports.ts';
-import { projectFiles, read, root } from './source.ts';
+import { anchorsOf, projectFiles, read, root, withoutCodeBlocks } from './source.ts';
 
 const files = projectFiles();
 const texts = files.filter((path) => /\.(tsx?|css|mjs|md|json|ya?ml|sql|sh|py|txt)$|^\.ci\/run$/.test(path));
@@ -54,24 +54,6 @@ test("no file contains a path from a developer's machine", () => {
     [],
   );
 });
-
-const withoutCodeBlocks = (markdown: string): string => markdown.replace(/^ *(`{3,})[\s\S]*?^ *\1$/gm, '');
-
-/** Returns the anchors that GitHub gives to the headings of a document. A repeated heading gets a number. */
-function anchorsOf(markdown: string): readonly string[] {
-  const anchors: string[] = [];
-  for (const [, heading = ''] of withoutCodeBlocks(markdown).matchAll(/^#{1,6} +(.+)$/gm)) {
-    const slug = heading
-      .replace(/\]\([^)]*\)/g, '')
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N}_ -]/gu, '')
-      .replaceAll(' ', '-');
-    let anchor = slug;
-    for (let count = 1; anchors.includes(anchor); count++) anchor = `${slug}-${count}`;
-    anchors.push(anchor);
-  }
-  return anchors;
-}
 
 /** Whether the project has this file or folder and, in a document, a heading with this anchor. */
 function hasTarget(path: string, anchor: string | undefined): boolean {

@@ -1,12 +1,16 @@
 /** Every command's help has an example that parses, and the help follows its order. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
+import { posix } from 'node:path';
 import { test } from 'node:test';
 import type { CommandUnknownOpts as Command } from 'commander';
 import { addExamples, examples } from '../../src/cli/program/add-examples.ts';
 import { GUESSES } from '../../src/cli/program/guesses.ts';
+import { PREVIEWS } from '../../src/cli/program/previews.ts';
 import { FOR_PROVIDERS } from '../../src/cli/terminal/help-layout.ts';
 import { INIT_HEADINGS } from '../../src/cli/terminal/init-help-groups.ts';
+import { tableRows } from '../support/documents.ts';
+import { anchorsOf, projectFiles, read } from './source.ts';
 
 // Own process: it runs the entry point of the command line.
 
@@ -62,6 +66,45 @@ test('a command that needs the data folder takes a profile, or says whom it is f
     ['policy decide --profile shop', /uses no profile/],
   ] as const)
     assert.match(await errorOf(line, code), advice);
+});
+
+test('the previews in the table of support levels, and no others, are labelled in guides and help', () => {
+  const listed = tableRows('docs/reference/support-levels.md', 'Feature').flatMap(
+    ([feature = '', level, , promotion]) => {
+      if (level === 'Supported') return [];
+      assert.ok(level === 'Preview' && promotion, feature);
+      return [...feature.matchAll(/\]\(([^)]+)\)/g)].map(([, link = '']) =>
+        posix.join('docs/reference', link),
+      );
+    },
+  );
+  // A label applies to its section, or to the whole page if only the title precedes it.
+  const labelled = projectFiles()
+    .filter((path) => /^docs\/(?!internals\/).*\.md$/.test(path))
+    .flatMap((path) =>
+      [...read(path).matchAll(/\[preview\]\([^)]*support-levels\.md\)/gi)].map(({ input, index }) => {
+        const [, ...sections] = anchorsOf(input.slice(0, index));
+        return [path, ...sections.slice(-1)].join('#');
+      }),
+    );
+  assert.deepEqual(labelled.toSorted(), listed.toSorted());
+
+  for (const [guide, names] of Object.entries(PREVIEWS)) {
+    assert.ok(listed.includes(guide), guide);
+    for (const name of names) {
+      const [path, flag] = name.split(/ ?--/);
+      const owners = (path ? [path] : ['serve', 'init']).map(
+        (each) => commands.get(each) ?? assert.fail(name),
+      );
+      if (flag === undefined) {
+        for (const command of owners.flatMap((each) => [each, ...each.commands]))
+          assert.match(helpOf(command), /is a preview/, name);
+      } else {
+        const option = owners.flatMap(({ options }) => options).find((each) => each.name() === flag);
+        assert.match(option?.description ?? '', /^\(preview\)/, name);
+      }
+    }
+  }
 });
 
 test('--version loads no command', async () => {

@@ -59,3 +59,22 @@ export const importsOf = memoize((text): readonly string[] => {
   const code = withoutComments(text).replaceAll('declare module ', 'import ');
   return [...code.matchAll(importForms)].map((match) => match[1] ?? match[2] ?? match[3] ?? '');
 });
+
+export const withoutCodeBlocks = (markdown: string): string =>
+  markdown.replace(/^ *(`{3,})[\s\S]*?^ *\1$/gm, '');
+
+/** Returns the anchors that GitHub gives to the headings of a document. A repeated heading gets a number. */
+export function anchorsOf(markdown: string): readonly string[] {
+  const anchors: string[] = [];
+  for (const [, heading = ''] of withoutCodeBlocks(markdown).matchAll(/^#{1,6} +(.+)$/gm)) {
+    const slug = heading
+      .replace(/\]\([^)]*\)/g, '')
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N}_ -]/gu, '')
+      .replaceAll(' ', '-');
+    let anchor = slug;
+    for (let count = 1; anchors.includes(anchor); count++) anchor = `${slug}-${count}`;
+    anchors.push(anchor);
+  }
+  return anchors;
+}

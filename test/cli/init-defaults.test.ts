@@ -1,4 +1,4 @@
-/** The swap limit and the listening address that `lockholm init` chooses. */
+/** The swap limit, the listening address and the features that `lockholm init` chooses. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { after, test } from 'node:test';
 import { filesBeside } from '../../src/cli/installation/layout.ts';
+import { PREVIEWS } from '../../src/cli/program/previews.ts';
 import { completeAnswers, readAnswers } from '../../src/cli/setup/answers.ts';
 import { planServer } from '../../src/cli/setup/plan.ts';
 import { checkUnitText } from '../../src/cli/setup/routine-checks.ts';
@@ -35,4 +36,15 @@ test('the units of a system service and of a user disable swap', async () => {
 test('a new server listens on IPv4 and IPv6', async () => {
   const { settings } = await planOf({ 'public-url': 'https://keys.example.com:4566' });
   assert.equal(settings.listen.host, '::');
+});
+
+test('a preview is turned on only on request', async () => {
+  const flags = Object.values(PREVIEWS).flat();
+  async function previewsOf(answers: Record<string, string>) {
+    const { settingsText } = await planOf(answers);
+    return settingsText.match(/^[\w-]+(?=:)/gm)?.filter((key) => flags.includes(`--${key}`));
+  }
+  assert.deepEqual(await previewsOf({}), []);
+  assert.deepEqual(await previewsOf({ 'self-hosted': 'no' }), []);
+  assert.deepEqual(await previewsOf({ 'hsm-allow-list': '10.0.0.0/8' }), ['hsm-allow-list']);
 });

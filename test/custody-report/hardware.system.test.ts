@@ -169,7 +169,7 @@ test('until the device is declared, the answer names it and the declaration', as
   assert.doesNotMatch((await ask('Ann', [hardware('Ann')])).caveats.join(), hint);
 });
 
-test('the README’s tables have the answers and prices of the report', async () => {
+test('the documented tables have the answers and prices of the report', async () => {
   const rented = [selfHosted, jurisdiction('cloud', 'US'), jurisdiction('owner', 'DE')];
   const compare = (facts: readonly Declared[]) =>
     compareEncryption({ ...sourcesAfter(facts), viewer: ACCOUNT });
@@ -196,7 +196,7 @@ test('the README’s tables have the answers and prices of the report', async ()
       for (const { Ratings } of waysOf(option, report)) {
         const rating = Ratings[column] ?? assert.fail(who);
         const { Level, How } = rating;
-        // The README states this exception above its table.
+        // The README states this exception below its table.
         if (report === withHardware && who !== 'provider')
           assert.deepEqual([Level, How], ['permanently', 'can seize the server']);
         else
@@ -208,7 +208,10 @@ test('the README’s tables have the answers and prices of the report', async ()
       }
     }
   }
-  for (const [option = '', , , price] of tableRows('README.md', 'Encryption option on AWS'))
+  for (const [option = '', , , price] of tableRows(
+    'docs/concepts/aws-access-to-keys.md',
+    'Encryption option on AWS',
+  ))
     for (const { MonthlyCents } of waysOf(option))
       assert.equal(price, `$${(MonthlyCents / 100).toLocaleString('en')}`, option);
 });

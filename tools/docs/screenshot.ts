@@ -50,7 +50,7 @@ await page.goto(`${await consoleUrlOf(server)}/custody/options`);
 await signIn(page, rootCredentials(server));
 await page.getByText('The US government can order Example Cloud').waitFor();
 await page.evaluate('document.fonts.ready');
-// The picture has only the question, its table and its limits, so that it is legible in the README.
+// The picture has only the question, its table and its limits, so that it is legible in the guide.
 const title = (await page.getByRole('heading', { level: 1 }).boundingBox()) ?? assert.fail('no heading');
 const table = (await page.locator('.options').boundingBox()) ?? assert.fail('no table');
 const limit = (await page.locator('.options + .limit').boundingBox()) ?? assert.fail('no limits');

@@ -56,7 +56,7 @@ export const machineRows = {
   as: setting({
     ...local,
     takes: '<kind>',
-    description: `what this machine runs: server, ${kindNames.join(', ')}`,
+    description: `what this machine runs: server, ${kindNames.join(', ')}; the hosts are a preview`,
     default: 'server',
     parse: roles,
     ifOutdated: 'fails',

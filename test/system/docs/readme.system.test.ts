@@ -1,6 +1,6 @@
 /**
- * Runs the README's quick start and feature table, and docs/getting-started/tutorial.md, against `npm run up`
- * in a fresh clone. The tests run in order.
+ * Runs the README's quick start, and the tutorial and the feature examples that continue it, against
+ * `npm run up` in a fresh clone. The tests run in order.
  */
 import assert from 'node:assert/strict';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -85,13 +85,14 @@ test('the inspection commands show what happened', async () => {
     assert.ok(output.includes(expected), output);
 });
 
+const EXAMPLES = 'docs/getting-started/feature-examples.md';
 /** What a reader prepares for an example of the feature table, by a part of its command. */
 const prerequisites = {
   '--admin': 'aws iam create-user --user-name ana; aws iam create-user --user-name billing',
   'key import': '(umask 077 && openssl rand -out my-key.bin 32)',
   $KEY_ID: 'KEY_ID=$(aws kms describe-key --key-id alias/byok --query KeyMetadata.KeyId --output text)',
   'export-to-kms': blockWith('docs/kms/exporting-from-cloudhsm.md', '--extractable'),
-  zeroize: `export LOCKHOLM_HSM_PASSWORD=$(sed -n 's/^[a-z-]*password: *//p' ~/lockholm-secrets/*.txt)`,
+  '--user admin': `export LOCKHOLM_HSM_PASSWORD=$(sed -n 's/^[a-z-]*password: *//p' ~/lockholm-secrets/*.txt)`,
 };
 /** These examples need a different server or more programs. The tests of their guides run them. */
 const testedInGuides = [
@@ -100,8 +101,9 @@ const testedInGuides = [
   'docs/audit/multi-party-approval.md',
 ];
 
-for (const [feature = '', example = ''] of tableRows('README.md', 'Feature')) {
-  const [, name, guide = ''] = /^\*\*\[([^\]]+)\]\(([^)#]+)/.exec(feature) ?? assert.fail(feature);
+for (const [feature = '', example = ''] of tableRows(EXAMPLES, 'Feature')) {
+  const [, name, link = ''] = /^\*\*\[([^\]]+)\]\(([^)#]+)/.exec(feature) ?? assert.fail(feature);
+  const guide = join(dirname(EXAMPLES), link);
   const commands = example.replaceAll('`', '').replaceAll('<br>', '\n');
   if (testedInGuides.includes(guide))
     test(`the example is a command of its guide: ${name}`, () =>
