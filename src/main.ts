@@ -256,7 +256,6 @@ const commands = new Map<string, Register>([
     async (program) =>
       program
         .command('admin')
-        .summary('Configure, upgrade and maintain the server')
         .description(
           'Change settings, upgrade the database, set storage limits, and check stored data for damage. Run these commands on the server, as the operator.',
         ),

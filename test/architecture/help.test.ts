@@ -107,6 +107,12 @@ test('the previews in the table of support levels, and no others, are labelled i
   }
 });
 
+test('--help lists all commands without loading them', async () => {
+  const listing = await programFor(['--help']);
+  assert.equal(helpOf(listing), helpOf(program));
+  assert.ok(listing.commands.every(({ commands, options }) => commands.length + options.length === 0));
+});
+
 test('--version loads no command', async () => {
   assert.equal((await programFor(['--version'])).commands.length, 0);
 });

@@ -6,6 +6,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readFileSync,
+  renameSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -15,6 +16,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { rootCertificates } from 'node:tls';
 import { findOperatorSocket } from '../../src/operator/socket.ts';
 import { lockholm } from '../support/command-line.ts';
 import { lockholmMain, programEnvironment } from '../support/environment.ts';
@@ -45,6 +47,34 @@ test('commands find the settings, port and CA of a starting server without optio
   assert.match(await run(0, 'key', 'list'), /There is no key/);
   writeFileSync(join(cwd, 'lockholm.yaml'), `${SETTINGS}key-quota: 7\n`);
   assert.equal(await run(0, 'admin', 'reload'), 'In force now: key-quota.\n');
+});
+
+test('admin wait reports a missing or wrong CA at once, and keeps waiting', async (t) => {
+  const bundle = join(cwd, 'bundle.pem');
+  const install = (pem: string) => {
+    writeFileSync(`${bundle}.new`, pem);
+    renameSync(`${bundle}.new`, bundle);
+  };
+  const env = { ...programEnvironment, AWS_CA_BUNDLE: bundle };
+  const wait = spawn(process.execPath, [lockholmMain, 'admin', 'wait'], { cwd, env });
+  t.after(() => wait.kill());
+  const exit = once(wait, 'exit');
+  const notices = wait.stderr.setEncoding('utf8').iterator();
+  assert.match((await notices.next()).value, /^Still waiting: .*bundle\.pem/);
+  install(rootCertificates[0] ?? '');
+  assert.match((await notices.next()).value, /^Still waiting: .*lacks this server's CA/);
+  install(readFileSync(join(cwd, 'here/tls/ca.pem'), 'utf8'));
+  assert.deepEqual(await exit, [0, null]);
+});
+
+test('the advice to start a server includes its configuration file', async () => {
+  mkdirSync(join(cwd, 'stopped'));
+  writeFileSync(join(cwd, 'stopped.yaml'), 'data: stopped\n');
+  for (const command of ['admin wait --timeout 0.1', 'account list'])
+    assert.match(
+      await run(1, ...command.split(' '), '--config', 'stopped.yaml'),
+      /lockholm serve --data \S+ --config \S+\/stopped\.yaml$/m,
+    );
 });
 
 const STRANGER = '[default]\naws_access_key_id = stranger\naws_secret_access_key = stranger\n';

@@ -19,7 +19,7 @@ import { dirname, join, relative, resolve } from 'node:path';
 import ignore from 'ignore';
 import { readArguments } from '../bootstrap/arguments.ts';
 import { consoleFiles, ensureConsoleBuilt, ensureConsoleInstalled } from '../bootstrap/console.mjs';
-import { Failure, inRoot, main, pinnedNode, root, run } from '../bootstrap/project.mjs';
+import { exitCode, Failure, inRoot, main, pinnedNode, root, run } from '../bootstrap/project.mjs';
 import { build } from './build.ts';
 import { debianFileName, writeDebianPackage } from './debian.ts';
 import { billOfMaterials, licenceNotices, shippedLibraries } from './dependencies.ts';
@@ -98,7 +98,11 @@ async function writeLinuxPackages(folder: string, arch: Architecture, { out, lev
 
 async function writeRelease(options: Options) {
   const { out, architectures } = options;
+  // By default, a signal ends the process without any cleanup.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+    process.on(signal, () => process.exit(exitCode(null, signal)));
   using work = mkdtempDisposableSync(join(tmpdir(), 'lockholm-package-'));
+  process.on('exit', () => work.remove());
   const folder = join(work.path, release);
   await assemble(folder);
   mkdirSync(out, { recursive: true });

@@ -10,6 +10,7 @@ import { type SealState, waitingFor } from '@lockholm/keys/seal/state';
 import { findOperatorSocket } from '@lockholm/operator/socket';
 import type { ExactInput, OperatorName, OperatorOutput } from '@lockholm/platform/service/operator/api';
 import { RECOVERY_MODE_ERROR, type RecoveryMode } from '@lockholm/recovery/recovery-mode';
+import { configFileOf } from '../program/program.ts';
 import { Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
 import { permitChange, sealChangeOf } from './seal-permit.ts';
@@ -233,11 +234,14 @@ function refusalOf(body: string): { readonly code?: string; readonly message?: s
 /** No server listens on the operator's socket. */
 export class ServerNotRunning extends Failure {}
 
-const notRunning = (data: string): Failure =>
-  new ServerNotRunning(
-    `No server runs on the data folder ${data}. Start it: lockholm serve --data ${quoteForShell(data)}\n` +
+function notRunning(data: string): Failure {
+  const config = configFileOf(data);
+  const flags = `--data ${quoteForShell(data)}${config === undefined ? '' : ` --config ${quoteForShell(config)}`}`;
+  return new ServerNotRunning(
+    `No server runs on the data folder ${data}. Start it: lockholm serve ${flags}\n` +
       'If it is starting or restarting, try again in a moment. If it runs elsewhere, name its folder with --data.',
   );
+}
 
 const silent = (ms: number): Failure =>
   new Failure(

@@ -12,7 +12,6 @@ import { print, printJson, printNotice } from '../terminal/output.ts';
 export function registerConsole(program: Command): void {
   const command = program
     .command('console')
-    .summary('Open the web console')
     .description('Print a sign-in link for the web console. The link works once, within five minutes.')
     .option(
       '--open',

@@ -10,7 +10,6 @@ import { listLogins, type Provider, readLogin, saveLogin, signedOut, withLock } 
 export function registerLogout(program: Command): void {
   program
     .command('logout')
-    .summary('Sign out on this machine')
     .description(
       'Revoke and delete the tokens saved by lockholm login. The profiles work again after your next login.',
     )

@@ -46,7 +46,6 @@ interface CheckResult {
 export function registerServe(program: Command, { flags, start, findMachine, check }: ServeParts): void {
   const command = program
     .command('serve')
-    .summary('Start the server or host service')
     .description(
       'Start the server, or the host service that --as names. On SIGTERM or Ctrl-C, the server finishes its running requests and its backup, and then stops.',
     )

@@ -14,20 +14,26 @@ export type CommandTable = ReadonlyMap<string, Register>;
 
 /**
  * Adds the command that the first arguments name to `program`. If the first argument is not a known command,
- * adds all commands under `headings`, for the help and for suggestions.
+ * adds all commands under `headings`, for the help and for suggestions. `lockholm --help` shows only their
+ * names and summaries, so it loads none of them.
  */
 export async function registerCommands(
   program: Command,
   table: CommandTable,
   [first = '', second = '']: readonly string[],
-  headings: Readonly<Record<string, readonly string[]>> = {},
+  headings: Readonly<Record<string, Readonly<Record<string, string>>>> = {},
 ): Promise<void> {
   const subcommand = table.get(`${first} ${second}`);
   if (subcommand !== undefined) return void (await subcommand(program.command(first)));
   if (!first.includes(' ') && table.has(first)) return registerGroup(program, table, first);
-  for (const [heading, names] of Object.entries(headings)) {
+  const isListing = ['--help', '-h', 'help'].includes(first) && second === '';
+  for (const [heading, summaries] of Object.entries(headings)) {
     program.commandsGroup(heading);
-    for (const name of names) await registerGroup(program, table, name);
+    for (const [name, summary] of Object.entries(summaries)) {
+      if (isListing) program.command(name);
+      else await registerGroup(program, table, name);
+      program.commands.find((command) => command.name() === name)?.summary(summary);
+    }
   }
 }
 

@@ -53,9 +53,15 @@ export const isUnnamedFolder = (data: string): boolean => origins.get(data) === 
 /** Whether the user has given this data folder with `--data`. */
 export const isFolderOfFlag = (data: string): boolean => origins.get(data) === 'flag';
 
+const configFiles = new Map<string, string>();
+
+/** Returns the absolute path in `--config`, given or by default, with which a command has found `data`. */
+export const configFileOf = (data: string): string | undefined => configFiles.get(data);
+
 /** Records that these flags and the environment have led to the folder `data`. */
 export function recordDataFolder(data: string, flags: Flags): void {
   const { LOCKHOLM_DATA, LOCKHOLM_CONFIG } = process.env;
+  if (flags.config) configFiles.set(data, resolve(flags.config));
   const isInNamedFile = Boolean(flags.config ?? LOCKHOLM_CONFIG) && data !== resolve('data');
   if (flags.data !== undefined) origins.set(data, 'flag');
   else if (LOCKHOLM_DATA || isInNamedFile || isInstalledFolder(data)) origins.set(data, 'settings');

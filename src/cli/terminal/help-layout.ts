@@ -23,12 +23,42 @@ export const helpLayout: HelpConfiguration = {
   },
 };
 
-/** The first screen of the help. */
+/** The first screen of the help: the top-level commands under each heading, with their summaries. */
 export const HEADINGS = {
-  'Getting started:': ['init', 'serve', 'login', 'logout', 'console', 'migrate'],
-  'Keys, volumes and policies:': ['key', 'volume', 'policy'],
-  'Audit:': ['custody', 'audit'],
-  'Operations:': ['status', 'doctor', 'backup', 'recover', 'seal', 'account', 'machine', 'admin'],
-  'HSMs and external key stores:': ['key-store', 'hsm', 'xks'],
-  [FOR_PROVIDERS]: ['custodians', 'orders'],
+  'Getting started:': {
+    init: 'Set up or restore a production server or host',
+    serve: 'Start the server or host service',
+    login: 'Sign in and create AWS CLI profiles',
+    logout: 'Sign out on this machine',
+    console: 'Open the web console',
+    migrate: 'Copy objects and adopt ciphertexts from AWS or MinIO',
+  },
+  'Keys, volumes and policies:': {
+    key: 'Manage KMS keys, and re-encrypt buckets',
+    volume: 'Connect to EBS volumes',
+    policy: 'Explain and test key, bucket and IAM policies',
+  },
+  'Audit:': {
+    custody: 'Report who can read your data, and how',
+    audit: 'Read and verify the audit log',
+  },
+  'Operations:': {
+    status: 'Show the server’s status and problems',
+    doctor: 'Check that this machine is ready for production',
+    backup: 'Create, verify and restore backups',
+    recover: 'Bring a server out of recovery mode',
+    seal: 'Unseal the server and manage unseal methods',
+    account: 'Manage accounts and their access keys',
+    machine: 'Manage key hosts, HSM hosts and volume hosts',
+    admin: 'Configure, upgrade and maintain the server',
+  },
+  'HSMs and external key stores:': {
+    'key-store': 'Manage custom key stores (CloudHSM or external)',
+    hsm: 'Manage CloudHSM clusters, their users and keys',
+    xks: 'Act as an external key store (XKS) for AWS KMS',
+  },
+  [FOR_PROVIDERS]: {
+    custodians: 'Require multi-party approval for operator actions',
+    orders: 'Record and respond to legal orders',
+  },
 };

@@ -15,7 +15,6 @@ import { registerSuspend } from './suspend.ts';
 export function registerAccount(program: Command): void {
   const account = program
     .command('account')
-    .summary('Manage accounts and their access keys')
     .description(
       'Manage accounts and their access keys. Each account is an isolated tenant with its own keys, buckets, users and roles, as on AWS.',
     );

@@ -33,7 +33,7 @@ import {
 import { addServerOptions, type Flags, givenFlags } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
-import { printJson } from '../../terminal/output.ts';
+import { printJson, printNotice } from '../../terminal/output.ts';
 
 const POLL_MS = 50;
 
@@ -94,6 +94,15 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   let endpoint = usesSocket ? options.data : given || configured;
   let trusted: CaFile | undefined;
   const deadline = performance.now() + seconds * 1000;
+  // Report a mistake in the client's settings at once, but keep waiting: a starting server may still write
+  // the profile or the CA.
+  let reported: string | undefined;
+  const reportAndThrow = (error: unknown): never => {
+    const reason = untrustedAdvice(error, trusted) ?? messageOf(error);
+    if (reason !== reported) printNotice(`Still waiting: ${reason}`);
+    reported = reason;
+    throw error;
+  };
   const attempt = async () => {
     // In recovery mode the server's port is closed, so only its socket reports that state.
     if (usesSocket || (isForFolder && (await reportsRecoveryMode(options.data))))
@@ -102,16 +111,18 @@ async function untilReady(options: Options, configured: string, namesServer: boo
       options,
       env,
       hasProfile
-        ? await selectProfile(options, env)
+        ? await selectProfile(options, env).catch(reportAndThrow)
         : resolveProfile(noProfiles(awsFiles(env)), undefined, env),
-    );
+    ).catch(reportAndThrow);
     // Fall back to the operator socket. Without the data folder's AWS `config` file, the server's CA and the
     // name in its certificate are unknown.
     if (!url && isForFolder && existsSync((await findOperatorSocket(options.data)) ?? ''))
       return await requireReady(options.data, deadline - performance.now());
     endpoint = url || configured;
     trusted = caFile;
-    await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now());
+    await requireHealthy(new URL('/healthz', endpoint), ca, deadline - performance.now()).catch((error) =>
+      isMisconfigured(error) ? reportAndThrow(error) : Promise.reject(error),
+    );
     return endpoint;
   };
   // The deadline usually cuts the last attempt short, so report the error of the attempt before it.
@@ -142,6 +153,12 @@ async function untilReady(options: Options, configured: string, namesServer: boo
     throw new Failure(`The server at ${endpoint} is not ready after ${seconds} s: ${reason}${hint}`);
   }
 }
+
+/** Whether a connection failed because of TLS or a proxy, rather than because the server has not started. */
+const isMisconfigured = (error: unknown): boolean =>
+  error instanceof ConnectionError &&
+  (['EUNTRUSTED', 'ECERTIFICATE', 'EPROXY'].includes(error.code) ||
+    ['EPROTO', 'ERR_TLS_CERT_ALTNAME_INVALID'].includes(Object(error.cause).code));
 
 async function requireHealthy(url: URL, ca: string | undefined, timeoutMs: number): Promise<void> {
   const response = await createFetch(commandRoute(ca), { timeoutMs: Math.max(1, timeoutMs) })(url.href);

@@ -12,7 +12,6 @@ import { registerWho } from './who.ts';
 export function registerAudit(program: Command): void {
   const audit = program
     .command('audit')
-    .summary('Read and verify the audit log')
     .description(
       'Read and verify the audit log, which records API calls in CloudTrail’s format. The operator reads the whole log from the data folder. A tenant adds --profile to read the log of one account.',
     );

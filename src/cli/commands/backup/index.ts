@@ -26,7 +26,6 @@ export function registerBackup(
 ): void {
   const backup = program
     .command('backup')
-    .summary('Create, verify and restore backups')
     .description(
       'Create, verify and restore backups. A server backs up continuously to a repository, which holds recovery points for point-in-time restore. You can also create on-demand backups. See docs/operations/backup-and-restore.md.',
     );

@@ -15,7 +15,6 @@ import { registerShow } from './show.ts';
 export function registerCustodians(program: Command): void {
   const custodians = program
     .command('custodians')
-    .summary('Require multi-party approval for operator actions')
     .description(
       'Require multi-party approval for operator actions. Custodians are the people who approve sensitive actions by signing requests with their SSH keys. See docs/audit/multi-party-approval.md.',
     );

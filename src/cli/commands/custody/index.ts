@@ -11,7 +11,6 @@ import { registerVerify } from './verify.ts';
 export function registerCustody(program: Command): void {
   const custody = program
     .command('custody')
-    .summary('Report who can read your data, and how')
     .description(
       'Report who can read your data without your cooperation, how they could do it, and what would stop them. See docs/audit/custody-report.md.',
     );

@@ -18,7 +18,6 @@ function addAccepted(name: string, earlier: readonly string[] | undefined): read
 /** Registers `lockholm doctor`: docs/deployment/production-setup.md. */
 export function registerDoctor(program: Command, parts: DoctorParts): void {
   addServerOptions(program.command('doctor'))
-    .summary('Check that this machine is ready for production')
     .description(
       'Check that a server, or a key, HSM or volume host, is ready for production. This changes nothing, and also works while the service is stopped.',
     )

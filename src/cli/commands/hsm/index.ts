@@ -52,7 +52,6 @@ import { registerZeroize } from './zeroize.ts';
 export function registerHsm(program: Command): void {
   const hsm = program
     .command('hsm')
-    .summary('Manage CloudHSM clusters, their users and keys')
     .description(
       'Manage CloudHSM clusters, their users and their keys, as cloudhsm-cli does on AWS. Connections use TLS that terminates inside the HSM. See docs/kms/cloudhsm-clusters.md.',
     )

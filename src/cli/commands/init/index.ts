@@ -38,7 +38,6 @@ import { addMachineOptions, type MachineOptions } from './host-options.ts';
 function defineCommand(program: Command) {
   const withOwn = program
     .command('init')
-    .summary('Set up or restore a production server or host')
     .description(
       'Set up a production server, or a key, HSM or volume host. With --restore, replace a lost one. The command prompts for its answers unless you give --jurisdiction and --provider. It never overwrites existing files.',
     )

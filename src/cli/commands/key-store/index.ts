@@ -10,7 +10,6 @@ import { registerRestore } from './restore.ts';
 export function registerKeyStore(program: Command): void {
   const keyStore = program
     .command('key-store')
-    .summary('Manage custom key stores (CloudHSM or external)')
     .description(
       'Manage custom key stores. A custom key store keeps the material of KMS keys in a CloudHSM cluster, or behind an external key store (XKS) proxy. See docs/kms/custom-key-stores.md.',
     );

@@ -13,7 +13,6 @@ import { registerRotate } from './rotate.ts';
 export function registerKey(program: Command): void {
   const key = program
     .command('key')
-    .summary('Manage KMS keys, and re-encrypt buckets')
     .description(
       'Manage KMS keys, and re-encrypt buckets. These commands cover common tasks with customer managed keys. For all other KMS operations, use aws kms. See docs/kms/customer-managed-keys.md.',
     );

@@ -16,7 +16,6 @@ const defineCommand = (program: Command) =>
   addJoinOptions(
     program
       .command('login')
-      .summary('Sign in and create AWS CLI profiles')
       .description(
         'Sign in and create profiles for the AWS CLI and lockholm. With a URL, you sign in with single sign-on, and get a self-renewing ' +
           'profile for each of your roles. With a join file from the operator, you get a profile with an access key.',

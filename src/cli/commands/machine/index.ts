@@ -10,7 +10,6 @@ import { registerRemove } from './remove.ts';
 export function registerMachines(program: Command): void {
   const machine = program
     .command('machine')
-    .summary('Manage key hosts, HSM hosts and volume hosts')
     .description(
       'Manage the separate machines that run keys, HSMs and volumes for a server. With --profile, manage the HSM hosts of your own account. See docs/deployment/hosts.md.',
     );

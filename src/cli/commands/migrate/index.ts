@@ -7,7 +7,6 @@ import { explainRemovedOptions } from './removed.ts';
 export function registerMigrate(program: Command): void {
   const migrate = program
     .command('migrate')
-    .summary('Copy objects and adopt ciphertexts from AWS or MinIO')
     .description(
       'Move data from AWS, another Lockholm server or any S3 store. These commands only read the source. They copy no users, policies or keys: create those first, as docs/deployment/migrating-from-aws.md describes.',
     );

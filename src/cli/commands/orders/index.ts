@@ -11,7 +11,6 @@ import { registerShow } from './show.ts';
 export function registerOrders(program: Command): void {
   const orders = program
     .command('orders')
-    .summary('Record and respond to legal orders')
     .description(
       'Record and respond to legal orders. Content is disclosed only after the custodians approve the order. See docs/audit/legal-orders.md.',
     );

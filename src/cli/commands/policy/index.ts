@@ -9,7 +9,6 @@ import { registerWhoCan } from './who-can.ts';
 export function registerPolicy(program: Command): void {
   const policy = program
     .command('policy')
-    .summary('Explain and test key, bucket and IAM policies')
     .description(
       'Explain why a request was denied, list who has access to a resource, and test or repair policies. To edit policies, use the AWS CLI or the web console.',
     );

@@ -19,7 +19,6 @@ import { addDecisionOptions, findSteps } from './steps.ts';
 function defineCommand(program: Command, settings: BackupSettings) {
   const command = program
     .command('recover')
-    .summary('Bring a server out of recovery mode')
     .description(
       'Show what data a server has lost or refuses to use, and bring the server back into service. A server enters recovery mode if its data may have been rolled back. See docs/operations/rollback-recovery.md.',
     )

@@ -13,7 +13,6 @@ import { registerShow } from './show.ts';
 export function registerSeal(program: Command, create: CreateSeal): void {
   const seal = program
     .command('seal')
-    .summary('Unseal the server and manage unseal methods')
     .description(
       'Unseal the server and manage unseal methods. The seal protects the root key. Each of its slots is one way to unseal: a key file, a command, a PKCS#11 token, or a quorum of Shamir shares. See docs/deployment/seal-and-auto-unseal.md.',
     );

@@ -28,7 +28,6 @@ const defineCommand = (program: Command) =>
   addServerOptions(
     program
       .command('status')
-      .summary('Show the server’s status and problems')
       .description(
         'Show the server’s status, its problems, and how to fix them. The exit code is 1 if a problem is critical.',
       )

@@ -6,7 +6,6 @@ import { registerRevoke } from './revoke.ts';
 export function registerVolume(program: Command): void {
   const volume = program
     .command('volume')
-    .summary('Connect to EBS volumes')
     .description(
       'Connect to EBS volumes over NBD, and revoke connections. To create, attach and snapshot volumes, use aws ec2. See docs/storage/ebs-volumes.md.',
     );

@@ -9,7 +9,6 @@ import { registerList } from './list.ts';
 export function registerXks(program: Command): void {
   const xks = program
     .command('xks')
-    .summary('Act as an external key store (XKS) for AWS KMS')
     .description(
       'Act as an external key store (XKS) for AWS KMS. AWS KMS calls an XKS proxy on this server, so the external keys stay under your control. See docs/kms/xks-proxy.md.',
     );
