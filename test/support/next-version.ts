@@ -1,6 +1,6 @@
 /**
  * A next version of Lockholm, which only the tests define. It is the current program with a higher version
- * number and one more migration. The upgrade tests use it until a second release exists.
+ * number and one more migration. The upgrade tests use it to cover a change of the schema.
  */
 import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempDisposableSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';

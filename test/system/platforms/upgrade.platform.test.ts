@@ -1,7 +1,7 @@
 /**
- * Runs docs/operations/upgrading.md under systemd, from this clone's package to that of the next version,
- * which migrates the schema. The server has a key host, and a key store in a hardware HSM. A second key store
- * is on the tenant's HSM host. The tests run in their order.
+ * Runs docs/operations/upgrading.md under systemd, from the previous release's package to that of this
+ * clone. The server has a key host, and a key store in a hardware HSM. A second key store is on the tenant's
+ * HSM host. The tests run in their order.
  */
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
@@ -10,14 +10,16 @@ import { lockholmVersion } from '../../../src/base/files/version.ts';
 import { blockWith } from '../../support/documents.ts';
 import { createNetwork, type Machine, requireMachines } from '../../support/machines.ts';
 import { NEXT_VERSION, nextPackage } from '../../support/next-version.ts';
+import { builtPackage } from '../../support/package.ts';
+import { PREVIOUS_VERSION, previousPackage } from '../../support/previous-release.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { findModule } from '../../support/tokens.ts';
 import { logIn } from './hosts.ts';
 
 await requireMachines();
 await requirePrograms('softhsm2-util');
-const next = await nextPackage();
-const network = await createNetwork();
+const current = await readFile(await builtPackage());
+const network = await createNetwork(undefined, previousPackage());
 after(() => network[Symbol.asyncDispose]());
 const [server, keyHost, tenant] = await Promise.all([
   network.startMachine('keys'),
@@ -133,14 +135,14 @@ safe: {module: ${module}, token: lockholm, account: "000000000000", environment:
 END`);
 }
 
-test('this version serves with a key host, a device and a tenant’s machine', async () => {
+test('the previous release serves with a key host, a device and a tenant’s machine', async () => {
   for (const machine of [server, keyHost, tenant]) {
     await machine.run(
       `mkdir /opt/lockholm /srv/next
       tar -xzf /srv/release/lockholm-*-linux-*.tgz --strip-components 1 -C /opt/lockholm
       ln -s /opt/lockholm/bin/lockholm /usr/local/bin
-      cat > /srv/next/lockholm-${NEXT_VERSION}-linux-${process.arch}.tgz`,
-      { input: next },
+      cat > /srv/next/lockholm-${lockholmVersion()}-linux-${process.arch}.tgz`,
+      { input: current },
     );
     await machine.run('cd /usr/local/bin; cat > timedatectl; chmod +x timedatectl', { input: TIMEDATECTL });
   }
@@ -182,7 +184,7 @@ test('this version serves with a key host, a device and a tenant’s machine', a
   await followDoctor('recovery');
 });
 
-test('after a first start that fails, this version serves again with its HSMs, and nothing is lost', async (t) => {
+test('after a first start that fails, the previous release serves again with its HSMs, and nothing is lost', async (t) => {
   await server.run(UNPACK);
   // The copy must exist before the operator adds the settings that the check asks for.
   await server.run('cmp /etc/lockholm.yaml /etc/lockholm.yaml-previous');
@@ -194,7 +196,7 @@ test('after a first start that fails, this version serves again with its HSMs, a
     await server.run('mv main.js /opt/lockholm-new/dist');
     await unlockDevice();
   });
-  await assertVersion(server, lockholmVersion());
+  await assertVersion(server, PREVIOUS_VERSION);
 });
 
 test('the server’s upgrade loses nothing, while its key host and the tenant’s host are not upgraded', async (t) => {
@@ -202,7 +204,7 @@ test('the server’s upgrade loses nothing, while its key host and the tenant’
     await server.run(SWAP);
     await unlockDevice();
   });
-  await assertVersion(server, NEXT_VERSION);
+  await assertVersion(server, lockholmVersion());
   await server.run('cmp /etc/lockholm.yaml /etc/lockholm.yaml-previous; systemctl start lockholm-check');
 });
 
@@ -226,7 +228,7 @@ test('both key stores take new keys, and the tenant’s older command verifies t
 test('the key host’s upgrade loses nothing, and its record of key usage has all keys', async (t) => {
   await keyHost.run(UNPACK);
   await underWriters(t, () => keyHost.run(SWAP));
-  await assertVersion(keyHost, NEXT_VERSION);
+  await assertVersion(keyHost, lockholmVersion());
   const record = await keyHost.run('lockholm machine revoke-access --dry-run --since 1d --json');
   const keys = Number(await tenant.run('grep -c ^new- written'));
   assert.ok(new Set(record.match(/:key\/[\w-]+/g)).size > keys, record);
@@ -238,7 +240,7 @@ test('the upgrade of the tenant’s HSM host loses nothing', async (t) => {
     await runOnTenantHost(SWAP);
     await unlockTenant();
   });
-  await assertVersion(tenant, NEXT_VERSION);
+  await assertVersion(tenant, lockholmVersion());
   await useKeyStores('upgraded');
 });
 
@@ -255,10 +257,23 @@ test('a rollback of both hosts loses nothing', async (t) => {
     await runOnTenantHost(`${CHECK_WITH_PREVIOUS}\n${ROLL_BACK}`);
     await unlockTenant();
   });
-  for (const machine of [keyHost, tenant]) await assertVersion(machine, lockholmVersion());
+  for (const machine of [keyHost, tenant]) await assertVersion(machine, PREVIOUS_VERSION);
 });
 
-test('this version restores all that was acknowledged before the upgrade', async () => {
+test('a next version that migrates the schema loses nothing', async (t) => {
+  const input = await nextPackage();
+  await underWriters(t, async () => {
+    // This leaves /opt/lockholm-previous as it is, for the restore below.
+    await server.run(
+      'systemctl stop lockholm; tar -xz --strip-components 1 -C /opt/lockholm; systemctl start lockholm',
+      { input },
+    );
+    await unlockDevice();
+  });
+  await assertVersion(server, NEXT_VERSION);
+});
+
+test('the previous release restores all that was acknowledged before the upgrade', async () => {
   assert.doesNotMatch(await server.run(blockWith(GUIDE, 'find /opt')), /-new$/m);
   await server.run(blockWith(GUIDE, 'backup restore'));
   const [promote = '', resume = ''] = blockWith(GUIDE, 'backup promote').split('\n');
@@ -267,7 +282,7 @@ test('this version restores all that was acknowledged before the upgrade', async
   await server.run(`${resume} --yes`);
   await server.waitFor('lockholm key-store restore safe', asOwner);
   await tenant.waitFor('lockholm key-store restore vault --profile shop');
-  await assertVersion(server, lockholmVersion());
+  await assertVersion(server, PREVIOUS_VERSION);
   const stoppedAt = Date.parse((await server.run('cat /opt/lockholm/stopped-at')).trim());
   await tenant.run(`awk -F- '$2 < ${stoppedAt}' written > kept; mv kept written`);
   await assertReadable('written');

@@ -1,0 +1,35 @@
+/** The package of the previous release, from which the upgrade tests start. */
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { mkdtempDisposable, rename, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+
+export const PREVIOUS_VERSION = '0.7.0';
+const PREVIOUS_COMMIT = '43d7741bc8396ee2317c04a69abecb5d2c682b07';
+
+const execute = promisify(execFile);
+const root = join(import.meta.dirname, '..', '..');
+
+/**
+ * Returns the path of the previous release's package with Node. The first call builds the package from that
+ * release's commit, with its own tools and dependencies, so it needs the git history and npm's registry.
+ */
+export async function previousPackage(): Promise<string> {
+  const folder = join(root, 'test', '.cache', `release-${PREVIOUS_VERSION}`);
+  const tarball = join(folder, `lockholm-${PREVIOUS_VERSION}-linux-${process.arch}.tgz`);
+  if (existsSync(folder)) return tarball;
+  await using clone = await mkdtempDisposable(join(tmpdir(), 'lockholm-previous-'));
+  await execute('git', ['clone', '--quiet', '--shared', '--no-checkout', root, clone.path]);
+  await execute('git', ['checkout', '--quiet', PREVIOUS_COMMIT], { cwd: clone.path });
+  const partial = `${folder}.${process.pid}`;
+  const options = ['--arch', process.arch, '--no-deb', '--compression', '0', '--out', partial];
+  try {
+    await execute('npm', ['run', 'package', '--', ...options], { cwd: clone.path });
+    if (!existsSync(folder)) await rename(partial, folder);
+  } finally {
+    await rm(partial, { recursive: true, force: true });
+  }
+  return tarball;
+}
