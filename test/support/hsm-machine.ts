@@ -32,20 +32,22 @@ export interface HsmMachineOptions {
   /** Further flags of `lockholm serve`. */
   readonly args?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** The main file of another release. */
+  readonly program?: string;
 }
 
 /** `data` may be the folder of an earlier process. */
 export async function startHsmMachine(
   data: string,
   listen = 'localhost:0',
-  { profile, backupTarget, args = [], env = {} }: HsmMachineOptions = {},
+  { profile, backupTarget, args = [], env = {}, program }: HsmMachineOptions = {},
 ): Promise<HsmMachine> {
   if (backupTarget !== undefined) await writeBackupTarget((await openDataFolder(data)).path, backupTarget);
   const kind =
     profile === undefined
       ? ['--as', 'hsm-host']
       : ['--as', 'tenant-hsm-host', '--machines', JSON.stringify([{ kind: 'server', profile }])];
-  return spawnHsmMachine(['serve', ...kind, '--data', data, '--listen', listen, ...args], data, env);
+  return spawnHsmMachine(['serve', ...kind, '--data', data, '--listen', listen, ...args], data, env, program);
 }
 
 /**
@@ -81,8 +83,9 @@ export async function spawnHsmMachine(
   words: readonly string[],
   data: string,
   env: Readonly<Record<string, string>>,
+  program = lockholmMain,
 ): Promise<HsmMachine> {
-  const child = spawn(process.execPath, [lockholmMain, ...words], {
+  const child = spawn(process.execPath, [program, ...words], {
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...programEnvironment, ...env },
   });

@@ -12,8 +12,8 @@ import { VolumeProcess } from '../../src/keys/volume-host/host-process.ts';
 import type { Writer } from '../../src/keys/volume-host/messages.ts';
 import { lockholmMain, programEnvironment } from './environment.ts';
 
-/** Starts a volume host without a settings file. */
-export async function startVolumeHost(data: string, listen: string) {
+/** Starts a volume host without a settings file. `program` is the main file of its release. */
+export async function startVolumeHost(data: string, listen: string, program = lockholmMain) {
   const args = [
     'serve',
     '--as',
@@ -25,7 +25,7 @@ export async function startVolumeHost(data: string, listen: string) {
     '--volume-listen',
     '127.0.0.1:0',
   ];
-  const child = spawn(process.execPath, [lockholmMain, ...args], { env: programEnvironment });
+  const child = spawn(process.execPath, [program, ...args], { env: programEnvironment });
   child.stderr.resume();
   const exited = once(child, 'exit');
   const [printed] = await Promise.race([once(child.stdout, 'data'), exited]);
