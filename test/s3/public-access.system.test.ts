@@ -142,6 +142,7 @@ describe('a bucket policy', () => {
       [true, { StringEquals: { 'aws:PrincipalAccount': 'anonymous' } }],
       [true, { StringEqualsIgnoreCase: { 'aws:userid': 'Anonymous' } }],
       [true, { StringEquals: { 's3:prefix': 'a' } }],
+      [true, { StringEquals: { 'aws:SourceIp': '10.0.0.0/8' } }],
       [true, { IpAddress: { 'aws:SourceIp': '::/32' } }],
       [true, { IpAddress: { 'aws:SourceIp': '::ffff:0:0/96' } }],
       [false, { StringEquals: { 'aws:PrincipalAccount': otherAccount } }],

@@ -55,3 +55,9 @@ test('the engine of a real server refuses chosen material', async () => {
   await (await freshEngine(true)).call('sealChosenMaterial', request);
   await assert.rejects((await freshEngine(false)).call('sealChosenMaterial', request), { code: 'refused' });
 });
+
+test('chosen material must be a key of its spec', async () => {
+  const { call } = await freshEngine(true);
+  const binding = encodeBinding({ ...keyBinding, keySpec: 'RSA_2048' });
+  await assert.rejects(call('sealChosenMaterial', { binding, material }), { code: 'incorrect-material' });
+});

@@ -11,6 +11,7 @@ import { ClientConnections } from '../../../src/keys/hsm/client-connections.ts';
 import { encodeValue, kinds } from '../../../src/keys/hsm/files/objects.ts';
 import { PeerLinks } from '../../../src/keys/hsm/members/peer-links.ts';
 import { createPeerLinkHandlers, type ReplicaHooks } from '../../../src/keys/hsm/members/replica.ts';
+import { readAuditLine } from '../../../src/keys/hsm/protocol/audit.ts';
 import { diskFull } from '../../../src/keys/hsm/protocol/errors.ts';
 import { CHANGE_OVERHEAD, CHANGES_MAX, PEER_VERSION } from '../../../src/keys/hsm/protocol/peer-messages.ts';
 import { MAX_SESSIONS } from '../../../src/keys/hsm/protocol/values.ts';
@@ -49,6 +50,23 @@ test('a connection gets one challenge and one login', async (t) => {
   await assert.rejects(client.call('beginCodeProof', {}), /already requested/);
   await client.call('login', ALICE);
   await assert.rejects(client.call('login', { ...ALICE, password: 'a guess' }), /is already logged in/);
+});
+
+test('a failed login keeps no unknown name, which could be a mistyped password', async () => {
+  const { machine } = await activeHsm();
+  const { users } = machine.unlocked;
+  const caller = { source: 'a client', hasUnlockCode: false };
+  for (const name of ['stranger', 'admin'])
+    await assert.rejects(users.authenticate(name, 'a guess', caller), { code: 'wrong-credential' });
+  assert.deepEqual([users.failures('stranger'), users.failures('admin')], [0, 1]);
+  users.close();
+  const failures = (machine.audit?.read(1, 500) ?? [])
+    .map((line) => readAuditLine(line))
+    .filter((entry) => entry?.result === 'wrong-credential');
+  assert.deepEqual(
+    failures.map((entry) => entry?.details),
+    [{ wrong: 1 }, { wrong: 1, users: ['admin'] }],
+  );
 });
 
 test('logins are limited', async (t) => {

@@ -68,6 +68,7 @@ test('a key that is not extractable cannot be read, wrapped, changed, copied or 
     const asked = await alice.connection.call('getAttributes', { handle, types: secrets });
     assert.deepEqual([asked.attributes, asked.sensitive.length > 0], [[], true]);
     const all = await alice.connection.call('getAttributes', { handle, types: [] });
+    assert.ok(all.attributes.some(({ type }) => type === CKA.EXTRACTABLE));
     assert.ok(all.attributes.every(({ type }) => !secrets.some((each) => each === type)));
     await refused(alice.wrap(handle, wrapping), 'not-extractable');
     await refused(alice.set(handle, { EXTRACTABLE: true }), 'attribute-read-only');

@@ -173,6 +173,17 @@ for (const [way, send] of Object.entries(ways)) {
         );
       });
 
+      test('identifies a session until its account ends all earlier sessions', async (t) => {
+        const server = create();
+        const tenant = { id: account, name: 'tenant' };
+        await overwriteRow(rows, 'account', account, tenant);
+        t.after(() => deleteRow(rows, 'account', account));
+        await send(server, session);
+        await overwriteRow(rows, 'account', account, { ...tenant, sessionsSince: now });
+        await assert.rejects(send(server, session), UNRECOGNIZED);
+        await send(server, await roleSession({ issued: now / 1000 }));
+      });
+
       test('is refused if its session claims the role of another account', async () => {
         await assert.rejects(send(create(), await roleSession({ account: FIRST_ACCOUNT })), UNRECOGNIZED);
       });
@@ -300,6 +311,14 @@ describe('a key of the console', () => {
     assert.equal((await call()).arn, signer.arn);
     await signer.deleteRole();
     await assert.rejects(call(), UNRECOGNIZED);
+  });
+
+  test('is void if the session behind it was revoked during the sign-in', async () => {
+    const { sessions } = await signIn('session', session);
+    const caller = await inHeader(verifier(), session);
+    const revoked = { ...caller, session: { ...(caller.session ?? assert.fail()), key: 9 } };
+    assert.ok(await sessions.find((await sessions.create('session', caller)).id));
+    assert.equal(await sessions.find((await sessions.create('session', revoked)).id), undefined);
   });
 
   test('ends when all sessions are revoked', async () => {

@@ -16,9 +16,11 @@ import { OpenedTokens } from '../../../src/keys/engine/opened-tokens.ts';
 import { type Binding, encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { MINUTE_MS, type UseEntry } from '../../../src/keys/engine/protocol/ipc.ts';
 import { MAX_SIGNATURE_ENTRIES, UseRecorder, withRecord } from '../../../src/keys/engine/use-recorder.ts';
+import { s3RootBinding } from '../../../src/s3/envelope/s3-root.ts';
 import { isConfined } from '../../../src/server/key-host/hosted-seal.ts';
 import { UseRecord, useRecordPath } from '../../../src/server/key-host/use-record.ts';
 import { reportUses } from '../../../src/server/key-host/use-report.ts';
+import { accessKeyBinding } from '../../support/bindings.ts';
 import { readVectors } from '../../support/vectors.ts';
 
 const START = Date.parse('2026-01-15T12:00:00Z');
@@ -135,6 +137,25 @@ test('a key is refused while its use cannot be stored, and recorded once it can'
   full.mock.restore();
   await encrypt();
   assert.equal(site.ask(key).Answer, 'used');
+});
+
+test('S3 roots are recorded, and access keys are not, also when their tokens are rewrapped', async (t) => {
+  await using site = await setUp(t);
+  const { engine, record } = site;
+  const [ofRoot, ofAccessKey] = [
+    encodeBinding(s3RootBinding('111122223333', { id: randomUUID() })),
+    encodeBinding(accessKeyBinding),
+  ];
+  const root = { binding: ofRoot, ...(await engine.createS3Root({ binding: ofRoot })) };
+  const accessKey = { binding: ofAccessKey, ...(await engine.createAccessKey({ binding: ofAccessKey })) };
+  const answers = () =>
+    reportUses(record, { Since: START + MINUTE_MS }).Keys.map(({ Key, Answer }) => [Key, Answer]);
+  site.intrude();
+  await engine.rewrapTokens({ tokens: [root, accessKey] });
+  await assert.rejects(async () => engine.generateS3DataKey({ ...accessKey, context }), { code: 'refused' });
+  assert.deepEqual(answers(), [['sse-s3:111122223333', 'unused']]);
+  await engine.generateS3DataKey({ ...root, context });
+  assert.deepEqual(answers(), [['sse-s3:111122223333', 'used']]);
 });
 
 test('a record whose file is removed refuses every use, and says so', async (t) => {

@@ -9,7 +9,7 @@ import type { Clock } from '@lockholm/base/clock';
 import { type AccountId, FIRST_ACCOUNT, parseAccountId, type Region, rootArn } from '@lockholm/base/ids';
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import type { Rows } from '../../database/rows-contract.ts';
-import { accessKeyTable, callerOf } from '../access-keys.ts';
+import { accessKeyTable } from '../access-keys.ts';
 import type {
   Authenticated,
   Authenticator,
@@ -17,10 +17,9 @@ import type {
   SignedForm,
   SignedV2,
 } from '../authenticator.ts';
-import { userOrRoleTable, userTable } from '../directory/entity.ts';
-import { findPersonRow, isEndedByRemoval } from '../people.ts';
-import { decodeSession, isSessionLive, type SessionKeys, sessionCaller } from '../session.ts';
+import { decodeSession, isSessionLive, type SessionKeys } from '../session.ts';
 import { expired, unrecognized } from '../signature-errors.ts';
+import { findKeySigner, findSessionSigner } from '../signer.ts';
 import { type Credential, parseAuthorization } from '../sigv4/authorization.ts';
 import { ANY_SIGNATURE, SIGNED_CHUNKS } from '../sigv4/chunk-signatures.ts';
 import { isPresigned, parsePresigned } from '../sigv4/presigned.ts';
@@ -129,14 +128,10 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
   async #sessionOf(accessKeyId: string, token: string): Promise<Caller | undefined> {
     const claims = decodeSession(token);
     if (claims?.accessKeyId !== accessKeyId) return undefined;
-    const { source, account } = claims;
-    // An empty `source` means a session of the account's root user.
-    const entity = source === '' ? undefined : await this.#parts.rows.get(userOrRoleTable, source);
-    if (source !== '' && entity?.value.account !== account) throw unrecognized();
-    if (isEndedByRemoval(claims, (await findPersonRow(this.#parts.rows, claims))?.value))
-      throw unrecognized();
+    const signer = await findSessionSigner(accessKeyId, claims, this.#parts.rows);
+    if (signer === undefined) throw unrecognized();
     if (!isSessionLive(claims, this.#parts.sessionKeys(), this.#parts.clock.now())) throw expired();
-    return sessionCaller(claims, entity?.value);
+    return signer.caller;
   }
 
   async #ownerOf(accessKeyId: string): Promise<Caller | undefined> {
@@ -144,10 +139,9 @@ export class DevAuthenticator implements Authenticator, FormAuthenticator {
     if (!ACCESS_KEY_ID.test(accessKeyId)) return undefined;
     const key = await rows.get(accessKeyTable, accessKeyId);
     if (key === undefined) return undefined;
-    const { status, user: userId } = key.value;
-    const user = userId === undefined ? undefined : await rows.get(userTable, userId);
-    if (status !== 'Active' || (userId !== undefined && user === undefined)) throw unrecognized();
-    return callerOf(accessKeyId, key.value, user?.value);
+    const signer = await findKeySigner(key, rows);
+    if (signer === undefined) throw unrecognized();
+    return signer.caller;
   }
 
   /**
