@@ -39,6 +39,10 @@ const soaks: NamedPrograms = {
     about: 'fuzzes the parsers with a new seed, and 100 times as many inputs as CI',
     defaults: { FUZZ_SEED: String(Math.floor(Date.now() / 1000)), LOCKHOLM_FUZZ: '100' },
   },
+  slow: {
+    file: 'test/fuzz/slow/soak.ts',
+    about: 'searches for inputs that make a parser slow: [--minutes N] [--seed N] [--only REGEX] [FILE...]',
+  },
   rounds: {
     file: 'tools/bootstrap/test.mjs',
     args: filesOfTier('system').filter(hasRounds),
