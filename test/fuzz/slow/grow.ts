@@ -15,6 +15,8 @@ const FILLERS = [
   ...['\r\n', '\xe6\x97\xa5', '\xcc\x81\xcc\xa3', '${', `\${a}`, `\${*}`, '=?', '<!---->'],
 ];
 const WORD = /\w+/g;
+/** A word that ends a value in JSON, XML or a form. Changing a name instead makes most inputs invalid. */
+const VALUE = /\b\w+(?="[,\]}]|<\/|[&\n]|$)/g;
 const ELEMENT = /<(\w{1,40})>.{0,400}?<\/\1>/g;
 /** The items of lists in several syntaxes, each with the separator that a copy needs. */
 const ITEMS: readonly (readonly [RegExp, string])[] = [
@@ -22,12 +24,15 @@ const ITEMS: readonly (readonly [RegExp, string])[] = [
   [/"[^"]{1,80}":(?:"[^"]*"|\w+|\[[^[\]]*\]|\{[^{}]*\})/g, ','],
   [/(?<=\[)\{.{0,800}?\}(?=\]|,\{)|\[[^[\]]*\]/g, ','],
   [ELEMENT, ''],
+  [/<\w+>[^<]*<\/\w+>/g, ''],
+  [/(?!^)<(\w{2,40})><.{0,400}?<\/\1>/g, ''],
   [/ \w{1,40}="[^"]*"/g, ''],
   [/(?<=^|[&?\n])[\w.-]+=[^&\s]*/g, '&'],
   [/(?<=^|\n).*\r?\n/g, ''],
   [/(?<=^|\n)(?:.*\r?\n){2,4}/g, ''],
   [WORD, ';'],
   [WORD, ','],
+  [/\b\w+$/g, ','],
 ];
 const BRACKETS = [
   ['[', ']'],
@@ -76,7 +81,7 @@ const repeatFragment: Growth = (text, room, random) => {
 };
 
 const lengthenWord: Growth = (text, room, random) =>
-  replaceOne(text, WORD, random, (word) => {
+  replaceOne(text, random.pick([WORD, VALUE]), random, (word) => {
     const run = fill(random.pick([word, 'a', random.pick(FILLERS), random.pick(FILLERS)]), room);
     return random.pick([run, word + run, run + word, `${word}${run}!`]);
   });
@@ -151,7 +156,7 @@ const damage: Growth = (text, _, random) =>
 const weighted = (weight: number, growth: Growth): Growth[] => Array(weight).fill(growth);
 const growths: readonly Growth[] = [
   ...[repeatFragment, nest, enlargeNumber, raiseCborCount, damage],
-  ...weighted(4, lengthenWord),
+  ...weighted(6, lengthenWord),
   ...weighted(4, raiseCount),
   ...weighted(12, repeatItem),
   ...weighted(20, growAsn1),
