@@ -86,6 +86,15 @@ const lengthenWord: Growth = (text, room, random) =>
     return random.pick([run, word + run, run + word, `${word}${run}!`]);
   });
 
+/** Repeats a character that may have a meaning inside a value, such as a wildcard. */
+const repeatSymbol: Growth = (text, room, random) =>
+  replaceOne(
+    text,
+    /[^\w"{}[\]<>:,]\w?/g,
+    random,
+    (found) => fill(random.pick([found, found.charAt(0)]), room) + found,
+  );
+
 const repeatItem: Growth = (text, room, random) => {
   const [pattern, separator] = random.pick(ITEMS);
   const copy = random.pick([fill, distinctCopies]);
@@ -125,22 +134,26 @@ const raiseCborCount: Growth = (text, room, random) =>
     return String.fromCharCode(type | 26) + uint32((head.charCodeAt(0) & 0x1f) + count) + items;
   });
 
-/** Lengthens a value or repeats a member of an ASN.1 element, also if a string encloses it. */
+/** Lengthens values or repeats members of an ASN.1 element, also if a string encloses them. */
 function growElement(element: Element, room: number, random: Random): Element {
   const { tag, content, members } = element;
   if (members.length > 0) {
-    const member = random.pick(members);
-    const grown: Element[] =
-      random.below(8) === 0
-        ? Array(Math.ceil(room / encodeDer(member).length)).fill(member)
-        : [growElement(member, room, random)];
-    return { ...element, members: members.flatMap((each) => (each === member ? grown : each)) };
+    const chosen = new Set([random.pick(members), random.pick(members)]);
+    const share = Math.ceil(room / chosen.size);
+    const growMember = (member: Element): Element[] =>
+      random.below(16) === 0
+        ? Array(Math.ceil(share / encodeDer(member).length)).fill(member)
+        : [growElement(member, share, random)];
+    return { ...element, members: members.flatMap((each) => (chosen.has(each) ? growMember(each) : each)) };
   }
+  // A parser stops at an unknown algorithm or version, so these mostly stay as they are.
+  if ((tag === tags.oid || content.length < 2) && random.below(8) > 0) return element;
   const prefix = content.subarray(0, tag === tags.bitString ? 1 : 0);
   const inner = parseDer(content.subarray(prefix.length));
+  // A number keeps its first and last bytes, and so its sign and its parity.
   const parts = inner
     ? [prefix, encodeDer(growElement(inner, room, random))]
-    : [content, Buffer.alloc(room, random.bytes(7))];
+    : [content, Buffer.alloc(room, random.bytes(7)), content.subarray(-1)];
   return primitive(tag, Buffer.concat(parts));
 }
 
@@ -157,6 +170,7 @@ const weighted = (weight: number, growth: Growth): Growth[] => Array(weight).fil
 const growths: readonly Growth[] = [
   ...[repeatFragment, nest, enlargeNumber, raiseCborCount, damage],
   ...weighted(6, lengthenWord),
+  ...weighted(3, repeatSymbol),
   ...weighted(4, raiseCount),
   ...weighted(12, repeatItem),
   ...weighted(20, growAsn1),

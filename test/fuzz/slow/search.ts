@@ -28,6 +28,7 @@ const RERUNS = 2;
 
 const isFatal = ({ outcome }: Measurement): boolean => outcome === 'hung' || outcome === 'crashed';
 const isFailure = (result: Measurement): boolean => isFatal(result) || result.outcome === 'threw';
+const costliestOf = (samples: readonly Sample[]) => samples.toSorted((a, b) => b.ms - a.ms)[0];
 
 export class Search {
   inputs = 0;
@@ -38,8 +39,11 @@ export class Search {
   readonly #random: Random;
   /** The costs of the first inputs, which are not grown, in ascending order. */
   readonly #baseline: number[] = [];
-  /** The costliest input of each outcome and size class. The small ones still have room to grow. */
-  readonly #parents = new Map<string, Sample>();
+  /**
+   * For each seed, its costliest descendant of each outcome and size class. The small ones still have room
+   * to grow, and the descendants of an expensive seed cannot displace those of the others.
+   */
+  readonly #parents = new Map<Buffer, Map<string, Sample>>();
   #reportedMs = 0;
   #hasThrown = false;
 
@@ -58,7 +62,7 @@ export class Search {
   }
 
   get costliest(): Sample | undefined {
-    return [...this.#parents.values()].sort((a, b) => b.ms - a.ms)[0];
+    return costliestOf([...this.#parents.values()].flatMap((family) => [...family.values()]));
   }
 
   /** Tries one new input, and returns it if it is a finding. */
@@ -66,25 +70,31 @@ export class Search {
     const random = this.#random;
     const { seeds, maxBytes } = this.#target;
     const seed = random.pick(seeds);
-    if (this.inputs < BASELINE_INPUTS) return this.check(mutate(seed, random).subarray(0, maxBytes(seed)));
-    const parent = random.pick([seed, random.pick([...this.#parents.values()])?.input ?? seed]);
-    return this.check(grow(parent, maxBytes(parent), random));
+    if (this.inputs < BASELINE_INPUTS)
+      return this.check(mutate(seed, random).subarray(0, maxBytes(seed)), seed);
+    const family = [...(this.#parents.get(seed)?.values() ?? [])];
+    const parent = random.pick([
+      seed,
+      costliestOf(family.filter(() => random.below(8) === 0))?.input ?? seed,
+    ]);
+    return this.check(grow(parent, maxBytes(parent), random), seed);
   }
 
   /**
    * Measures an input, and returns it if it is a finding. A possible finding or parent is measured again, and
    * its best result counts, because compilation or garbage collection can make any single run slow.
    */
-  async check(input: Buffer): Promise<Sample | undefined> {
+  async check(input: Buffer, seed = input): Promise<Sample | undefined> {
+    const family = this.#parents.getOrInsert(seed, new Map());
     let result = await this.#measure(input);
     const slot = () => `${result.outcome} ${Math.clz32(input.length)}`;
-    const isParent = () => !isFailure(result) && result.ms > (this.#parents.get(slot())?.ms ?? -1);
+    const isParent = () => !isFailure(result) && result.ms > (family.get(slot())?.ms ?? -1);
     for (let left = RERUNS; left > 0 && (isParent() || this.#isFinding(result)); left--) {
       const again = await this.#measure(input);
       if (isFailure(result) || (!isFailure(again) && again.ms < result.ms)) result = again;
     }
     const isFinding = this.#isFinding(result);
-    if (isParent()) this.#parents.set(slot(), { ...result, input });
+    if (isParent()) family.set(slot(), { ...result, input });
     if (this.inputs++ < BASELINE_INPUTS) {
       this.#baseline.push(result.ms);
       this.#baseline.sort((a, b) => a - b);

@@ -26,6 +26,7 @@ const limits: readonly (readonly [RegExp, Limits])[] = [
   // These are streams, which arrive in pieces of at most this size.
   [/^(POST form|aws-chunked body)$/, signed(64 * KIB)],
   [/^XKS .*reply/, signed(16 * KIB)],
+  [/^private key/, signed(8 * KIB)],
   [/^certificate chain/, signed(20_000)],
   [/^(key|resource) policy$|^analysis of/, signed(32 * KIB)],
   [/^(identity|managed|trust) policy$/, signed(128 * KIB)],
