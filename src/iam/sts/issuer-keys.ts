@@ -10,6 +10,7 @@ import { messageOf } from '@lockholm/base/errors';
 import { ConnectionError } from '@lockholm/base/net/connection-error';
 import { createFetch, type Fetch } from '@lockholm/base/net/fetch';
 import type { Route } from '@lockholm/base/net/outgoing';
+import { parseJson } from '@lockholm/base/text/parse-json';
 import {
   discoveryUrlOf,
   ISSUER_LIMITS,
@@ -19,7 +20,14 @@ import {
   withoutSlash,
 } from '@lockholm/platform/service/issuer-route';
 import type { ServiceSettings } from '@lockholm/platform/service/platform';
-import { createLocalJWKSet, createRemoteJWKSet, customFetch, errors, type JWTVerifyGetKey } from 'jose';
+import {
+  createLocalJWKSet,
+  createRemoteJWKSet,
+  customFetch,
+  errors,
+  type JSONWebKeySet,
+  type JWTVerifyGetKey,
+} from 'jose';
 import { invalidToken, issuerFailed } from './errors.ts';
 
 /** How long the discovered URL of an issuer's keys is cached. */
@@ -28,6 +36,8 @@ const DISCOVERY_MS = 3_600_000;
  * An unknown key id triggers a refetch. Any client can invent ids, so refetches are at least this far apart.
  */
 const COOLDOWN_MS = 1_000;
+/** The most entries in a key's `key_ops`. RFC 7517, section 4.3, defines eight operations. */
+const MAX_KEY_OPERATIONS = 8;
 
 export type IssuerSettings = Pick<ServiceSettings, 'webIdentityIssuers' | 'webIdentityKeys'> & IssuerAccess;
 
@@ -91,8 +101,20 @@ export class IssuerKeys {
   }
 }
 
+/**
+ * Returns the RSA and EC keys of a JWK Set, except those that list too many operations. For every token, even
+ * a forged one, `jose` checks each key's operations for duplicates, which takes quadratic time. Throws
+ * InvalidIdentityToken if the text is not a JWK Set.
+ */
+function parseKeySet(text: string): JSONWebKeySet {
+  const { keys } = Object(parseJson(text));
+  if (!Array.isArray(keys)) throw invalidToken("The issuer's keys are not a JSON Web Key Set.");
+  const hasManyOperations = (list: unknown) => Array.isArray(list) && list.length > MAX_KEY_OPERATIONS;
+  return { keys: keys.filter((key) => ['RSA', 'EC'].includes(key?.kty) && !hasManyOperations(key.key_ops)) };
+}
+
 function keysOfFile({ issuer, content }: IssuerFile): JWTVerifyGetKey {
-  const keys = createLocalJWKSet(content === undefined ? { keys: [] } : JSON.parse(content));
+  const keys = createLocalJWKSet(content === undefined ? { keys: [] } : parseKeySet(content));
   return (header, token) =>
     keys(header, token).catch((error: unknown) => {
       if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
@@ -111,7 +133,10 @@ async function discover(issuer: string, send: Fetch): Promise<JWTVerifyGetKey> {
   return createRemoteJWKSet(uri, {
     timeoutDuration: ISSUER_LIMITS.timeoutMs,
     cooldownDuration: COOLDOWN_MS,
-    [customFetch]: (url, init) => fetchDocument(send, url, init),
+    [customFetch]: async (url, init) => {
+      const published = await fetchDocument(send, url, init);
+      return Response.json(parseKeySet(await published.text()));
+    },
   });
 }
 
