@@ -108,11 +108,15 @@ const byCode: ReadonlyMap<string, Jurisdiction> = new Map(
 );
 let byName: ReadonlyMap<string, Jurisdiction> | undefined;
 
+/** No name is longer. Unicode normalization takes quadratic time on a long run of accents. */
+const MAX_NAME_LENGTH = 64;
+
 /**
  * Parses a jurisdiction's code, English name or common alias, ignoring case. Returns undefined for other
  * text.
  */
 export function parseJurisdiction(text: string): Jurisdiction | undefined {
+  if (text.length > MAX_NAME_LENGTH) return undefined;
   // Remove only dots, so that `n/a` is not parsed as Namibia's code.
   const jurisdiction = byCode.get(text.trim().replaceAll('.', '').toUpperCase());
   if (jurisdiction !== undefined) return jurisdiction;

@@ -24,6 +24,13 @@ test('aliases name one jurisdiction, and other regions none', () => {
     assert.equal(parseJurisdiction(name), undefined);
 });
 
+test('a long text is not normalized, because ordering its accents takes quadratic time', (t) => {
+  assert.equal(parseJurisdiction('Re\u0301union'), 'RE');
+  const { mock } = t.mock.method(String.prototype, 'normalize');
+  assert.equal(parseJurisdiction(`Germany${'\u0301\u0323'.repeat(1000)}`), undefined);
+  assert.equal(mock.callCount(), 0);
+});
+
 test('two jurisdictions overlap if either contains the other', () => {
   const overlaps = (pair: string) => {
     const [one = '', other = ''] = pair.split(' ');
