@@ -125,6 +125,11 @@ describe('a form', () => {
       String(moved.headers.location),
       /^http:\/\/example.com\/done\?a=b&bucket=uploads&key=next&etag=%22\w+%22$/,
     );
+    const long = '日'.repeat(1025);
+    assert.equal((await answer({ success_action_redirect: `http://日本.example/${long}` })).status, 303);
+    // Each of these begins a host name, whose conversion to ASCII would take quadratic time.
+    for (const start of ['http://', 'HTTPS:', 'http:\\\\', 'http:/\t/', 'http://a@'])
+      assert.equal((await answer({ success_action_redirect: start + long })).status, 204, start);
   });
 
   test('is refused unless it satisfies its policy', async () => {

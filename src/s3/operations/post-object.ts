@@ -59,6 +59,21 @@ export const postObject = operation<Input>('PostObject', {
 });
 
 /**
+ * Captures the user, host and port of an HTTP(S) URL. The URL Standard allows any number of slashes or
+ * backslashes before them, and ignores tabs and line breaks.
+ */
+const AUTHORITY = /^https?:[/\\\t\r\n]*([^/\\?#]*)/i;
+/** A name in the DNS has at most 253 characters. Converting a name to Punycode takes quadratic time. */
+const MAX_AUTHORITY_LENGTH = 1024;
+
+/** Parses an HTTP(S) URL. Returns undefined for other text, or if the host name is far too long to exist. */
+export function parseRedirect(text: string): URL | undefined {
+  const authority = AUTHORITY.exec(text)?.[1];
+  if (authority === undefined || authority.length > MAX_AUTHORITY_LENGTH) return undefined;
+  return URL.parse(text) ?? undefined;
+}
+
+/**
  * Returns the redirect URL with bucket, key and ETag appended, or undefined if the form has no valid HTTP(S)
  * URL.
  */
@@ -66,9 +81,8 @@ function redirectTo(
   form: Input['form'],
   { bucket, key, etag }: Readonly<Record<'bucket' | 'key' | 'etag', string>>,
 ): string | undefined {
-  const given = form.get('success_action_redirect') ?? form.get('redirect') ?? '';
-  const url = /^https?:/i.test(given) ? URL.parse(given) : null;
-  if (url === null) return undefined;
+  const url = parseRedirect(form.get('success_action_redirect') ?? form.get('redirect') ?? '');
+  if (url === undefined) return undefined;
   const added = new URLSearchParams({ bucket, key, etag }).toString();
   url.search = url.search === '' ? added : `${url.search}&${added}`;
   return url.href;

@@ -14,6 +14,7 @@ import { parseBucketLock, parseDate } from '../../../src/s3/model/lock.ts';
 import { decodeKey } from '../../../src/s3/model/names.ts';
 import { objectTagLimit, parseTagging, parseTagHeader } from '../../../src/s3/model/tags.ts';
 import { getObject } from '../../../src/s3/operations/get-object.ts';
+import { parseRedirect } from '../../../src/s3/operations/post-object.ts';
 import { COPY_SOURCE, copySource } from '../../../src/s3/operations/shared/copy-source.ts';
 import { parseList } from '../../../src/s3/operations/shared/list-reply.ts';
 import { parseObjectRead } from '../../../src/s3/operations/shared/object-read.ts';
@@ -116,6 +117,7 @@ export const s3Targets: Targets = {
       conditions: [{ key: 'ab' }, ['starts-with', '$key', 'a'], ['content-length-range', 1, 5]],
     }),
   ),
+  'POST redirect': ofText(parseRedirect, neverThrows, 'https://a.example/b?c=d'),
   'long XML': ofBytes(
     (body) => parseLongXml(body, 'a'),
     clientError,
