@@ -86,6 +86,14 @@ const lengthenWord: Growth = (text, room, random) =>
     return random.pick([run, word + run, run + word, `${word}${run}!`]);
   });
 
+/** Appends characters that all differ. Each is an ideograph of three bytes in UTF-8. */
+const addCharacters: Growth = (text, room, random) =>
+  replaceOne(text, random.pick([WORD, VALUE]), random, (word) => {
+    const length = Math.min(room / 3, 20_000);
+    const characters = Array.from({ length }, (_, index) => String.fromCharCode(0x4e00 + index));
+    return word + Buffer.from(characters.join('')).toString('latin1');
+  });
+
 /** Repeats a character that may have a meaning inside a value, such as a wildcard. */
 const repeatSymbol: Growth = (text, room, random) =>
   replaceOne(
@@ -168,7 +176,7 @@ const damage: Growth = (text, _, random) =>
 
 const weighted = (weight: number, growth: Growth): Growth[] => Array(weight).fill(growth);
 const growths: readonly Growth[] = [
-  ...[repeatFragment, nest, enlargeNumber, raiseCborCount, damage],
+  ...[repeatFragment, addCharacters, nest, enlargeNumber, raiseCborCount, damage],
   ...weighted(6, lengthenWord),
   ...weighted(3, repeatSymbol),
   ...weighted(4, raiseCount),

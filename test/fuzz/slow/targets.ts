@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { MAX_FRAME } from '../../../src/base/wire/frames.ts';
 import { MAX_SHORT_XML } from '../../../src/platform/api/rest-xml/xml.ts';
+import { ISSUER_LIMITS } from '../../../src/platform/service/issuer-route.ts';
 import { MAX_FIELDS_SIZE } from '../../../src/s3/requests/form-reader.ts';
 import { parsers } from '../parsers.ts';
 import type { Target } from '../target.ts';
@@ -20,7 +21,7 @@ const signed = (bytes: number): Limits => ({ maxBytes: () => bytes, allowedMs: 1
 const limits: readonly (readonly [RegExp, Limits])[] = [
   [/ header$|URL|^X-Forwarded-For|^session token|^head of|in a condition$/, unsigned(16 * KIB)],
   [/^(object key|copy source|encryption context|range|encoded words)$/, unsigned(16 * KIB)],
-  [/^(web identity token|signed form|POST policy)$/, unsigned(MAX_FIELDS_SIZE)],
+  [/^(web identity token|signed form|POST policy|POST redirect)$/, unsigned(MAX_FIELDS_SIZE)],
   [/ of a web identity token$|^AWS claims/, unsigned(15_000)],
   [/^unseal request/, unsigned(4 * KIB)],
   // These are streams, which arrive in pieces of at most this size.
@@ -32,7 +33,8 @@ const limits: readonly (readonly [RegExp, Limits])[] = [
   [/^(identity|managed|trust) policy$/, signed(128 * KIB)],
   [/^EC2 |^attestation document/, signed(256 * KIB)],
   [/^long lifecycle/, signed(512 * KIB)],
-  [/^(JSON|CBOR|Query) body| of an issuer$/, signed(MIB)],
+  [/^(JSON|CBOR|Query) body/, signed(MIB)],
+  [/ of an issuer$/, signed(ISSUER_LIMITS.maxBytes)],
   [/^frames|^messages |^PKCS#11 template/, signed(MAX_FRAME)],
   [/^long XML/, signed(2.5 * MIB)],
   [/^page of versions/, signed(8 * MIB)],
