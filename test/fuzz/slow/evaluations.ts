@@ -2,7 +2,7 @@
  * Targets that also use what they parse, such as a policy that decides a request. The cost often depends on
  * two things that one tenant controls, so such an input has a line for each.
  */
-import { generateKeyPairSync } from 'node:crypto';
+import { generateKeyPairSync, getDiffieHellman } from 'node:crypto';
 import { canonicalContext } from '../../../src/base/aws/encryption-context.ts';
 import { parsePublicKey, parseX509 } from '../../../src/base/crypto/untrusted.ts';
 import { assertDefined } from '../../../src/base/ids.ts';
@@ -10,6 +10,7 @@ import { HttpHead } from '../../../src/base/net/http-head.ts';
 import { StepBudget } from '../../../src/base/scheduling/step-budget.ts';
 import { compileFilters, tagFilters } from '../../../src/ebs/rules/listing.ts';
 import { parsePrivateKey } from '../../../src/keys/algorithms/pkcs8.ts';
+import { actionOf, parseForm } from '../../../src/platform/api/aws-query/form.ts';
 import { parseLongXml, parseXml } from '../../../src/platform/api/rest-xml/xml.ts';
 import { anonymousCallers } from '../../../src/platform/auth/caller-sets.ts';
 import { parseAuthorization } from '../../../src/platform/auth/sigv4/authorization.ts';
@@ -98,7 +99,7 @@ const SIGNED_HEAD = [
 const keyPairs = [
   generateKeyPairSync('rsa', { modulusLength: 512 }),
   generateKeyPairSync('ec', { namedCurve: 'P-256', paramEncoding: 'explicit' }),
-  generateKeyPairSync('dh', { group: 'modp5' }),
+  generateKeyPairSync('dh', { prime: getDiffieHellman('modp5').getPrime() }),
 ];
 const publicKeys = keyPairs.map(({ publicKey }) => publicKey.export({ format: 'der', type: 'spki' }));
 
@@ -169,6 +170,11 @@ export const evaluationTargets: Targets = {
   'canonical encryption context': ofLines(
     (names) => canonicalContext(Object.fromEntries(names.slice(0, 10_000).map((name) => [name, 'a']))),
     ['a', 'b'],
+  ),
+  'Query body without a signature': ofText(
+    (form) => actionOf(form) && parseForm(form, 'unsigned'),
+    clientError,
+    'a.1.b=c%20d&Action=A',
   ),
   'head of a signed request': ofLines((lines) => canonicalise(lines, 'normalised'), SIGNED_HEAD),
   'head of a signed request to S3': ofLines((lines) => canonicalise(lines, 'encoded-once'), SIGNED_HEAD),

@@ -70,7 +70,11 @@ function ofOperations(operations: Model['operations']) {
   };
 }
 
-const models = { cloudhsm, cloudtrail, ebs, ec2, iam, kms, lockholm, sts, tagging, xks, xksProxy };
+export const models = { cloudhsm, cloudtrail, ebs, ec2, iam, kms, lockholm, sts, tagging, xks, xksProxy };
+
+/** Returns the size in bytes of the largest body that an operation of these services accepts. */
+export const largestBodyOf = (...services: readonly Model['operations'][]): number =>
+  Math.max(...services.flatMap((each) => Object.values(each).map(({ input }) => jsonBodyLimit(input))));
 
 export const operationTargets = Object.fromEntries(
   Object.entries(models).map(([name, operations]) => [`parameters of ${name}`, ofOperations(operations)]),

@@ -1,13 +1,14 @@
-/** The parsers that the search for slow inputs covers, with the size and the CPU time that each is allowed. */
+/** The parsers that are searched for slow inputs, with the size and the CPU time that each is allowed. */
 import assert from 'node:assert/strict';
 import { MAX_FRAME } from '../../../src/base/wire/frames.ts';
+import { jsonBodyLimit } from '../../../src/platform/api/json/body-limit.ts';
 import { MAX_SHORT_XML } from '../../../src/platform/api/rest-xml/xml.ts';
 import { ISSUER_LIMITS } from '../../../src/platform/service/issuer-route.ts';
 import { MAX_FIELDS_SIZE } from '../../../src/s3/requests/form-reader.ts';
 import { parsers } from '../parsers.ts';
 import type { Target } from '../target.ts';
 import { evaluationTargets } from './evaluations.ts';
-import { operationTargets } from './operations.ts';
+import { largestBodyOf, models, operationTargets } from './operations.ts';
 import type { Limits } from './search.ts';
 
 const KIB = 1024;
@@ -33,7 +34,9 @@ const limits: readonly (readonly [RegExp, Limits])[] = [
   [/^(identity|managed|trust) policy$/, signed(128 * KIB)],
   [/^EC2 |^attestation document/, signed(256 * KIB)],
   [/^long lifecycle/, signed(512 * KIB)],
-  [/^(JSON|CBOR|Query) body/, signed(MIB)],
+  [/^(JSON|CBOR) body/, signed(largestBodyOf(...Object.values(models)))],
+  [/^Query body$/, signed(largestBodyOf(models.iam))],
+  [/^Query body without/, unsigned(jsonBodyLimit(models.sts.AssumeRoleWithWebIdentity.input))],
   [/ of an issuer$/, signed(ISSUER_LIMITS.maxBytes)],
   [/^frames|^messages |^PKCS#11 template/, signed(MAX_FRAME)],
   [/^long XML/, signed(2.5 * MIB)],
