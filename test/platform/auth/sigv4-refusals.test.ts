@@ -159,15 +159,21 @@ describe('incorrectly signed requests', () => {
     ));
 
   test('a Date header stands in for X-Amz-Date', async () => {
-    const headers = { host: 'localhost', date: new Date(world.clock.ms).toUTCString() };
-    const { terms } = parseAuthorization(`${fieldsFor('date;host')}, Signature=0`, true);
-    await authenticate(
-      await signedByHand(
-        headers,
-        'date;host',
-        canonicalRequest(headOf(headers), terms, 'normalised', bodyHash),
-      ),
-    );
+    // botocore writes the zone as -0000.
+    for (const zone of ['GMT', '-0000', '+0000']) {
+      const headers = {
+        host: 'localhost',
+        date: new Date(world.clock.ms).toUTCString().replace('GMT', zone),
+      };
+      const { terms } = parseAuthorization(`${fieldsFor('date;host')}, Signature=0`, true);
+      await authenticate(
+        await signedByHand(
+          headers,
+          'date;host',
+          canonicalRequest(headOf(headers), terms, 'normalised', bodyHash),
+        ),
+      );
+    }
   });
 
   const fieldsFor = (names: string): string =>

@@ -8,8 +8,8 @@ import { InvalidSignature } from '../signature-errors.ts';
 import { incomplete } from './authorization.ts';
 
 const BASIC = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
-/** RFC 9110, section 5.6.7, IMF-fixdate. */
-const FIXDATE = /^[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d GMT$/;
+/** RFC 9110, section 5.6.7, IMF-fixdate. UTC may also be a numeric zone, because botocore writes `-0000`. */
+const FIXDATE = /^[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d (?:GMT|[+-]0000)$/;
 const MINUTE_MS = 60_000;
 const SKEW_MINUTES = 15;
 export const SKEW_MS = SKEW_MINUTES * MINUTE_MS;
