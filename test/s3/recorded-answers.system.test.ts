@@ -162,6 +162,51 @@ test('the last page of uploads has the next markers', async () => {
   assert.ok(text.includes(`<NextKeyMarker>large</NextKeyMarker><NextUploadIdMarker>${id}<`), text);
 });
 
+async function beginUpload(path: string, headers = {}): Promise<string> {
+  const [id] = /(?<=<UploadId>)[^<]+/.exec((await s3('POST', `${path}?uploads`, { headers })).text) ?? [];
+  return `${path}?uploadId=${id}`;
+}
+
+const completion = (...parts: string[]) => ({
+  body: `<CompleteMultipartUpload>${parts.map((part) => `<Part>${part}</Part>`).join('')}</CompleteMultipartUpload>`,
+});
+
+test('a common prefix is not the next marker of the last page of uploads', async () => {
+  for (const key of ['tree/a/1', 'tree/b/1']) await beginUpload(`/bucket/${key}`);
+  const list = '/bucket?uploads&prefix=tree%2F&delimiter=%2F';
+  assert.doesNotMatch((await s3('GET', list)).text, /<NextKeyMarker>[^<]/);
+  // AWS leaves this marker empty too, but a client needs it to reach the next page.
+  assert.match((await s3('GET', `${list}&max-uploads=1`)).text, /<NextKeyMarker>tree\/a\/</);
+});
+
+test('the next part marker is the last part of the page, or 0 after the last part', async () => {
+  const upload = await beginUpload('/bucket/paged', { 'x-amz-checksum-algorithm': 'SHA256' });
+  const sum = hash('sha256', 'x', 'base64');
+  const { etag } = (await expectPut(s3, `${upload}&partNumber=1`, 'x', { 'x-amz-checksum-sha256': sum }))
+    .headers;
+  const next = async (path: string, headers = {}) =>
+    /(?<=<NextPartNumberMarker>)\d+/.exec((await s3('GET', path, { headers })).text)?.[0];
+  const ofUpload = [await next(upload), await next(`${upload}&part-number-marker=10`)];
+  await s3(
+    'POST',
+    upload,
+    completion(`<PartNumber>1</PartNumber><ETag>${etag}</ETag><ChecksumSHA256>${sum}</ChecksumSHA256>`),
+  );
+  const attributes = (marker: string) =>
+    next('/bucket/paged?attributes', {
+      'x-amz-object-attributes': 'ObjectParts',
+      'x-amz-part-number-marker': marker,
+    });
+  const ofObject = [await attributes('0'), await attributes('10')];
+  assert.deepEqual({ ofUpload, ofObject }, { ofUpload: ['1', '0'], ofObject: ['1', '0'] });
+});
+
+test('an unknown upload is reported before a missing, empty or unordered list of parts', async () => {
+  const unordered = [2, 1].map((number) => `<PartNumber>${number}</PartNumber><ETag>x</ETag>`);
+  for (const request of [{}, completion(), completion(...unordered)])
+    await refused([404, 'NoSuchUpload'], 'POST', '/bucket/key?uploadId=unknown', request);
+});
+
 test('answers and errors have both request ids', async () => {
   for (const path of ['/bucket/key', '/bucket/none']) {
     const { headers } = await s3('GET', path);

@@ -39,6 +39,7 @@ import { putVersionReply } from './shared/object-read.ts';
 interface Input {
   readonly upload: string;
   readonly parts: readonly NamedPart[];
+  readonly hasBody: boolean;
   readonly conditions: WriteConditions;
   /** The original's id and date, if a migration is copying this version from another service. */
   readonly sourceVersion: SourceVersion | undefined;
@@ -81,6 +82,7 @@ export const completeMultipartUpload = operation<Input>('CompleteMultipartUpload
   decode: async ({ head, query, body }) => ({
     upload: query.get('uploadId') ?? '',
     parts: await parseParts(body),
+    hasBody: body.length > 0,
     conditions: writeConditions(head),
     sourceVersion: requestedSourceVersion(head),
     size: parseSize(head.get(SIZE), SIZE),
@@ -105,6 +107,7 @@ async function complete(input: Input, target: S3Target, call: S3Call, s3: S3): P
   const bucket = assertDefined(target.bucket, 'bucket');
   const upload = await findUpload(target, input.upload, s3.rows);
   if (upload === undefined) return completedBefore(input, target, call, s3);
+  checkPartList(input);
   const objectKey = await openPartMetadataKey('complete', bucket, key, upload, call, s3);
   try {
     const kept = await uploadMetadata(bucket, key, upload, s3);
@@ -168,6 +171,7 @@ async function completedBefore(input: Input, target: S3Target, call: S3Call, s3:
   const described = await openMetadata(bucket, target.key, row, s3);
   const { etag } = described.head;
   if (etag !== etagOfParts(input.parts)) throw noSuchUpload(input.upload);
+  checkPartList(input);
   const { checksum } = await readStoredChecksums(described, bucket, target, call, s3);
   if (target.early && target.early.settle(row.value.version) !== row.value.version) throw lostRaceError();
   return answer(input, target, described.head, row.value, s3, checksum);
@@ -177,16 +181,25 @@ const checksumElements = algorithms.map((name) => [name, `Checksum${name.toUpper
 const PART = ['PartNumber', 'ETag', ...checksumElements.map(([, element]) => element)];
 
 async function parseParts(body: Buffer): Promise<readonly NamedPart[]> {
-  if (body.length === 0) throw invalidRequest('You must specify at least one part');
+  if (body.length === 0) return [];
   const document = await parseLongXml(body, 'CompleteMultipartUpload');
   const parts: NamedPart[] = [];
   for (const part of document.only('Part').all('Part')) {
     parts.push(parsePart(part));
     await yieldIfDue();
   }
-  if (parts.length === 0 || parts.length > PARTS_MAX) throw malformedXml();
-  if (parts.some(({ number }, i) => number <= (parts[i - 1]?.number ?? 0))) throw invalidPartOrder();
+  if (parts.length > PARTS_MAX) throw malformedXml();
   return parts;
+}
+
+/**
+ * Throws unless the request lists at least one part, in ascending order. Call it after finding the upload,
+ * because AWS reports an unknown upload first.
+ */
+function checkPartList({ parts, hasBody }: Input): void {
+  if (!hasBody) throw invalidRequest('You must specify at least one part');
+  if (parts.length === 0) throw malformedXml();
+  if (parts.some(({ number }, i) => number <= (parts[i - 1]?.number ?? 0))) throw invalidPartOrder();
 }
 
 function parsePart(part: XmlNode): NamedPart {

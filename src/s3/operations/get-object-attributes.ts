@@ -104,7 +104,8 @@ function partsXml(
   return {
     ...count,
     PartNumberMarker: String(marker),
-    NextPartNumberMarker: String(shown.at(-1)?.number ?? marker),
+    // As on AWS, the marker after the last part is 0.
+    NextPartNumberMarker: String(shown.at(-1)?.number ?? (rest.length > 0 ? marker : 0)),
     MaxParts: String(max),
     IsTruncated: String(rest.length > max),
     Part: shown.map(({ number, size, sum }) => ({

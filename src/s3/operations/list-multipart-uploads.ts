@@ -71,7 +71,8 @@ export const listMultipartUploads = operation<Input>('ListMultipartUploads', {
         ...(checksum && checksumKindXml(checksum)),
       });
     }
-    const last = entries.at(-1);
+    // As on AWS, the markers of the last page name its last upload, and never a common prefix.
+    const last = truncated ? entries.at(-1) : entries.findLast(({ row }) => row !== undefined);
     const next = last && (last.row === undefined ? { key: last.key, id: '' } : parseUploadName(last.key));
     return {
       xml: [

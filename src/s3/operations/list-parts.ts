@@ -70,7 +70,8 @@ export const listParts = operation<Input>('ListParts', {
             Key: key,
             UploadId: id,
             PartNumberMarker: String(marker),
-            NextPartNumberMarker: String(last ? numberOf(last) : marker),
+            // As on AWS, the last page has a marker too, and that of an empty page is 0.
+            NextPartNumberMarker: String(last ? numberOf(last) : 0),
             MaxParts: String(max),
             IsTruncated: String(max > 0 && found.length > max),
             Part: shown.map((part) => {
