@@ -206,6 +206,7 @@ For key stores of type \`EXTERNAL_KEY_STORE\`, see [External key stores](../kms/
 ### Differences from AWS
 
 - There is no Resource Access Manager, so no key has an \`AWS_RAM\` policy. Share a key through its key policy or a grant.
+- \`ListAliases\` has fewer predefined \`alias/aws/\` aliases than on AWS.
 - A grant takes effect immediately, so grant tokens are accepted but not needed. Only \`RetireGrant\` uses them.
 - A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`, is stored and listed but allows nothing.
 - \`RotateKeyOnDemand\` is complete when it returns, so \`GetKeyRotationStatus\` never shows an
@@ -379,6 +380,9 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - One PutObject takes at most 5 GiB, as on AWS; larger objects need multipart uploads.
 - With a presigned URL, every \`x-amz-\` header that is sent must be signed, except \`x-amz-content-sha256: UNSIGNED-PAYLOAD\`.
 - Signature Version 2 works in forms and in URLs of objects, but not in headers ([why](../internals/decisions/signature-version-2.md)).
+- If a truncated page of \`ListMultipartUploads\` ends with a common prefix, that prefix is its \`NextKeyMarker\`. AWS leaves the marker empty.
+- \`x-amz-confirm-remove-self-bucket-access\` has no effect: the root user of the bucket's account can always replace the bucket policy.
+- [The results of Ceph's s3-tests](../internals/evidence.md#cephs-s3-tests) list the cases in which AWS's behaviour is not known.
 - Storage classes that need no restore are stored and returned as labels. All objects are stored in the same way.
 - \`public-read\` is accepted, and not stored, for an object that the bucket policy already makes public.
 - Access control lists can grant access only to the bucket's owner. If ownership controls enable them
