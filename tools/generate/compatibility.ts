@@ -206,7 +206,6 @@ For key stores of type \`EXTERNAL_KEY_STORE\`, see [External key stores](../kms/
 ### Differences from AWS
 
 - There is no Resource Access Manager, so no key has an \`AWS_RAM\` policy. Share a key through its key policy or a grant.
-- \`ListAliases\` has fewer predefined \`alias/aws/\` aliases than on AWS.
 - A grant takes effect immediately, so grant tokens are accepted but not needed. Only \`RetireGrant\` uses them.
 - A principal can have 1,000 grants on one key. A grant for a service, or with the constraint \`SourceArn\`, is stored and listed but allows nothing.
 - \`RotateKeyOnDemand\` is complete when it returns, so \`GetKeyRotationStatus\` never shows an
