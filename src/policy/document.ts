@@ -5,6 +5,7 @@
  */
 import { findDuplicateKey } from '@lockholm/base/text/duplicate-key';
 import { isObject } from '@lockholm/base/text/json';
+import { MAX_NAME_BYTES, measureJson, NAME_TOO_LONG } from '@lockholm/base/text/json-size';
 import { operatorNamed } from './operators.ts';
 
 /**
@@ -132,8 +133,14 @@ const IDENTITY_ACTION = /^(?:\*(?::\*)?|[a-zA-Z0-9.-]+:[\x20-\x39\x3b-\x7e]+)$/;
 const IDENTITY_CONDITION_KEY = /^[^\p{Cc}]+$/u;
 
 /**
- * Parses the JSON text of a policy. Throws PolicyError. The running time depends only on the text's length.
+ * Throws PolicyError if a name in the JSON text is so long that parsing could be slow. Call it before parsing
+ * a policy from a request. `parsePolicy` does not, because a stored policy must always open.
  */
+export function checkNameLengths(text: string): void {
+  if (measureJson(Buffer.from(text)).longestName > MAX_NAME_BYTES) throw new PolicyError(NAME_TOO_LONG);
+}
+
+/** Parses the JSON text of a policy. Throws PolicyError. */
 export function parsePolicy(text: string, attachment: Attachment): PolicyDocument {
   const document = parseJson(text, attachment);
   const repeated = findDuplicateKey(text);

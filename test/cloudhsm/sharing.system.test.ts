@@ -122,6 +122,8 @@ test('a policy shares only describing and restoring, and its Deny wins', async (
   assert.deepEqual(await call('GetResourcePolicy', { ResourceArn }), {});
   await refused(/AccessDenied/, 'CreateCluster', restore(ResourceArn), guest);
   await refused(/InvalidRequest/, 'PutResourcePolicy', { ResourceArn, Policy: '{' });
+  const longKey = { StringEquals: { [`aws:ResourceTag/${'a'.repeat(16_384)}`]: 'b' } };
+  await refused(/InvalidRequest/, 'PutResourcePolicy', policy(statement({ Condition: longKey })));
   await refused(/InvalidRequest/, 'PutResourcePolicy', policy(statement({ Action: 'cloudhsm:*' })));
   const Condition = { StringEquals: { 'aws:ResourceTag/team': 'pki' } };
   await call('PutResourcePolicy', policy(statement(), statement({ Effect: 'Deny', Condition })));

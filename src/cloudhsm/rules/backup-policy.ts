@@ -7,7 +7,7 @@ import { accountInArn, parseAccountId } from '@lockholm/base/ids';
 import { Directory } from '@lockholm/platform/auth/directory/directory';
 import { toPrincipalArns, toPrincipalIds } from '@lockholm/platform/auth/directory/principal-ids';
 import { existing } from '@lockholm/platform/service/resolvers';
-import { PolicyError, parsePolicy, type Statement } from '@lockholm/policy/document';
+import { checkNameLengths, PolicyError, parsePolicy, type Statement } from '@lockholm/policy/document';
 import type { BackupPolicy, BackupRecord } from '../backup.ts';
 import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
 import { invalidRequest } from '../errors.ts';
@@ -29,6 +29,7 @@ export async function newBackupPolicy(
   { rows }: CloudHsm,
 ): Promise<BackupPolicy> {
   try {
+    checkNameLengths(text);
     const { statements } = parsePolicy(text, 'resource');
     if (!statements.every(hasSharingActions))
       throw new PolicyError(`Its statements can only have the actions ${ACTIONS.join(' and ')}.`);

@@ -6,7 +6,7 @@ import type { Target } from '@lockholm/base/aws/call';
 import { defaultKeyPolicy } from '@lockholm/base/aws/default-key-policy';
 import { ServiceError } from '@lockholm/base/errors';
 import { type AccountId, rootArn } from '@lockholm/base/ids';
-import { type PolicyDocument, PolicyError, parsePolicy } from '@lockholm/policy/document';
+import { checkNameLengths, type PolicyDocument, PolicyError, parsePolicy } from '@lockholm/policy/document';
 import { limitExceeded, malformedPolicy, noPolicyDocument, validationError } from '../errors.ts';
 import type { Kms, KmsCall } from '../kms.ts';
 import { type ConditionSource, conditionValues } from './condition-values.ts';
@@ -99,8 +99,9 @@ export async function newKeyPolicy(
 }
 
 function parse(text: string): PolicyDocument {
-  if (!isJson(text)) throw noPolicyDocument();
   try {
+    checkNameLengths(text);
+    if (!isJson(text)) throw noPolicyDocument();
     return parsePolicy(text, 'key');
   } catch (error) {
     throw error instanceof PolicyError ? malformedPolicy(error.message) : error;

@@ -19,13 +19,17 @@ export const withoutSlash = (url: string): string => url.replace(/\/$/, '');
 export const discoveryUrlOf = (issuer: string): string =>
   `${withoutSlash(issuer)}/.well-known/openid-configuration`;
 
+/** Converting a host name to Punycode takes quadratic time. */
+const MAX_URL_LENGTH = 2048;
+
 /**
  * Returns the URL of the keys in a discovery document, or undefined unless the document describes `issuer`.
  * Keys must be fetched over TLS, unless they share the origin of a local issuer that uses plain HTTP.
  */
 export function keysUrlIn(document: unknown, issuer: string): URL | undefined {
   const { issuer: named, jwks_uri: keys } = Object(document);
-  const url = named === issuer && typeof keys === 'string' ? URL.parse(keys) : null;
+  if (named !== issuer || typeof keys !== 'string' || keys.length > MAX_URL_LENGTH) return undefined;
+  const url = URL.parse(keys);
   return url !== null && (url.protocol === 'https:' || url.origin === new URL(issuer).origin)
     ? url
     : undefined;

@@ -109,6 +109,23 @@ const repeatItem: Growth = (text, room, random) => {
   return replaceOne(text, pattern, random, (item) => copy(item + separator, room, random) + item);
 };
 
+/** Adds JSON members whose long names differ only at the end, so that a hash of their start would collide. */
+const addLongNames: Growth = (text, room, random) =>
+  replaceOne(text, /\{(?=")/g, random, () => {
+    const start = 'a'.repeat(2 ** (10 + random.below(6)));
+    const member = (index: number) => `"${start}${100_000 + index}${random.pick(['a', '\\u0101'])}":1,`;
+    return `{${Array.from({ length: room / (start.length + 17) }, (_, index) => member(index)).join('')}`;
+  });
+
+/** Declares a long XML namespace, and uses it in many attributes. */
+const addNamespace: Growth = (text, room, random) =>
+  replaceOne(text, /<\w{1,40}(?=>)/g, random, (tag) => {
+    const attributes = Array.from({ length: random.below(40) }, (_, index) => ` n:a${10 + index}=""`).join(
+      '',
+    );
+    return `${tag} xmlns:n="${fill('a', room / 2)}"${attributes}><b${attributes}/><b${attributes}/`;
+  });
+
 const nest: Growth = (text, room, random) => {
   const [open, close] = random.pick(BRACKETS);
   const depth = room / (open.length + close.length);
@@ -176,7 +193,7 @@ const damage: Growth = (text, _, random) =>
 
 const weighted = (weight: number, growth: Growth): Growth[] => Array(weight).fill(growth);
 const growths: readonly Growth[] = [
-  ...[repeatFragment, addCharacters, nest, enlargeNumber, raiseCborCount, damage],
+  ...[repeatFragment, addCharacters, addLongNames, addNamespace, nest, enlargeNumber, raiseCborCount, damage],
   ...weighted(6, lengthenWord),
   ...weighted(3, repeatSymbol),
   ...weighted(4, raiseCount),

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
 import { IssuerKeys } from '../../../src/iam/sts/issuer-keys.ts';
+import { keysUrlIn } from '../../../src/platform/service/issuer-route.ts';
 import { NO_SIGN_IN } from '../../support/no-sign-in.ts';
 import { newClusterKey } from '../../support/oidc-issuer.ts';
 
@@ -32,3 +33,9 @@ for (const [source, webIdentityKeys] of [
       (await findKey?.({ alg: 'ES256', kid: '1' }, { payload: '', signature: '' })) instanceof CryptoKey,
     );
   });
+
+test('a discovery document is refused if the URL of its keys is far too long', () => {
+  const withHost = (host: string) => keysUrlIn({ issuer, jwks_uri: `https://${host}/keys` }, issuer);
+  assert.ok(withHost('keys.example'));
+  assert.equal(withHost('日'.repeat(3000)), undefined);
+});

@@ -63,3 +63,9 @@ test('invalid CBOR, and types that do not match the shape, are refused', () => {
   for (const body of bodies)
     assert.throws(() => read(body), { code: 'SerializationException' }, body.subarray(0, 20).toString('hex'));
 });
+
+test('a very long name is refused', () => {
+  const withName = (length: number) => cbor({ Tags: { ['a'.repeat(length)]: 'b' } });
+  read(withName(16_383));
+  assert.throws(() => read(withName(16_384)), { code: 'SerializationException' });
+});

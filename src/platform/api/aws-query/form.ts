@@ -3,6 +3,7 @@
  * `Tags.member.1.Key=a`.
  */
 import { ServiceError } from '@lockholm/base/errors';
+import { MAX_NAME_BYTES, NAME_TOO_LONG } from '@lockholm/base/text/json-size';
 
 /** A node in the tree of dotted parameter names, with its value and its children. */
 export interface FormNode {
@@ -26,7 +27,7 @@ const newNode = (): FormNode => ({ below: new Map() });
 
 /**
  * Returns the parameter tree; the last duplicate wins. Throws MalformedQueryString for bad escapes, deep
- * nesting or too many parameters.
+ * nesting, a very long name or too many parameters.
  */
 export function parseForm(form: string, kind: keyof typeof MAX_SEGMENTS = 'signed'): FormNode {
   const root = newNode();
@@ -34,6 +35,7 @@ export function parseForm(form: string, kind: keyof typeof MAX_SEGMENTS = 'signe
   for (const [pair] of withSpaces(form).matchAll(/[^&]+/g)) {
     const equals = pair.indexOf('=');
     const [name, value] = equals === -1 ? [pair, ''] : [pair.slice(0, equals), pair.slice(equals + 1)];
+    if (name.length > MAX_NAME_BYTES) throw new ServiceError('MalformedQueryString', NAME_TOO_LONG);
     const steps = decoded(name).split('.', MAX_DEPTH + 1);
     if (steps.length > MAX_DEPTH) throw malformed();
     segments += steps.length;

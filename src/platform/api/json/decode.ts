@@ -8,6 +8,7 @@ import { isUtf8 } from 'node:buffer';
 import type { ListShape, MapShape, Shape, StructureShape } from '@lockholm/base/aws/shape';
 import { ServiceError } from '@lockholm/base/errors';
 import { isObject } from '@lockholm/base/text/json';
+import { MAX_NAME_BYTES, measureJson, NAME_TOO_LONG } from '@lockholm/base/text/json-size';
 import { decodeBase64 } from './base64.ts';
 
 export type Decode<T = unknown> = (json: unknown) => T;
@@ -147,26 +148,15 @@ export const MAX_VALUES = 20_000;
 export const tooManyValues = (max: number, advice = ''): ServiceError =>
   serialization(`The request has more than ${max} names and values.${advice}`);
 
-const [QUOTE, BACKSLASH, COMMA, COLON, BRACKET, BRACE] = Buffer.from('"\\,:[{');
-
-/** Counts the characters outside strings that introduce a name or a value. */
-function countValues(json: Buffer): number {
-  let count = 0;
-  let isInString = false;
-  for (let i = 0; i < json.length; i++) {
-    const byte = json[i];
-    if (byte === BACKSLASH) i++;
-    else if (byte === QUOTE) isInString = !isInString;
-    else if (!isInString && (byte === COMMA || byte === COLON || byte === BRACKET || byte === BRACE)) count++;
-  }
-  return count;
-}
-
 /** Parses a UTF-8 JSON body. As on AWS, malformed JSON causes a SerializationException without a message. */
 export function parseBody(body: Buffer, maxValues = MAX_VALUES): unknown {
   if (!isUtf8(body)) throw serialization();
-  if (body.length > maxValues && countValues(body) > maxValues)
-    throw tooManyValues(maxValues, ' The operator can raise this limit with --json-values.');
+  if (body.length > Math.min(maxValues, MAX_NAME_BYTES)) {
+    const { values, longestName } = measureJson(body);
+    if (values > maxValues)
+      throw tooManyValues(maxValues, ' The operator can raise this limit with --json-values.');
+    if (longestName > MAX_NAME_BYTES) throw serialization(NAME_TOO_LONG);
+  }
   try {
     return JSON.parse(body.toString());
   } catch {

@@ -185,6 +185,8 @@ export const MAX_SHORT_XML = 64 * 1024;
 /** The maximum number of elements. A list of 10,000 parts with checksums has 40,001. */
 const MAX_ELEMENTS = { short: 4096, long: 80_000 } as const;
 const MAX_ATTRIBUTES = 32;
+/** The limit on an attribute's name and value together. The parser copies a namespace for each use of it. */
+const MAX_ATTRIBUTE_LENGTH = 256;
 const CHUNK_CHARACTERS = 4096;
 
 /**
@@ -231,8 +233,9 @@ function createParser(rootName: string, maxElements: number) {
   const take = (characters: string) => open.at(-1)?.add(characters);
   let elements = 0;
   let attributes = 0;
-  parser.on('attribute', () => {
-    if (++attributes > MAX_ATTRIBUTES) throw malformedXml();
+  parser.on('attribute', ({ name, value }) => {
+    if (++attributes > MAX_ATTRIBUTES || name.length + value.length > MAX_ATTRIBUTE_LENGTH)
+      throw malformedXml();
   });
   parser.on('opentag', ({ local }) => {
     attributes = 0;

@@ -5,6 +5,7 @@
 
 import type { StructureShape } from '@lockholm/base/aws/shape';
 import { ServiceError } from '@lockholm/base/errors';
+import { MAX_NAME_BYTES, NAME_TOO_LONG } from '@lockholm/base/text/json-size';
 import { decode, Tokenizer } from 'cborg';
 import {
   compileDecoder,
@@ -66,6 +67,7 @@ function withObjects(value: unknown): unknown {
   if (!(value instanceof Map)) return value;
   const entries = [...value].map(([key, member]): [string, unknown] => {
     if (typeof key !== 'string') throw new TypeError('a key is not text');
+    if (key.length > MAX_NAME_BYTES) throw serialization(NAME_TOO_LONG);
     return [key, withObjects(member)];
   });
   return Object.fromEntries(entries);

@@ -2,7 +2,13 @@
 import type { Call } from '@lockholm/base/aws/call';
 import { ServiceError } from '@lockholm/base/errors';
 import type { StepBudget } from '@lockholm/base/scheduling/step-budget';
-import { type PolicyDocument, PolicyError, parsePolicy, type Statement } from '@lockholm/policy/document';
+import {
+  checkNameLengths,
+  type PolicyDocument,
+  PolicyError,
+  parsePolicy,
+  type Statement,
+} from '@lockholm/policy/document';
 import { compileWildcards, matches } from '@lockholm/policy/pattern';
 import { accessDenied, malformedPolicy } from '../../errors.ts';
 import { bucketArn } from '../names.ts';
@@ -67,8 +73,9 @@ async function withIds(text: string, principals: S3['principals']): Promise<stri
 }
 
 function parse(text: string): PolicyDocument {
-  if (!isObject(text)) throw malformedPolicy("Policies must be valid JSON and the first byte must be '{'");
   try {
+    checkNameLengths(text);
+    if (!isObject(text)) throw malformedPolicy("Policies must be valid JSON and the first byte must be '{'");
     return parsePolicy(text, 'resource');
   } catch (error) {
     throw error instanceof PolicyError ? malformedPolicy(toS3Message(error)) : error;
