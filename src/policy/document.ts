@@ -137,7 +137,8 @@ const IDENTITY_CONDITION_KEY = /^[^\p{Cc}]+$/u;
  * a policy from a request. `parsePolicy` does not, because a stored policy must always open.
  */
 export function checkNameLengths(text: string): void {
-  if (measureJson(Buffer.from(text)).longestName > MAX_NAME_BYTES) throw new PolicyError(NAME_TOO_LONG);
+  if (measureJson(Buffer.from(text)).longestName > MAX_NAME_BYTES)
+    throw new PolicyError(NAME_TOO_LONG, NAME_TOO_LONG);
 }
 
 /** Parses the JSON text of a policy. Throws PolicyError. */

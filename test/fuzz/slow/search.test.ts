@@ -38,16 +38,25 @@ test('it does not report a linear cost', async () => {
   assert.equal(await finds((names, text) => (names.length + text.length) / 50), false);
 });
 
-test('a finding must recur in each rerun, and is not reported twice', async () => {
-  const failures = (['hung', 'crashed', 'threw'] as const).map((outcome) => ({ outcome, ms: 0 }));
-  for (const bad of [took(500), ...failures]) {
+test('a high cost or a hang must recur in each rerun, and is not reported twice', async () => {
+  for (const bad of [took(500), { outcome: 'hung', ms: 0 } as const]) {
     const results = [bad, bad, took(1)];
     const search = searchWith(() => results.shift() ?? bad);
     assert.equal(await search.check(SEED), undefined);
     assert.deepEqual(await search.check(SEED), { ...bad, input: SEED });
-    assert.equal(search.isOver, ['hung', 'crashed'].includes(bad.outcome));
+    assert.equal(search.isOver, bad.outcome === 'hung');
     if (!search.isOver) assert.equal(await search.check(SEED), undefined);
   }
+});
+
+test('a crash or an unexpected error is a finding even if it occurs only once', async () => {
+  for (const outcome of ['crashed', 'threw'] as const)
+    for (const before of [[], [took(1)]]) {
+      const results = [...before, { outcome, ms: 0 }];
+      const search = searchWith(() => results.shift() ?? took(1));
+      assert.equal((await search.check(SEED))?.outcome, outcome);
+      assert.equal(search.isOver, outcome === 'crashed');
+    }
 });
 
 test('a finding is far above the median', async () => {

@@ -28,6 +28,8 @@ const RERUNS = 2;
 
 const isFatal = ({ outcome }: Measurement): boolean => outcome === 'hung' || outcome === 'crashed';
 const isFailure = (result: Measurement): boolean => isFatal(result) || result.outcome === 'threw';
+/** A busy machine explains neither outcome, and a rerun in a new process would hide a memory leak. */
+const isCertain = ({ outcome }: Measurement): boolean => outcome === 'threw' || outcome === 'crashed';
 const costliestOf = (samples: readonly Sample[]) => samples.toSorted((a, b) => b.ms - a.ms)[0];
 
 export class Search {
@@ -89,9 +91,11 @@ export class Search {
     let result = await this.#measure(input);
     const slot = () => `${result.outcome} ${Math.clz32(input.length)}`;
     const isParent = () => !isFailure(result) && result.ms > (family.get(slot())?.ms ?? -1);
-    for (let left = RERUNS; left > 0 && (isParent() || this.#isFinding(result)); left--) {
+    const needsRerun = () => !isCertain(result) && (isParent() || this.#isFinding(result));
+    for (let left = RERUNS; left > 0 && needsRerun(); left--) {
       const again = await this.#measure(input);
-      if (isFailure(result) || (!isFailure(again) && again.ms < result.ms)) result = again;
+      const isFaster = result.outcome === 'hung' || (again.outcome !== 'hung' && again.ms < result.ms);
+      if (isFaster || isCertain(again)) result = again;
     }
     const isFinding = this.#isFinding(result);
     if (isParent()) family.set(slot(), { ...result, input });
