@@ -137,8 +137,7 @@ const IDENTITY_CONDITION_KEY = /^[^\p{Cc}]+$/u;
  * a policy from a request. `parsePolicy` does not, because a stored policy must always open.
  */
 export function checkNameLengths(text: string): void {
-  if (measureJson(Buffer.from(text)).longestName > MAX_NAME_BYTES)
-    throw new PolicyError(NAME_TOO_LONG, NAME_TOO_LONG);
+  if (measureJson(Buffer.from(text)).longestName > MAX_NAME_BYTES) throw iamError(NAME_TOO_LONG);
 }
 
 /** Parses the JSON text of a policy. Throws PolicyError. */
