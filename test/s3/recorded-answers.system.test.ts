@@ -179,7 +179,7 @@ test('a common prefix is not the next marker of the last page of uploads', async
   assert.match((await s3('GET', `${list}&max-uploads=1`)).text, /<NextKeyMarker>tree\/a\/</);
 });
 
-test('the next part marker is the last part of the page, or 0 after the last part', async () => {
+test('the next part marker is the last part of the page, and is absent or 0 on an empty page', async () => {
   const upload = await beginUpload('/bucket/paged', { 'x-amz-checksum-algorithm': 'SHA256' });
   const sum = hash('sha256', 'x', 'base64');
   const { etag } = (await expectPut(s3, `${upload}&partNumber=1`, 'x', { 'x-amz-checksum-sha256': sum }))
@@ -198,7 +198,8 @@ test('the next part marker is the last part of the page, or 0 after the last par
       'x-amz-part-number-marker': marker,
     });
   const ofObject = [await attributes('0'), await attributes('10')];
-  assert.deepEqual({ ofUpload, ofObject }, { ofUpload: ['1', '0'], ofObject: ['1', '0'] });
+  // AWS sends 0 in ListParts too, but with that marker the JavaScript SDK's paginator never ends.
+  assert.deepEqual({ ofUpload, ofObject }, { ofUpload: ['1', undefined], ofObject: ['1', '0'] });
 });
 
 test('an unknown upload is reported before a missing, empty or unordered list of parts', async () => {

@@ -70,8 +70,9 @@ export const listParts = operation<Input>('ListParts', {
             Key: key,
             UploadId: id,
             PartNumberMarker: String(marker),
-            // As on AWS, the last page has a marker too, and that of an empty page is 0.
-            NextPartNumberMarker: String(last ? numberOf(last) : 0),
+            // As on AWS, the last page has a marker too. An empty page has none, although AWS sends 0,
+            // because the JavaScript SDK's paginator ignores IsTruncated and ends only without a marker.
+            ...(last && { NextPartNumberMarker: String(numberOf(last)) }),
             MaxParts: String(max),
             IsTruncated: String(max > 0 && found.length > max),
             Part: shown.map((part) => {
