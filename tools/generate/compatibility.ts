@@ -379,6 +379,10 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - One PutObject takes at most 5 GiB, as on AWS; larger objects need multipart uploads.
 - With a presigned URL, every \`x-amz-\` header that is sent must be signed, except \`x-amz-content-sha256: UNSIGNED-PAYLOAD\`.
 - Signature Version 2 works in forms and in URLs of objects, but not in headers ([why](../internals/decisions/signature-version-2.md)).
+- An empty page of \`ListParts\` has no \`NextPartNumberMarker\`. This is deliberate: AWS's recorded response has 0, with which the JavaScript SDK's \`paginateListParts\` never ends.
+- A write with both \`If-Match\` and \`If-None-Match: *\` gets 400 \`InvalidArgument\`. AWS's recorded response is 501 \`NotImplemented\`.
+- \`DeleteObject\` evaluates \`x-amz-if-match-size\` and \`x-amz-if-match-last-modified-time\`. AWS's recorded response for a general purpose bucket is 501 \`NotImplemented\`.
+- An unsigned \`ListBuckets\` gets status 405 with a JSON body, which is not an S3 error.
 - If a truncated page of \`ListMultipartUploads\` ends with a common prefix, that prefix is its \`NextKeyMarker\`. AWS leaves the marker empty.
 - \`x-amz-confirm-remove-self-bucket-access\` has no effect: the root user of the bucket's account can always replace the bucket policy.
 - [The results of Ceph's s3-tests](../internals/evidence.md#cephs-s3-tests) list the cases in which AWS's behaviour is not known.
