@@ -6,11 +6,9 @@ import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
-import { paginateListParts, S3Client } from '@aws-sdk/client-s3';
 import { waitFor } from '../support/cloudhsm.ts';
 import { rounds } from '../support/random.ts';
 import { folderOnly, startServer, type TestServer } from '../support/server.ts';
-import { readCredentials } from '../system/clients/environment.ts';
 import { pattern } from './object-file.ts';
 import {
   expectRefusal,
@@ -397,30 +395,5 @@ test('parts are listed in pages', async () => {
   assert.deepEqual(await page('0'), [[2, 5], 'true', '5']);
   assert.deepEqual(await page('5'), [[7, 10_000], 'false', '10000']);
   await refused([400, 'InvalidArgument'], 'PUT', `${path}?partNumber=10001&uploadId=${id}`, { body: last });
-  await ok('DELETE', `${path}?uploadId=${id}`);
-});
-
-test("the JavaScript SDK's paginator lists each part once, and ends", async (t) => {
-  const client = new S3Client({
-    endpoint: server.endpoint,
-    region: 'us-east-1',
-    credentials: readCredentials(server.credentialsFile),
-    forcePathStyle: true,
-  });
-  t.after(() => client.destroy());
-  const path = '/parts/paginator';
-  const id = await begin(path);
-  const listPages = async () => {
-    const pages = [];
-    const input = { Bucket: 'parts', Key: 'paginator', UploadId: id };
-    for await (const { Parts = [] } of paginateListParts({ client }, input)) {
-      pages.push(Parts.map((part) => part.PartNumber));
-      assert.ok(pages.length < 5, 'the paginator does not end');
-    }
-    return pages;
-  };
-  assert.deepEqual(await listPages(), [[]]);
-  for (const number of [1, 2]) await putPart(path, id, number, last);
-  assert.deepEqual(await listPages(), [[1, 2], []]);
   await ok('DELETE', `${path}?uploadId=${id}`);
 });

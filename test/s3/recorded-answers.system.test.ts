@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { after, before, describe, test } from 'node:test';
+import { paginateListParts, S3Client } from '@aws-sdk/client-s3';
 import aws4 from 'aws4';
 import { anyCaller, credentialsIn } from '../support/any-service.ts';
 import { startServer, type TestServer } from '../support/server.ts';
@@ -200,6 +201,30 @@ test('the next part marker is the last part of the page, and is absent or 0 on a
   const ofObject = [await attributes('0'), await attributes('10')];
   // AWS sends 0 in ListParts too, but with that marker the JavaScript SDK's paginator never ends.
   assert.deepEqual({ ofUpload, ofObject }, { ofUpload: ['1', undefined], ofObject: ['1', '0'] });
+});
+
+test("the JavaScript SDK's paginator lists each part once, and ends", async (t) => {
+  const client = new S3Client({
+    endpoint: server.endpoint,
+    region: 'us-east-1',
+    credentials: readCredentials(server.credentialsFile),
+    forcePathStyle: true,
+  });
+  t.after(() => client.destroy());
+  const upload = await beginUpload('/bucket/paginator');
+  const [, id] = upload.split('uploadId=');
+  const listPages = async () => {
+    const pages = [];
+    const input = { Bucket: 'bucket', Key: 'paginator', UploadId: id };
+    for await (const { Parts = [] } of paginateListParts({ client }, input)) {
+      pages.push(Parts.map((part) => part.PartNumber));
+      assert.ok(pages.length < 5, 'the paginator does not end');
+    }
+    return pages;
+  };
+  assert.deepEqual(await listPages(), [[]]);
+  for (const number of [1, 2]) await expectPut(s3, `${upload}&partNumber=${number}`, 'x');
+  assert.deepEqual(await listPages(), [[1, 2], []]);
 });
 
 test('an unknown upload is reported before a missing, empty or unordered list of parts', async () => {
