@@ -38,7 +38,9 @@ const limits: readonly (readonly [RegExp, Limits])[] = [
   [/^JSON body/, signed(largestBodyOf(...Object.values(models)))],
   [/^Query body$/, signed(largestBodyOf(models.iam))],
   [/^Query body without/, unsigned(jsonBodyLimit(models.sts.AssumeRoleWithWebIdentity.input))],
-  [/ of an issuer$/, unsigned(ISSUER_LIMITS.maxBytes)],
+  // A failed discovery is repeated for each token, whereas keys are cached.
+  [/^discovery document/, unsigned(ISSUER_LIMITS.maxBytes)],
+  [/^keys of an issuer/, signed(ISSUER_LIMITS.maxBytes)],
   [/^frames|^messages |^PKCS#11 template/, signed(MAX_FRAME)],
   [/^long XML/, signed(2.5 * MIB)],
   [/^page of versions/, signed(8 * MIB)],
