@@ -15,7 +15,7 @@ import {
   REQUEST_LIFETIME_MS,
 } from '../../../src/keys/hsm/protocol/quorum.ts';
 import { quorumStatus } from '../../../src/keys/hsm/protocol/values.ts';
-import { activeHsm } from '../../support/hsm-calls.ts';
+import { type ActiveHsm, activeHsm } from '../../support/hsm-calls.ts';
 import { credentialsOf, requestOf } from '../../support/hsm-quorum.ts';
 import { hex, readVectors } from '../../support/vectors.ts';
 
@@ -54,11 +54,19 @@ test('a flood of requests is bounded, and does not evict one that has an approva
   assert.equal(await requestOf(attempt('bob')), id);
 });
 
-test('an administrator whose creation began before the quorum is not created after it', async () => {
-  const { hsm, call } = await activeHsm();
-  const creation = call('createUser', { ...credentialsOf('puppet'), role: 0 });
-  hsm.vault.put('quorum', 'quorum', { size: 2, since: 1 });
-  await assert.rejects(creation, { code: 'busy' });
+test('a change of the administrators that began before the quorum is not made after it', async () => {
+  const changes: Record<string, (active: ActiveHsm) => Promise<unknown>> = {
+    creation: ({ call }) => call('createUser', { ...credentialsOf('puppet'), role: 0 }),
+    deletion: ({ call }) => call('deleteUser', { user: 'other' }),
+    'password reset': ({ call }) => call('changePassword', credentialsOf('other', 'reset')),
+  };
+  for (const [name, change] of Object.entries(changes)) {
+    const active = await activeHsm();
+    await active.call('createUser', { ...credentialsOf('other'), role: 0 });
+    const begun = change(active);
+    active.hsm.vault.put('quorum', 'quorum', { size: 2, since: 1 });
+    await assert.rejects(begun, { code: 'busy' }, name);
+  }
 });
 
 test('a change that another member undoes at the same time is not reported as done', async (t) => {

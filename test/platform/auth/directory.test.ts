@@ -109,6 +109,7 @@ describe('names, ARNs and unique ids', async () => {
     `${IAM}:user/bob`,
     `${IAM}:user/ann`,
     `${IAM}:role/APP`,
+    `${IAM}:policy/read`,
     `${STS}:role/app`,
     `${IAM}:assumed-role/app/job`,
     `${STS}:assumed-role/other/job`,
