@@ -109,7 +109,6 @@ describe('names, ARNs and unique ids', async () => {
     `${IAM}:user/bob`,
     `${IAM}:user/ann`,
     `${IAM}:role/APP`,
-    `${IAM}:policy/read`,
     `${STS}:role/app`,
     `${IAM}:assumed-role/app/job`,
     `${STS}:assumed-role/other/job`,
@@ -138,7 +137,8 @@ describe('names, ARNs and unique ids', async () => {
   });
 
   test('an ARN that names no principal exactly has no id', async () => {
-    for (const arn of [...unknownArns, 'ann', `${STS}:root`, `${STS}:federated-user/a/b`])
+    const malformed = ['ann', `${STS}:root`, `${STS}:federated-user/a/b`, `${IAM}:policy/read`];
+    for (const arn of [...unknownArns, ...malformed])
       assert.equal(await principalId(directory, arn), undefined, arn);
   });
 
