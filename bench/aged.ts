@@ -5,16 +5,17 @@
  *
  * The first run fills a data folder in bench/.cache. Later runs use it again, and add objects if they ask for
  * more. The first 10,000 objects are uploaded, and clients read those. The others are copies
- * (copied-objects.ts). With the defaults the folder takes about 6 GB, and as much again for the snapshot.
+ * (copied-objects.ts). With the defaults the folder takes about 6 GB.
  *
- * The snapshot is written beside the data folder, or into the existing folder `--backup-folder`. If the two
- * share a disk, writing and deleting the snapshot delay the syncs that every request waits for.
+ * The sizing guide requires a separate disk for the backup of such a server, because writing and deleting a
+ * snapshot delay the syncs that every request waits for. The snapshot is therefore written into the existing
+ * folder `--backup-folder`. The default, /dev/shm, is in memory, and stands in for that disk.
  *
  * The run fails if the server exceeds `LIMITS`. Those for memory and waits are from
  * docs/deployment/sizing.md.
  */
 import { constants, createPublicKey, publicEncrypt, randomBytes, randomInt } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync, statSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { join, resolve } from 'node:path';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
@@ -26,6 +27,8 @@ import { repeat } from '../src/base/scheduling/repeat.ts';
 import { callOperator } from '../src/cli/client/operator-client.ts';
 import { lockholm } from '../test/support/command-line.ts';
 import { allowOnDemandBackups, startProcess, type TestServer } from '../test/support/server.ts';
+import { Failure, main } from '../tools/bootstrap/project.mjs';
+import { createTemporaryFolder } from '../tools/bootstrap/temporary-folder.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
 import { addCopies, scatteredName } from './copied-objects.ts';
 import { addPastCalls } from './filler.ts';
@@ -42,12 +45,13 @@ const { values } = parseArgs({
     objects: { type: 'string', default: '1000000' },
     keys: { type: 'string', default: '100000' },
     seconds: { type: 'string', default: '60' },
-    'backup-folder': { type: 'string' },
+    'backup-folder': { type: 'string', default: '/dev/shm' },
   },
 });
 const calls = Number(values.calls);
 const objects = Number(values.objects);
 const keys = Number(values.keys);
+const backupFolder = resolve(values['backup-folder']);
 const LIMITS = {
   /** The resident memory of all the server's processes. It is also the Helm chart's default limit. */
   mib: 2048,
@@ -65,6 +69,10 @@ const IDLE_SHARE = 0.05;
 const IDLE_WITHIN_MS = 300_000;
 const ENCRYPTION = 'x-amz-server-side-encryption';
 const PROGRESS_EVERY = 50_000;
+/** An upper estimate of the space that an object or a key takes in a snapshot, in bytes. */
+const SNAPSHOT_BYTES_EACH = 2500;
+/** The type that `statfs` reports for a tmpfs: TMPFS_MAGIC in statfs(2). */
+const TMPFS = 0x01021994;
 const uploaded = Math.min(objects, 10_000);
 const folder = benchPath('.cache', `aged-${calls}-${uploaded}-${keys}`);
 const data = join(folder, 'data');
@@ -256,10 +264,29 @@ async function eraseKey(target: Target): Promise<void> {
   await call(target, 'DeleteImportedKeyMaterial', { KeyId });
 }
 
-/** Returns the id of the snapshot. */
-async function takeSnapshot(): Promise<string> {
+/** Throws a Failure unless the backup folder has space for the snapshot. */
+function requireBackupFolder(): void {
+  const needed = (objects + keys) * SNAPSHOT_BYTES_EACH;
+  const space = existsSync(backupFolder) ? statfsSync(backupFolder) : undefined;
+  if (space !== undefined && space.bavail * space.bsize >= needed) return;
+  throw new Failure(
+    `The snapshot needs an existing folder with ${Math.ceil(needed / 2 ** 20)} MiB of free space, which ${backupFolder} is not. ` +
+      'Name a folder on another disk than the clone’s with --backup-folder.',
+  );
+}
+
+function describeBackupFolder(): string {
+  if (statSync(backupFolder).dev === statSync(data).dev)
+    return 'on the data’s file system, although the sizing guide requires a separate disk';
+  return statfsSync(backupFolder).type === TMPFS
+    ? 'in memory, in place of the separate disk that the sizing guide requires'
+    : 'on another file system than the data';
+}
+
+/** Writes a snapshot into a new folder in `parent`, and returns the snapshot's id. */
+async function takeSnapshot(parent: string): Promise<string> {
   const { BackupId, Path } = await callOperator(data, 'CreateBackup', {
-    Path: resolve(values['backup-folder'] ?? folder, `snapshot-${Date.now()}`),
+    Path: join(parent, 'snapshot'),
   });
   for (let status = 'Running'; status !== 'Complete'; await delay(500)) {
     status =
@@ -336,12 +363,14 @@ async function compareEncrypt(aged: AgedServer, KeyId: string | undefined): Prom
   }
 }
 
+await main(requireBackupFolder);
 const { keyIds } = await fill();
 const began = performance.now();
 await withServer(async (server) => {
   const target = targetOf(server);
   console.log(`${calls} past calls, ${objects} objects, ${keys} keys`);
   console.log(`database: ${Math.round(statSync(databasePath(data)).size / 2 ** 20)} MiB`);
+  console.log(`backup: ${backupFolder}, ${describeBackupFolder()}`);
   console.log(`start: ${((performance.now() - began) / 1000).toFixed(1)} s, ${server.peakMib()} MiB`);
   // A start continues in the background.
   await delay(SETTLE_MS);
@@ -351,7 +380,8 @@ await withServer(async (server) => {
   await measure('recount', recount);
   await measure('rotation of the domain key', rotateDomainKey);
   await measure('erasure of a key', () => eraseKey(target));
-  const BackupId = await measure('snapshot', takeSnapshot);
+  using snapshots = createTemporaryFolder(join(backupFolder, 'lockholm-aged-'));
+  const BackupId = await measure('snapshot', () => takeSnapshot(snapshots.path));
   await measure('deletion of the snapshot', () => callOperator(data, 'DeleteBackup', { BackupId }));
   await measure('custody question about the key of all objects', () => askCustody(target, keyIds[0]));
   await measureQuestion(server, keyIds[0]);
