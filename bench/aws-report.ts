@@ -3,11 +3,12 @@
  * outputs. Usage: npm run bench -- aws. Fails if it needs 10 s or 300 MiB.
  */
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { keyArn, OTHER, OWN, REGION, recordingWith, reportOf } from '../test/custody-aws/support.ts';
 import { lockholmMain } from '../test/support/environment.ts';
+import { createTemporaryFolder } from '../tools/bootstrap/temporary-folder.ts';
 
 const KEYS = 1000;
 const RESOURCES = 10_000;
@@ -67,25 +68,22 @@ const recording = recordingWith({
 });
 const { resources, keys } = await reportOf(recording);
 
-const cwd = mkdtempSync(join(tmpdir(), 'lockholm-bench-aws-'));
-try {
-  writeFileSync(join(cwd, 'saved'), await recording.format());
-  const usage =
-    'data:text/javascript,process.on("exit", () => console.error(JSON.stringify(process.resourceUsage())))';
-  const command = ['custody', 'aws', '--from', 'saved', '--html', 'page', '--csv', 'rows', '--json'];
-  const started = performance.now();
-  const { status, stderr } = spawnSync(process.execPath, ['--import', usage, lockholmMain, ...command], {
-    cwd,
-    stdio: ['ignore', 'ignore', 'pipe'],
-  });
-  const seconds = (performance.now() - started) / 1000;
-  const { maxRSS, userCPUTime, systemCPUTime }: NodeJS.ResourceUsage = JSON.parse(String(stderr));
-  const mib = maxRSS / 1024;
-  const cpu = (userCPUTime + systemCPUTime) / 1e6;
-  console.log(
-    `evaluating ${resources.length} resources under ${keys.length} keys took ${seconds.toFixed(1)} s, ${cpu.toFixed(1)} s of CPU and ${mib.toFixed(0)} MiB`,
-  );
-  if (status !== 0 || seconds >= 10 || mib >= 300) process.exitCode = 1;
-} finally {
-  rmSync(cwd, { recursive: true, force: true });
-}
+using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-bench-aws-'));
+const cwd = folder.path;
+writeFileSync(join(cwd, 'saved'), await recording.format());
+const usage =
+  'data:text/javascript,process.on("exit", () => console.error(JSON.stringify(process.resourceUsage())))';
+const command = ['custody', 'aws', '--from', 'saved', '--html', 'page', '--csv', 'rows', '--json'];
+const started = performance.now();
+const { status, stderr } = spawnSync(process.execPath, ['--import', usage, lockholmMain, ...command], {
+  cwd,
+  stdio: ['ignore', 'ignore', 'pipe'],
+});
+const seconds = (performance.now() - started) / 1000;
+const { maxRSS, userCPUTime, systemCPUTime }: NodeJS.ResourceUsage = JSON.parse(String(stderr));
+const mib = maxRSS / 1024;
+const cpu = (userCPUTime + systemCPUTime) / 1e6;
+console.log(
+  `evaluating ${resources.length} resources under ${keys.length} keys took ${seconds.toFixed(1)} s, ${cpu.toFixed(1)} s of CPU and ${mib.toFixed(0)} MiB`,
+);
+if (status !== 0 || seconds >= 10 || mib >= 300) process.exitCode = 1;

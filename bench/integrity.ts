@@ -6,7 +6,7 @@
  * the worst case for the check. The file is in the page cache. A million rows need about 1 GB of temporary
  * disk space.
  */
-import { mkdtempDisposableSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -14,6 +14,7 @@ import { parseArgs } from 'node:util';
 import { printTable } from '../src/cli/terminal/output.ts';
 import { openDatabase } from '../src/platform/database/sqlite/database.ts';
 import { openSqliteStore } from '../src/platform/database/sqlite/store.ts';
+import { createTemporaryFolder } from '../tools/bootstrap/temporary-folder.ts';
 import { scatteredName } from './copied-objects.ts';
 
 const { values } = parseArgs({
@@ -57,7 +58,7 @@ async function measureWaits(work: Promise<void>): Promise<readonly number[]> {
   return [longest, await erasure];
 }
 
-using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-bench-'));
+using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-bench-'));
 const path = join(folder.path, 'lockholm.db');
 fill(path, Number(values.objects));
 console.log(`${rows} objects, ${Math.round(statSync(path).size / 2 ** 20)} MiB. Times are in milliseconds.`);

@@ -3,7 +3,7 @@
  * MiB.
  */
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempDisposableSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { FIRST_ACCOUNT } from '../src/base/ids.ts';
@@ -14,6 +14,7 @@ import { s3Caller } from '../test/s3/s3-raw.ts';
 import { element, succeeded } from '../test/support/any-service.ts';
 import { establishCustodians, runApproved } from '../test/support/custodians.ts';
 import { startServer, type TestServer } from '../test/support/server.ts';
+import { createTemporaryFolder } from '../tools/bootstrap/temporary-folder.ts';
 import { cpuSeconds, peakMib } from './harness/cpu.ts';
 import { benchPath } from './harness/paths.ts';
 
@@ -60,7 +61,7 @@ async function measure({ data, pid }: TestServer): Promise<void> {
 }
 
 mkdirSync(benchPath('.cache'), { recursive: true });
-using folder = mkdtempDisposableSync(benchPath('.cache', 'order-'));
+using folder = createTemporaryFolder(benchPath('.cache', 'order-'));
 const parts = Math.ceil((Number(process.argv[2] ?? 5) * 1024) / PART_MIB);
 // The server restarts in between, so that the peak is not that of the upload.
 for (const work of [(server: TestServer) => fill(server, parts), measure]) {

@@ -2,13 +2,14 @@
  * Makes calls of Encrypt with a backup on, and reports their bytes in the log and in the repository, and the
  * time to restore them. It runs on Linux. Usage: npm run bench -- restore [--calls N]
  */
-import { mkdtempDisposableSync, readdirSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { lockholm } from '../test/support/command-line.ts';
 import { startProcess } from '../test/support/server.ts';
+import { createTemporaryFolder } from '../tools/bootstrap/temporary-folder.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
 import { cpuSeconds } from './harness/cpu.ts';
 import { call, type Input, textIn } from './harness/requests.ts';
@@ -16,7 +17,7 @@ import { call, type Input, textIn } from './harness/requests.ts';
 const CONNECTIONS = 64;
 const { values } = parseArgs({ options: { calls: { type: 'string', default: '1000000' } } });
 const calls = Number(values.calls);
-using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-restore-'));
+using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-restore-'));
 const data = join(folder.path, 'data');
 const repository = join(folder.path, 'repository');
 const restored = join(folder.path, 'restored');

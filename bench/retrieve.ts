@@ -9,7 +9,7 @@
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempDisposableSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -18,6 +18,7 @@ import { callOperator } from '../src/cli/client/operator-client.ts';
 import { lockholm } from '../test/support/command-line.ts';
 import { processesOf } from '../test/support/processes.ts';
 import { startProcess, type TestServer } from '../test/support/server.ts';
+import { createTemporaryFolder } from '../tools/bootstrap/temporary-folder.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
 import { addCopies } from './copied-objects.ts';
 import { addUploadEntries } from './copied-uploads.ts';
@@ -38,7 +39,7 @@ const Bucket = 'many';
 const Key = keyOf(objects >> 1);
 
 mkdirSync(benchPath('.cache'), { recursive: true });
-using folder = mkdtempDisposableSync(benchPath('.cache', 'retrieve-'));
+using folder = createTemporaryFolder(benchPath('.cache', 'retrieve-'));
 const data = join(folder.path, 'data');
 const repository = join(folder.path, 'repository');
 

@@ -7,7 +7,6 @@
  * therefore counts work without its pause.
  * Usage: npm run bench -- scrub [--objects N] [--turns N] [--seconds N]
  */
-import { mkdtempDisposableSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -18,6 +17,7 @@ import { s3Caller } from '../test/s3/s3-raw.ts';
 import { succeeded } from '../test/support/any-service.ts';
 import { startProcess } from '../test/support/server.ts';
 import { readCredentials } from '../test/system/clients/environment.ts';
+import { createTemporaryFolder } from '../tools/bootstrap/temporary-folder.ts';
 import { cpuSeconds } from './harness/cpu.ts';
 
 const CONNECTIONS = 16;
@@ -29,7 +29,7 @@ const { values } = parseArgs({
   },
 });
 const objects = Number(values.objects);
-using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-scrub-'));
+using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-scrub-'));
 const data = join(folder.path, 'data');
 const repository = join(folder.path, 'repository');
 await initRepository(repository, 'bench');

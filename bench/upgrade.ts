@@ -7,7 +7,7 @@
  * serves them, so its stop is part of the pause.
  */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempDisposableSync, statSync } from 'node:fs';
+import { mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -16,6 +16,7 @@ import { databasePath } from '../src/base/files/data-files.ts';
 import { lockholmMain } from '../test/support/environment.ts';
 import { writeNextProgram } from '../test/support/next-version.ts';
 import { startProcess } from '../test/support/server.ts';
+import { createTemporaryFolder } from '../tools/bootstrap/temporary-folder.ts';
 import { credentialsIn } from './contenders/lockholm.ts';
 import { addCopies, scatteredName } from './copied-objects.ts';
 import { runToEnd } from './harness/child.ts';
@@ -31,7 +32,7 @@ const RETRY_MS = 100;
 const PROGRESS_EVERY = 100_000;
 
 mkdirSync(benchPath('.cache'), { recursive: true });
-using folder = mkdtempDisposableSync(benchPath('.cache', 'upgrade-'));
+using folder = createTemporaryFolder(benchPath('.cache', 'upgrade-'));
 const data = join(folder.path, 'data');
 const repository = join(folder.path, 'repository');
 const next = { program: writeNextProgram(join(folder.path, 'next')) };

@@ -12,20 +12,20 @@ import { requirePrograms } from '../support/programs.ts';
 
 await requirePrograms('dpkg-deb', 'tar');
 
-test("a Debian package does not depend on the builder's folder, umask or clock", (t) => {
+test("a Debian package does not depend on the builder's folder, umask or clock", async (t) => {
   using work = mkdtempDisposableSync(join(tmpdir(), 'lockholm-packages-'));
   const original = process.umask(0);
   t.after(() => process.umask(original));
-  const build = (umask: number) => {
+  const build = async (umask: number) => {
     process.umask(umask);
     const folder = join(work.path, String(umask));
     mkdirSync(folder);
     writeFileSync(join(folder, 'LICENSE'), 'text');
-    writeDebianPackage({ folder, version: '1.2.0', arch: 'arm64' }, `${folder}.deb`, '6');
+    await writeDebianPackage({ folder, version: '1.2.0', arch: 'arm64' }, `${folder}.deb`, '6');
     return `${folder}.deb`;
   };
-  const deb = build(0o077);
-  assert.deepEqual(readFileSync(build(0o002)), readFileSync(deb));
+  const deb = await build(0o077);
+  assert.deepEqual(readFileSync(await build(0o002)), readFileSync(deb));
   for (const line of execFileSync('dpkg-deb', ['--contents', deb], { encoding: 'utf8' }).trim().split('\n'))
     assert.match(line, /^(?:drwxr-xr-x|-rw-r--r--|lrwxrwxrwx) root\/root +\d+ 1985-/);
 });

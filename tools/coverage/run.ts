@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { parseArgs } from 'node:util';
+import { exitIfHelpRequested } from '../bootstrap/arguments.ts';
 import { ensureConsoleBuilt } from '../bootstrap/console.mjs';
 import { exitCode, Failure, pinnedNode, root } from '../bootstrap/project.mjs';
 import { withTestClients } from '../test/clients.ts';
@@ -26,6 +27,7 @@ export function readArguments<Options extends Record<string, number | boolean>>(
   usage: string,
   defaults: Options,
 ): Options & { positionals: string[] } {
+  exitIfHelpRequested(usage);
   const options = Object.fromEntries(
     Object.entries(defaults).map(([name, value]) => [
       name,

@@ -1,17 +1,9 @@
 /** npm run generate: rewrites all generated files by running each other file of this folder. */
-import {
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  utimesSync,
-} from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, matchesGlob } from 'node:path';
 import { Failure, inRoot, main, pinnedNode, run } from '../bootstrap/project.mjs';
+import { createTemporaryFolder } from '../bootstrap/temporary-folder.ts';
 import { shareModules } from '../imports/share-modules.ts';
 
 /**
@@ -51,25 +43,22 @@ export const generate = async (root = inRoot()) => {
  * generators write. The generators run in a copy, so the clone is unchanged.
  */
 export const checkGenerated = async () => {
-  const copy = mkdtempSync(join(tmpdir(), 'lockholm-generate-'));
-  try {
-    for (const part of parts.filter((name) => existsSync(inRoot(name))))
-      cpSync(inRoot(part), join(copy, part), { recursive: true });
-    // A later time then shows that a generator wrote the file.
-    for (const name of filesOf(copy)) utimesSync(join(copy, name), 0, 0);
-    shareModules(copy);
-    await generate(copy);
-    // The listing would follow its links.
-    rmSync(join(copy, 'node_modules'), { recursive: true });
-    const files = filesOf(copy);
-    refuse(
-      'Generated files are out of date: npm run generate, and commit them.',
-      files.filter((name) => !sameFile(inRoot(name), join(copy, name))),
-    );
-    checkAttributes(files, (name) => statSync(join(copy, name)).mtimeMs > 0);
-  } finally {
-    rmSync(copy, { recursive: true, force: true });
-  }
+  using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-generate-'));
+  const copy = folder.path;
+  for (const part of parts.filter((name) => existsSync(inRoot(name))))
+    cpSync(inRoot(part), join(copy, part), { recursive: true });
+  // A later time then shows that a generator wrote the file.
+  for (const name of filesOf(copy)) utimesSync(join(copy, name), 0, 0);
+  shareModules(copy);
+  await generate(copy);
+  // The listing would follow its links.
+  rmSync(join(copy, 'node_modules'), { recursive: true });
+  const files = filesOf(copy);
+  refuse(
+    'Generated files are out of date: npm run generate, and commit them.',
+    files.filter((name) => !sameFile(inRoot(name), join(copy, name))),
+  );
+  checkAttributes(files, (name) => statSync(join(copy, name)).mtimeMs > 0);
 };
 
 /**

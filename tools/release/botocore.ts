@@ -2,7 +2,7 @@
  * Compares Lockholm's APIs with the newest botocore, which it downloads with pip. It fails if the gaps differ
  * from the reviewed ones in botocore-gaps.json. With `--accept`, it rewrites that file instead.
  */
-import { mkdtempDisposableSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -12,6 +12,7 @@ import { refusedSettings } from '../../src/s3/operations/refused-settings.ts';
 import { services } from '../../src/service-registry/index.ts';
 import { readArguments } from '../bootstrap/arguments.ts';
 import { Failure, main, run } from '../bootstrap/project.mjs';
+import { createTemporaryFolder } from '../bootstrap/temporary-folder.ts';
 import reviewed from './botocore-gaps.json' with { type: 'json' };
 import { type BotocoreModel, findGaps, type Implemented } from './model-gaps.ts';
 
@@ -71,7 +72,7 @@ await main(async () => {
   const { accept } = readArguments('node tools/release/botocore.ts [--accept]', {
     accept: { type: 'boolean' },
   });
-  using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-botocore-'));
+  using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-botocore-'));
   const version = await download(folder.path);
   const found = [...listImplemented()].map((entry) => compareService(folder.path, ...entry));
   if (accept) {

@@ -2,13 +2,12 @@
  * Builds the Debian package, which installs the files of a Linux tarball in /opt/lockholm. The package owns
  * no configuration, service, user or data. `lockholm init` creates those, so dpkg never deletes them.
  */
-import { execFileSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { hash } from 'node:crypto';
 import {
   chmodSync,
   cpSync,
   mkdirSync,
-  mkdtempDisposableSync,
   readdirSync,
   readFileSync,
   statSync,
@@ -17,6 +16,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { createTemporaryFolder } from '../bootstrap/temporary-folder.ts';
 import { FILE_TIME, normalizeMode } from './file-metadata.ts';
 import type { Architecture } from './locked-node.ts';
 
@@ -51,8 +52,12 @@ const pathsIn = (folder: string) => readdirSync(folder, { recursive: true, encod
 /**
  * Writes the package to `target`, at gzip's `level`. The result does not depend on the builder or the time.
  */
-export function writeDebianPackage(debian: DebianPackage, target: string, level: string): void {
-  using tree = mkdtempDisposableSync(join(tmpdir(), 'lockholm-debian-'));
+export async function writeDebianPackage(
+  debian: DebianPackage,
+  target: string,
+  level: string,
+): Promise<void> {
+  using tree = createTemporaryFolder(join(tmpdir(), 'lockholm-debian-'));
   const inTree = (path: string) => join(tree.path, path);
   cpSync(debian.folder, inTree('opt/lockholm'), { recursive: true });
   cpSync(join(debian.folder, 'LICENSE'), inTree('usr/share/doc/lockholm/copyright'));
@@ -68,7 +73,11 @@ export function writeDebianPackage(debian: DebianPackage, target: string, level:
   for (const path of ['', ...pathsIn(tree.path)].map(inTree)) chmodSync(path, normalizeMode(statSync(path)));
   symlinkSync('/opt/lockholm/bin/lockholm', inTree('usr/bin/lockholm'));
   // The compressor is named, because Debian and Ubuntu have different defaults.
-  execFileSync('dpkg-deb', ['--root-owner-group', '-Zgzip', `-z${level}`, '--build', tree.path, target], {
-    env: { ...process.env, SOURCE_DATE_EPOCH: String(FILE_TIME.getTime() / 1000) },
-  });
+  await promisify(execFile)(
+    'dpkg-deb',
+    ['--root-owner-group', '-Zgzip', `-z${level}`, '--build', tree.path, target],
+    {
+      env: { ...process.env, SOURCE_DATE_EPOCH: String(FILE_TIME.getTime() / 1000) },
+    },
+  );
 }

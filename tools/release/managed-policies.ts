@@ -8,10 +8,11 @@
  */
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { mkdtempDisposableSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Failure, inRoot, main, run } from '../bootstrap/project.mjs';
+import { createTemporaryFolder } from '../bootstrap/temporary-folder.ts';
 
 /** The release of moto, and the hash of its wheel on PyPI. data-notices.txt names the same version. */
 export const MOTO = {
@@ -63,7 +64,7 @@ print(ast.literal_eval(module.body[0].value))`;
 
 /** Returns moto's policies by name. Rejects with Failure if the download fails, or has another hash. */
 async function downloadPolicies(): Promise<Readonly<Record<string, MotoPolicy>>> {
-  using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-moto-'));
+  using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-moto-'));
   const options = ['--no-deps', '--only-binary=:all:', '--dest', folder.path];
   const pip = ['-m', 'pip', 'download', ...options, `moto==${MOTO.version}`];
   const { code, output } = await run('python3', pip, { capture: true });

@@ -6,11 +6,12 @@
  * `npm run verify` prints the report. So does running this file, which exits with 1 if a source could not be
  * read.
  */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { npm } from '../bootstrap/install.mjs';
 import { inRoot, main, run } from '../bootstrap/project.mjs';
+import { createTemporaryFolder } from '../bootstrap/temporary-folder.ts';
 
 /** If the registry is slow or unreachable, give up early and use the installed changelog. */
 const FETCH_OPTIONS = ['--fetch-retries=0', '--fetch-timeout=20000', '--loglevel=error'];
@@ -88,17 +89,13 @@ const installedChangelog = (pins: Versions) => {
 };
 
 const changelogOf = async (name: string, version: string) => {
-  const folder = mkdtempSync(join(tmpdir(), 'lockholm-node-'));
-  try {
-    const pack = ['pack', `${name}@${version}`, '--pack-destination', folder, ...FETCH_OPTIONS];
-    const { code } = await npm(pack, { capture: true });
-    if (code !== 0) return undefined;
-    const archive = join(folder, `${name}-${version}.tgz`);
-    const { output } = await run('tar', ['-xzOf', archive, 'package/CHANGELOG.md'], { capture: true });
-    return output;
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-node-'));
+  const pack = ['pack', `${name}@${version}`, '--pack-destination', folder.path, ...FETCH_OPTIONS];
+  const { code } = await npm(pack, { capture: true });
+  if (code !== 0) return undefined;
+  const archive = join(folder.path, `${name}-${version}.tgz`);
+  const { output } = await run('tar', ['-xzOf', archive, 'package/CHANGELOG.md'], { capture: true });
+  return output;
 };
 
 const checkNode = async (pins: Versions): Promise<Report> => {

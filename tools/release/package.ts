@@ -5,21 +5,14 @@
  */
 import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempDisposableSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative, resolve } from 'node:path';
 import ignore from 'ignore';
 import { readArguments } from '../bootstrap/arguments.ts';
 import { consoleFiles, ensureConsoleBuilt, ensureConsoleInstalled } from '../bootstrap/console.mjs';
-import { exitCode, Failure, inRoot, main, pinnedNode, root, run } from '../bootstrap/project.mjs';
+import { Failure, inRoot, main, pinnedNode, root, run } from '../bootstrap/project.mjs';
+import { createTemporaryFolder } from '../bootstrap/temporary-folder.ts';
 import { build } from './build.ts';
 import { debianFileName, writeDebianPackage } from './debian.ts';
 import { billOfMaterials, licenceNotices, shippedLibraries } from './dependencies.ts';
@@ -92,17 +85,13 @@ async function writeLinuxPackages(folder: string, arch: Architecture, { out, lev
   const debian = { folder, version, arch };
   const deb = debianFileName(debian);
   console.log(`Writing ${join(out, deb)} ...`);
-  writeDebianPackage(debian, join(out, deb), level);
+  await writeDebianPackage(debian, join(out, deb), level);
   return [tarballName(arch), sbom, deb];
 }
 
 async function writeRelease(options: Options) {
   const { out, architectures } = options;
-  // By default, a signal ends the process without any cleanup.
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
-    process.on(signal, () => process.exit(exitCode(null, signal)));
-  using work = mkdtempDisposableSync(join(tmpdir(), 'lockholm-package-'));
-  process.on('exit', () => work.remove());
+  using work = createTemporaryFolder(join(tmpdir(), 'lockholm-package-'));
   const folder = join(work.path, release);
   await assemble(folder);
   mkdirSync(out, { recursive: true });

@@ -3,12 +3,13 @@
  * tag, from which the workflow publishes (docs/internals/releasing.md). Only that push changes the remote.
  */
 import { type SpawnSyncOptions, spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempDisposableSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { parseJson } from '../../src/base/text/parse-json.ts';
 import { readArguments } from '../bootstrap/arguments.ts';
 import { Failure, main } from '../bootstrap/project.mjs';
+import { createTemporaryFolder } from '../bootstrap/temporary-folder.ts';
 import { isNewer } from './node-security.ts';
 import { requireWord } from './question.ts';
 
@@ -97,7 +98,7 @@ function audit(cwd: string): readonly string[] {
 
 /** Builds the commit in two new clones that differ in path, time zone and umask, and fills release/. */
 function buildTwice(commit: string): string {
-  using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-release-'));
+  using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-release-'));
   const build = (name: string, TZ: string, umask: string) => {
     const cwd = join(folder.path, name);
     const steps = `umask ${umask}; git clone -q --no-checkout "$1" "$2"; cd "$2"; git checkout -q "$3"; npm run package`;

@@ -1,8 +1,9 @@
 /** The environment of the quick tests, which must not depend on the user's programs or configuration. */
-import { existsSync, mkdirSync, mkdtempDisposableSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { pinnedNode } from '../bootstrap/project.mjs';
+import { createTemporaryFolder } from '../bootstrap/temporary-folder.ts';
 
 /** The only programs beside Node that the first tier can start. POSIX requires them of every system. */
 const POSIX_PROGRAMS = ['sh', 'chmod', 'mkfifo', 'ps'];
@@ -16,7 +17,7 @@ const TEST_SETTINGS = ['LOCKHOLM_CHAOS', 'LOCKHOLM_FUZZ', 'LOCKHOLM_SOAK'];
  * PATH, a test that needs another program fails even if this machine has the program.
  */
 export async function withQuickEnvironment<T>(body: (env: NodeJS.ProcessEnv) => Promise<T>): Promise<T> {
-  using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-quick-'));
+  using folder = createTemporaryFolder(join(tmpdir(), 'lockholm-quick-'));
   const [PATH, HOME] = [join(folder.path, 'bin'), join(folder.path, 'home')];
   for (const path of [PATH, HOME]) mkdirSync(path);
   symlinkSync(pinnedNode, join(PATH, 'node'));

@@ -1,0 +1,48 @@
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { globSync, mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
+import { inRoot } from '../../tools/bootstrap/project.mjs';
+
+// Subjects: tools/bootstrap/temporary-folder.ts tools/release/ tools/test/
+
+/** `argumentsFor` returns the arguments of Node, given a folder for the script's output. */
+const scripts = [
+  {
+    name: 'npm run package',
+    argumentsFor: (out: string) => [inRoot('tools/release/package.ts'), '--no-deb', '--out', out],
+    exitCodes: [130],
+  },
+  {
+    name: 'npm test',
+    argumentsFor: () => [inRoot('tools/test/runner.ts'), 'test/architecture/conventions.test.ts'],
+    // Once a test has started, node:test reports the run as failed.
+    exitCodes: [1, 130],
+  },
+];
+
+for (const { name, argumentsFor, exitCodes } of scripts)
+  test(`Ctrl-C during ${name} leaves no temporary folder`, async () => {
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-interrupt-'));
+    const leftovers = () => globSync('lockholm-*', { cwd: folder.path });
+    const child = spawn(process.execPath, argumentsFor(join(folder.path, 'out')), {
+      cwd: inRoot(),
+      env: { ...process.env, TMPDIR: folder.path },
+      detached: true,
+      stdio: ['ignore', 'ignore', 'inherit'],
+    });
+    const exit = once(child, 'exit');
+    while (leftovers().length === 0) {
+      assert.equal(child.exitCode ?? child.signalCode, null);
+      await setTimeout(20);
+    }
+    // A terminal signals the whole process group.
+    process.kill(-(child.pid ?? assert.fail()), 'SIGINT');
+    const [code] = await exit;
+    assert.deepEqual(leftovers(), []);
+    assert.ok(exitCodes.includes(code), `exit code ${code}`);
+  });
