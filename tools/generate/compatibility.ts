@@ -182,6 +182,8 @@ itself has refused \`RSAES_PKCS1_V1_5\` since October 2023.
 
 ### Attested calls
 
+**[Preview](support-levels.md).** These calls were tested with recorded and generated attestation documents, and not from a real enclave or instance.
+
 \`Decrypt\`, \`DeriveSharedSecret\`, \`GenerateDataKey\`, \`GenerateDataKeyPair\` and \`GenerateRandom\` take a \`Recipient\`: a
 signed attestation document of a Nitro enclave or of an instance with NitroTPM. The response then has no plaintext. It has
 \`CiphertextForRecipient\`, which only the enclave or instance can decrypt. Policies can test its measurements

@@ -1,11 +1,13 @@
 /** Writes docs/reference/configuration.md from the table of settings. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isPreviewSetting } from '../../src/cli/program/previews.ts';
 import { type WrittenRow, writtenRows } from '../../src/settings/table.ts';
 import { table, toMarkdown } from './parts/help-markdown.ts';
 
 function cellsOf(row: WrittenRow): readonly string[] {
   const notes = [
+    isPreviewSetting(row.key) && 'preview',
     row.reloads && 'reloads',
     row.isShared && 'shared',
     row.needsApproval && 'needs approval',
@@ -41,6 +43,7 @@ The Notes column uses these terms:
 
 | Note | Meaning |
 |---|---|
+| preview | The setting turns on a feature that is not yet [supported](support-levels.md). |
 | reloads | \`lockholm admin reload\` applies a new value while the server runs. Other settings need a restart. |
 | shared | All [nodes](../deployment/high-availability.md) use the same value. \`lockholm admin reload\` changes the shared value; a restart alone does not. |
 | needs approval | On a server with custodians, the old value stays in effect until [the custodians approve](../audit/multi-party-approval.md#approve-configuration-changes) the new value. |

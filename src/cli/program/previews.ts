@@ -13,7 +13,12 @@ export const PREVIEWS: Readonly<Record<string, readonly string[]>> = {
     '--devices',
     '--seal-pkcs11',
   ],
-  'docs/kms/external-key-stores.md': ['key-store create --proxy', '--xks-allow-list'],
+  'docs/reference/compatibility.md#attested-calls': ['--attestation-roots'],
+  'docs/kms/external-key-stores.md': [
+    'key-store create --proxy',
+    'key create --external-key',
+    '--xks-allow-list',
+  ],
   'docs/kms/xks-proxy.md': ['xks', '--xks-listen'],
   'docs/audit/aws-account.md': ['custody aws'],
   'docs/deployment/migrating-from-aws.md': ['migrate'],
@@ -21,6 +26,7 @@ export const PREVIEWS: Readonly<Record<string, readonly string[]>> = {
   'docs/deployment/hosts.md': [
     'machine',
     'init --machine',
+    'seal move',
     'key-store create --hsms-on',
     '--machines',
     '--hsm-allow-list',
@@ -29,6 +35,9 @@ export const PREVIEWS: Readonly<Record<string, readonly string[]>> = {
 
 const NAMES = new Set(Object.values(PREVIEWS).flat());
 const NOTE = '\nThis command is a preview, and may change. See docs/reference/support-levels.md.';
+
+/** Whether a setting turns on a preview. `key` is its name in the configuration file. */
+export const isPreviewSetting = (key: string): boolean => NAMES.has(`--${key}`);
 
 /** Labels all commands below `parent`. `path` is the parent's name, as the words after `lockholm`. */
 export function labelPreviews(parent: Command, path = ''): void {

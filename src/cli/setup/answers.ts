@@ -1,9 +1,11 @@
 /** Collects the answers of `lockholm init` from flags, a file and the terminal. */
+
 import { homedir } from 'node:os';
 import { messageOf } from '@lockholm/base/errors';
 import { joinList } from '@lockholm/base/text/comma-list';
 import { readYaml, type SettingInput, settingInput } from '@lockholm/settings/sources';
 import { asUsageError } from '../installation/settings-file.ts';
+import { isPreviewSetting } from '../program/previews.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { ask, type Terminal } from '../terminal/prompt.ts';
 import { type Answers, type Question, questions, unaskedSettings } from './questions.ts';
@@ -78,7 +80,7 @@ export async function completeAnswers(
 }
 
 function askQuestion(question: Question, earlier: Answers, instead: string, on: Terminal): Promise<string> {
-  const { text } = question;
+  const text = isPreviewSetting(question.key) ? `${question.text} (preview)` : question.text;
   const fallback = question.fallback?.(earlier);
   const prompt = `${text.charAt(0).toUpperCase()}${text.slice(1)}${fallback === undefined ? '' : ` [${fallback || 'none'}]`}: `;
   const parse = (line: string): string => {

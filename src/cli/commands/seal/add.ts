@@ -15,7 +15,7 @@ export function registerAdd(seal: Command): void {
     .command('add')
     .summary('Add an unseal method (a slot) to the seal')
     .description(
-      'Add an unseal method (a slot) to the seal. The kinds command and pkcs11 use the settings seal-command and seal-pkcs11.',
+      'Add an unseal method (a slot) to the seal. The kinds command and pkcs11 use the settings seal-command and seal-pkcs11. The kind pkcs11 is a preview.',
     )
     .addArgument(new Argument('<kind>', 'the unseal method').choices(['file', 'command', 'pkcs11', 'quorum']))
     .argument(
