@@ -322,7 +322,8 @@ export async function programFor(words: readonly string[]): Promise<Command> {
   return program;
 }
 
-const program = await programFor(argv.slice(2));
+// Without arguments, the program prints its help.
+const program = await programFor(argv.length > 2 ? argv.slice(2) : ['help']);
 if (process.platform === 'win32')
   (await import('@lockholm/cli/program/server-commands')).refuseServerCommands(program);
 resolveDataFolders(program, (given, isEmergency) => {

@@ -56,7 +56,7 @@ test('a command that needs the data folder takes a profile, or says whom it is f
   );
   assert.deepEqual(
     unmarked.map(([name]) => name),
-    ['init', 'serve', 'custodians approve'],
+    ['init', 'serve', 'custody aws', 'custodians approve'],
   );
   const code = 'commander.unknownOption';
   for (const [line, advice] of [
@@ -111,6 +111,14 @@ test('--help lists all commands without loading them', async () => {
   const listing = await programFor(['--help']);
   assert.equal(helpOf(listing), helpOf(program));
   assert.ok(listing.commands.every(({ commands, options }) => commands.length + options.length === 0));
+});
+
+test('help COMMAND loads only that command', async () => {
+  const { commands: loaded } = await programFor(['help', 'key']);
+  assert.deepEqual(
+    loaded.map((command) => command.name()),
+    ['key'],
+  );
 });
 
 test('--version loads no command', async () => {

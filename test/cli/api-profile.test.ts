@@ -10,19 +10,24 @@ import { resolveProfile } from '../../src/aws-profiles/resolve.ts';
 import { findServer, loadProfile, untrustedAdvice } from '../../src/cli/client/api-profile.ts';
 import { resolveSource } from '../../src/migration/source-profile.ts';
 
-test('the advice for an unknown CA overwrites a file with one certificate, but never a trust store', async () => {
+test('the advice for an unknown CA overwrites only a profile’s file with one certificate', async () => {
   using folder = mkdtempDisposableSync(join(tmpdir(), 'lockholm-ca-'));
   const path = join(folder.path, 'bundle.pem');
-  const adviceFor = async (certificates: number) => {
-    writeFileSync(path, rootCertificates.slice(0, certificates).join('\n'));
-    const env = { AWS_CA_BUNDLE: path };
+  writeFileSync(join(folder.path, 'config'), `[default]\nca_bundle = ${path}\n`);
+  const adviceFor = async (certificates: number, env = {}) => {
+    writeFileSync(path, `other content\n${rootCertificates.slice(0, certificates).join('\n')}`);
     const profile = resolveProfile(noProfiles(['config', 'credentials']), undefined, env);
     const { caFile } = await findServer({ data: folder.path }, env, profile);
     return untrustedAdvice({ code: 'SELF_SIGNED_CERT_IN_CHAIN' }, caFile) ?? '';
   };
   assert.match(await adviceFor(1), /cp ca\.pem/);
-  assert.match(await adviceFor(2), /name it in AWS_CA_BUNDLE/);
-  assert.doesNotMatch(await adviceFor(2), /cp ca\.pem/);
+  assert.match(await adviceFor(2), /name it in the profile's ca_bundle\.$/);
+  assert.match(await adviceFor(0), /name it in the profile's ca_bundle\.$/);
+  // The variable may name an unrelated CA, such as that of a company's proxy.
+  assert.match(
+    await adviceFor(1, { AWS_CA_BUNDLE: path }),
+    /unset AWS_CA_BUNDLE.*name it in AWS_CA_BUNDLE\.$/s,
+  );
 });
 
 const SERVER = 'endpoint_url = http://127.0.0.1:1\nregion = us-east-1\n';

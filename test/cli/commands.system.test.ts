@@ -273,7 +273,7 @@ test('acknowledging the clock requires confirmation that it is correct', async (
   assert.match((await run('status')).stdout, /WAITING: destroy[\s\S]*lockholm admin clock acknowledge --yes/);
   await fails(
     2,
-    /In doubt: [\s\S]*Waiting: destroy[\s\S]*lockholm admin clock acknowledge --yes/,
+    /In doubt: [\s\S]*Waiting: destroy[\s\S]*repeat this command with --yes/,
     'admin',
     'clock',
     'acknowledge',

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import {
   existsSync,
   mkdirSync,
+  mkdtempDisposableSync,
   mkdtempSync,
   readFileSync,
   renameSync,
@@ -12,7 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -69,12 +70,42 @@ test('admin wait reports a missing or wrong CA at once, and keeps waiting', asyn
 
 test('the advice to start a server includes its configuration file', async () => {
   mkdirSync(join(cwd, 'stopped'));
-  writeFileSync(join(cwd, 'stopped.yaml'), 'data: stopped\n');
-  for (const command of ['admin wait --timeout 0.1', 'account list'])
-    assert.match(
-      await run(1, ...command.split(' '), '--config', 'stopped.yaml'),
-      /lockholm serve --data \S+ --config \S+\/stopped\.yaml$/m,
-    );
+  for (const data of ['stopped', 'never-started']) {
+    writeFileSync(join(cwd, 'stopped.yaml'), `data: ${data}\n`);
+    for (const command of ['admin wait --timeout 0.1', 'account list'])
+      assert.match(
+        await run(1, ...command.split(' '), '--config', 'stopped.yaml'),
+        /lockholm serve --data \S+ --config \S+\/stopped\.yaml$/m,
+      );
+  }
+});
+
+test('the advice to reload reaches the server whose file was changed', async () => {
+  using elsewhere = mkdtempDisposableSync(join(tmpdir(), 'lockholm-elsewhere-'));
+  const from = { cwd: elsewhere.path };
+  const set = await lockholm(['admin', 'set', 'key-quota=70', '--config', join(cwd, 'lockholm.yaml')], from);
+  const [, advice = ''] = /lockholm (admin reload.*)/.exec(set.stdout) ?? assert.fail(set.stdout);
+  const { stdout, stderr } = await lockholm(advice.split(' '), from);
+  assert.equal(stdout, 'In force now: key-quota.\n', stderr);
+});
+
+test('a command that needs confirmation suggests no command without its --data', async () => {
+  for (const command of ['admin domain revoke-sessions', 'seal rotate', 'seal rotate --stolen']) {
+    const output = await run(2, ...command.split(' '), '--data', 'here');
+    assert.match(output, /repeat this command with --yes/);
+    assert.doesNotMatch(output, /lockholm (?:admin|seal)/);
+  }
+});
+
+test('admin wait reports at once that a port does not speak HTTP', async (t) => {
+  await using other = createTcpServer((socket) => socket.resume().end('SSH-2.0\r\n')).listen(0, '127.0.0.1');
+  await once(other, 'listening');
+  const url = `http://127.0.0.1:${(other.address() as AddressInfo).port}`;
+  const args = [lockholmMain, 'admin', 'wait', '--timeout', '20', '--endpoint-url', url];
+  const wait = spawn(process.execPath, args, { cwd, env: programEnvironment });
+  t.after(() => wait.kill());
+  const [notice] = await once(wait.stderr.setEncoding('utf8'), 'data');
+  assert.match(notice, /^Still waiting: /);
 });
 
 const STRANGER = '[default]\naws_access_key_id = stranger\naws_secret_access_key = stranger\n';

@@ -153,7 +153,7 @@ test('the rotation ends sessions and connection keys, and renews the default key
   using listening = (await thief.connect(Port)) ?? assert.fail();
   assert.match(
     await shell('lockholm seal rotate --stolen', 2),
-    /Connections to volumes end.*--stolen --yes/s,
+    /Connections to volumes end.*repeat this command with --yes/s,
   );
   assert.match(
     await shell('lockholm seal rotate --stolen --yes', 3),

@@ -52,8 +52,8 @@ export interface CaFile {
   readonly path: string;
   /** Whether the path comes from AWS_CA_BUNDLE, which overrides the profile. */
   readonly isOverride: boolean;
-  /** Whether the file has several certificates, like the system's store, and so must not be overwritten. */
-  readonly isShared: boolean;
+  /** Whether the file has exactly one certificate. The advice never overwrites any other file. */
+  readonly hasOneCertificate: boolean;
 }
 
 /** Everything that a command needs to call a server's public APIs. */
@@ -170,8 +170,10 @@ export async function findServer(
   const url = named || local.endpoint_url;
   const bundle = profile.caBundle || (url === local.endpoint_url && local.ca_bundle);
   const ca = bundle ? await readCaBundle(bundle, profile.name) : undefined;
-  const isShared = (ca?.match(/BEGIN CERTIFICATE/g) ?? []).length > 1;
-  const caFile = bundle ? { path: bundle, isOverride: Boolean(env.AWS_CA_BUNDLE), isShared } : undefined;
+  const hasOneCertificate = ca?.match(/BEGIN CERTIFICATE/g)?.length === 1;
+  const caFile = bundle
+    ? { path: bundle, isOverride: Boolean(env.AWS_CA_BUNDLE), hasOneCertificate }
+    : undefined;
   return { url, isFromDataFolder: !named, ca, caFile, local };
 }
 
@@ -303,14 +305,18 @@ function requireOneServer(profile: ResolvedProfile, env: Environment, service: s
 /** Returns advice if `error` is about a certificate that the CA in `caFile` has not signed. */
 export function untrustedAdvice(error: unknown, caFile: CaFile | undefined): string | undefined {
   if (!caFile || !isUntrusted(error)) return undefined;
-  const install = caFile.isShared
-    ? `name it in ${caFile.isOverride ? 'AWS_CA_BUNDLE' : "the profile's ca_bundle"}.`
-    : `run: cp ca.pem ${quoteForShell(caFile.path)}`;
-  const advice =
-    `${caFile.path} lacks this server's CA. If the operator has replaced the CA, as after a theft, get the data folder's tls/ca.pem ` +
-    `over a channel that you trust, and ${install}`;
-  if (!caFile.isOverride) return advice;
-  return `${advice}\nAWS_CA_BUNDLE overrides the profile's ca_bundle. To use the profile's, run: unset AWS_CA_BUNDLE`;
+  const problem = `${caFile.path} lacks this server's CA.`;
+  const getCa = "get the data folder's tls/ca.pem over a channel that you trust";
+  // The variable may name an unrelated CA, such as that of a company's proxy, so keep its file.
+  if (caFile.isOverride)
+    return (
+      `${problem} AWS_CA_BUNDLE overrides the profile's ca_bundle. To use the profile's, run: unset AWS_CA_BUNDLE\n` +
+      `Otherwise ${getCa}, and name it in AWS_CA_BUNDLE.`
+    );
+  const install = caFile.hasOneCertificate
+    ? `run: cp ca.pem ${quoteForShell(caFile.path)}`
+    : "name it in the profile's ca_bundle.";
+  return `${problem} If the operator has replaced the CA, as after a theft, ${getCa}, and ${install}`;
 }
 
 /**

@@ -15,6 +15,7 @@ import { FOR_PROVIDERS } from '../terminal/help-layout.ts';
 import { type OptionsOf, optionGroup } from '../terminal/options.ts';
 import { printNotice, quoteForShell } from '../terminal/output.ts';
 import { createFile } from './approval-files.ts';
+import { commandLine } from './command-line.ts';
 import { callOperator, callUnchecked } from './operator-client.ts';
 import { sealChangeOf } from './seal-permit.ts';
 
@@ -54,7 +55,7 @@ export async function writeRequest<Name extends OperatorName, const Given>(
   showFile(file);
   printNotice(
     `Nothing has changed yet. This needs your signature, and the approval of ${needs}.\n` +
-      `Each signs with: lockholm custodians approve ${name} --key SSH-KEY\nThen:            ${howToRun(operation, name)}`,
+      `Each signs with: lockholm custodians approve ${name} --key SSH-KEY\nThen:            ${howToRun(operation, request === '-' ? 'FILE' : request, data)}`,
   );
   return true;
 }
@@ -63,10 +64,10 @@ export async function writeRequest<Name extends OperatorName, const Given>(
  * Returns how to run a signed request. A request of `backup retrieve` is run by that command itself, because
  * it needs the server's seal and an AWS profile.
  */
-export const howToRun = (operation: string, file: string): string =>
+export const howToRun = (operation: string, path: string, data: string): string =>
   operation === 'RetrieveObjects'
-    ? `repeat lockholm backup retrieve, with --approval ${file} in place of --request, --by and --reason`
-    : `lockholm custodians run ${file}`;
+    ? `repeat lockholm backup retrieve, with --approval ${quoteForShell(path)} in place of --request, --by and --reason`
+    : commandLine({ data }, 'custodians', 'run', path);
 
 /** Returns the server's unsigned request for a call, and the approvals that it needs, in words. */
 export async function draftRequest<Name extends OperatorName, const Given>(

@@ -3,7 +3,7 @@
  * that a suggested command reaches the same server with the same credentials as the current one.
  */
 import { resolve } from 'node:path';
-import { isFolderOfFlag } from '../program/program.ts';
+import { configFileOf, isFolderOfFlag } from '../program/program.ts';
 import { quoteForShell } from '../terminal/output.ts';
 import type { ProfileOptions } from './api-profile.ts';
 
@@ -27,9 +27,19 @@ function serverFlags({ data, profile, endpointUrl, region }: Target): readonly s
   return Object.entries(flags).flatMap(([flag, value]) => (value === undefined ? [] : [flag, value]));
 }
 
-/** Builds a `lockholm` command that calls the public APIs. */
+/** Builds a `lockholm` command that calls the public APIs or the operator's socket. */
 export const commandLine = (target: Target, ...words: readonly string[]): string =>
   ['lockholm', ...words, ...serverFlags(target)].map(quoteForShell).join(' ');
+
+/**
+ * Builds a `lockholm` command that reads the server's configuration, such as `serve` or `recover`. It names
+ * the data folder, and the configuration file with which the current command has found that folder.
+ */
+export function configuredCommandLine(data: string, ...words: readonly string[]): string {
+  const config = configFileOf(data);
+  const flags = ['--data', data, ...(config === undefined ? [] : ['--config', config])];
+  return ['lockholm', ...words, ...flags].map(quoteForShell).join(' ');
+}
 
 /** Matches the commands that call the public APIs, and so take `--profile`. */
 const API_COMMAND =

@@ -12,7 +12,7 @@ import type { ExactInput, OperatorName, OperatorOutput } from '@lockholm/platfor
 import { RECOVERY_MODE_ERROR, type RecoveryMode } from '@lockholm/recovery/recovery-mode';
 import { configFileOf } from '../program/program.ts';
 import { Failure } from '../terminal/failure.ts';
-import { quoteForShell } from '../terminal/output.ts';
+import { configuredCommandLine } from './command-line.ts';
 import { permitChange, sealChangeOf } from './seal-permit.ts';
 
 /** Large enough for a very long list of accounts. */
@@ -193,8 +193,11 @@ async function requireFolder(data: string): Promise<void> {
     await stat(data);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    // A configuration file shows that the user means this server, and has not just forgotten `--data`.
     throw new Failure(
-      `There is no data folder ${data}. Name it with --data; a server makes it at its first start. If you are a tenant, ask the operator to run this command.`,
+      configFileOf(data) === undefined
+        ? `There is no data folder ${data}. Name it with --data; a server makes it at its first start. If you are a tenant, ask the operator to run this command.`
+        : `There is no data folder ${data}. If its disk is not mounted, mount it.\nA new server creates the folder at its first start: ${configuredCommandLine(data, 'serve')}`,
     );
   }
 }
@@ -234,14 +237,11 @@ function refusalOf(body: string): { readonly code?: string; readonly message?: s
 /** No server listens on the operator's socket. */
 export class ServerNotRunning extends Failure {}
 
-function notRunning(data: string): Failure {
-  const config = configFileOf(data);
-  const flags = `--data ${quoteForShell(data)}${config === undefined ? '' : ` --config ${quoteForShell(config)}`}`;
-  return new ServerNotRunning(
-    `No server runs on the data folder ${data}. Start it: lockholm serve ${flags}\n` +
+const notRunning = (data: string): Failure =>
+  new ServerNotRunning(
+    `No server runs on the data folder ${data}. Start it: ${configuredCommandLine(data, 'serve')}\n` +
       'If it is starting or restarting, try again in a moment. If it runs elsewhere, name its folder with --data.',
   );
-}
 
 const silent = (ms: number): Failure =>
   new Failure(

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import { Failure } from '../terminal/failure.ts';
 import { progressLine } from '../terminal/progress.ts';
+import { commandLine } from './command-line.ts';
 import { callOperator, callOperatorIfRunning } from './operator-client.ts';
 
 const POLL_MS = 200;
@@ -28,7 +29,7 @@ export async function waitForRenewal(data: string): Promise<void> {
         throw new Failure(
           'The seal is rotated, so replace your copy of it. Do not rotate again.\n' +
             `But an old copy still opens some new data: ${PendingRenewal}\n` +
-            'The server keeps trying. It is done when this shows no renewal: lockholm status',
+            `The server keeps trying. It is done when this shows no renewal: ${commandLine({ data }, 'status')}`,
         );
       line.show(`Waiting: ${PendingRenewal}`);
     }
@@ -44,6 +45,6 @@ export async function waitUntilServing(data: string): Promise<OperatorOutput<'Ge
     if (status?.SealState.Rotating === false && status.Endpoint !== '') return status;
   }
   throw new Failure(
-    'The server has not answered yet. Read the server log, and check later with: lockholm seal show',
+    `The server has not answered yet. Read the server log, and check later with: ${commandLine({ data }, 'seal', 'show')}`,
   );
 }

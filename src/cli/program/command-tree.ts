@@ -13,7 +13,7 @@ export type Register = (parent: Command) => Promise<unknown>;
 export type CommandTable = ReadonlyMap<string, Register>;
 
 /**
- * Adds the command that the first arguments name to `program`. If the first argument is not a known command,
+ * Adds the command that the first arguments name, also after `help`, to `program`. If they name no command,
  * adds all commands under `headings`, for the help and for suggestions. `lockholm --help` shows only their
  * names and summaries, so it loads none of them.
  */
@@ -25,7 +25,8 @@ export async function registerCommands(
 ): Promise<void> {
   const subcommand = table.get(`${first} ${second}`);
   if (subcommand !== undefined) return void (await subcommand(program.command(first)));
-  if (!first.includes(' ') && table.has(first)) return registerGroup(program, table, first);
+  const named = first === 'help' ? second : first;
+  if (!named.includes(' ') && table.has(named)) return registerGroup(program, table, named);
   const isListing = ['--help', '-h', 'help'].includes(first) && second === '';
   for (const [heading, summaries] of Object.entries(headings)) {
     program.commandsGroup(heading);

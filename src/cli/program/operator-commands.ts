@@ -6,7 +6,7 @@ const FOR_HSMS = 'This command connects to HSMs, and uses no profile. Name them 
 const FOR_ANYONE = 'This command uses no profile.';
 
 /** These can read a server's configuration, but are also useful without any access to a server. */
-const NOT_ONLY_OPERATORS = ['serve', 'custodians approve'];
+const NOT_ONLY_OPERATORS = ['serve', 'custodians approve', 'custody aws'];
 
 /** The advice for a tenant, by the name of an operator's command or group. */
 const ALTERNATIVES = Object.entries({

@@ -105,7 +105,7 @@ test('a certificate error names AWS_CA_BUNDLE if that overrides the profile', as
   const AWS_CA_BUNDLE = path('other-ca.pem');
   await writeFile(AWS_CA_BUNDLE, rootCertificates[0] ?? '');
   const api = new ApiClient(await loadProfile({ data, profile: 'shop' }, { ...env, AWS_CA_BUNDLE }));
-  await assert.rejects(api.call(kms, 'ListKeys', {}), /other-ca\.pem lacks .* unset AWS_CA_BUNDLE$/s);
+  await assert.rejects(api.call(kms, 'ListKeys', {}), /other-ca\.pem lacks .* unset AWS_CA_BUNDLE$/m);
 });
 
 test('the key works after a rotation of the domain key and a restart of the server', async () => {

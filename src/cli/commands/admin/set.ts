@@ -14,7 +14,7 @@ import { asUsageError } from '../../installation/settings-file.ts';
 import { requirePrivateFile } from '../../setup/proxy.ts';
 import { commandsForNewFolders } from '../../setup/service.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { print, printNotice } from '../../terminal/output.ts';
+import { print, printNotice, quoteForShell } from '../../terminal/output.ts';
 
 /** Registers `admin set`. `lockholm doctor` suggests this command to fix a setting. */
 export function registerSet(admin: Command): void {
@@ -79,9 +79,10 @@ function showHowToApply(
   const commands = isMove ? commandsForNewFolders({ layout: filesBeside(path), settings }) : [];
   // systemd sets up its sandbox when the service starts, so a reload cannot grant access to a new folder.
   const canReload = commands.length === 0 && changes.every(({ reloads }) => reloads);
-  print(
-    `${isNew ? 'Created' : 'Changed'} ${path}. To apply it, ${canReload ? 'run lockholm admin reload' : 'restart the server'}.`,
-  );
+  const next = canReload
+    ? `run: lockholm admin reload --config ${quoteForShell(path)}`
+    : 'restart the server.';
+  print(`${isNew ? 'Created' : 'Changed'} ${path}. To apply it, ${next}`);
   if (commands.length > 0) print(`Before that, let the service write there:\n  ${commands.join('\n  ')}`);
 }
 

@@ -154,11 +154,14 @@ async function untilReady(options: Options, configured: string, namesServer: boo
   }
 }
 
-/** Whether a connection failed because of TLS or a proxy, rather than because the server has not started. */
+/** The socket errors to expect while a server starts. Behind a port forwarder, connections are reset. */
+const WHILE_STARTING = ['ECONNREFUSED', 'ECONNRESET', 'EPIPE'];
+
+/** Whether a connection failed for a reason that waiting may not remove, such as a wrong CA or host name. */
 const isMisconfigured = (error: unknown): boolean =>
   error instanceof ConnectionError &&
-  (['EUNTRUSTED', 'ECERTIFICATE', 'EPROXY'].includes(error.code) ||
-    ['EPROTO', 'ERR_TLS_CERT_ALTNAME_INVALID'].includes(Object(error.cause).code));
+  error.code !== 'ETIMEDOUT' &&
+  !(error.code === 'EUNREACHABLE' && WHILE_STARTING.includes(Object(error.cause).code));
 
 async function requireHealthy(url: URL, ca: string | undefined, timeoutMs: number): Promise<void> {
   const response = await createFetch(commandRoute(ca), { timeoutMs: Math.max(1, timeoutMs) })(url.href);

@@ -16,6 +16,7 @@ import { JournalFiles } from '@lockholm/platform/audit/journal/read-files';
 import { findDamagedSegments, prepareRepair, type Span } from '@lockholm/platform/audit/journal/repair-files';
 import { refuseDevelopmentServer } from '@lockholm/platform/database/development-folder';
 import type { Command } from 'commander';
+import { commandLine, configuredCommandLine } from '../../client/command-line.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -51,9 +52,13 @@ export function registerRepair(audit: Command): void {
     if (json) return printJson({ Segments, Originals });
     for (const { First, LostEntries } of Segments)
       print(`Segment ${First} is repaired. Lost entries: ${LostEntries}.`);
-    print(`The damaged files are in ${Originals}. Start the server, and run: lockholm audit verify`);
+    print(
+      `The damaged files are in ${Originals}. Start the server, and run: ${commandLine({ data }, 'audit', 'verify')}`,
+    );
     if (Segments.some(({ LostEntries }) => LostEntries > 0))
-      print('It fails until the loss is accepted with: lockholm recover --new-log');
+      print(
+        `It fails until the loss is accepted with: ${configuredCommandLine(data, 'recover', '--new-log')}`,
+      );
   });
 }
 

@@ -12,7 +12,7 @@ import { howToRun } from '../../client/approval-request.ts';
 import { callUnchecked } from '../../client/operator-client.ts';
 import { addServerOptions, type ServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
-import { print, printFacts, printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
+import { print, printFacts, printJson, printNotice } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 import { fetchJoinCode } from '../account/join-code.ts';
 import { showResumed } from '../account/resume.ts';
@@ -100,7 +100,7 @@ export async function runSigned(
   if (file.finding !== undefined) return submitFinding(data, file, json);
   const { id, operation, input } = file.statement;
   if (operation === 'RetrieveObjects')
-    throw new Failure(`Nothing was done. To run this request, ${howToRun(operation, quoteForShell(path))}.`);
+    throw new Failure(`Nothing was done. To run this request, ${howToRun(operation, path, data)}.`);
   // The cast is needed because the operation's name comes from the file, so its output type is unknown.
   const followUp = ((json ? jsonFollowUps : followUps) as Readonly<Record<string, FollowUp<object>>>)[
     operation

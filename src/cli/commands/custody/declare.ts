@@ -16,6 +16,7 @@ import { machineKinds } from '@lockholm/platform/machines/kinds';
 import { loadSettings } from '@lockholm/settings/settings';
 import { type Command, Option } from 'commander';
 import { addProfileOptions } from '../../client/api-profile.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { actsAsTenant } from '../../client/custody-connection.ts';
 import { findFileToChange } from '../../client/file-to-change.ts';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
@@ -202,7 +203,10 @@ async function declareAsOperator(
   const canAsk = on.input.isTTY === true && hasOptions && !options.json;
   const assumption = isAboutServer && (await completeOwnership(file, about, canAsk ? on : undefined));
   await file.write();
-  recordChange(`The file ${file.path}`, 'has your answers. To apply them: lockholm admin reload');
+  recordChange(
+    `The file ${file.path}`,
+    `has your answers. To apply them: ${commandLine({ data }, 'admin', 'reload')}`,
+  );
   const obstacle = await applyToServer(file.path, data);
   if (options.json) printJson(file.facts);
   else print(`Your answers are saved in ${file.path}.${obstacle ? '' : ' They are in force.'}`);

@@ -10,6 +10,7 @@ import type { KindName } from '@lockholm/platform/machines/names';
 import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { confirm } from '../../terminal/confirm.ts';
@@ -101,7 +102,7 @@ async function markVolumeHostLost(machine: ListedMachine, options: Options): Pro
     // them.
     if (isOnlyInSettings(machine))
       throw new Failure(
-        `${machine.MachineId} has no volumes. If their host is lost: lockholm machine mark-lost volume-host`,
+        `${machine.MachineId} has no volumes. If their host is lost: ${commandLine({ data }, 'machine', 'mark-lost', 'volume-host')}`,
       );
     if (!json && options.request !== '-' && Disks.length > 0)
       printTable(

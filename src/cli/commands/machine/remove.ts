@@ -9,6 +9,7 @@ import { hostsIn } from '@lockholm/settings/machine-entries';
 import { listenAddress } from '@lockholm/settings/parsers';
 import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions } from '../../client/task.ts';
 import { DeclarationsFile } from '../../installation/declarations-file.ts';
 import { loadSettingsFile, setMachines } from '../../installation/machine-settings.ts';
@@ -50,7 +51,7 @@ async function removeFromSettings(name: string, { data, config: flag, json }: Op
   const { Kind, MachineId, Names, Hsms = 0 } = await selectMachine(data, name, 'remove');
   if (Hsms > 0)
     throw new Failure(
-      `The machine has HSMs (${Hsms}), which their tenants must delete first. If it is permanently lost: lockholm machine mark-lost ${MachineId}`,
+      `The machine has HSMs (${Hsms}), which their tenants must delete first. If it is permanently lost: ${commandLine({ data }, 'machine', 'mark-lost', MachineId)}`,
     );
   // Refuse if a replacement now has the same name, because the configuration file identifies a host only by
   // its name.

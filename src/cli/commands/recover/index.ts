@@ -6,6 +6,7 @@
 
 import type { Command } from 'commander';
 import { withRequestOptions } from '../../client/approval-request.ts';
+import { configuredCommandLine } from '../../client/command-line.ts';
 import { withDataFolder } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
 import type { OptionsOf } from '../../terminal/options.ts';
@@ -75,13 +76,13 @@ function showStep({ finding, remedy }: Step, { json, request }: Options): void {
 function requireConfirmation(
   steps: readonly Step[],
   hasEndedRecoveryMode: boolean,
-  { yes, request }: Options,
+  { data, yes, request }: Options,
 ): void {
   if (steps.length === 0 || request !== undefined) return;
   if (!yes) throw notConfirmed();
   if (hasEndedRecoveryMode && steps.some((step) => !step.isAnnounced))
     throw new Failure(
-      'Recovery mode has ended, but another step needs your decision. To continue, run lockholm recover again.',
+      `Recovery mode has ended, but another step needs your decision. To continue, run: ${configuredCommandLine(data, 'recover')}`,
     );
 }
 

@@ -29,6 +29,7 @@ import { isRowsChanged } from '@lockholm/platform/audit/fresh-rows/entries';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import type { RecoveryChoice, RecoveryMode } from '@lockholm/recovery/recovery-mode';
 import type { Command } from 'commander';
+import { configuredCommandLine } from '../../client/command-line.ts';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
@@ -68,11 +69,13 @@ export async function findRecoveryModeStep(
   settings: BackupSettings,
 ): Promise<Step | undefined> {
   if (keeps && isReplacing(data))
-    throw new Failure('This server is being rolled forward. Start it, and run lockholm recover.');
+    throw new Failure(
+      `This server is being rolled forward. Start it, and run: ${configuredCommandLine(data, 'recover')}`,
+    );
   if (keeps && isInRecoveryMode(data)) return keepSingleServer(data);
   if (keeps && existsSync(databasePath(data)))
     throw new Failure(
-      'This server is not in recovery mode. Run lockholm recover without --keep, or start it with another repository.',
+      `This server is not in recovery mode. Start it with another repository, or run: ${configuredCommandLine(data, 'recover')}`,
       EXIT_USAGE,
     );
   const recoveryMode = await fetchRecoveryMode(data);
@@ -83,7 +86,7 @@ export async function findRecoveryModeStep(
     return { finding, remedy: KEEP, run: () => choose(data, 'keep').then(() => waitForServer(data)) };
   if (forward === undefined)
     throw new Failure(
-      `${finding}\nTo keep the database as it is instead: lockholm recover --keep\nSee docs/operations/rollback-recovery.md.`,
+      `${finding}\nTo keep the database as it is instead: ${configuredCommandLine(data, 'recover', '--keep')}\nSee docs/operations/rollback-recovery.md.`,
     );
   const prepare = () =>
     isNode ? choose(data, 'forward') : restoreBeside(data, recoveryMode, forward, command, settings);
@@ -98,7 +101,7 @@ const keepSingleServer = (data: string): Step => ({
     using _owner = actAsOwner(data);
     await acceptRolledBackData(data);
     printNotice(
-      'Create a new repository with lockholm backup init, restart the server with it, and then run lockholm recover again.',
+      `Create a new repository with lockholm backup init, restart the server with it, and then run: ${configuredCommandLine(data, 'recover')}`,
     );
     return false;
   },
@@ -115,7 +118,9 @@ const keepAtNextStart = (data: string): Step => ({
     using _owner = actAsOwner(data);
     await openDataFolder(data);
     await choose(data, 'keep');
-    printNotice('Start a node on this folder before any other, and then run lockholm recover again.');
+    printNotice(
+      `Start a node on this folder before any other, and then run: ${configuredCommandLine(data, 'recover')}`,
+    );
     return false;
   },
 });

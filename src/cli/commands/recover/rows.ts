@@ -6,7 +6,7 @@
 import { printable } from '@lockholm/base/text/printable';
 import type { OperatorOutput } from '@lockholm/platform/service/operator/api';
 import { writeRequest } from '../../client/approval-request.ts';
-import { commandLine } from '../../client/command-line.ts';
+import { commandLine, configuredCommandLine } from '../../client/command-line.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
@@ -74,8 +74,8 @@ const putBack: RowStep = (data, { Digest, RecoveryMode, Count, Corruption }, req
     const done = await callOperator(data, 'PutBackRows', { Digest });
     if (Corruption !== undefined)
       throw new Failure(`Rows put back: ${done.Count}. The database is still corrupt: ${Corruption}`);
-    const next =
-      done.Count < Count ? ' For the others, run lockholm recover again.' : RecoveryMode ? ` ${RESTART}` : '';
+    const again = ` For the others, run: ${configuredCommandLine(data, 'recover')}`;
+    const next = done.Count < Count ? again : RecoveryMode ? ` ${RESTART}` : '';
     printNotice(`Rows put back: ${done.Count}.${next}`);
     return true;
   },
@@ -94,7 +94,7 @@ const accept: RowStep = (data, { Digest, LostEntries, RestoreCommand }, requireI
     printNotice(`Rows accepted: ${accepted.Count}. ${RESTART} Then repeat the changes that were undone.`);
     if (LostEntries.length > 0)
       printNotice(
-        'While it is stopped, replace the lost entries with placeholders: lockholm audit repair --yes',
+        `While it is stopped, replace the lost entries with placeholders: ${commandLine({ data }, 'audit', 'repair', '--yes')}`,
       );
     return true;
   },

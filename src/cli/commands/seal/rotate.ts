@@ -6,6 +6,7 @@
 import type { SealState } from '@lockholm/keys/seal/state';
 import type { Command } from 'commander';
 import { withRequestOptions, writeRequest } from '../../client/approval-request.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { describeSecuring, findStepsTarget } from '../../client/recovery-steps.ts';
 import { waitForRenewal, waitUntilServing } from '../../client/seal-rotation.ts';
@@ -16,14 +17,13 @@ import { print, printJson, printNotice } from '../../terminal/output.ts';
 import { permitForServer, withPermitOption } from './permit-option.ts';
 import { showChanged } from './show.ts';
 
-const STOLEN_WARNING =
-  'Connections to volumes end, and every account is notified. That cannot be undone.\nTo confirm: lockholm seal rotate';
+const STOLEN_WARNING = 'Connections to volumes end, and every account is notified. That cannot be undone.\n';
 const AFTER_THEFT =
   'The theft is recorded. The attacker still has all access keys and your own KMS keys. Contact your tenants, because the server only writes to their logs.\n' +
   'The attacker also has the pre-shared keys of any HSM hosts, and could erase their HSMs. Replace those keys: docs/deployment/seal-and-auto-unseal.md#respond-to-a-stolen-seal\n' +
   'For what remains to be done: lockholm custody report';
-const AFTER_ROUTINE =
-  'An old copy still has all access keys and your own KMS keys. If one may be in other hands: lockholm seal rotate --stolen';
+const afterRoutine = (data: string): string =>
+  `An old copy still has all access keys and your own KMS keys. If one may be in other hands: ${commandLine({ data }, 'seal', 'rotate', '--stolen')}`;
 
 export function registerRotate(seal: Command): void {
   const command = seal
@@ -51,7 +51,7 @@ export function registerRotate(seal: Command): void {
       throw new Failure(
         'The server serves no requests while it rotates, all STS sessions and import tokens end, and unencrypted volumes get\n' +
           'new connection keys. Your copy of the seal must be replaced.\n' +
-          (options.stolen ? `${STOLEN_WARNING} --stolen --yes` : 'To confirm: lockholm seal rotate --yes'),
+          `${options.stolen ? STOLEN_WARNING : ''}To confirm, repeat this command with --yes.`,
         EXIT_USAGE,
       );
     await followRotation(await callOperator(data, 'RotateSeal', input), data, input, json);
@@ -70,7 +70,7 @@ export async function followRotation(
 ): Promise<void> {
   if (state.Next !== undefined) (json ? printJson : showChanged)(state);
   else (json ? printJson : showRotated)(await waitForRotation(data));
-  if (!json) print(Stolen ? AFTER_THEFT : AFTER_ROUTINE);
+  if (!json) print(Stolen ? AFTER_THEFT : afterRoutine(data));
   if (Stolen) await showUnsecuredAccounts(data, state, json ? printNotice : print);
 }
 

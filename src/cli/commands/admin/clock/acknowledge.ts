@@ -29,7 +29,7 @@ export function registerAcknowledge(clock: Command): void {
       throw new Failure(
         `In doubt: ${Jobs.Message ?? 'the clock'}.\nWaiting: ${Jobs.Held.join(', ') || 'nothing yet'}. ` +
           `The clock of this machine says ${new Date().toISOString()}.\n` +
-          'If that is right: lockholm admin clock acknowledge --yes',
+          'If that is right, repeat this command with --yes.',
         EXIT_USAGE,
       );
     }

@@ -14,7 +14,7 @@ export function registerRevokeSessions(domain: Command): void {
     if (!yes)
       throw new Failure(
         'This ends the temporary credentials of all accounts, and the URLs that were presigned with them.\n' +
-          'To confirm: lockholm admin domain revoke-sessions --yes',
+          'To confirm, repeat this command with --yes.',
         EXIT_USAGE,
       );
     const { Epoch } = await callOperator(data, 'RevokeSessions', {});
