@@ -31,7 +31,8 @@ for (const { name, argumentsFor, exitCodes } of scripts)
     const leftovers = () => globSync('lockholm-*', { cwd: folder.path });
     const child = spawn(process.execPath, argumentsFor(join(folder.path, 'out')), {
       cwd: inRoot(),
-      env: { ...process.env, TMPDIR: folder.path },
+      // With NODE_TEST_CONTEXT, the runner would take itself for a test file, and run nothing.
+      env: { ...process.env, NODE_TEST_CONTEXT: undefined, TMPDIR: folder.path },
       detached: true,
       stdio: ['ignore', 'ignore', 'inherit'],
     });
