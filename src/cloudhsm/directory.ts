@@ -17,6 +17,7 @@ import type { CloudHsm } from './cloudhsm.ts';
 import { certificationOf, firstKeyOf, hasExpired } from './cluster/certificates.ts';
 import { clusterState, isServing } from './cluster/describe.ts';
 import type { ClusterRecord, HsmRecord } from './cluster.ts';
+import type { ClusterImage } from './images/image.ts';
 import { isAllowedAddress, isTenantMachine, notAllowed } from './machines/machine.ts';
 import { addressOf } from './rules/addresses.ts';
 
@@ -85,9 +86,9 @@ export class ClusterDirectory {
   }
 
   /** Waits until the server's backup has the cluster's current keys. */
-  async awaitBackup(accountRegion: AccountRegion, id: string): Promise<void> {
+  async awaitBackup(accountRegion: AccountRegion, id: string): Promise<ClusterImage | undefined> {
     const found = await this.#parts.clusters.get(accountRegion, id);
-    if (found !== undefined) await this.#parts.images.awaitImage(found.value);
+    return found && this.#parts.images.awaitImage(found.value);
   }
 
   async all(accountRegion: AccountRegion): Promise<readonly ClusterEntry[]> {

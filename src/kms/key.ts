@@ -101,8 +101,8 @@ export interface KeyStorePlacement {
   /** The identifier that all copies of this material in HSMs share. */
   readonly lineage: string;
   /**
-   * The time by which all HSMs had the key, in milliseconds since the epoch. Backups that started later
-   * contain it.
+   * Backups that started after this time contain the key. It is in milliseconds since the epoch, and is the
+   * time by which all HSMs had the key, or just before the start of an earlier backup that has the key.
    */
   readonly heldSince: number;
 }

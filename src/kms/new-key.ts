@@ -107,17 +107,20 @@ export async function newKeyInStore(
   // Schedule the cleanup first, in case the key is created in the HSMs but its row is never committed.
   await kms.rows.commit(kms.timers.dropOrphanAt(store.value, id, when.time + ORPHAN_MS, isIdChosen));
   const { materialId, handle, lineage } = await kms.storeBackend.create(store.value, id, { isIdChosen });
+  const confirmed = kms.events.begin().time;
+  const backup = await kms.clusters.awaitBackup(store.value, store.value.clusterId);
+  // The backup that has the key can start before the HSMs' reply arrives.
+  const heldSince = backup === undefined ? confirmed : Math.min(confirmed, backup.created - 1);
   const record: KeyRecord = {
     id,
     ...traits,
     origin: 'AWS_CLOUDHSM',
-    inStore: { id: store.value.id, handle, lineage, heldSince: kms.events.begin().time },
+    inStore: { id: store.value.id, handle, lineage, heldSince },
     created: when.time,
     state: 'Enabled',
     materials: [{ id: materialIdOf({ materialId }), created: when.time, state: 'CURRENT' }],
     ...initialRotation(false, when),
   };
-  await kms.clusters.awaitBackup(store.value, store.value.clusterId);
   // Fail the commit if the store has changed meanwhile, for example by a disconnect.
   const unchanged = keyStoreTable.expect(store);
   const made = recordGeneratedInHsm(record, materialId, { clusterId: store.value.clusterId, lineage }, when);

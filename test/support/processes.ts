@@ -39,13 +39,13 @@ export function stateOf(pid: number): string {
   return stat.charAt(stat.lastIndexOf(')') + 2);
 }
 
-/** SIGKILL to the HSM's own process: the one that has its files. */
-export function killHsm(ancestor: number, hsmId: string): void {
+/** Sends a signal to the HSM's own process: the one that has its files. */
+export function killHsm(ancestor: number, hsmId: string, signal: NodeJS.Signals = 'SIGKILL'): void {
   const found = processesOf(ancestor, 'hsm/main').find((pid) =>
     readlinkSync(`/proc/${pid}/fd/3`).includes(`/${hsmId}/`),
   );
   assert.ok(found !== undefined, `${hsmId} does not run`);
-  process.kill(found, 'SIGKILL');
+  process.kill(found, signal);
 }
 
 /** SIGKILL, to at least one. */

@@ -114,11 +114,11 @@ export class RemoteImages {
   }
 
   /**
-   * Resolves when the repository has all current users and keys of the cluster's HSMs, or at once if they
-   * send no images. Rejects with KMSInternalException if that takes too long, unless the operator accepts
-   * keys without a backup.
+   * Waits until the repository has all current users and keys of the cluster's HSMs, and returns the image
+   * that has them. Returns undefined at once if the HSMs send no images. If the wait takes too long, it
+   * rejects with KMSInternalException, or returns undefined if the operator accepts keys without a backup.
    */
-  async awaitImage(cluster: ClusterRecord): Promise<void> {
+  async awaitImage(cluster: ClusterRecord): Promise<ClusterImage | undefined> {
     const { repository } = this;
     const { host } = this.#parts;
     // A host that has just disconnected may be configured to send images, so it does not count as sending no
@@ -126,7 +126,7 @@ export class RemoteImages {
     const sendsNone = cluster.hsms.every(
       (hsm) => host.find(locationOf(cluster, hsm))?.backupTarget.kind === 'none',
     );
-    if (repository === undefined || cluster.elsewhere === undefined || sendsNone) return;
+    if (repository === undefined || cluster.elsewhere === undefined || sendsNone) return undefined;
     const began = this.#parts.clock.now();
     // Each host also reports these numbers to the leader, which then fetches an image.
     const changes = await changesOf(cluster.hsms, this.#parts, true).catch(() => undefined);
@@ -136,9 +136,9 @@ export class RemoteImages {
     for (const end = performance.now() + WAIT_MS; isKnown && performance.now() < end; await delay(POLL_MS)) {
       const image = this.newestOf(cluster.id);
       const hasKeys = image !== undefined && (image.content.keys >= keys || image.created > began);
-      if (hasKeys && includesChanges(image, changes)) return;
+      if (hasKeys && includesChanges(image, changes)) return image;
     }
-    if (!repository.refusesInOutage) return;
+    if (!repository.refusesInOutage) return undefined;
     const reason = this.whyNotBackedUp(cluster) ?? 'Check the connection with their machine, and try again.';
     throw new ServiceError(
       'KMSInternalException',

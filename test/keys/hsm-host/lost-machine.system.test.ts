@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs';
 import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import * as cloudtrail from '../../../src/base/aws/shapes/cloudtrail.ts';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
@@ -29,6 +30,7 @@ import {
   startHsmMachine,
   withHsmsAt,
 } from '../../support/hsm-machine.ts';
+import { killHsm } from '../../support/processes.ts';
 import { requirePrograms } from '../../support/programs.ts';
 import { startServer } from '../../support/server.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
@@ -306,12 +308,20 @@ test('erased HSMs are not replaced from an earlier backup, and their restore can
 });
 
 test("after the operator's host is lost, one command of the operator and one of the tenant bring a new key back", async () => {
-  const bankDecrypts = await useNewKey(bank);
+  const { ClusterId = '', Hsms = [] } = await clusterOf(bank);
+  const [HsmId = '', slowHsmId = ''] = Hsms.map((hsm) => hsm.HsmId);
+  // The HSMs cannot confirm the key while the second one is paused. GetHsmImage makes the first one report
+  // the change, so the image that has the key begins before that confirmation.
+  killHsm(operators.pid, slowHsmId, 'SIGSTOP');
+  const [bankDecrypts] = await Promise.all([
+    useNewKey(bank),
+    delay(250).then(() => bank.call(own, 'GetHsmImage', { ClusterId })),
+    delay(500).then(() => killHsm(operators.pid, slowHsmId, 'SIGCONT')),
+  ]);
   assert.match(
     await shell('bank', 'lockholm key-store drill vault --secrets bank-safe --profile bank'),
     /every KMS key .* only the header/s,
   );
-  const { ClusterId = '', Hsms: [{ HsmId = '' } = {}] = [] } = await clusterOf(bank);
   const { Image } = await bank.call(own, 'GetHsmImage', { ClusterId });
   const [copy = ''] = (await readdir(path('repository', 'clusters'))).filter((name) =>
     name.endsWith(Image?.BackupId ?? '?'),
