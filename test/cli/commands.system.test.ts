@@ -271,6 +271,7 @@ test('acknowledging the clock requires confirmation that it is correct', async (
   await runner.poll();
   await runner.poll();
   assert.match((await run('status')).stdout, /WAITING: destroy[\s\S]*lockholm admin clock acknowledge --yes/);
+  assert.match((await lockholm(['status', '--data', operator.data])).stdout, /acknowledge --data \S+ --yes/);
   await fails(
     2,
     /In doubt: [\s\S]*Waiting: destroy[\s\S]*repeat this command with --yes/,

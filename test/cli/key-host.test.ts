@@ -69,6 +69,7 @@ test('seal move keeps a seal that is being rotated, and continues once the seal 
   rmSync(own);
   const { stdout, stderr } = await run('move', ...(await host.moveArgs()), '--yes');
   assert.match(stdout, /was not there/, stderr);
+  assert.ok(stdout.includes(`seal rotate --yes --config ${config}\n`), stdout);
   assert.match(readFileSync(config, 'utf8'), /kind: key-host/);
 });
 

@@ -1,12 +1,14 @@
 /** Reads the state of a running machine's seal, and derives advice for the operator from it. */
 
 import type { SealState } from '@lockholm/keys/seal/state';
+import { commandLine } from './command-line.ts';
 import { callOperator } from './operator-client.ts';
 
 export const describeSeal = (data: string): Promise<SealState> => callOperator(data, 'DescribeSeal', {});
 
 /** Returns the actions that the operator should take for this seal, one line for each. */
-export function sealAdvice({ Slots, RemovedSlots, Retired, Generation, Next }: SealState): readonly string[] {
+export function sealAdvice(state: SealState, data: string): readonly string[] {
+  const { Slots, RemovedSlots, Retired, Generation, Next } = state;
   const [only] = Slots.length === 1 ? Slots : [];
   return [
     ...(Next === undefined ? [] : nextSteps(Next, Generation)),
@@ -17,11 +19,11 @@ export function sealAdvice({ Slots, RemovedSlots, Retired, Generation, Next }: S
       ...(Problem === undefined ? [] : [`${Id} does not open: ${Problem}`]),
     ]),
     ...(only?.Kind === 'command' || only?.Kind === 'pkcs11'
-      ? [`if ${only.Id} stops working, all data is lost: lockholm seal add quorum`]
+      ? [`if ${only.Id} stops working, all data is lost: ${commandLine({ data }, 'seal', 'add', 'quorum')}`]
       : []),
     ...RemovedSlots.filter((slot) => slot.Generation === Generation).map(
       ({ Id }) =>
-        `older copies of the seal can still be unsealed with the removed slot ${Id}: lockholm seal rotate`,
+        `older copies of the seal can still be unsealed with the removed slot ${Id}: ${commandLine({ data }, 'seal', 'rotate')}`,
     ),
     ...Retired.map(
       ({ Path }) => `${Path} opens earlier backups: move it off this machine, and destroy it after them`,

@@ -9,6 +9,7 @@ import type { OperatorName, OperatorOutput } from '@lockholm/platform/service/op
 import type { Command } from 'commander';
 import { readText } from '../../client/approval-files.ts';
 import { howToRun } from '../../client/approval-request.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { callUnchecked } from '../../client/operator-client.ts';
 import { addServerOptions, type ServerOptions } from '../../program/program.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -64,8 +65,8 @@ const followUps: FollowUps = {
   SuspendAccount: (result, data) => showSuspended(result, data),
   ResumeAccount: (facts, data) => showResumed(facts, data),
   PutRules: () => print('The rules are in force.'),
-  AddSealSlot: (state) => showChanged(state),
-  RemoveSealSlot: (state) => showChanged(state),
+  AddSealSlot: (state, data) => showChanged(state, data),
+  RemoveSealSlot: (state, data) => showChanged(state, data),
   RotateSeal: (state, data, _path, input) => followRotation(state, data, input),
 };
 
@@ -77,9 +78,9 @@ const jsonFollowUps: FollowUps = {
   RotateSeal: (state, data, _path, input) => followRotation(state, data, input, true),
 };
 
-const ROTATE_NEXT =
+const rotateNext = (data: string): string =>
   'With the present seal, a backup from before today starts without custodians. Replace the seal next, which needs the ' +
-  'action "seal" in the rules:\n  lockholm seal rotate --request FILE --by YOUR-NAME --reason TEXT';
+  `action "seal" in the rules:\n  ${commandLine({ data }, 'seal', 'rotate')} --request FILE --by YOUR-NAME --reason TEXT`;
 
 export function registerRun(program: Command): void {
   const command = program
@@ -110,7 +111,7 @@ export async function runSigned(
     if (followUp !== undefined) await followUp(output, data, path, input);
     else if (json) printJson(output);
     else await showMembers(output, data, path, input);
-    if (operation === 'PutRules' && input.First) printNotice(ROTATE_NEXT);
+    if (operation === 'PutRules' && input.First) printNotice(rotateNext(data));
   } finally {
     if (needsReview(file))
       printNotice(`The action stays open until it is reviewed: lockholm custodians review ${id}`);

@@ -36,7 +36,7 @@ import { filesBeside } from '../../installation/layout.ts';
 import { loadSettingsFile, setMachines } from '../../installation/machine-settings.ts';
 import { findSettingsFile } from '../../installation/settings-file.ts';
 import { OFF_SITE_BACKUP } from '../../off-site-backup/code.ts';
-import { print } from '../../terminal/output.ts';
+import { print, quoteForShell } from '../../terminal/output.ts';
 import { refusal } from '../../terminal/refusal.ts';
 
 export function registerAdd(machine: Command): void {
@@ -153,7 +153,7 @@ async function addToFile(code: MachineCode, given: Given, config: string): Promi
   print(`${config} names ${machine}. To apply that, restart the server.`);
   if (!isDeepStrictEqual(before.volumeHost, after.volumeHost))
     print(
-      'If it has custodians, it keeps its present volume host until they approve: lockholm admin reload --request FILE --by NAME --reason TEXT',
+      `If it has custodians, it keeps its present volume host until they approve: lockholm admin reload --config ${quoteForShell(config)} --request FILE --by NAME --reason TEXT`,
     );
 }
 
@@ -162,6 +162,6 @@ function requireServerFor({ kind }: MachineCode, { as, keyHost }: Settings, conf
     throw refusal(`${config} is for a machine that runs as ${as}. Run this on the server.`);
   if (kind === 'key-host' && keyHost === null)
     throw refusal(
-      'This server has its own seal. To move it to a key host, run: echo CODE | lockholm seal move --machine -',
+      `This server has its own seal. To move it to a key host, run: echo CODE | lockholm seal move --machine - --config ${quoteForShell(config)}`,
     );
 }

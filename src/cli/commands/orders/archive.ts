@@ -12,6 +12,7 @@ import { messageOf } from '@lockholm/base/errors';
 import { isInMemory } from '@lockholm/base/files/disks';
 import { syncFolder } from '@lockholm/base/files/durable-file';
 import type { Command } from 'commander';
+import { commandLine } from '../../client/command-line.ts';
 import { parseOrderArgument } from '../../client/id-arguments.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { addServerOptions } from '../../program/program.ts';
@@ -48,7 +49,8 @@ export async function waitForArchive(data: string, id: string) {
  * `request`. If `request` is `-`, it only prints how to fetch the archive.
  */
 export async function collectArchive(data: string, id: string, request: string): Promise<void> {
-  const byHand = `lockholm orders export ${id} > order-${id}.tar.age && lockholm orders discard ${id}`;
+  const discard = commandLine({ data }, 'orders', 'discard', id);
+  const byHand = `${commandLine({ data }, 'orders', 'export', id)} > order-${id}.tar.age && ${discard}`;
   const path = join(dirname(request), `order-${id}.tar.age`);
   try {
     const archive = await waitForArchive(data, id);
@@ -57,9 +59,7 @@ export async function collectArchive(data: string, id: string, request: string):
     await saveArchive(data, id, path);
     print(`Give ${path} to the authority, and separately its SHA-256: ${archive.Sha256}`);
     if (isInMemory(path))
-      return print(
-        `A reboot erases that folder, so the server keeps its copy until: lockholm orders discard ${id}`,
-      );
+      return print(`A reboot erases that folder, so the server keeps its copy until: ${discard}`);
   } catch (error) {
     throw new Failure(
       `${messageOf(error)}\nThe request has run. To get its archive: ${byHand}`,
@@ -117,7 +117,10 @@ export function registerExport(orders: Command): void {
     .argument('<order>', 'the order ID', parseOrderArgument);
   addServerOptions(command).action(async (id, { data, json }) => {
     if (process.stdout.isTTY || json)
-      throw new Failure(`The archive is binary. Use: lockholm orders export ${id} > FILE`, EXIT_USAGE);
+      throw new Failure(
+        `The archive is binary. Use: ${commandLine({ data }, 'orders', 'export', id)} > FILE`,
+        EXIT_USAGE,
+      );
     for await (const chunk of readArchive(data, id))
       if (!process.stdout.write(chunk)) await once(process.stdout, 'drain');
   });

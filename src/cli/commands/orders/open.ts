@@ -8,6 +8,7 @@ import { createReadStream } from 'node:fs';
 import { messageOf } from '@lockholm/base/errors';
 import type { OperatorInput } from '@lockholm/platform/service/operator/api';
 import { type Command, InvalidArgumentError } from 'commander';
+import { commandLine } from '../../client/command-line.ts';
 import { callOperator } from '../../client/operator-client.ts';
 import { Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
@@ -58,8 +59,8 @@ export function registerOpen(orders: Command): void {
       NoticeDate: options.noticeOn,
     });
     const choices =
-      `To request approval: lockholm orders request ${OrderId} --key SSH-KEY\n` +
-      `To refuse:           lockholm orders reject ${OrderId} --reason TEXT`;
+      `To request approval: ${commandLine({ data: options.data }, 'orders', 'request', OrderId)} --key SSH-KEY\n` +
+      `To refuse:           ${commandLine({ data: options.data }, 'orders', 'reject', OrderId)} --reason TEXT`;
     if (requester === undefined) {
       await showOrder(OrderId, options);
       return printNotice(`\n${choices}`);

@@ -42,7 +42,9 @@ export function registerAdd(seal: Command): void {
     if (options.permit) return permitForServer(data, { change: 'add', slot });
     // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(data, 'AddSealSlot', slot, options)) return;
-    (json ? printJson : showChanged)(await callOperator(data, 'AddSealSlot', slot));
+    const state = await callOperator(data, 'AddSealSlot', slot);
+    if (json) printJson(state);
+    else showChanged(state, data);
   });
 }
 

@@ -37,20 +37,20 @@ import { findServiceUser } from '../../setup/service.ts';
 import { makePrivate, PRIVATE } from '../../setup/steps.ts';
 import { declareMachine } from '../../setup/summary.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
-import { print } from '../../terminal/output.ts';
+import { print, quoteForShell } from '../../terminal/output.ts';
 import { recordChange } from '../../terminal/partial-changes.ts';
 import { addShareOption, givenShares } from '../backup/bucket.ts';
 
 const refusal = (text: string): Failure => new Failure(`${text} The seal was not changed.`, EXIT_USAGE);
 
-const nextSteps = (host: string): string => `
+const nextSteps = (host: string, config: string): string => `
 The key host protects only the key material that is created after a rotation there.
 ${LIMIT_OF_KEY_HOST}
 
 Next, move the seal’s copy from the recovery folder to the key host’s, and unmount that disk. Start the server, and then:
   lockholm seal rotate --permit  # on the key host
-  lockholm seal rotate --yes
-  ${declareMachine(host)}
+  lockholm seal rotate --yes --config ${quoteForShell(config)}
+  ${declareMachine(host)} --config ${quoteForShell(config)}
   lockholm backup drill
   lockholm doctor  # on both machines`;
 
@@ -103,7 +103,9 @@ export function registerMove(seal: Command, settingsFor: (flags: Flags) => Setti
       `${outcome}, but ${config} does not name the key host yet. Run the command again to continue.`,
     );
     await file.write();
-    print(`${before.seal} ${outcome}, and ${config} names the key host.\n${nextSteps(host)}`);
+    print(
+      `${before.seal} ${outcome}, and ${config} names the key host.\n${nextSteps(host, site.layout.settings)}`,
+    );
   });
 }
 

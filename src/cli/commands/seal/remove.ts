@@ -17,6 +17,8 @@ export function registerRemove(seal: Command): void {
     if (options.permit) return permitForServer(options.data, { change: 'remove', id: Id });
     // With `--request`, only write a request for multi-party approval.
     if (await writeRequest(options.data, 'RemoveSealSlot', { Id }, options)) return;
-    (options.json ? printJson : showChanged)(await callOperator(options.data, 'RemoveSealSlot', { Id }));
+    const state = await callOperator(options.data, 'RemoveSealSlot', { Id });
+    if (options.json) printJson(state);
+    else showChanged(state, options.data);
   });
 }

@@ -68,8 +68,10 @@ export async function followRotation(
   { Stolen }: { readonly Stolen?: unknown },
   json = false,
 ): Promise<void> {
-  if (state.Next !== undefined) (json ? printJson : showChanged)(state);
-  else (json ? printJson : showRotated)(await waitForRotation(data));
+  const isRotating = state.Next === undefined;
+  const outcome = isRotating ? await waitForRotation(data) : state;
+  if (json) printJson(outcome);
+  else (isRotating ? showRotated : showChanged)(outcome, data);
   if (!json) print(Stolen ? AFTER_THEFT : afterRoutine(data));
   if (Stolen) await showUnsecuredAccounts(data, state, json ? printNotice : print);
 }
@@ -103,8 +105,8 @@ async function waitForRotation(data: string): Promise<SealState> {
   return SealState;
 }
 
-function showRotated(state: SealState): void {
-  showChanged(state);
+function showRotated(state: SealState, data: string): void {
+  showChanged(state, data);
   print('\nAn old copy of seal and data cannot decrypt secrets that are created from now on.');
   for (const { Id } of state.Slots.filter(({ Fixed }) => Fixed))
     print(

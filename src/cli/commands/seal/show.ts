@@ -18,18 +18,19 @@ export function registerShow(seal: Command): void {
     .option('--check', 'test each slot that uses a program, and exit with 1 if one fails');
   addServerOptions(command).action(async ({ data, json, check }) => {
     const state = await callOperator(data, 'DescribeSeal', check ? { Check: true } : {});
-    (json ? printJson : showSeal)(state);
+    if (json) printJson(state);
+    else showSeal(state, data);
     if (check && state.Slots.some(({ Problem }) => Problem !== undefined)) process.exitCode = EXIT_FAILURE;
   });
 }
 
-function showSeal(state: SealState, ...more: readonly string[]): void {
+function showSeal(state: SealState, data: string, ...more: readonly string[]): void {
   const { Path, Sealed, Generation, Rotated, Slots } = state;
   printFacts([
     ['seal', `${Path}, generation ${Generation}${Rotated === undefined ? '' : ` since ${Rotated}`}`],
     ['state', state.KeyHost?.Problem ?? (Sealed ? waitingFor(state) : 'open')],
     ['slots', ...Slots.map(slotText)],
-    ['to do', ...more, ...sealAdvice(state)],
+    ['to do', ...more, ...sealAdvice(state, data)],
   ]);
 }
 
@@ -40,5 +41,9 @@ export const slotText = (slot: SlotState): string =>
  * Shows the result of a change. On a node of a high-availability cluster, the result is a new seal file that
  * is not yet in use.
  */
-export const showChanged = (state: SealState): void =>
-  showSeal(state, ...(state.Next ? [] : ['replace your copy of the seal now, because no backup has it']));
+export const showChanged = (state: SealState, data: string): void =>
+  showSeal(
+    state,
+    data,
+    ...(state.Next ? [] : ['replace your copy of the seal now, because no backup has it']),
+  );

@@ -63,7 +63,7 @@ function showStatus(status: Status, { json, check, data }: Options): void {
   if (json) printJson(status);
   else
     printFacts([
-      ...(check ? [] : factsOf(status)),
+      ...(check ? [] : factsOf(status, data)),
       ['theft', ...theftText(status, data)],
       ['problems', ...problemsText(status)],
     ]);
@@ -98,7 +98,7 @@ const otherVersion = ({ Version }: Status, cause: unknown): Failure =>
 
 type StatusLine = readonly [name: string, ...lines: string[]];
 
-const factsOf = (status: Status): readonly StatusLine[] => [
+const factsOf = (status: Status, data: string): readonly StatusLine[] => [
   ['lockholm', `${status.Version} on Node ${status.NodeVersion}, process ${status.ProcessId}`],
   ['endpoint', status.Endpoint],
   ['metrics', ...(status.AdminEndpoint === undefined ? [] : [`${status.AdminEndpoint}/metrics`])],
@@ -108,7 +108,7 @@ const factsOf = (status: Status): readonly StatusLine[] => [
   ['data', status.DataFolder],
   ['certificates', ...status.Certificates.map(({ Use, Expires }) => `${Use} until ${Expires}`)],
   ['objects', ...(status.ObjectBucket === undefined ? [] : [status.ObjectBucket])],
-  ['seal', sealText(status), ...sealAdvice(status.SealState)],
+  ['seal', sealText(status), ...sealAdvice(status.SealState, data)],
   ['key host', ...keyHostText(status)],
   ['sandbox', ...sandboxText(status)],
   ['engines', ...status.Engines.map((e) => `${e.Lane}: ${e.Restarts} restarts`)],
@@ -129,7 +129,7 @@ const factsOf = (status: Status): readonly StatusLine[] => [
   ],
   ['hsm clusters', ...clustersText(status)],
   ['key stores', ...keyStoresText(status)],
-  ['jobs', ...jobsText(status)],
+  ['jobs', ...jobsText(status, data)],
   ['declared', ...status.Facts.map(declaredText)],
 ];
 
@@ -249,12 +249,13 @@ function journalText({
   ];
 }
 
-function jobsText({ Jobs }: Status): readonly string[] {
+function jobsText({ Jobs }: Status, data: string): readonly string[] {
+  const acknowledge = commandLine({ data }, 'admin', 'clock', 'acknowledge');
   const failing = Jobs.Failing
     ? `; FAILING and retried: ${Jobs.Failing.join(', ')} (see job-failed in the server log)`
     : '';
   const running = `${Jobs.Running} running${failing}`;
-  const delay = `object locks from before the server was off end ${Jobs.LockDelayHours} hours late, unless you run lockholm admin clock acknowledge`;
+  const delay = `object locks from before the server was off end ${Jobs.LockDelayHours} hours late, unless you run ${acknowledge}`;
   const waiting = Jobs.Held.length > 0 ? [`WAITING: ${Jobs.Held.join(', ')}`] : [];
   if (Jobs.Clock === 'trusted')
     return [
@@ -262,12 +263,7 @@ function jobsText({ Jobs }: Status): readonly string[] {
       ...waiting.map((line) => `${line}, until the backup repository answers`),
       ...(Jobs.LockDelayHours ? [delay] : []),
     ];
-  return [
-    running,
-    ...waiting,
-    Jobs.Message ?? '',
-    'when the clock is right: lockholm admin clock acknowledge --yes',
-  ];
+  return [running, ...waiting, Jobs.Message ?? '', `when the clock is right: ${acknowledge} --yes`];
 }
 
 /** Formats a fact that the operator has declared for the custody report. */

@@ -1,5 +1,6 @@
 /** Backs up an HSM cluster after its unlock code was replaced, because earlier backups need the old code. */
 
+import { commandLine } from '../../../client/command-line.ts';
 import { callOperator } from '../../../client/operator-client.ts';
 
 export interface NewBackup {
@@ -30,6 +31,6 @@ export async function backUpUnderNewCode(data: string, clusterId: string): Promi
     };
   return {
     'hsm-backup-id': id,
-    text: `${id} was made, which opens with the new code. Back up the server too: lockholm backup create\n${OLD_CODE}`,
+    text: `${id} was made, which opens with the new code. Back up the server too: ${commandLine({ data }, 'backup', 'create')}\n${OLD_CODE}`,
   };
 }
