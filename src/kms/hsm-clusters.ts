@@ -55,9 +55,8 @@ export interface HsmClusters {
   find(accountRegion: AccountRegion, id: string): Promise<HsmCluster | undefined>;
   /**
    * Waits until the current keys of HSMs on other machines are backed up, if those machines send backups.
-   * Returns that backup, with the time at which it started, in milliseconds since the epoch. Rejects with
-   * KMSInternalException. HSMs on the server's own machine are backed up together with the database commit
-   * that creates the KMS key.
+   * Returns that backup. Rejects with KMSInternalException. HSMs on the server's own machine are backed up
+   * together with the database commit that creates the KMS key.
    */
-  awaitBackup(accountRegion: AccountRegion, id: string): Promise<{ readonly created: number } | undefined>;
+  awaitBackup(accountRegion: AccountRegion, id: string): Promise<{ readonly backupId: string } | undefined>;
 }

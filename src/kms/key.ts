@@ -101,10 +101,15 @@ export interface KeyStorePlacement {
   /** The identifier that all copies of this material in HSMs share. */
   readonly lineage: string;
   /**
-   * Backups that started after this time contain the key. It is in milliseconds since the epoch, and is the
-   * time by which all HSMs had the key, or just before the start of an earlier backup that has the key.
+   * The time by which all HSMs had the key, in milliseconds since the epoch. Backups that started later
+   * contain it.
    */
   readonly heldSince: number;
+  /**
+   * The backup id of the cluster's image that CreateKey waited for, if the HSMs are on another machine. That
+   * image has the key, although it can start before `heldSince`.
+   */
+  readonly firstImage?: string;
 }
 
 /** The members common to all kinds of key. */

@@ -63,8 +63,8 @@ export interface MakeOptions {
   readonly only?: string;
 }
 
-/** The time and content of a backup or an image. */
-type Saved = Pick<BackupRecord, 'created' | 'content'>;
+/** The id, time and content of a backup or an image. */
+type Saved = Pick<BackupRecord, 'id' | 'created' | 'content'>;
 
 /** Limits the key ids in the result of a backup. */
 const MAX_RECORDED = 100;
@@ -174,13 +174,14 @@ export class ClusterBackups {
 
   /** Returns the ids of the KMS keys that the image may lack. */
   async keysMissingFrom(cluster: ClusterRecord, image: ClusterImage): Promise<readonly string[]> {
-    const isCurrent = cluster.hsms.length > 0 && !(await this.#hasChanged(cluster, image));
-    return isCurrent ? [] : this.keysSince(cluster, image);
+    const saved = { ...image, id: image.backupId };
+    const isCurrent = cluster.hsms.length > 0 && !(await this.#hasChanged(cluster, saved));
+    return isCurrent ? [] : this.keysSince(cluster, saved);
   }
 
   /**
-   * Returns the ids of the KMS keys that were created in the cluster after the backup started. Without a
-   * backup, it returns the ids of all KMS keys in the cluster.
+   * Returns the ids of the KMS keys that were created in the cluster after the backup started, unless
+   * CreateKey waited for that backup. Without a backup, it returns the ids of all KMS keys in the cluster.
    */
   async keysSince(cluster: ClusterRecord, backup: Saved | undefined): Promise<readonly string[]> {
     // If a key store is damaged, any key in a store may be in this cluster.
@@ -194,7 +195,8 @@ export class ClusterBackups {
       if (value === undefined) missing.push(row.slice(row.lastIndexOf('/') + 1));
       const { inStore, id = '' } = value ?? {};
       if (inStore === undefined || ids?.includes(inStore.id) === false) continue;
-      if (backup === undefined || inStore.heldSince >= backup.created) missing.push(id);
+      const isSaved = backup && (inStore.heldSince < backup.created || inStore.firstImage === backup.id);
+      if (!isSaved) missing.push(id);
     }
     return missing;
   }
