@@ -84,7 +84,7 @@ async function repair(span: Span, head: Head, originals: string, options: Option
 /** Rejects unless the lost entries can be replaced with placeholders, and the user has confirmed it. */
 async function requireLossAllowed({ first, end }: Span, lost: number, head: Head, { data, yes }: Options) {
   const problem = `The segment that begins at entry ${first} has ${lost} damaged entries.`;
-  const advice = 'If the backup has them, start the server, and lockholm admin scrub puts them back.';
+  const advice = `If the backup has them, start the server, and ${commandLine({ data }, 'admin', 'scrub')} puts them back.`;
   if (first === head.segment)
     throw new Failure(
       `${problem} ${advice} Entries of the last segment cannot be replaced with placeholders.`,

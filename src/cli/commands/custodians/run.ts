@@ -114,6 +114,8 @@ export async function runSigned(
     if (operation === 'PutRules' && input.First) printNotice(rotateNext(data));
   } finally {
     if (needsReview(file))
-      printNotice(`The action stays open until it is reviewed: lockholm custodians review ${id}`);
+      printNotice(
+        `The action stays open until it is reviewed: ${commandLine({ data }, 'custodians', 'review', id)}`,
+      );
   }
 }

@@ -12,6 +12,7 @@ import { machineKinds, type Unsupported } from '@lockholm/platform/machines/kind
 import { type KindName, kindNames } from '@lockholm/platform/machines/names';
 import type { ApiClient } from '../../client/api-client.ts';
 import { hasServerVariable, requireChosenFolder } from '../../client/api-profile.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { callOperator, findKeyHostOutage } from '../../client/operator-client.ts';
 import type { TaskOptions } from '../../client/task.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
@@ -39,7 +40,7 @@ export async function readRegister(data: string): Promise<readonly ListedMachine
   const { Machines, UnknownKinds } = await callOperator(data, 'ListMachines', {});
   if (UnknownKinds.length > 0)
     printNotice(
-      `A row is damaged, so these kinds are not listed: ${UnknownKinds.join(', ')}. Run: lockholm admin scrub`,
+      `A row is damaged, so these kinds are not listed: ${UnknownKinds.join(', ')}. Run: ${commandLine({ data }, 'admin', 'scrub')}`,
     );
   return Machines;
 }

@@ -11,11 +11,12 @@ import type { Command } from 'commander';
 import { createFile, readText } from '../../client/approval-files.ts';
 import { draftRequest, fetchCustodians, showFile } from '../../client/approval-request.ts';
 import { signFile } from '../../client/approval-signing.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { parseOrderArgument } from '../../client/id-arguments.ts';
 import { addServerOptions } from '../../program/program.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { type OptionsOf, optionGroup } from '../../terminal/options.ts';
-import { printJson, printNotice, quoteForShell } from '../../terminal/output.ts';
+import { printJson, printNotice } from '../../terminal/output.ts';
 import { parsePath } from '../../terminal/path-argument.ts';
 
 /** Adds the options of `OrderRequestOptions`. */
@@ -83,10 +84,10 @@ export async function requestApproval(
   if (key === undefined) showFile(file);
   await createFile(request, key === undefined ? file : await signFile(file, key, yes));
   if (json && request !== '-') printJson({ OrderId, ActionId: file.statement.id, Request: request });
-  const name = request === '-' ? 'FILE' : quoteForShell(request);
+  const name = request === '-' ? 'FILE' : request;
   printNotice(
     `Order ${OrderId} needs ${key === undefined ? 'your signature, and ' : ''}the approval of ${needs}.\n` +
-      `Each signs with: lockholm custodians approve ${name} --key SSH-KEY\n` +
+      `Each signs with: ${commandLine({ data }, 'custodians', 'approve', name)} --key SSH-KEY\n` +
       'The last one adds --run, which writes the archive.',
   );
 }

@@ -5,6 +5,7 @@
  */
 
 import { writeRequest } from '../../client/approval-request.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { callOperator, OperatorFailure } from '../../client/operator-client.ts';
 import { findStepsTarget } from '../../client/recovery-steps.ts';
 import { Failure } from '../../terminal/failure.ts';
@@ -114,13 +115,13 @@ const promote = (
     const promoted = await callOperator(data, 'PromoteServer', { UpToDate });
     setPromotionExitCode(promoted);
     printNotice(describeAccountSteps(promoted, await findStepsTarget(data)).join('\n'));
-    printNotice(NEW_LOG);
+    printNotice(afterNewLog(data));
     return true;
   },
 });
 
-const NEW_LOG =
-  'A new log has begun. Give its key to the witnesses: lockholm audit checkpoint\n' +
+const afterNewLog = (data: string): string =>
+  `A new log has begun. Give its key to the witnesses: ${commandLine({ data }, 'audit', 'checkpoint')}\n` +
   'If HSMs or volumes are on other machines, restart their hosts and all nodes, as after a restore.';
 
 const beginNewLog = (data: string, problems: readonly string[]): Step => ({
@@ -131,7 +132,7 @@ const beginNewLog = (data: string, problems: readonly string[]): Step => ({
   async run(options) {
     if (await writeRequest(data, 'BeginNewLog', {}, options)) return false;
     await callOperator(data, 'BeginNewLog', {});
-    printNotice(NEW_LOG);
+    printNotice(afterNewLog(data));
     printNotice('Tell the tenants why: their checks fail until they run them with --accept-loss.');
     printNotice(
       'If the data was put back, revoked access works again, so have them repeat their revocations.',

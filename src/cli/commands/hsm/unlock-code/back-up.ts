@@ -31,6 +31,6 @@ export async function backUpUnderNewCode(data: string, clusterId: string): Promi
     };
   return {
     'hsm-backup-id': id,
-    text: `${id} was made, which opens with the new code. Back up the server too: ${commandLine({ data }, 'backup', 'create')}\n${OLD_CODE}`,
+    text: `${id} was made, which opens with the new code. Back up the server too: ${commandLine({ data }, 'backup', 'create', 'FOLDER')}\n${OLD_CODE}`,
   };
 }
