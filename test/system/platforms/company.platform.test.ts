@@ -73,7 +73,7 @@ part('it sets up a server on its own machine, with its identity provider', async
   await server.run('cat > provider.pem', { input: provider.ca });
   const summary = await root.type(
     block('deployment/production-setup', '--public-url')
-      .replace(/--provider .* US/, '--provider nobody --sign-in-ca provider.pem')
+      .replace(/--provider .* --provider-jurisdiction \S+/, '--provider nobody --sign-in-ca provider.pem')
       .replace('111122223333', ACCOUNT),
   );
   assert.doesNotMatch(summary, /NOT FIT/);
