@@ -68,6 +68,14 @@ test('a backup is opened from the server or from a folder, and the keys that it 
   }
 });
 
+test('the header of a backup is no evidence that the backup has a key', () => {
+  const header = { id: '', source: '', blob: undefined, trustAnchor: '', keys: ['old'], missingKeys: [] };
+  for (const device of [undefined, 'safe']) {
+    assert.match(keysText(header, device), /No KMS key of the store \(1\) is newer than this backup/);
+    assert.doesNotMatch(keysText(header, device), /every KMS key/);
+  }
+});
+
 test('a backup that is missing, damaged, or not opened by the secrets is refused with the reason', async () => {
   for (const [given, message] of [
     [{ pages: [] }, /does not have cluster-/],

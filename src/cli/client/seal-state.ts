@@ -15,7 +15,9 @@ export function sealAdvice(state: SealState, data: string): readonly string[] {
     ...Slots.flatMap(({ Id, Proved, Threshold, Problem }) => [
       ...(Proved
         ? []
-        : [`${Id} has not been verified: ${Threshold} of its share holders must run lockholm seal unseal`]),
+        : [
+            `${Id} has not been verified: ${Threshold} of its share holders must run ${commandLine({ data }, 'seal', 'unseal')}`,
+          ]),
       ...(Problem === undefined ? [] : [`${Id} does not open: ${Problem}`]),
     ]),
     ...(only?.Kind === 'command' || only?.Kind === 'pkcs11'

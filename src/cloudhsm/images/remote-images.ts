@@ -9,9 +9,10 @@
  * and commits the key's row once a recovery point has an image with those counts. If no such image arrives,
  * the key is not created, and the cleanup job for orphaned keys removes it from the HSMs.
  *
- * An HSM counts a change before it has replicated the change. So an image from another HSM can be labelled
- * with a count that includes a key which the image lacks. Comparing the number of keys detects this: the
- * leader then fetches another image, and CreateKey waits for it.
+ * An HSM counts a change before it has replicated the change, so the HSM that makes an image first waits for
+ * the changes of the others. If a link is down, or that HSM runs version 0.7.0, the image can still be
+ * labelled with a count that includes a key which it lacks. Comparing the number of keys detects this, unless
+ * another key was deleted meanwhile: the leader then fetches another image, and CreateKey waits for it.
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';

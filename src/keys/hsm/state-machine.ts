@@ -196,7 +196,12 @@ export class HsmStateMachine {
     this.#lifecycle.enter('initialized');
   }
 
-  backup(): HostReply<'backup'> {
+  /**
+   * Creates a backup. The server labels a backup with the change counts that all members have reported, and a
+   * member counts a change before the others have it, so the backup first waits for those changes.
+   */
+  async backup(): Promise<HostReply<'backup'>> {
+    await this.active.hsm.parts.peers.receiveEarlierChanges();
     const { hsm } = this.active;
     return this.backups.make(hsm, wrapsFor(hsm.cluster, this.#options.hostSecret));
   }

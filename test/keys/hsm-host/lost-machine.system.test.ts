@@ -320,7 +320,7 @@ test("after the operator's host is lost, one command of the operator and one of 
   ]);
   assert.match(
     await shell('bank', 'lockholm key-store drill vault --secrets bank-safe --profile bank'),
-    /every KMS key .* only the header/s,
+    /No KMS key .* is newer .* only the header/s,
   );
   const { Image } = await bank.call(own, 'GetHsmImage', { ClusterId });
   const [copy = ''] = (await readdir(path('repository', 'clusters'))).filter((name) =>

@@ -57,9 +57,9 @@ function draftKey(vault: Vault, owner = 'alice'): string {
 test('a backup that would be too large to restore is not made', async () => {
   const { local, active, vault } = await activeHsm('size');
   vault.draft('export', 'large', { receipt: Buffer.alloc(MAX_BACKUP) });
-  assert.throws(() => local.machine.backup(), { code: 'full' });
+  await assert.rejects(local.machine.backup(), { code: 'full' });
   vault.draft('export', 'large', { receipt: Buffer.alloc(100) });
-  local.machine.backup();
+  await local.machine.backup();
   for (let i = 0; i < 100_000; i += 1) vault.draft('share', `0123456789abcdef/user${i}`, {});
   assert.throws(() => makeBackup(active.hsm, wraps), { code: 'full' });
   local.drop();

@@ -73,6 +73,29 @@ test('a member gets a revocation that its position has passed in an interrupted 
   assert.deepEqual(restarted.vault.get('user', 'alice'), b.vault.get('user', 'alice'));
 });
 
+test('a backup has a key that another member has counted, and is still sending', async () => {
+  await using simulation = await start();
+  const { cluster, clients } = simulation;
+  const [a, b] = membersOf(simulation);
+  await cluster.deliverAll();
+  await clients.generateKey(b);
+  const { keys } = b.machine.describe();
+  assert.equal(a.machine.describe().keys, keys - 1);
+  const [backup] = await Promise.all([a.machine.backup(), cluster.deliverAll()]);
+  assert.equal(backup.keys, keys);
+});
+
+test('a backup is made although a link fails meanwhile', async () => {
+  await using simulation = await start();
+  const { cluster } = simulation;
+  const [a, b] = membersOf(simulation);
+  await cluster.deliverAll();
+  const made = a.machine.backup();
+  cluster.partition(a, b);
+  await cluster.deliverAll();
+  assert.equal((await made).keys, a.machine.describe().keys);
+});
+
 test('random partitions, crashes, joins and changes violate no invariant', async () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) await runSeed(seed, initial);
 });

@@ -48,7 +48,8 @@ test('the host has the rollback mark when a start, initialization, activation or
 test('the host has the rollback mark when a restore returns', async () => {
   const { machine } = await activeHsm({ mode: 'automatic' });
   const restored = await newHsm({ bootstrap: 'restore' }).start();
-  restored.machine.writeBackup(machine.backups.read({ offset: 0, length: machine.backup().size }).part);
+  const { size } = await machine.backup();
+  restored.machine.writeBackup(machine.backups.read({ offset: 0, length: size }).part);
   await restored.machine.restore(machine.describe());
   assertMarked(restored);
 });
@@ -68,7 +69,7 @@ test('an HSM has no keys before its start, and no backup before its activation',
   assert.throws(() => unstarted.zeroize('in a test'), { code: 'state' });
   unstarted.stop();
   const { machine } = await newHsm().start();
-  assert.throws(() => machine.backup(), { message: 'the HSM is uninitialized' });
+  await assert.rejects(machine.backup(), { message: 'the HSM is uninitialized' });
   await assert.rejects(machine.initialize({ certificate: 'a', trustAnchor: 'b' }), /cannot be read as PEM/);
 });
 
@@ -186,7 +187,7 @@ test('no store is created from an empty backup, or from a cluster that approved 
 test('a store that has lost its cluster object is reported as such', async () => {
   const { hsm, machine } = await activeHsm();
   hsm.vault.remove('cluster', 'cluster');
-  assert.throws(() => machine.backup(), { code: 'internal', message: 'the store has no cluster' });
+  await assert.rejects(machine.backup(), { code: 'internal', message: 'the store has no cluster' });
 });
 
 test('truncated wraps and mistyped unlock codes open nothing', () => {

@@ -1,6 +1,6 @@
 /**
  * `lockholm key-store drill`: a restore drill. It checks that the user's secrets decrypt the newest backup of
- * a key store's HSM cluster, and that the backup has every key. It changes nothing.
+ * a key store's HSM cluster, and that no key is newer than the backup. It changes nothing.
  */
 
 import type { Command } from 'commander';
@@ -15,7 +15,7 @@ import { addBackupOptions, clusterNamed } from './restore.ts';
 import { readClusterSecrets } from './secrets.ts';
 
 const HEADER_ONLY =
-  "The operator's machine holds these HSMs, so only the header of the backup was opened, and the server listed its keys.";
+  "The operator's machine holds these HSMs, so only the header of the backup was opened. That does not reveal a key that the HSMs themselves lack, such as after a restore from an older backup.";
 
 export function registerDrill(keyStore: Command): void {
   const command = keyStore
@@ -23,7 +23,7 @@ export function registerDrill(keyStore: Command): void {
     .argument('<name>', 'the name of the key store, or a cluster ID')
     .summary('Run a restore drill for a key store')
     .description(
-      'Run a restore drill for a key store. This checks that your secrets can decrypt the newest backup, and that the backup contains every key. The HSMs are not affected.',
+      'Run a restore drill for a key store. This checks that your secrets can decrypt the newest backup, and that no key is newer than the backup. If it can read the whole backup, it also looks for each key there. The HSMs are not affected.',
     );
   addTaskOptions(addBackupOptions(command)).action(async (name, options) => {
     const api = await ApiClient.open(options);

@@ -201,15 +201,19 @@ const NAMED = 10;
 
 /**
  * Describes which KMS keys the backup has. For a key in a hardware HSM, the backup has only a record, which
- * the HSMs need in order to use the key.
+ * the HSMs need in order to use the key. Without the backup's bytes, only its age is known, which does not
+ * show whether the HSMs had a key.
  */
-export function keysText({ keys, missingKeys: missing }: OpenedBackup, device?: string): string {
+export function keysText({ blob, keys, missingKeys: missing }: OpenedBackup, device?: string): string {
   const more = missing.length > NAMED ? ` and ${missing.length - NAMED} more` : '';
   const lacking = `${missing.length} of ${keys.length} KMS keys: ${missing.slice(0, NAMED).join(', ')}${more}`;
   const all = `every KMS key of the store (${keys.length})`;
-  if (device === undefined) return missing.length === 0 ? `It has ${all}.` : `It LACKS ${lacking}.`;
+  const has = device === undefined ? `It has ${all}.` : `This backup has the record of ${all}.`;
+  const complete =
+    blob === undefined ? `No KMS key of the store (${keys.length}) is newer than this backup.` : has;
+  if (device === undefined) return missing.length === 0 ? complete : `It LACKS ${lacking}.`;
   const where = `The keys are only in the hardware HSM ${device}, as expected: back it up with its vendor’s tools.`;
   return missing.length === 0
-    ? `${where} This backup has the record of ${all}.`
+    ? `${where} ${complete}`
     : `${where} The HSMs also need a record of each key, and this backup LACKS the records of ${lacking}.`;
 }

@@ -51,8 +51,9 @@ Next, move the seal’s copy from the recovery folder to the key host’s, and u
   lockholm seal rotate --permit  # on the key host
   lockholm seal rotate --yes --config ${quoteForShell(config)}
   ${declareMachine(host)} --config ${quoteForShell(config)}
-  lockholm backup drill
-  lockholm doctor  # on both machines`;
+  lockholm backup drill --config ${quoteForShell(config)}
+  lockholm doctor --config ${quoteForShell(config)}
+  lockholm doctor  # on the key host`;
 
 export function registerMove(seal: Command, settingsFor: (flags: Flags) => Settings): void {
   const command = seal

@@ -98,7 +98,7 @@ const seal: Check = async ({ settings, outage, seals: [stored], sealProblem, com
   if (stored === undefined) return fault(sealProblem ?? '', RESTORE);
   const state = await describeSeal(settings.data).catch(() => stored);
   const level = state.Slots.some(({ Problem }) => Problem !== undefined) ? fault : note;
-  const advice = sealAdvice(state, settings.data).map((text) => level(`${text}.`, command('seal', 'show')));
+  const advice = sealAdvice(state, settings.data).map((text) => level(text, command('seal', 'show')));
   if (!outage?.isRunning) return [NEEDS_KEY_HOST, ...advice];
   if (!state.Sealed) return passUnless(...advice);
   const { Address } = await describeMachine(settings.data);

@@ -149,6 +149,18 @@ export class PeerLinks {
     return replies.some(({ isExclusive }) => isExclusive);
   }
 
+  /**
+   * Resolves when this HSM has every change that the live members made before the call. A member sends each
+   * change at once, and links keep their order, so any reply follows those changes. The link to a member that
+   * does not reply is closed, and that member then reports its unconfirmed changes as failed.
+   */
+  async receiveEarlierChanges(): Promise<void> {
+    const live = [...this.#peers.values()].filter(({ hsmId }) => this.isLive(hsmId));
+    await Promise.all(
+      live.map(({ link }) => link.call('isExclusive', {}).catch((error: Error) => link.close(error))),
+    );
+  }
+
   /** Authenticates the member over a socket. The link replaces an older one. */
   attach(socket: Socket, hsmId: string, server: boolean): void {
     this.#tls(socket, server).then(
