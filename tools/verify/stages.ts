@@ -32,6 +32,15 @@ async function runTool(program: string, ...args: readonly string[]) {
   if (code !== 0) throw new Failure(output);
 }
 
+let consoleInstallation: Promise<unknown> | undefined;
+
+/** Runs a tool that needs the console's packages. Checks run concurrently, and so share one installation. */
+async function runWithConsole(program: string, ...args: readonly string[]) {
+  consoleInstallation ??= ensureConsoleInstalled();
+  await consoleInstallation;
+  await runTool(program, ...args);
+}
+
 const bin = (name: string) => inRoot('node_modules', '.bin', name);
 const always = () => true;
 const after =
@@ -51,19 +60,12 @@ const UNIT = 'test/system/platforms/production.platform.test.ts';
 export const stages: readonly Stage[] = [
   { name: 'lint', selects: always, run: () => runTool(bin('biome'), 'check', '--error-on-warnings', '.') },
   { name: 'types', selects: always, run: () => runTool(bin('tsc'), '--noEmit') },
-  {
-    name: 'console types',
-    selects: always,
-    run: async () => {
-      await ensureConsoleInstalled();
-      await runTool(bin('tsc'), '--project', 'console');
-    },
-  },
+  { name: 'console types', selects: always, run: () => runWithConsole(bin('tsc'), '--project', 'console') },
   {
     // Finds unused files, exports and dependencies, including those of the console and the site.
     name: 'unused code',
     selects: always,
-    run: () => runTool(bin('knip'), '--no-progress', '--treat-config-hints-as-errors'),
+    run: () => runWithConsole(bin('knip'), '--no-progress', '--treat-config-hints-as-errors'),
   },
   { name: 'generated files', selects: always, run: checkGenerated },
   {

@@ -22,6 +22,7 @@ import { join } from 'node:path';
 import { after, describe, test } from 'node:test';
 import { DecryptCommand, EncryptCommand, KMSClient } from '@aws-sdk/client-kms';
 import { createSealFile } from '../../../src/keys/seal/file/file.ts';
+import { waitFor } from '../../support/cloudhsm.ts';
 import { lockholm } from '../../support/command-line.ts';
 import { lockholmFunction, runShell, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
@@ -271,10 +272,9 @@ describe('a new server with a key host', () => {
     assert.match(await follow(showUses), /^arn:aws:kms:\S+ +ENCRYPT_DECRYPT +\S+ +used$/m);
     assert.match(await follow(revokeAccess), /^Disconnected 127\.0\.0\.1.*protects keys, not data/s);
     assert.match(await server.expect(1, 'lockholm backup drill'), /has another pre-shared key/);
-    assert.match(
-      await server.expect(1, 'lockholm status'),
-      /KeyHostUnavailable \(unready\): the key host has another/,
-    );
+    // The server learns the reason for the closed connection when it next tries to connect.
+    const refused = /KeyHostUnavailable \(unready\): the key host has another/;
+    await waitFor('the refusal', async () => refused.test(await server.expect(1, 'lockholm status')));
     assert.match(
       await server.expect(0, 'lockholm seal show'),
       /has another pre-shared key: run `lockholm machine code`/,
