@@ -266,7 +266,11 @@ test('after a restore in place, volumes have their present content, and a new re
     using client = await NbdClient.open(await connectionOf(volume), volume);
     await client.write(0, FIRST);
   }
+  const image = path('third-host', 'volumes', deleted, `${deleted}.map`);
+  assert.ok(existsSync(image));
   await call('ec2:DeleteVolume', { VolumeId: deleted });
+  // A background job removes the image.
+  await until(async () => !existsSync(image));
   await operator('PruneBackup');
   await until(async () => readdirSync(path('third-host', 'volume-captures')).length === 1);
   await server.stop();
