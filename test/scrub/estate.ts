@@ -69,10 +69,15 @@ export function rowsIn(data: string): Row[] {
     }));
 }
 
-export function writeRow(data: string, { table, id, version, content, mac }: Row): void {
+/** Replaces a row, and returns false if it no longer exists. */
+export function tryWriteRow(data: string, { table, id, version, content, mac }: Row): boolean {
   using database = openDatabase(data);
   const sql = 'UPDATE row SET version = ?, content = ?, mac = ? WHERE tbl = ? AND id = ?';
-  assert.equal(database.prepare(sql).run(version, content, mac, table, id).changes, 1);
+  return database.prepare(sql).run(version, content, mac, table, id).changes === 1;
+}
+
+export function writeRow(data: string, row: Row): void {
+  assert.ok(tryWriteRow(data, row), `${row.table} has no row ${row.id}`);
 }
 
 /** Returns a copy of the bytes in which one bit differs. */

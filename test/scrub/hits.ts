@@ -8,7 +8,7 @@ import { stateOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import type { Row } from '../../src/platform/database/contract.ts';
 import type { Suspect } from '../../src/scrub/contract.ts';
 import type { Random } from '../support/random.ts';
-import { flipped, openDatabase, rowsIn, writeRow } from './estate.ts';
+import { flipped, openDatabase, rowsIn, tryWriteRow } from './estate.ts';
 
 interface Target {
   readonly data: string;
@@ -61,7 +61,8 @@ function flipRow(target: Target, isWanted: (row: Row) => boolean, columns: reado
   const bytes = column === 'mac' ? row.mac : row.content;
   const value =
     column === 'version' ? row.version ^ (1 << below(32)) : flipped(bytes, below(8 * bytes.length));
-  writeRow(target.data, { ...row, [column]: value });
+  // A running server may have deleted the row meanwhile.
+  if (!tryWriteRow(target.data, { ...row, [column]: value })) return flipRow(target, isWanted, columns);
   return { description: `flipped a bit of the ${column} of ${nameOf(row)}`, repair: repairOf(row) };
 }
 

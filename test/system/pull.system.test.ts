@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import { initRepository } from '../../src/backup/repository/folder.ts';
 import { NO_PROXIES } from '../../src/base/net/proxy.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
@@ -184,6 +185,8 @@ test('a bucket is pulled with rclone, and its encrypted files are verified and r
   const before = await stateOf(run);
 
   await owner.saved();
+  // A file with the same size and the same second of modification counts as unchanged, and is not fetched.
+  await delay(1100);
   const client = new BucketClient(bucket);
   const large = largeFileIn(run).slice(run.length + 1);
   await client.put(large, randomBytes(fs.statSync(join(run, large)).size));
