@@ -61,8 +61,11 @@ function flipRow(target: Target, isWanted: (row: Row) => boolean, columns: reado
   const bytes = column === 'mac' ? row.mac : row.content;
   const value =
     column === 'version' ? row.version ^ (1 << below(32)) : flipped(bytes, below(8 * bytes.length));
-  // A running server may have deleted the row meanwhile.
-  if (!tryWriteRow(target.data, { ...row, [column]: value })) return flipRow(target, isWanted, columns);
+  if (!tryWriteRow(target.data, { ...row, [column]: value })) {
+    // A running server may have deleted the row meanwhile. Any other reason fails the test.
+    assert.ok(!rowsIn(target.data).map(nameOf).includes(nameOf(row)), `${nameOf(row)} was not changed`);
+    return flipRow(target, isWanted, columns);
+  }
   return { description: `flipped a bit of the ${column} of ${nameOf(row)}`, repair: repairOf(row) };
 }
 
