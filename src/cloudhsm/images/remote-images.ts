@@ -11,8 +11,9 @@
  *
  * An HSM counts a change before it has replicated the change, so the HSM that makes an image first waits for
  * the changes of the others. If a link is down, or that HSM runs version 0.7.0, the image can still be
- * labelled with a count that includes a key which it lacks. Comparing the number of keys detects this, unless
- * another key was deleted meanwhile: the leader then fetches another image, and CreateKey waits for it.
+ * labelled with a count that includes a key which it lacks. If the image has fewer keys than the HSMs, the
+ * leader fetches another image, and CreateKey waits for it. That comparison misses the key if another key was
+ * deleted meanwhile.
  */
 import { hash } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';

@@ -150,9 +150,9 @@ export class PeerLinks {
   }
 
   /**
-   * Resolves when this HSM has every change that the live members made before the call. A member sends each
-   * change at once, and links keep their order, so any reply follows those changes. The link to a member that
-   * does not reply is closed, and that member then reports its unconfirmed changes as failed.
+   * Waits for the changes that the live members made before the call. A member sends each change at once, and
+   * links keep their order, so any reply follows those changes. If a member does not reply in time, its link
+   * is closed, and the call resolves although this HSM may lack that member's changes.
    */
   async receiveEarlierChanges(): Promise<void> {
     const live = [...this.#peers.values()].filter(({ hsmId }) => this.isLive(hsmId));
