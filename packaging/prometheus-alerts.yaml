@@ -160,8 +160,8 @@ groups:
         annotations:
           summary: The files of an HSM were altered or rolled back, and it halted or erased itself.
           description: Treat it as an intrusion until you find another cause, such as a failing disk. Copy its folder under `hsm/`
-            as evidence, and inform the tenant. Once the machine is trusted again, the tenant deletes the HSM and
-            creates another.
+            as evidence, and inform the tenant. Once the machine is trusted again, the tenant replaces the HSM with the
+            command that `lockholm status` shows.
       - alert: LockholmClusterUnavailable
         expr: lockholm_problem{kind="ClusterUnavailable"} == 1
         for: 2m
@@ -190,6 +190,15 @@ groups:
           description: "`lockholm status` shows the error code. The tenant disconnects the key store, fixes the cause, and
             connects it again. See docs/kms/custom-key-stores.md or docs/kms/external-key-stores.md for the error
             codes."
+      - alert: LockholmHsmKeysMissing
+        expr: lockholm_problem{kind="HsmKeysMissing"} == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The HSMs of a custom key store lack KMS keys that a backup or a related cluster has or may have.
+          description: Inform the tenant, who restores the keys with the command that `lockholm status` shows, or schedules their
+            deletion. Until then, the cluster’s backups are kept, and the store takes no new keys.
       - alert: LockholmDeviceUnusable
         expr: lockholm_problem{kind="DeviceUnusable"} == 1
         for: 2m

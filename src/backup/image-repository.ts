@@ -26,7 +26,7 @@ export function imageRepository(
   const reads = new FairQueue(1, { open: { max: MAX_OPEN_READS, refusal } });
   return {
     get images() {
-      return backup.state.newest?.clusters ?? [];
+      return backup.state.newest?.clusters;
     },
     get isFailing() {
       return backup.state.problem !== undefined;
@@ -41,6 +41,7 @@ export function imageRepository(
       reads.run(party, () =>
         backup.read((repository) => readPart(repository, copy, at, size)).catch(() => undefined),
       ),
+    probe: () => backup.probe(),
     wake: () => backup.wake(),
   };
 }

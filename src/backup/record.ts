@@ -74,8 +74,37 @@ export interface BackupFacts {
   readonly domainKeys: readonly number[];
   /** For each HSM cluster with images in the backup, whether the seal can decrypt any of those images. */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
+  /** The local clusters whose image has outlasted the recovery points of its own time, by cluster id. */
+  readonly keptImages?: Readonly<Record<string, KeptImage>>;
   /** The images of HSM clusters that run on other machines, by `<cluster id> <machine id> <target>`. */
   readonly remoteImages?: Readonly<Record<string, RemoteImages>>;
+}
+
+/**
+ * When a kept image was made, and the time of the first recovery point without it. `until` is absent while
+ * the image is kept. Both are in milliseconds since the epoch.
+ */
+export interface KeptImage {
+  readonly since: number;
+  readonly until?: number;
+}
+
+/** Returns the record of kept images after a recovery point, or undefined if no image was ever kept. */
+function keptImagesAfter({ time, clusters }: PointFacts, before: BackupFacts['keptImages'] = {}) {
+  const ended = Object.entries(before).map(([id, kept]) => [id, { until: time, ...kept }] as const);
+  const kept = clusters
+    .filter(({ isKept }) => isKept)
+    .map(({ clusterId: id, created }) => [id, { since: Math.min(created, before[id]?.since ?? created) }]);
+  return ended.length + kept.length === 0
+    ? undefined
+    : { keptImages: Object.fromEntries([...ended, ...kept]) };
+}
+
+/** The parts of a recovery point that its backup's record describes. */
+interface PointFacts {
+  readonly time: number;
+  readonly domainKeys: readonly number[];
+  readonly clusters: readonly ClusterImage[];
 }
 
 /** The images that one machine has made of a cluster for one target. */
@@ -130,10 +159,7 @@ export const backupTable = defineTable<BackupRecord>({
 });
 
 /** Returns the record with the domain keys and HSM images of a recovery point added. */
-export function withPoint(
-  record: BackupRecord,
-  point: { readonly domainKeys: readonly number[]; readonly clusters: readonly ClusterImage[] },
-): BackupRecord {
+export function withPoint(record: BackupRecord, point: PointFacts): BackupRecord {
   const hsmImages = { ...record.holds?.hsmImages };
   const remoteImages = { ...record.holds?.remoteImages };
   for (const { clusterId, created, content, remote } of point.clusters) {
@@ -147,7 +173,8 @@ export function withPoint(
   }
   const remote = Object.keys(remoteImages).length > 0 && { remoteImages };
   const domainKeys = [...new Set([...(record.holds?.domainKeys ?? []), ...point.domainKeys])];
-  return { ...record, holds: { domainKeys, hsmImages, ...remote } };
+  const kept = keptImagesAfter(point, record.holds?.keptImages);
+  return { ...record, holds: { domainKeys, hsmImages, ...kept, ...remote } };
 }
 
 /** Returns the record of a repository whose recovery points between two times may lack content. */

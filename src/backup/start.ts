@@ -239,8 +239,7 @@ function openSource(
     authenticator,
     domain,
     clusters: {
-      take: (known, renew, save) =>
-        clusters.take(known, renew, save, handOver.isPaused || commits.hasUnsavedHsmKeys),
+      take: (known, options) => clusters.take(known, options, handOver.isPaused),
       takeRemote: (known, save) => clusters.takeRemote(known, save),
     },
     captures: new Captures({ data, rows, clock, log, host: volumeHost, signal, mayRemove }),

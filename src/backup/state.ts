@@ -9,6 +9,7 @@ export {
   type BackupFacts,
   type BackupRecord,
   backupTable,
+  type KeptImage,
   listBackups,
   type RemoteImages,
 } from './record.ts';

@@ -9,7 +9,9 @@
 import type { BackupState, ClusterMode, Tag } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import type { AccountId, AccountRegion, Region } from '@lockholm/base/ids';
 import { accountRegionPrefix } from '@lockholm/base/ids';
+import { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import type { Mode } from '@lockholm/keys/hsm/protocol/values';
+import type { HostReply } from '@lockholm/keys/hsm-host/client';
 import { HSM_BACKUPS_FOLDER } from '@lockholm/keys/hsm-host/files';
 import type { RowsChange, Stored } from '@lockholm/platform/database/rows-contract';
 import { defineTable } from '@lockholm/platform/database/table';
@@ -25,6 +27,8 @@ export interface BackupContent {
   /** The hash of the backup's file, in hexadecimal. */
   readonly sha256: string;
   readonly keys: number;
+  /** The id of the list of its keys (key-lists/stored-lists.ts). Absent if the host could not list them. */
+  readonly keyList?: string;
   /**
    * When the files were written, in milliseconds since the epoch. Absent if the file is part of the server's
    * own backup rather than a CloudHSM backup.
@@ -34,6 +38,14 @@ export interface BackupContent {
   readonly hostOpens: boolean;
   /** How many changes to users and keys each HSM had made at the time of the backup, by HSM id. */
   readonly changes: Readonly<Record<string, number>>;
+}
+
+/** Converts a host's reply about a backup that it has made. `list` is undefined if the host lists no keys. */
+export function describeMade(made: HostReply<'backup'> & { readonly handles?: Uint8Array }) {
+  const { size, keys, hostOpens, handles } = made;
+  const list = handles && new KeyList(handles);
+  const sha256 = Buffer.from(made.sha256).toString('hex');
+  return { content: { size, sha256, keys, hostOpens, ...(list && { keyList: list.id }) }, list };
 }
 
 /** The backup that CopyBackupToRegion copied, in the same account. */

@@ -47,8 +47,16 @@ export class Backups {
       .sort((a, b) => b.value.created - a.value.created);
   }
 
-  async newestReady(accountRegion: AccountRegion, clusterId: string): Promise<StoredBackup | undefined> {
-    return (await this.ofCluster(accountRegion, clusterId)).find(({ value }) => value.state === 'READY');
+  /** Returns the records of the cluster's backups in no order, like `ofCluster`, but skips damaged rows. */
+  async intactOf(cluster: AccountRegion & { readonly id: string }): Promise<readonly BackupRecord[]> {
+    const records: BackupRecord[] = [];
+    for await (const { value } of scanSkippingDamage(
+      this.#rows,
+      hsmBackupTable,
+      accountRegionPrefix(cluster),
+    ))
+      if (value.clusterId === cluster.id && value.source === undefined) records.push(value);
+    return records;
   }
 }
 

@@ -9,6 +9,7 @@ import type { Clock } from '@lockholm/base/clock';
 import type { Region } from '@lockholm/base/ids';
 import type { Device } from '@lockholm/keys/hsm-host/devices';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
+import type { KeyStores } from '@lockholm/kms';
 import type { Ledger } from '@lockholm/platform/api/ledger';
 import type { Authorizer } from '@lockholm/platform/auth/authorizer';
 import type { Rows, RowsChange } from '@lockholm/platform/database/rows-contract';
@@ -17,7 +18,8 @@ import type { BackupView } from '@lockholm/platform/service/platform';
 import type { Backups } from './backups.ts';
 import type { Clusters } from './clusters.ts';
 import type { ClusterEvents } from './events.ts';
-import type { RemoteImages } from './images/remote-images.ts';
+import type { Images } from './images/images.ts';
+import type { StoredLists } from './key-lists/stored-lists.ts';
 import type { ClusterTimers } from './timers.ts';
 
 export type CloudHsmCall = Call<RowsChange>;
@@ -42,8 +44,12 @@ export interface CloudHsm {
   readonly isSuspendedByOperator: BackupView['isSuspendedByOperator'];
   /** The connections to the HSM hosts, which are the processes that run HSMs. */
   readonly host: HsmHosts;
-  /** Copies clusters that run on remote machines into the server's backup. */
-  readonly images: RemoteImages;
+  /** The clusters' images in the server's backup. */
+  readonly images: Images;
+  /** The key lists of backups and images. */
+  readonly lists: StoredLists;
+  /** The custom key stores of KMS, whose keys must not be lost. */
+  readonly keyStores: KeyStores;
   readonly events: ClusterEvents;
   /** Schedules background jobs. */
   readonly timers: ClusterTimers;

@@ -12,7 +12,7 @@ import { resourceNotFound } from './errors.ts';
 /**
  * Rows that serialize quota checks. Every change that counts towards a quota writes the row
  * `<account>/<region>`, so that concurrent changes conflict. Backup copies write `<account>/copies`, and new
- * machines write `<account>/machines`.
+ * machines write `<account>/machines`. The table also has the rows of key-lists/stored-lists.ts.
  */
 export const hsmLimitTable = defineTable<Record<string, never>>({
   name: 'hsm-limit',
@@ -53,11 +53,15 @@ export class Clusters {
   }
 
   /**
-   * Yields the clusters of all accounts, skipping damaged rows. Use it only if each cluster is handled
-   * independently.
+   * Yields the clusters of one account and Region, or of all accounts, skipping damaged rows. Use it only if
+   * each cluster is handled independently.
    */
-  intact(): AsyncIterable<StoredCluster> {
-    return scanSkippingDamage(this.#rows, clusterTable, '');
+  intact(accountRegion?: AccountRegion): AsyncIterable<StoredCluster> {
+    return scanSkippingDamage(
+      this.#rows,
+      clusterTable,
+      accountRegion ? accountRegionPrefix(accountRegion) : '',
+    );
   }
 
   /**

@@ -4,7 +4,7 @@
  */
 
 import type { Cluster } from '@lockholm/base/aws/shapes/cloudhsmv2';
-import type { AccountRegion } from '@lockholm/base/ids';
+import type { AccountRegion, KeyId } from '@lockholm/base/ids';
 import type { TcpAddress } from '@lockholm/base/net/address';
 import {
   type Certification,
@@ -16,8 +16,8 @@ import type { HsmState, Mode } from '@lockholm/keys/hsm/protocol/values';
 import type { CloudHsm } from './cloudhsm.ts';
 import { certificationOf, firstKeyOf, hasExpired } from './cluster/certificates.ts';
 import { clusterState, isServing } from './cluster/describe.ts';
+import { compareHsms, hasRecoverableKeys, recoverableKeysAdvice } from './cluster/missing-keys.ts';
 import type { ClusterRecord, HsmRecord } from './cluster.ts';
-import type { ClusterImage } from './images/image.ts';
 import { isAllowedAddress, isTenantMachine, notAllowed } from './machines/machine.ts';
 import { addressOf } from './rules/addresses.ts';
 
@@ -85,10 +85,25 @@ export class ClusterDirectory {
     return found === undefined || found.value.state === 'DELETED' ? undefined : this.#entry(found.value);
   }
 
-  /** Waits until the server's backup has the cluster's current keys. */
-  async awaitBackup(accountRegion: AccountRegion, id: string): Promise<ClusterImage | undefined> {
+  /** Returns the KMS keys that the cluster's unlocked HSMs lack. */
+  async findMissingKeys(accountRegion: AccountRegion, id: string): Promise<readonly KeyId[]> {
     const found = await this.#parts.clusters.get(accountRegion, id);
-    return found && this.#parts.images.awaitImage(found.value);
+    if (!found?.value.hsms.length) return [];
+    return (await compareHsms(found.value, this.#parts)).missing.map((key) => key.id);
+  }
+
+  /** Returns why a key store must not create a key in the cluster, and what to do. */
+  async whyNoNewKeys(accountRegion: AccountRegion, id: string): Promise<string | undefined> {
+    const cluster = (await this.#parts.clusters.get(accountRegion, id))?.value;
+    if (cluster === undefined) return undefined;
+    if (await hasRecoverableKeys(cluster, this.#parts)) return recoverableKeysAdvice(cluster);
+    return this.#parts.images.whyNotAwaited(cluster);
+  }
+
+  /** Waits until the server's backup has the cluster's key with this handle. */
+  async awaitBackup(accountRegion: AccountRegion, id: string, handle: string): Promise<void> {
+    const found = await this.#parts.clusters.get(accountRegion, id);
+    if (found !== undefined) await this.#parts.images.awaitKey(found.value, handle);
   }
 
   async all(accountRegion: AccountRegion): Promise<readonly ClusterEntry[]> {

@@ -81,6 +81,7 @@ export {
 export { clusterIdIn } from './ids.ts';
 export type { ClusterImage, ImageRepository, StoredImage } from './images/image.ts';
 export { declareHsmMachine } from './machine-operations/declare.ts';
+export { getHsmImage } from './machine-operations/get-hsm-image.ts';
 export {
   addHsmMachine,
   listHsmMachines,
@@ -88,7 +89,7 @@ export {
   markHsmMachineLost,
   removeHsmMachine,
 } from './machine-operations/manage.ts';
-export { describeKeyBackup, getHsmImage, markHsmLost, restoreHsm } from './machine-operations/recovery.ts';
+export { describeKeyBackup, markHsmLost, restoreHsm } from './machine-operations/recovery.ts';
 export {
   isTenantMachine,
   type MachineProvider,

@@ -21,7 +21,7 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
       summary: 'The files of an HSM were altered or rolled back, and it halted or erased itself.',
       advice:
         'Treat it as an intrusion until you find another cause, such as a failing disk. Copy its folder under `hsm/` ' +
-        'as evidence, and inform the tenant. Once the machine is trusted again, the tenant deletes the HSM and creates another.',
+        'as evidence, and inform the tenant. Once the machine is trusted again, the tenant replaces the HSM with the command that `lockholm status` shows.',
       detect: ({ reconciler }) => listed(reconciler.tampered),
     },
     ClusterUnavailable: {
@@ -32,6 +32,16 @@ export const cloudHsmProblems: Problems<Awaited<ReturnType<typeof startCloudHsm>
         '`lockholm status` shows the state of each HSM and the command that fixes it. ' +
         'This alert ignores clusters that are waiting for a tenant’s unlock code, or that run on a tenant’s machines.',
       detect: ({ reconciler }) => listed(reconciler.degraded),
+    },
+    HsmKeysMissing: {
+      level: 'critical',
+      minutes: 5,
+      summary:
+        'The HSMs of a custom key store lack KMS keys that a backup or a related cluster has or may have.',
+      advice:
+        'Inform the tenant, who restores the keys with the command that `lockholm status` shows, or schedules their deletion. ' +
+        'Until then, the cluster’s backups are kept, and the store takes no new keys.',
+      detect: (_, inventory) => listed(inventory?.lackingKeys),
     },
     DeviceUnusable: {
       level: 'critical',

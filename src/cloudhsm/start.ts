@@ -22,7 +22,8 @@ import { clusterTable } from './cluster.ts';
 import { Clusters } from './clusters.ts';
 import { ClusterDirectory } from './directory.ts';
 import type { ClusterEventName } from './events.ts';
-import { RemoteImages } from './images/remote-images.ts';
+import { Images } from './images/images.ts';
+import { StoredLists } from './key-lists/stored-lists.ts';
 import { MachineConnections } from './machines/connections.ts';
 import { LOST_HOSTS, tenantMachineTable } from './machines/machine.ts';
 import { ClusterBackups } from './operator/cluster-backups.ts';
@@ -36,6 +37,7 @@ export interface CloudHsmParts {
   readonly ledger: CloudHsm['ledger'];
   readonly backup: CloudHsm['serverBackups'] & Pick<CloudHsm, 'isSuspendedByOperator'>;
   readonly host: HsmHosts;
+  readonly keyStores: CloudHsm['keyStores'];
   readonly settings: Pick<ServiceSettings, 'hsmNetwork' | 'hsmPort' | 'regions'>;
   readonly authorizer: CloudHsm['authorizer'];
   readonly devices?: CloudHsm['devices'];
@@ -52,6 +54,7 @@ export function bindCloudHsm({
   ledger,
   backup,
   host,
+  keyStores,
   settings,
   log,
   clock,
@@ -60,6 +63,7 @@ export function bindCloudHsm({
   devices = () => [],
   allowList = () => [],
 }: CloudHsmParts) {
+  const lists = new StoredLists(rows);
   const cloudHsm: CloudHsm = {
     rows,
     ledger,
@@ -68,7 +72,9 @@ export function bindCloudHsm({
     serverBackups: backup,
     isSuspendedByOperator: backup.isSuspendedByOperator,
     host,
-    images: new RemoteImages({ host, clock }),
+    images: new Images({ host, clock, keyStores, lists }),
+    lists,
+    keyStores,
     events: { commit: (change, event) => own.commit(change, { ...own.begin(), ...event }) },
     timers: clusterTimers,
     clock,
@@ -137,6 +143,7 @@ export async function startCloudHsm(platform: Platform) {
   } = bindCloudHsm({
     ...platform,
     host,
+    keyStores,
     settings: live.current,
     devices: () => live.current.devices,
     allowList: () => live.current.hsmAllowList,
@@ -153,17 +160,14 @@ export async function startCloudHsm(platform: Platform) {
     reconciler.reconcileAll();
   });
   platform.whileLeading((term) => reconciler.lead(term));
-  const clusterBackups = new ClusterBackups({
-    cloudHsm,
-    keyStores,
-    log: (event, facts) => log.warn(event, facts),
-  });
+  const clusterBackups = new ClusterBackups(cloudHsm, (event, facts) => log.warn(event, facts));
   return {
     ...cloudHsm,
     directory,
     machines,
     reconciler,
     clusterBackups,
+    lackingKeys: new Set<string>(),
     clusterImages: new ClusterImages(
       cloudHsm,
       platform.live.current.data,

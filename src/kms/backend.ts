@@ -187,8 +187,6 @@ export interface StoreBackend extends KeyBackend<HsmMaterial> {
     keyId: KeyId,
     options?: { readonly isIdChosen: boolean },
   ): Promise<NewHsmMaterial>;
-  /** Returns the ARNs of the store's keys that the HSM did not have at their latest use on this node. */
-  missingKeys(storeId: string): readonly string[];
   /** Returns `length` random bytes, 1 to 1,024, from an HSM. */
   random(store: KeyStoreRecord, length: number): Promise<Uint8Array>;
   /** Encrypts the password with which the store will log in, and returns the value of its row. */

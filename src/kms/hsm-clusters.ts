@@ -1,5 +1,5 @@
 /** The interface through which custom key stores look up HSM clusters. The CloudHSM service implements it. */
-import type { AccountRegion } from '@lockholm/base/ids';
+import type { AccountRegion, KeyId } from '@lockholm/base/ids';
 import type { TcpAddress } from '@lockholm/base/net/address';
 import type { Certification } from '@lockholm/keys/hsm/protocol/chain';
 import type { HsmState } from '@lockholm/keys/hsm/protocol/values';
@@ -53,10 +53,13 @@ export interface HsmCluster {
 export interface HsmClusters {
   /** Returns undefined if the cluster does not exist in this account and Region, or was deleted. */
   find(accountRegion: AccountRegion, id: string): Promise<HsmCluster | undefined>;
+  /** Returns the KMS keys that the cluster's unlocked HSMs lack, except those scheduled for deletion. */
+  findMissingKeys(accountRegion: AccountRegion, id: string): Promise<readonly KeyId[]>;
+  /** Returns why a new key in the cluster could not be backed up and what to do, or undefined if it could. */
+  whyNoNewKeys(accountRegion: AccountRegion, id: string): Promise<string | undefined>;
   /**
-   * Waits until the current keys of HSMs on other machines are backed up, if those machines send backups.
-   * Returns that backup. Rejects with KMSInternalException. HSMs on the server's own machine are backed up
-   * together with the database commit that creates the KMS key.
+   * Waits until the server's backup has the HSM key with this handle, if the cluster is backed up there.
+   * Rejects with KMSInternalException.
    */
-  awaitBackup(accountRegion: AccountRegion, id: string): Promise<{ readonly backupId: string } | undefined>;
+  awaitBackup(accountRegion: AccountRegion, id: string, handle: string): Promise<void>;
 }

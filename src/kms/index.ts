@@ -190,5 +190,6 @@ export { isAcknowledged, pendingLoss } from './rules/key-loss.ts';
 export { stateOf } from './rules/key-states.ts';
 export { hideDecryptionCause } from './rules/key-use.ts';
 export { hasOnDemandRotationLeft } from './rules/rotation.ts';
+export type { NeededKeys, StoreKey } from './store-keys.ts';
 export { DESTROY, ERASE, EXPIRE } from './timers.ts';
 export { kmsProblems };

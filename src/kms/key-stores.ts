@@ -20,6 +20,7 @@ import {
   keyStoreTable,
   type StoredKeyStore,
 } from './key-store.ts';
+import { StoreKeys } from './store-keys.ts';
 
 /**
  * One empty row per `<account>/<region>`, which acts as an optimistic lock. It is written whenever the set of
@@ -43,9 +44,12 @@ export const keyStoreGuardTable = defineTable<Record<string, never>>({
  * `require` rejects with CustomKeyStoreNotFoundException if the store does not exist.
  */
 export class KeyStores {
+  /** Finds the keys in a store. */
+  readonly keys: StoreKeys;
   readonly #rows: Rows;
   constructor(rows: Rows) {
     this.#rows = rows;
+    this.keys = new StoreKeys(rows);
   }
 
   get(accountRegion: AccountRegion, id: string): MaybePromise<StoredKeyStore | undefined> {

@@ -100,16 +100,6 @@ export interface KeyStorePlacement {
   readonly handle: string;
   /** The identifier that all copies of this material in HSMs share. */
   readonly lineage: string;
-  /**
-   * The time by which all HSMs had the key, in milliseconds since the epoch. Backups that started later
-   * contain it.
-   */
-  readonly heldSince: number;
-  /**
-   * The backup id of the cluster's image that CreateKey waited for, if the HSMs are on another machine. That
-   * image has the key, although it can start before `heldSince`.
-   */
-  readonly firstImage?: string;
 }
 
 /** The members common to all kinds of key. */

@@ -107,13 +107,13 @@ export async function newKeyInStore(
   // Schedule the cleanup first, in case the key is created in the HSMs but its row is never committed.
   await kms.rows.commit(kms.timers.dropOrphanAt(store.value, id, when.time + ORPHAN_MS, isIdChosen));
   const { materialId, handle, lineage } = await kms.storeBackend.create(store.value, id, { isIdChosen });
-  const heldSince = kms.events.begin().time;
-  const image = await kms.clusters.awaitBackup(store.value, store.value.clusterId);
+  await kms.clusters.awaitBackup(store.value, store.value.clusterId, handle);
+  kms.keyStores.keys.add(store.value, id);
   const record: KeyRecord = {
     id,
     ...traits,
     origin: 'AWS_CLOUDHSM',
-    inStore: { id: store.value.id, handle, lineage, heldSince, ...(image && { firstImage: image.backupId }) },
+    inStore: { id: store.value.id, handle, lineage },
     created: when.time,
     state: 'Enabled',
     materials: [{ id: materialIdOf({ materialId }), created: when.time, state: 'CURRENT' }],

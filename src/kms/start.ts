@@ -23,6 +23,7 @@ import { selectBackend } from './backends/select.ts';
 import { Grants } from './grants.ts';
 import type { HsmClusters } from './hsm-clusters.ts';
 import { ImportKeys } from './import-keys.ts';
+import { keyTable } from './key.ts';
 import { KeyQuota } from './key-quota.ts';
 import { keyStoreTable } from './key-store.ts';
 import { resolveHost } from './key-stores/external/addresses.ts';
@@ -121,6 +122,9 @@ export async function startKms(platform: Platform) {
   // the production server.
   const clusters: HsmClusters = {
     find: async (...name) => (platform.backup.isDrill() ? undefined : directory?.find(...name)),
+    findMissingKeys: async (...name) =>
+      platform.backup.isDrill() ? [] : ((await directory?.findMissingKeys(...name)) ?? []),
+    whyNoNewKeys: async (...name) => directory?.whyNoNewKeys(...name),
     awaitBackup: async (...name) => directory?.awaitBackup(...name),
   };
   const network = {
@@ -135,6 +139,7 @@ export async function startKms(platform: Platform) {
   platform.closing.defer(() => keyStores.proxies.close());
   platform.onReady(() => void stores.connections.warm());
   platform.feed.watch(keyStoreTable, () => stores.connections.closeEnded());
+  platform.feed.watch(keyTable, (changes) => keyStores.keyStores.keys.follow(changes));
   platform.feed.watch(materialTable, (changes) => {
     // When key material is deleted, clear the engines' caches in the background. No call can use the deleted
     // material any more, so no call has to wait. An engine that fails is restarted with an empty cache.

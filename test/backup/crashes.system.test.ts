@@ -10,6 +10,7 @@ import { DAY_MS } from '../../src/base/clock.ts';
 import type { CloudHsm } from '../../src/cloudhsm/cloudhsm.ts';
 import type { ClusterImage } from '../../src/cloudhsm/index.ts';
 import { ClusterImages } from '../../src/cloudhsm/operator/cluster-images.ts';
+import { HsmError } from '../../src/keys/hsm/protocol/errors.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';
 import { setUp } from './fixture.ts';
@@ -58,7 +59,11 @@ test('a change that was pruned from the change feed is still backed up', async (
 });
 
 test('if an HSM or its host dies just after a key was created, the old image does not count as current', async (t) => {
-  const value = { id: 'cluster', state: 'ACTIVE', hsms: [{ id: 'hsm', state: 'ACTIVE' }] };
+  const value = {
+    id: 'cluster',
+    state: 'ACTIVE',
+    hsms: [{ id: 'hsm', state: 'ACTIVE', address: '127.0.0.1' }],
+  };
   const known = [{ clusterId: 'cluster', content: { changes: { hsm: 7 } } } as unknown as ClusterImage];
   const data = await temporaryFolder(t);
   for (const [state, status, count] of [
@@ -66,13 +71,21 @@ test('if an HSM or its host dies just after a key was created, the old image doe
     ['active', { changes: 7 }, 1],
     [undefined, undefined, 1],
   ] as const) {
-    const host = { state: () => state, status: () => status, call: () => Promise.reject(new Error('gone')) };
+    const host = {
+      state: () => state,
+      status: () => status && { hsmId: 'hsm', ...status },
+      listsKeys: () => true,
+      call: () => Promise.reject(new HsmError('unavailable', 'gone')),
+    };
     const parts = {
       host,
       images: {},
+      keyStores: { all: async () => [] },
+      lists: { read: async () => undefined },
       rows: { scanPastDamage: async () => [{ value }] },
     } as unknown as CloudHsm;
-    const { stale } = await new ClusterImages(parts, data).take(known, false, () => assert.fail(), true);
+    const options = { renew: false, isOnDemand: true, save: () => assert.fail() };
+    const { stale } = await new ClusterImages(parts, data).take(known, options, true);
     assert.equal(stale.length, count);
   }
 });

@@ -204,8 +204,8 @@ test('the backup of an HSM cannot be swapped for another, such as an older one w
   const { change, save, folder, forgeCopy, restore, source } = await withPoints(t, 0);
   const content = { sha256: hash('sha256', 'notes/1', 'hex') };
   const image = { clusterId: 'cluster-a', backupId: 'backup-a', content } as never;
-  source.clusters.take = async (_known, _renew, copy) => ({
-    images: [await copy(image, join(source.data, 'notes/1'))],
+  source.clusters.take = async (_known, options) => ({
+    images: [await options.save(image, { path: join(source.data, 'notes/1') })],
     stale: [],
   });
   const { files } = hsmBackupTable;

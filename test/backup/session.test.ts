@@ -205,11 +205,11 @@ for (const [name, point, error] of [
 
 test('no recovery point names the image of a cluster that was not copied', async () => {
   const { source, writer } = await setUp();
-  source.clusters.take = async (_known, _renew, copy) => ({
-    images: [await copy({ backupId: 'a' } as never, '/nonexistent/image')],
+  source.clusters.take = async (_known, options) => ({
+    images: [await options.save({ backupId: 'a' } as never, { path: '/nonexistent/image' })],
     stale: [],
   });
-  await assert.rejects(writer.write(true), /image cannot be read/);
+  await assert.rejects(writer.write(true), /image of .* cannot be read/);
 });
 
 test('no snapshot names a log file that was not copied', async (t) => {

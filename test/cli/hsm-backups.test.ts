@@ -4,13 +4,15 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import type { HsmImage } from '../../src/base/aws/shapes/lockholm.ts';
 import { decryptBytes } from '../../src/base/crypto/age.ts';
-import { keysText, openNewestBackup } from '../../src/cli/commands/key-store/newest-backup.ts';
+import { openBackup } from '../../src/cli/commands/key-store/open-backup.ts';
 import type { ClusterSecrets } from '../../src/cli/commands/key-store/secrets.ts';
 import {
   type BackupOptions,
   chooseBackupTarget,
 } from '../../src/cli/commands/machine/tenant/backup-target.ts';
+import { comparisonIn, keysText } from '../../src/cli/hsm-client/backup-report.ts';
 import { readRecoveryKey } from '../../src/cli/hsm-client/recovery-key.ts';
 import { checkBackup } from '../../src/keys/hsm/client/backup.ts';
 import vectors from '../vectors/hsm-image.json' with { type: 'json' };
@@ -39,17 +41,25 @@ const secrets: ClusterSecrets = {
   recoveryKeys: [key],
 };
 
+const report = { KeyIds: ['new'], NewerKeyIds: [], HsmMissingKeyIds: [] };
+
 interface Given extends Partial<ClusterSecrets> {
   /** The images in the server's responses, in order. */
-  readonly pages?: readonly object[];
+  readonly pages?: readonly HsmImage[];
   readonly clusterId?: string;
   readonly from?: string;
 }
 
 function open({ pages = [image], clusterId = vectors.clusterId, from, ...changed }: Given) {
-  const left = [...pages];
-  const api = { call: async () => ({ Image: left.shift(), KeyIds: ['new'], NewerKeyIds: [], Backups: [] }) };
-  return openNewestBackup(api as never, clusterId, { ...secrets, ...changed }, from);
+  const [first, ...left] = pages;
+  const api = { call: async () => ({ Image: left.shift(), Backups: [] }) };
+  return openBackup(
+    api as never,
+    clusterId,
+    { ...report, ...(first && { Image: first }) },
+    { ...secrets, ...changed },
+    from,
+  );
 }
 
 test('a backup is opened from the server or from a folder, and the keys that it lacks are named', async () => {
@@ -63,22 +73,22 @@ test('a backup is opened from the server or from a folder, and the keys that it 
   for (const given of [{ pages }, { from, pages: [{ ...image, Target: 'folder' }] }]) {
     const opened = await open(given);
     assert.deepEqual(opened.blob, blob);
-    assert.equal(keysText(opened), 'It LACKS 1 of 1 KMS keys: new.');
+    assert.equal(keysText(opened), 'That backup LACKS 1 of 1 KMS keys: new.');
     assert.match(keysText({ ...opened, missingKeys: [] }), /has every KMS key/);
   }
 });
 
-test('the header of a backup is no evidence that the backup has a key', () => {
-  const header = { id: '', source: '', blob: undefined, trustAnchor: '', keys: ['old'], missingKeys: [] };
+test('a backup without a list of its keys is called neither complete nor lacking', () => {
   for (const device of [undefined, 'safe']) {
-    assert.match(keysText(header, device), /No KMS key of the store \(1\) is newer than this backup/);
-    assert.doesNotMatch(keysText(header, device), /every KMS key/);
+    const text = keysText(comparisonIn({ ...report, NewerKeyIds: ['new'], Image: image }), device);
+    assert.match(text, /NOT CHECKED/);
+    assert.doesNotMatch(text, /every KMS key|LACKS/);
   }
 });
 
 test('a backup that is missing, damaged, or not opened by the secrets is refused with the reason', async () => {
   for (const [given, message] of [
-    [{ pages: [] }, /does not have cluster-/],
+    [{ pages: [] }, /has no intact backup/],
     [{ pages: [{ ...image, Target: 'folder' }] }, /in the --backup-folder/],
     [{ from: folder }, /has no backup of/],
     [{ recoveryKeys: [] }, /lack the recovery key/],
@@ -93,7 +103,7 @@ test('a backup that is missing, damaged, or not opened by the secrets is refused
     ],
     [{ pages: [{ ...image, Part: Part.subarray(0, -1) }] }, /^The image of .* is damaged/],
     [{ pages: [{ ...image, Target: 'server' }] }, /^The backup of .* is damaged/],
-    [{ clusterId: 'cluster-33333333333' }, /^the server's backup .* not of cluster-33333333333/],
+    [{ clusterId: 'cluster-33333333333' }, /^backup-.* not of cluster-33333333333/],
     [{ trustAnchor: 'other' }, /is not the CA/],
     [{ password: async () => 'other' }, /password is not the one/],
   ] as const)

@@ -61,7 +61,7 @@ function setUp(t: TestContext, changes: Cluster = {}, Machines: readonly HsmMach
     DescribeClusters: { Clusters: [cluster] },
     DescribeBackups: { Backups: [{ BackupId: image.BackupId }] },
     DescribeCustomKeyStores: {},
-    GetHsmImage: { Image: image, KeyIds: [], NewerKeyIds: [] },
+    GetHsmImage: { Image: image, KeyIds: [], NewerKeyIds: [], HsmMissingKeyIds: [] },
     ListHsmMachines: { Machines },
     TagResource: {},
   });
@@ -125,7 +125,7 @@ test('an HSM backup of a development version is refused, and is not called damag
 });
 
 test('a cluster from a tenant’s machine is not restored onto the server', async (t) => {
-  assertRefused(await setUp(t).restore(), /was on a machine of yours.*init .*--restore/);
+  assertRefused(await setUp(t).restore(), /must be restored on a machine of yours.*init .*--restore/s);
 });
 
 test('the custody report is told only of secrets that are on the machine of the server or HSMs', async (t) => {

@@ -17,7 +17,7 @@ const lost = { HsmId: 'hsm-lost', State: 'DEGRADED' } as const;
 const withCluster = (t: TestContext, changes: Cluster = {}) =>
   scriptServer(t, registerHsm, {
     DescribeClusters: { Clusters: [{ ClusterId: 'cluster-a', State: 'ACTIVE', Hsms: [lost], ...changes }] },
-    GetHsmImage: { KeyIds: ['a', 'b'], NewerKeyIds: [] },
+    GetHsmImage: { KeyIds: ['a', 'b'], NewerKeyIds: [], HsmMissingKeyIds: [] },
     MarkHsmLost: { IsErasing: false },
   });
 
@@ -44,6 +44,7 @@ for (const [what, changes, loss] of [
   ['was never activated', { State: 'UNINITIALIZED' }, /cluster-a has no keys yet/],
   ['has another HSM', withOther('ACTIVE'), /has its keys only in hsm-other\./],
   ['has no backup, and only an empty HSM', withOther('CREATE_IN_PROGRESS'), /LOSES every key.*KMS keys: 2/],
+  ['has only a halted HSM', withOther('DEGRADED', { StateCode: 'HALTED' }), /LOSES every key/],
   ['has only a zeroized HSM', withOther('DEGRADED', { StateCode: 'ZEROIZED' }), /LOSES every key/],
 ] as const)
   test(`marking an HSM as lost shows the loss of a cluster that ${what}`, async (t) => {

@@ -127,7 +127,9 @@ test('at the storage limit, the HSM is rate limited, and a backup of 3 MiB is ma
   const { ledger, host, rows } = hsm.parts;
   const [{ ClusterId, Hsms }] = (await hsm.call('DescribeClusters')).Clusters;
   assert.ok((host.status(Hsms[0].HsmId)?.fileBytes ?? 0) > 0);
-  const newest = async () => (await hsm.parts.backups.newestReady(PLACE, ClusterId)) ?? assert.fail();
+  const newest = async () =>
+    (await hsm.parts.backups.ofCluster(PLACE, ClusterId)).find(({ value }) => value.state === 'READY') ??
+    assert.fail();
   const large = await newest();
   await rows.commit(
     putBackup(large, { content: { ...(large.value.content ?? assert.fail()), size: 3 * MIB } }),

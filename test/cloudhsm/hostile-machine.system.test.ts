@@ -280,7 +280,10 @@ for (const [what, machine, state, isOperators] of [
     reconciler.reconcile((await stored()).id);
     await waitFor('the pass', async () => observed.mock.callCount() > 0);
     assert.equal(reconciler.degraded.length > 0, isOperators);
-    assert.equal((await hsmInventory(parts)).hsms[0]?.isFaulty, state !== 'locked');
+    assert.equal(
+      (await hsmInventory({ ...parts, lackingKeys: new Set() })).hsms[0]?.isFaulty,
+      state !== 'locked',
+    );
   });
 
 test('a report retries after a conflict, and endless conflicts do not fail it', async (t) => {

@@ -1,4 +1,5 @@
 /** The CloudHSM service with a machine whose answers a test chooses. */
+
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import type { TestContext } from 'node:test';
@@ -15,6 +16,7 @@ import { HostClient } from '../../src/keys/hsm-host/client.ts';
 import { HsmHosts } from '../../src/keys/hsm-host/hosts.ts';
 import { type HsmStatus, toApiProcess, toHost } from '../../src/keys/hsm-host/messages.ts';
 import { exportedKeysOf } from '../../src/kms/export-receipts.ts';
+import { KeyStores } from '../../src/kms/key-stores.ts';
 import { Ledger } from '../../src/platform/api/ledger.ts';
 import type { Journal } from '../../src/platform/audit/contract.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
@@ -125,6 +127,7 @@ export async function start(t: TestContext, answers: Answers = {}, hsmIds = [hsm
     ...common,
     events: serviceEvents('cloudhsm.amazonaws.com', { ...common, encodeEvent: createEncoder('test') }),
     host: new HsmHosts([client]),
+    keyStores: new KeyStores(rows),
     authorizer: ownerAuthorizer,
     settings: { hsmNetwork: '127.97', hsmPort: 2223, regions: [] },
     log: { warn, error: warn },

@@ -4,7 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { getHsmImage, markHsmLost, restoreHsm } from '../../src/cloudhsm/machine-operations/recovery.ts';
+import { getHsmImage } from '../../src/cloudhsm/machine-operations/get-hsm-image.ts';
+import { markHsmLost, restoreHsm } from '../../src/cloudhsm/machine-operations/recovery.ts';
 import { createHsm } from '../../src/cloudhsm/operations/create-hsm.ts';
 import { markHsmHostLost } from '../../src/cloudhsm/operator/mark-hsm-host-lost.ts';
 import { MAX_HSMS } from '../../src/cloudhsm/rules/new-cluster.ts';
@@ -19,6 +20,8 @@ const cluster = {
   lost: [{ id: 'hsm-lost', markedLost: 1 }],
 };
 
+const noStores = { all: async () => [] };
+
 /** Runs an operation on a cluster whose image in the server's backup has these bytes. */
 async function run(
   { bind }: Pick<typeof markHsmLost, 'bind'>,
@@ -27,9 +30,14 @@ async function run(
   bytes?: Buffer,
 ) {
   const cloudHsm = {
-    images: { newestOf: () => ({ backupId: 'backup-1' }), read: async () => bytes },
-    clusterBackups: { keysSince: async () => [], keysMissingFrom: async () => [] },
-    backups: { get: async () => undefined },
+    images: {
+      newestOf: () => ({ backupId: 'backup-1' }),
+      read: async () => bytes,
+      whyNotBackedUp: () => undefined,
+    },
+    backups: { intactOf: async () => [] },
+    keyStores: noStores,
+    lists: { read: async () => undefined },
   };
   return bind({ cloudHsm } as never, '').run(input, newCall(), () => ({
     value: { ...cluster, ...changed },
@@ -39,7 +47,7 @@ async function run(
 const code = 'CloudHsmInvalidRequestException';
 
 test('an image that is missing from the repository, or is not a backup, is not returned', async () => {
-  await assert.rejects(run(getHsmImage, {}), { code: 'ConflictException' });
+  assert.match(JSON.stringify(await run(getHsmImage, {})), /"Target":"unreachable"/);
   await assert.rejects(run(getHsmImage, {}, {}, Buffer.alloc(100)), {
     code,
     message: /not a backup of an HSM/,
@@ -59,24 +67,38 @@ test('a restore needs an activated cluster without HSMs, and one of its zones', 
     [{ state: 'INITIALIZED' }, /never activated/],
     [{}, /no subnet in elsewhere/],
   ] as const)
-    await assert.rejects(run(restoreHsm, { AvailabilityZone: 'elsewhere' }, changed), { code, message });
+    await assert.rejects(run(restoreHsm, { AvailabilityZone: 'elsewhere', BackupId: 'backup-1' }, changed), {
+      code,
+      message,
+    });
 });
 
 interface Situation {
   readonly cluster?: object;
   readonly image?: object;
   readonly backup?: object;
+  /** The number of HSMs that the account has. */
+  readonly hsms?: number;
   readonly callAt?: () => Promise<object>;
 }
 
-/** Adds an HSM on a connected machine with a recovery key, in an account that has reached its limit. */
+/** Adds an HSM on a connected machine with a recovery key. */
 async function add({ bind }: Pick<typeof markHsmLost, 'bind'> | typeof createHsm, given: Situation) {
   const machine = { machine: 'host', machineId: 'm', options: {}, backupTarget: { kind: 'recovery-key' } };
   const cloudHsm = {
-    host: { forZone: () => machine, find: () => machine, state: () => 'active', callAt: given.callAt },
+    host: {
+      forZone: () => machine,
+      find: () => machine,
+      state: () => 'active',
+      status: () => undefined,
+      callAt: given.callAt,
+    },
     images: { newestOf: () => given.image },
-    backups: { get: async () => given.backup && { value: given.backup }, newestReady: async () => undefined },
-    clusters: { counted: async () => ({ hsms: MAX_HSMS }) },
+    backups: { intactOf: async () => (given.backup ? [given.backup] : []) },
+    clusters: { counted: async () => ({ hsms: given.hsms ?? 0 }) },
+    keyStores: noStores,
+    network: { port: 2221 },
+    rows: { get: async () => undefined },
   };
   const value = { ...cluster, subnets: { zone: 'subnet' }, elsewhere: 'm', ...given.cluster };
   return bind({ ...cloudHsm, cloudHsm } as never, '').run(
@@ -86,9 +108,10 @@ async function add({ bind }: Pick<typeof markHsmLost, 'bind'> | typeof createHsm
   );
 }
 
-test('a cluster is not restored from the backup of another', async () => {
-  const backup = { state: 'READY', clusterId: 'cluster-2' };
-  await assert.rejects(add(restoreHsm, { backup }), { code, message: /is of another cluster/ });
+test('a cluster is not restored from the backup of another, or from one that was deleted', async () => {
+  const image = { backupId: 'backup-1', remote: { target: 'server', machine: 'm' } };
+  for (const given of [{}, { image, backup: { id: 'backup-1', state: 'PENDING_DELETION' } }])
+    await assert.rejects(add(restoreHsm, given), { code: 'CloudHsmResourceNotFoundException' });
 });
 
 test('an image without a recovery key is sent only to a machine that backs up to the server', async () => {
@@ -107,11 +130,11 @@ test('an image under a recovery key is restored only if the machine confirms tha
 
 test('a new HSM needs a source of keys, and must be within the limit of its account', async () => {
   for (const [hsms, message] of [
-    [[], /neither an HSM with its keys nor a backup/],
+    [[], /neither an HSM with its keys nor an intact backup/],
     [[{ state: 'DELETE_IN_PROGRESS' }], /is being made or deleted/],
     [[{ state: 'ACTIVE' }], /which is the limit/],
   ] as const)
-    await assert.rejects(add(createHsm, { cluster: { hsms } }), { code, message });
+    await assert.rejects(add(createHsm, { cluster: { hsms }, hsms: MAX_HSMS }), { code, message });
 });
 
 /** Returns MarkHsmHostLost for a server on which each of the accounts has HSMs on a lost and a live host. */
@@ -128,7 +151,8 @@ function hostLossFor(...accounts: readonly string[]) {
   }));
   return markHsmHostLost({
     clusters: { everywhere: () => clusters },
-    host: { remote: [{ machineId: 'alive' }], markedLost: new Set() },
+    host: { remote: [{ machineId: 'alive' }], markedLost: new Set(), state: () => undefined },
+    keyStores: noStores,
     images: { newestOf: () => undefined },
     machines: { load: async () => undefined },
   } as never);
@@ -139,7 +163,7 @@ test('only an unreachable host can be marked as lost, and a cluster with another
   const markLost = async (Host: string) => operation.run({ Host, DryRun: true }, newCall(), null);
   for (const name of ['alive', 'unknown'])
     await assert.rejects(markLost(name), { code: 'NotFoundException' });
-  assert.match(JSON.stringify(await markLost('lost')), /keeps its keys on other machines/);
+  assert.match(JSON.stringify(await markLost('lost')), /keeps HSMs on other machines/);
 });
 
 test('the tenants of a lost host get its event and its approval, which name none of them', async () => {
@@ -150,6 +174,6 @@ test('the tenants of a lost host get its event and its approval, which name none
   const call = newCall({ commit: async () => undefined });
   await operation.run({ Host: 'lost' }, call, null);
   assert.doesNotMatch(JSON.stringify([described?.effects, call.record.resources]), /\d{12}|cluster-/);
-  assert.match(String(described?.effects), /keeps its keys on other machines.*2/);
+  assert.match(String(described?.effects), /keeps HSMs on other machines.*2/);
   assert.deepEqual([described?.accounts, call.record.owners], [accounts, accounts]);
 });

@@ -5,46 +5,16 @@ import { hash } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { ClusterRecord } from '../../src/cloudhsm/cluster.ts';
-import { RemoteImages } from '../../src/cloudhsm/images/remote-images.ts';
-import type { HsmHosts } from '../../src/keys/hsm-host/hosts.ts';
+import { clusterOf, type Script, scriptImages } from './scripted-images.ts';
 
 const BYTES = Buffer.from('image');
 const STATED = { size: BYTES.length, keys: 0, sha256: hash('sha256', BYTES, 'buffer') };
 
-const clusterOf = (id: string, account = 'own') =>
-  ({
-    id,
-    account,
-    state: 'ACTIVE',
-    elsewhere: 'm',
-    hsms: [{ id, state: 'ACTIVE' }],
-  }) as unknown as ClusterRecord;
-
 /** The machine answers at once, so every fetch has ended after one `setImmediate`. */
-function setUp(
-  t: TestContext,
-  call: (name: string, request: { hsmId: string }) => Promise<object>,
-  repository = {},
-) {
+async function setUp(t: TestContext, call: Script['call'], more: Omit<Script, 'call'> = {}) {
+  const images = await scriptImages(t, { call, ...more });
   const now = performance.now() + 60_000;
   t.mock.method(performance, 'now', () => now);
-  const host = {
-    isLeading: true,
-    find: () => ({ backupTarget: { kind: 'server' } }),
-    state: () => 'active',
-    status: () => ({ changes: 1 }),
-    call,
-  } as unknown as HsmHosts;
-  const images = new RemoteImages({ host, clock: { now: () => 0 } });
-  images.repository = {
-    images: [],
-    refusesInOutage: true,
-    isFailing: false,
-    isOnDataDisk: false,
-    read: async () => undefined,
-    wake: () => undefined,
-    ...repository,
-  };
   async function fetch(...clusters: ClusterRecord[]) {
     for (const cluster of clusters) images.refresh(cluster);
     await setImmediate();
@@ -54,37 +24,74 @@ function setUp(
 }
 
 test('an image that does not match its hash is given to no point', async (t) => {
-  const { images, fetch } = setUp(t, async () => ({ ...STATED, part: Buffer.from('other') }));
+  const { images, fetch } = await setUp(t, async () => ({ ...STATED, part: Buffer.from('other') }));
   assert.match(await fetch(clusterOf('a')), /does not match its hash/);
   assert.equal(await images.take(clusterOf('a'), undefined, () => assert.fail()), undefined);
 });
 
 test('an account that has reached its rate limit sends no more images, but other accounts do', async (t) => {
   const asked: string[] = [];
-  const { fetch } = setUp(t, async (name, { hsmId }) => {
+  const { fetch } = await setUp(t, async (name, { hsmId }) => {
     asked.push(`${name} ${hsmId}`);
     if (hsmId !== 'huge') return { ...STATED, part: BYTES };
-    return name === 'makeImage' ? { ...STATED, size: 129 * 2 ** 20 } : Promise.reject(new Error('lost'));
+    return name === 'makeImageWithKeys'
+      ? { ...STATED, size: 129 * 2 ** 20 }
+      : Promise.reject(new Error('lost'));
   });
   assert.match(await fetch(clusterOf('huge'), clusterOf('concurrent')), /too many images/);
   assert.match(await fetch(clusterOf('later')), /too many images/);
-  assert.deepEqual(asked, ['makeImage huge', 'makeImage concurrent', 'readImage huge']);
+  assert.deepEqual(asked, ['makeImageWithKeys huge', 'makeImageWithKeys concurrent', 'readImage huge']);
   assert.equal(await fetch(clusterOf('foreign', 'other')), 'fetched');
 });
 
 test('if the operator accepts keys without a backup, they are created with a warning', async (t) => {
-  const { images } = setUp(t, () => Promise.reject(new Error('lost')), {
-    refusesInOutage: false,
-    isFailing: true,
+  const { images } = await setUp(t, () => Promise.reject(new Error('lost')), {
+    repository: { refusesInOutage: false, isFailing: true },
   });
-  await images.awaitImage(clusterOf('a'));
+  await images.awaitKey(clusterOf('a'), '0'.repeat(16));
   assert.match(images.whyNotBackedUp(clusterOf('a')) ?? '', /backup is failing/);
 });
 
-test('keys in a device do not count as backed up', (t) => {
-  const { images } = setUp(t, () => assert.fail());
+test('keys in a device do not count as backed up', async (t) => {
+  const { images } = await setUp(t, () => assert.fail());
   assert.equal(
     images.whyNotBackedUp({ ...clusterOf('a'), device: 'token' }),
     'The keys are only in the hardware HSM token.',
   );
+});
+
+/** Returns the image of a host of the previous release, at which the cluster's HSM had made `changes`. */
+const earlierImage = (changes: number) => ({
+  clusterId: 'a',
+  backupId: 'backup-a',
+  created: 0,
+  copy: 'copy',
+  content: { size: 1, sha256: '', keys: 0, hostOpens: false, changes: { a: changes } },
+  remote: { target: 'server', machine: 'm' } as const,
+});
+
+test('a host of the previous release is backed up, but CreateKey asks for its upgrade', async (t) => {
+  const asked: string[] = [];
+  const call = async (name: string) => ({ ...STATED, part: BYTES, asked: asked.push(name) });
+  const { images, fetch } = await setUp(t, call, {
+    listsKeys: false,
+    repository: { images: [earlierImage(0)] },
+  });
+  assert.equal(await fetch(clusterOf('a')), 'fetched');
+  assert.deepEqual(asked, ['makeImage', 'readImage']);
+  assert.match(images.whyNotAwaited(clusterOf('a')) ?? '', /Upgrade it/);
+});
+
+test('a count that went back is not up to date, and without a list it replaces no image', async (t) => {
+  const { fetch } = await setUp(t, () => assert.fail(), {
+    listsKeys: false,
+    repository: { images: [earlierImage(5)] },
+  });
+  assert.match(await fetch(clusterOf('a')), /went back to an earlier state/);
+});
+
+test('no image is requested before the repository has been read', async (t) => {
+  const call = t.mock.fn(async () => ({}));
+  await (await setUp(t, call, { repository: { images: undefined } })).fetch(clusterOf('a'));
+  assert.equal(call.mock.callCount(), 0);
 });

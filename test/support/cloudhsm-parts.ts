@@ -19,6 +19,7 @@ import { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import { HostClient } from '../../src/keys/hsm-host/client.ts';
 import { Host } from '../../src/keys/hsm-host/host.ts';
 import { HsmHosts } from '../../src/keys/hsm-host/hosts.ts';
+import { KeyStores } from '../../src/kms/key-stores.ts';
 import { Pipeline } from '../../src/platform/api/pipeline.ts';
 import { bindOperations } from '../../src/platform/api/services.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
@@ -97,6 +98,7 @@ export async function startCloudHsm(): Promise<TestCloudHsm> {
     events: serviceEvents('cloudhsm.amazonaws.com', common),
     ledger: { storageLimit: async () => ({ bytes: Number.POSITIVE_INFINITY, isReached: false }) },
     host: hosts,
+    keyStores: new KeyStores(rows),
     authorizer: ownerAuthorizer,
     settings,
     log: { warn, error: warn },

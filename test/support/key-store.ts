@@ -1,4 +1,5 @@
 /** KMS with a cluster of two real HSMs, which has an administrator and the crypto user `kmsuser`. */
+
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
 import { certificateFingerprint, parseCertificate } from '../../src/keys/hsm/protocol/chain.ts';
@@ -6,6 +7,7 @@ import type { HsmCluster } from '../../src/kms/hsm-clusters.ts';
 import { ADMIN, TestCluster } from './hsm-cluster.ts';
 import type { HostedHsm } from './hsm-host.ts';
 import { startKms, type TestKms } from './kms.ts';
+import { WITHOUT_BACKUPS } from './without-backups.ts';
 
 export const PASSWORD = 'kmsuser-password-1';
 const TIMEOUT_MS = 120_000;
@@ -35,7 +37,7 @@ export class TestKeyStore {
     this.#hsms = [first, await this.cluster.join(first, 'hsm-second23456')];
     await this.setPassword(PASSWORD, 'createUser');
     this.#kms = await startKms({
-      clusters: { find: async (_place, id) => this.#find(id), awaitBackup: async () => undefined },
+      clusters: { find: async (_place, id) => this.#find(id), ...WITHOUT_BACKUPS },
       ...(attestationRoots !== undefined && { attestationRoots }),
     });
   }

@@ -36,6 +36,7 @@ import { buildService } from '../../src/platform/service/build.ts';
 import { serviceEvents } from '../../src/platform/service/events.ts';
 import { openJournal } from './journal.ts';
 import { openTestStore } from './store-threads.ts';
+import { WITHOUT_BACKUPS } from './without-backups.ts';
 import './check-bounds.ts';
 import type { Engine } from '../../src/keys/engine/protocol/messages.ts';
 import { startEngines } from './engines.ts';
@@ -89,7 +90,7 @@ type Envelope = any;
 /** The clusters of a server without HSMs. */
 export const noClusters: Pick<KeyStoreParts, 'clusters' | 'network' | 'warn'> = {
   network: { allowList: () => [], resolve: async () => [], isDrill: () => false },
-  clusters: { find: async () => undefined, awaitBackup: async () => undefined },
+  clusters: { find: async () => undefined, ...WITHOUT_BACKUPS },
   warn: () => undefined,
 };
 

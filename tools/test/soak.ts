@@ -22,6 +22,11 @@ const soaks: NamedPrograms = {
     needsBuild: true,
     defaults: { FAILOVERS: '20' },
   },
+  'hsm-losses': {
+    file: 'test/cloudhsm/losses/soak.ts',
+    about: 'loses HSMs at random, and recovers with the printed commands: [--minutes N] [--seed N]',
+    needsBuild: true,
+  },
   pauses: {
     file: 'test/system/platforms/failover.platform.test.ts',
     about: 'measures the pauses of calls in each fault under Patroni, PAUSE_ROUNDS times',

@@ -14,6 +14,8 @@ const LONG_FILES = [
   'test/backup/damaged-content.system.test.ts',
   'test/backup/nodes.system.test.ts',
   'test/backup/volume-host.system.test.ts',
+  'test/cloudhsm/losses/last-copy.system.test.ts',
+  'test/cloudhsm/losses/other-rows.system.test.ts',
   'test/console/large-bucket.system.test.ts',
   'test/console/tour.system.test.ts',
   'test/custody-aws/moto.system.test.ts',

@@ -10,7 +10,7 @@ import type { CommitResult, Row, Store, StoreChange } from '@lockholm/platform/d
 import { encodeContent } from '@lockholm/platform/database/row-content';
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import { withCommit } from '@lockholm/platform/database/with-commit';
-import { type Backlog, type BackupWriterParts, isKeyRow, type NewKey } from '../write/backlog.ts';
+import { type Backlog, type BackupWriterParts, isKeyRow } from '../write/backlog.ts';
 import type { Backup } from '../write/backup.ts';
 import { unsavedKeyTable } from './records.ts';
 import { SharedBackup } from './shared-backup.ts';
@@ -21,8 +21,6 @@ import { SharedBackup } from './shared-backup.ts';
 export class SharedBacklog implements Backlog {
   readonly store: Store;
   keys: ReadonlySet<string> = new Set();
-  /** Always false, because a node runs no HSMs. */
-  readonly hasLocalHsmKeys = false;
   /** Always false, because another node may have committed at any time. */
   readonly isEmpty = false;
   /** Undefined if the node has no repository. */
@@ -50,10 +48,10 @@ export class SharedBacklog implements Backlog {
     };
   }
 
-  async commit(change: StoreChange, newKeys: readonly NewKey[]): Promise<CommitResult> {
+  async commit(change: StoreChange, newKeys: readonly string[]): Promise<CommitResult> {
     if (newKeys.length === 0) return this.store.commit(change);
     const { authenticator } = assertDefined(this.#parts, 'backup').source;
-    const content = encodeContent({ ids: newKeys.map(({ id }) => id) });
+    const content = encodeContent({ ids: newKeys });
     const row = { table: unsavedKeyTable.name, id: randomUUID(), version: 1, content };
     const mac = assertDefined((await authenticator.authenticate([row]))[0], 'MAC');
     const result = await this.store.commit({ ...change, put: [...(change.put ?? []), { ...row, mac }] });

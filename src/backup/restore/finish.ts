@@ -158,7 +158,7 @@ async function backupRecords(
   { rows, domainKeys }: FinishParts,
 ): Promise<readonly RowsChange[]> {
   const known = await listBackups(rows);
-  const held = { domainKeys, clusters: pendingRestore.clusters };
+  const held = { time: pendingRestore.time, domainKeys, clusters: pendingRestore.clusters };
   const base = { created: pendingRestore.time, status: 'Complete' } as const;
   const unknown = unknownBackupsId(pendingRestore.id);
   const provider = isBucketUrl(pendingRestore.path) && { provider: pendingRestore.path };

@@ -21,13 +21,6 @@ import type { ContinuousParts } from './continuous-parts.ts';
 export const isKeyRow = ({ table }: RowRef): boolean =>
   table === keyTable.name || table === materialTable.name;
 
-/** A new database row of a key or of key material. */
-export interface NewKey {
-  readonly id: string;
-  /** Whether the key is backed up only with a new backup of its HSM cluster. */
-  readonly isInHsm: boolean;
-}
-
 export interface BackupWriterParts extends Omit<ContinuousParts, 'beforeReadSnapshot' | 'term'> {
   readonly rows: ApiProcessRows;
   readonly leader: Leader;
@@ -40,15 +33,16 @@ export interface Backlog {
   readonly store: Store;
   /** The row ids of the new keys that the repository lacks. They MUST survive a restart. */
   readonly keys: Pick<ReadonlySet<string>, 'has' | 'size'>;
-  /** Whether one of `keys` waits for a backup of an HSM cluster on this machine. */
-  readonly hasLocalHsmKeys: boolean;
   /**
    * Whether nothing waits for the backup. It MUST be false unless the repository is known to have every
    * commit to a `sync` table.
    */
   readonly isEmpty: boolean;
-  /** Commits a change to `sync` tables. No reader may find `newKeys` before they are in `keys`. */
-  commit(change: StoreChange, newKeys: readonly NewKey[]): Promise<CommitResult>;
+  /**
+   * Commits a change to `sync` tables. `newKeys` are the ids of its new rows of keys and key material. No
+   * reader may find those rows before they are in `keys`.
+   */
+  commit(change: StoreChange, newKeys: readonly string[]): Promise<CommitResult>;
   /** Reads what other processes have committed. Returns undefined if there can be none. */
   catchUp(): Promise<void> | undefined;
   /** Creates the backup that empties this backlog. The caller must start it. */

@@ -19,11 +19,10 @@ import type { Log } from '@lockholm/base/log';
 import { credentialTable } from '@lockholm/kms';
 import type { PipelineCall } from '@lockholm/platform/api/call';
 import type { CommitResult, RowRef, Store, StoreChange } from '@lockholm/platform/database/contract';
-import { decodeRow } from '@lockholm/platform/database/row-content';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import type { Tables } from '@lockholm/platform/database/table';
 import { withCommit } from '@lockholm/platform/database/with-commit';
-import { type Backlog, type BackupWriterParts, isKeyRow, type NewKey } from './backlog.ts';
+import { type Backlog, type BackupWriterParts, isKeyRow } from './backlog.ts';
 import type { Backup, BackupState } from './backup.ts';
 
 const notBackedUp = (): ServiceError =>
@@ -73,11 +72,9 @@ function keyRowsOf({ record, change, operation }: PipelineCall): readonly string
   return [...used, ...published, ...created];
 }
 
-/** Returns the keys and the key material that a commit creates. */
-const newKeysOf = ({ put = [] }: StoreChange): readonly NewKey[] =>
-  put
-    .filter((row) => isKeyRow(row) && row.version === 1)
-    .map((row) => ({ id: row.id, isInHsm: 'inStore' in decodeRow<object>(row).value }));
+/** Returns the row ids of the keys and the key material that a commit creates. */
+const newKeysOf = ({ put = [] }: StoreChange): readonly string[] =>
+  put.filter((row) => isKeyRow(row) && row.version === 1).map(({ id }) => id);
 
 /** Tracks commits to the tables that are backed up synchronously (`sync`), and makes calls wait for them. */
 export class CommitTracker {
@@ -115,11 +112,6 @@ export class CommitTracker {
     return this.#backup?.state;
   }
 
-  /** Whether a new key is waiting for a backup of its HSM cluster. */
-  get hasUnsavedHsmKeys(): boolean {
-    return this.#backlog.hasLocalHsmKeys;
-  }
-
   /**
    * Returns the ids of the keys and key material that must not be used yet, because they are not backed up.
    */
@@ -148,7 +140,6 @@ export class CommitTracker {
   async #waitForBackup(backup: Backup, call: PipelineCall): Promise<void> {
     // A call that would otherwise be refused waits longer.
     const isSaved = await backup.save(this.#usesWithheldKey(call) ? 'long' : 'brief');
-    // Even a recovery point that was written can lack a key, because the backup of an HSM may be stale.
     // Before refusing the call, make sure that the list of keys is as new as that point.
     if (isSaved && this.#usesUnsavedKey(call)) await this.#backlog.catchUp();
     if (this.#usesWithheldKey(call)) throw notBackedUp();
@@ -183,12 +174,10 @@ export class CommitTracker {
   /** Commits a change to a `sync` table. A new key that an outage would withhold is not committed at all. */
   async #commitTracked(change: StoreChange): Promise<CommitResult> {
     const backup = this.#backup;
-    const refusesInOutage = this.#refusesInOutage();
-    // Track the new keys that calls must wait for. If keys are allowed in an outage, only those in HSMs are
-    // tracked, because a list of all keys would grow for as long as the outage lasts.
-    const newKeys = backup ? newKeysOf(change).filter(({ isInHsm }) => refusesInOutage || isInHsm) : [];
-    const needsRepository = backup !== undefined && refusesInOutage && newKeys.length > 0;
-    if (needsRepository && !(await backup.probe())) throw notBackedUp();
+    // If keys are allowed in an outage, none are tracked, because the list would grow for as long as the
+    // outage lasts.
+    const newKeys = backup && this.#refusesInOutage() ? newKeysOf(change) : [];
+    if (newKeys.length > 0 && !(await backup?.probe())) throw notBackedUp();
     try {
       return await this.#backlog.commit(change, newKeys);
     } finally {

@@ -3,7 +3,6 @@
 import type { Log } from '@lockholm/base/log';
 import type { Term } from '@lockholm/base/scheduling/term';
 import type { BackupError } from '../errors.ts';
-import type { RecoveryPoint } from '../repository/recovery-point.ts';
 import type { SessionParts } from './rollback-check.ts';
 
 export interface ContinuousParts extends SessionParts {
@@ -12,7 +11,7 @@ export interface ContinuousParts extends SessionParts {
    * Called before the database is read for a recovery point. The function that it returns is called once the
    * recovery point is durable.
    */
-  readonly beforeReadSnapshot: () => (point: RecoveryPoint) => Promise<void>;
+  readonly beforeReadSnapshot: () => () => Promise<void>;
   readonly isDiskNearlyFull: () => boolean;
   /** Called if the server is behind its repository. It MUST stop the server. */
   readonly behind: (error: BackupError) => void;

@@ -390,7 +390,8 @@ export class ContinuousBackup implements Backup {
       const onDurable = this.#parts.beforeReadSnapshot();
       const attempt = ++this.#pointsBegun;
       const time = this.#parts.source.clock.now();
-      await onDurable(await writer.write(withSnapshot, isClosed && last?.isFinal));
+      await writer.write(withSnapshot, isClosed && last?.isFinal);
+      await onDurable();
       gauge.update(time);
       this.#lateChanges.savedUpTo(attempt);
       if (signal.aborted) return;

@@ -8,21 +8,15 @@ import { unsavedKeysPath } from '@lockholm/base/files/data-files';
 import { replaceFileDurably } from '@lockholm/base/files/durable-file';
 import { coalesceRuns } from '@lockholm/base/scheduling/coalesce-runs';
 import type { CommitResult, Store, StoreChange } from '@lockholm/platform/database/contract';
-import type { RecoveryPoint } from '../repository/recovery-point.ts';
-import type { Backlog, BackupWriterParts, NewKey } from './backlog.ts';
+import type { Backlog, BackupWriterParts } from './backlog.ts';
 import type { Backup } from './backup.ts';
 import { ContinuousBackup } from './continuous.ts';
-
-interface UnsavedKey {
-  /** The value of `#commits` after the commit. */
-  readonly commit: number;
-  readonly isInHsm: boolean;
-}
 
 /** Counts the commits since the last recovery point, and keeps the list of new keys across restarts. */
 export class LocalBacklog implements Backlog {
   readonly store: Store;
-  readonly keys = new Map<string, UnsavedKey>();
+  /** For each key, the value of `#commits` after its commit. */
+  readonly keys = new Map<string, number>();
   /**
    * The number of commits to the tables that are backed up synchronously. It starts at 1, because the
    * previous run of the server may have left some commits unsaved.
@@ -36,28 +30,21 @@ export class LocalBacklog implements Backlog {
   constructor(store: Store, data: string) {
     this.store = store;
     const path = unsavedKeysPath(data);
+    // The file lists pairs, whose second member is not used.
     const stored: [string, boolean][] = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : [];
-    for (const [id, isInHsm] of stored) this.keys.set(id, { commit: this.#commits, isInHsm });
+    for (const [id] of stored) this.keys.set(id, this.#commits);
     this.#storeKeys = coalesceRuns(() =>
-      replaceFileDurably(
-        path,
-        JSON.stringify([...this.keys].map(([id, { isInHsm }]) => [id, isInHsm])),
-        0o600,
-      ),
+      replaceFileDurably(path, JSON.stringify([...this.keys].map(([id]) => [id, false])), 0o600),
     );
-  }
-
-  get hasLocalHsmKeys(): boolean {
-    return this.keys.values().some(({ isInHsm }) => isInHsm);
   }
 
   get isEmpty(): boolean {
     return this.#saved === this.#commits && this.keys.size === 0;
   }
 
-  async commit(change: StoreChange, newKeys: readonly NewKey[]): Promise<CommitResult> {
+  async commit(change: StoreChange, newKeys: readonly string[]): Promise<CommitResult> {
     const list = (commit: number): void => {
-      for (const { id, isInHsm } of newKeys) this.keys.set(id, { commit, isInHsm });
+      for (const id of newKeys) this.keys.set(id, commit);
     };
     // List the keys first, because other calls can read their rows before the commit returns.
     list(Number.POSITIVE_INFINITY);
@@ -81,15 +68,12 @@ export class LocalBacklog implements Backlog {
    * Called before the database is read for a recovery point. Returns the function that removes what the point
    * covers from the backlog, once the point is durable.
    */
-  #beforeReadSnapshot(): (point: RecoveryPoint) => Promise<void> {
+  #beforeReadSnapshot(): () => Promise<void> {
     const commits = this.#commits;
-    return async ({ staleClusters }) => {
+    return async () => {
       const before = this.keys.size;
       this.#saved = commits;
-      for (const [id, { commit, isInHsm }] of this.keys) {
-        const isStale = isInHsm && staleClusters.some(({ account }) => id.startsWith(account));
-        if (commit <= commits && !isStale) this.keys.delete(id);
-      }
+      for (const [id, commit] of this.keys) if (commit <= commits) this.keys.delete(id);
       // Ignore a failure: an outdated file only lists too many keys, and a full data disk must not stop the
       // backup.
       if (before !== this.keys.size) await this.#storeKeys().catch(() => undefined);

@@ -288,11 +288,15 @@ export class RecoveryPointWriter {
       const keysBefore = source.domain.inForce.keys;
       const instant = await source.readSnapshot();
       this.#readSnapshots.add(instant.readSnapshot);
-      const { images, stale } = await source.clusters.take(known, renew, async (image, path) => {
-        const copy = numberedName('clusters', number, image.backupId);
-        if (!(await repository.copy(copy, { path })))
-          throw new BackupError('unavailable', `${path} cannot be read`);
-        return { ...image, copy };
+      const { images, stale } = await source.clusters.take(known, {
+        renew,
+        isOnDemand,
+        async save(image, content) {
+          const copy = numberedName('clusters', number, image.backupId);
+          if (!(await repository.copy(copy, content)))
+            throw new BackupError('unavailable', `the new image of ${image.clusterId} cannot be read`);
+          return { ...image, copy };
+        },
       });
       const isConsistent =
         passwords === source.passwordChanges() || images.every((image) => known.includes(image));

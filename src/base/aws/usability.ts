@@ -36,10 +36,15 @@ export const unusable = (reason: string, advice: string, command?: string): Faul
 export const commandIn = (region: string, command: string, argument: string): string =>
   `lockholm ${command} --region ${quote(region)} ${argument.startsWith('-') ? '-- ' : ''}${quote(argument)}`;
 
+/** Whether an HSM with this code never serves again, unless someone puts back its files. */
+export const isDeadHsm = (code: HsmStateCode | undefined): boolean =>
+  code === 'ZEROIZED' || code === 'HALTED' || code === 'FILES_MISSING';
+
 const hsmCauses: Readonly<Record<HsmStateCode, string>> = {
   LOCKED: 'HSMs locked',
   ZEROIZED: 'HSMs zeroized',
   HALTED: 'HSMs halted',
+  FILES_MISSING: 'HSM files missing',
   STARTING: 'HSMs starting',
   RESTORING: 'HSMs restoring',
   SYNCHRONIZING: 'HSMs synchronizing',
@@ -77,21 +82,14 @@ function hsmFault({ ClusterId = '', Hsms = [] }: Cluster, around: Surroundings):
     const advice = `A restart has locked ${namesOf(locked)}. The command below supplies the unlock code. ${hint}`;
     return unusable(hsmCauses.LOCKED, advice, command);
   }
-  // An HSM that may still have the keys comes before the advice to go back to a backup.
-  const other = Hsms.find(({ StateCode }) => StateCode !== undefined && StateCode !== 'ZEROIZED');
-  if (other?.StateCode) return unusable(hsmCauses[other.StateCode], `${other.HsmId}: ${other.StateMessage}`);
-  const erased = having('ZEROIZED');
-  if (erased.length === 0) return undefined;
-  return unusable(
-    hsmCauses.ZEROIZED,
-    `The keys in these HSMs were erased: ${namesOf(erased)}. Only keys that another HSM or a backup has can be recovered. Delete the erased HSMs, so that you can replace them.`,
-    erased
-      .map(
-        ({ HsmId }) =>
-          `aws cloudhsmv2 delete-hsm --region ${quote(around.region)} --cluster-id ${ClusterId} --hsm-id ${HsmId}`,
-      )
-      .join('\n'),
-  );
+  // An HSM that may still work comes before the advice to go back to a backup.
+  const faulty = Hsms.filter(({ StateCode }) => StateCode !== undefined);
+  const hsm = faulty.find(({ StateCode }) => !isDeadHsm(StateCode)) ?? faulty[0];
+  if (hsm?.StateCode === undefined) return undefined;
+  const command = isDeadHsm(hsm.StateCode)
+    ? commandIn(around.region, 'key-store restore', ClusterId)
+    : undefined;
+  return unusable(hsmCauses[hsm.StateCode], `${hsm.HsmId}: ${hsm.StateMessage}`, command);
 }
 
 export function clusterFault(cluster: Cluster, around: Surroundings): Fault | undefined {
@@ -103,7 +101,7 @@ export function clusterFault(cluster: Cluster, around: Surroundings): Fault | un
   if (Hsms.length === 0)
     return unusable(
       'no HSMs',
-      'The cluster has no HSMs. The command below restores them from the server’s backup. If the server has none, run aws cloudhsmv2 create-hsm, which restores the cluster’s own newest backup. A backup may lack recent keys.',
+      'The cluster has no HSMs. The command below restores them from a backup, and first names any keys that would be lost.',
       commandIn(around.region, 'key-store restore', ClusterId),
     );
   if (Hsms.every((hsm) => hsm.State === 'CREATE_IN_PROGRESS' || hsm.State === 'DELETE_IN_PROGRESS'))
@@ -154,14 +152,24 @@ function connectionFault(store: Store, region: string): Fault | undefined {
   }
 }
 
-export const MISSING_KEY_ADVICE =
-  'That happens after a restore from a backup that is older than the key. Only a backup that has the key can recover it: see docs/kms/custom-key-stores.md.';
+/** Returns the fault of a key that the HSMs of this cluster lack. */
+export const missingKeyFault = (clusterId: string, region: string): Fault =>
+  unusable(
+    'missing from the HSMs',
+    'The HSMs lack this key, for example because they were reverted or restored from an older backup. The command below recovers the key if a backup or a related cluster has it.',
+    commandIn(region, 'key-store restore', clusterId),
+  );
 
-const missingKeysFault = ({ MissingKeys }: Store): Fault | undefined =>
+const missingKeysFault = (
+  { MissingKeys, CloudHsmClusterId = '' }: Store,
+  region: string,
+): Fault | undefined =>
   MissingKeys && {
     kind: 'degraded',
     reason: 'keys missing',
-    advice: `The HSMs lack at least one key, which the list of keys marks. ${MISSING_KEY_ADVICE}`,
+    advice:
+      'The HSMs lack at least one key, which the list of keys marks. The command below recovers such keys if a backup or a related cluster has them.',
+    command: commandIn(region, 'key-store restore', CloudHsmClusterId),
   };
 
 /** Returns the fault of a key store. Without its `cluster`, only the store itself is checked. */
@@ -169,5 +177,5 @@ export function storeFault(store: Store, cluster: Cluster | undefined, region: s
   const ofCluster = cluster && clusterFault(cluster, { region, stores: [store] });
   // A store can connect only once its HSMs work.
   if (ofCluster?.kind === 'unusable') return ofCluster;
-  return connectionFault(store, region) ?? ofCluster ?? missingKeysFault(store);
+  return connectionFault(store, region) ?? ofCluster ?? missingKeysFault(store, region);
 }

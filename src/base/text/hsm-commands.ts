@@ -14,11 +14,9 @@ export const unlockCommand = (addresses: readonly TcpAddress[]): string =>
 export const openStoreCommand = (clusterId: string, region: string): string =>
   `lockholm key-store unlock ${clusterId} --region ${region}`;
 
-/**
- * Returns the command that restores the HSMs after a restore of the server. It needs no saved profile.
- */
+/** Returns the command with which a tenant recovers from every loss of a cluster's HSMs or keys. */
 export const restoreCommand = (clusterId: string, region: string): string =>
-  `lockholm key-store restore ${clusterId} --region ${region} --secrets FOLDER`;
+  `lockholm key-store restore ${clusterId} --region ${region}`;
 
 /**
  * The command that ends the outage of a cluster whose certificate has expired. It needs an administrator's

@@ -7,7 +7,7 @@ import { hash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { lockFile } from '@lockholm/base/files/exclusive-file';
-import { createPrivateFolder, statePath } from '../installation/user-state.ts';
+import { createPrivateFolder, readState, statePath } from '../installation/user-state.ts';
 import { addServerOptions, type ServerOptions } from '../program/program.ts';
 import { Failure } from '../terminal/failure.ts';
 import { optionGroup } from '../terminal/options.ts';
@@ -45,6 +45,10 @@ export async function withTaskLock<T>(
 
 const taskPath = ({ endpoint, region }: ApiClient, subject: string): string =>
   statePath('tasks', hash('sha256', `${endpoint.origin} ${region} ${subject}`));
+
+/** Returns the progress that an interrupted task has recorded, if any. */
+export const readTaskProgress = <T>(api: ApiClient, subject: string): Promise<T | undefined> =>
+  readState<T>(`${taskPath(api, subject)}.json`);
 
 /** Deletes the progress file of an interrupted task, so that a later run does not continue it. */
 export const abandonTask = (api: ApiClient, subject: string): Promise<void> =>

@@ -44,8 +44,7 @@ const byState: Partial<Record<HsmState, string>> = {
   restoring: 'Its backup is being restored: try again in a moment.',
   locked: 'Give it the unlock code: lockholm hsm unlock',
   behind: 'It is catching up with the other HSMs: try again in a moment.',
-  zeroized:
-    'It has been erased. Before you create another, delete it: aws cloudhsmv2 delete-hsm --cluster-id CLUSTER_ID --hsm-id HSM_ID',
+  zeroized: 'It has been erased. If you still need its keys: lockholm key-store restore CLUSTER_ID',
 };
 
 /** Advice for specific error details. It takes precedence over the advice for the error's code. */
@@ -85,16 +84,17 @@ export function adviseOnError(
   error: unknown,
   where: string,
   standing?: HsmCondition,
-  peer?: { readonly clusterId: string; readonly hsmId: string },
+  peer?: { readonly clusterId: string },
 ): unknown {
   if (!(error instanceof HsmError)) return error;
   const { state, reason = '' } = standing ?? {};
   const advice = state === undefined ? nextStep(error) : (byState[state] ?? nextStep(error));
-  const next = advice
-    ?.replace('CLUSTER_ID', (name) => quoteForShell(peer?.clusterId || name))
-    .replace('HSM_ID', (name) => quoteForShell(peer?.hsmId || name));
+  const next = advice?.replace('CLUSTER_ID', (name) => quoteForShell(peer?.clusterId || name));
   const why = reason === '' ? error.message : `${error.message}: ${reason}`;
-  const message = `${where}: ${why.replace(`${where}: `, '').replace(/[.]?$/, '.')}`;
+  const cause = `${where}: ${why.replace(`${where}: `, '')}`;
+  // The reason of a halted HSM ends with a command, which a period would spoil.
+  if (state === 'halted' && reason !== '') return new Failure(cause, undefined, error);
+  const message = cause.replace(/[.]?$/, '.');
   return new Failure(next === undefined ? message : `${message} ${next}`, undefined, error);
 }
 

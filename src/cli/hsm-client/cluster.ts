@@ -10,6 +10,7 @@ import { splitList } from '@lockholm/base/text/comma-list';
 import { userRoles } from '@lockholm/keys/hsm/protocol/values';
 import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
 import type { ApiClient } from '../client/api-client.ts';
+import { commandLine } from '../client/command-line.ts';
 import { allPages, poll, showStep, type TaskOptions } from '../client/task.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
 import { quoteForShell } from '../terminal/output.ts';
@@ -100,7 +101,9 @@ export async function selectHsms(
 ): Promise<Selection> {
   const { Hsms = [] } = await describeCluster(api, clusterId);
   if (Hsms.length === 0)
-    throw new Failure(`The cluster ${clusterId} has no HSM. See "Backups" in docs/kms/cloudhsm-clusters.md.`);
+    throw new Failure(
+      `The cluster ${clusterId} has no HSM. To restore it: ${commandLine(api.target, 'key-store', 'restore', clusterId)}`,
+    );
   const hsm = Hsms.map(({ EniIp = '' }) => ({
     ...parseAddress(EniIp),
     ...(host?.includes(',') === false && { host }),

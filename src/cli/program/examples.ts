@@ -183,7 +183,7 @@ hsm certificate renew --signed-cert renewed.crt
 hsm backup
 hsm mark-lost hsm-abcdefg2345
 hsm mode manual
-hsm tamper-answer auto
+hsm tamper-answer zeroize-always
 hsm quorum 2
 # List the requests, and then approve one.
 hsm approve --user bob

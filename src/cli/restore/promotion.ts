@@ -63,7 +63,8 @@ export function describeLockedKeyStores({
   return [
     'The owner of each key store opens its HSMs on this machine, and adds its --profile:',
     ...waiting.map(
-      ({ ClusterId, AccountId, Region }) => `  ${restoreCommand(ClusterId, Region)}  # account ${AccountId}`,
+      ({ ClusterId, AccountId, Region }) =>
+        `  ${restoreCommand(ClusterId, Region)} --secrets FOLDER  # account ${AccountId}`,
     ),
   ];
 }

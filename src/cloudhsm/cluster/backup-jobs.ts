@@ -8,11 +8,14 @@ import { DAY_MS } from '@lockholm/base/clock';
 import { assertDefined } from '@lockholm/base/ids';
 import { MIB } from '@lockholm/base/lru-cache';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
+import { ignoreDamage } from '@lockholm/platform/database/damage';
 import { joinChanges } from '@lockholm/platform/database/table';
 import {
   type BackupRecord,
   type BackupSource,
   chargedBytesOf,
+  describeMade,
   hsmBackupTable,
   putBackup,
   remoteCopiesOf,
@@ -23,7 +26,10 @@ import { type ClusterRecord, locationOf, putCluster } from '../cluster.ts';
 import type { ClusterEvent, ClusterEventName } from '../events.ts';
 import { backupArn, clusterArn } from '../ids.ts';
 import { changesOf } from '../images/changes.ts';
+import { findMissing, mayHaveAny } from '../key-lists/compare.ts';
+import type { ListOwner } from '../key-lists/stored-lists.ts';
 import type { BackupTimer, ClusterTimer } from '../timers.ts';
+import { compareHsms, findKeySource } from './missing-keys.ts';
 import { createBackupWithJob } from './new-backup.ts';
 import { eventOf } from './progress.ts';
 import { limitOf } from './run-request.ts';
@@ -52,10 +58,18 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
   }
   const { backupId } = timer;
   // Count the HSMs' changes to users and keys first, so that the backup includes all that were counted.
-  const changes = await changesOf(cluster.hsms, parts);
+  const changes = await changesOf(cluster.hsms, parts.host);
   const hsmIds = [...sources.values()];
+  // A host's backup folder has one file for each cluster, which may be the last copy of a key.
+  const keepsFolder = cluster.elsewhere !== undefined && (await mayLackRecoverableKeys(cluster, parts));
   const results = await Promise.allSettled(
-    hsmIds.map((hsmId) => parts.host.call('backup', { hsmId, backupId })),
+    hsmIds.map(async (hsmId) =>
+      describeMade(
+        parts.host.listsKeys(hsmId)
+          ? await parts.host.call('backupWithKeys', { hsmId, backupId, keepsFolder })
+          : await parts.host.call('backup', { hsmId, backupId }),
+      ),
+    ),
   );
   const files = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []));
   // The row describes the file of `leaving`, or else the first file that was written.
@@ -67,16 +81,31 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
     throw new HsmError('state', `no HSM of cluster ${cluster.id} is active, so none can be backed up`);
   if (result.status === 'rejected') throw result.reason;
   const content = {
-    size: result.value.size,
-    sha256: Buffer.from(result.value.sha256).toString('hex'),
-    keys: Math.max(...files.map(({ keys }) => keys)),
-    hostOpens: files.some(({ hostOpens }) => hostOpens),
+    size: result.value.content.size,
+    sha256: result.value.content.sha256,
+    keys: Math.max(...files.map((file) => file.content.keys)),
+    hostOpens: files.some((file) => file.content.hostOpens),
   };
-  const recorded = { ...content, changes, completed: parts.clock.now() };
+  const list = commonKeys(files.map((file) => file.list));
+  const completed = parts.clock.now();
+  if (list !== undefined) await parts.lists.add(stored.value, list, 'backup', completed);
+  const recorded = { ...content, ...(list && { keyList: list.id }), changes, completed };
   await parts.events.commit(putBackup(stored, { state: 'READY', content: recorded }), {
     ...backupEvent(stored.value, 'CreateBackup'),
     additionalEventData: { backupId, hsmId: hsmIds[index] ?? '', ...content, files: files.length },
   });
+}
+
+/** Whether the HSMs lack a recoverable key, or have not shown that they do not. */
+async function mayLackRecoverableKeys(cluster: ClusterRecord, parts: CloudHsm): Promise<boolean> {
+  const { list, missing } = await compareHsms(cluster, parts);
+  return list === undefined || (await findKeySource(cluster, missing, parts)) !== undefined;
+}
+
+/** Returns the keys that all files of a backup have, because a restore may use any of them. */
+function commonKeys(lists: readonly (KeyList | undefined)[]): KeyList | undefined {
+  if (!lists.every((list) => list !== undefined)) return undefined;
+  return KeyList.of(lists.map(({ handles }) => handles).reduce((common, each) => common.intersection(each)));
 }
 
 /**
@@ -135,6 +164,7 @@ export async function destroyBackup(timer: BackupTimer, now: number, parts: Clou
   const stored = await parts.backups.get(timer, timer.backupId);
   if (stored?.value.state !== 'PENDING_DELETION' || (stored.value.deletion ?? now + 1) > now) return;
   await beginErasure(stored, now, parts);
+  await removeUnusedLists(stored.value, now, parts);
 }
 
 /**
@@ -188,11 +218,14 @@ async function eraseRemoteCopies(backup: BackupRecord, { host }: CloudHsm): Prom
 
 /**
  * Schedules today's backup, the expiry of old ones, and tomorrow's run. Skips the backup if no HSM is active.
+ * The runs of a deleted cluster continue until none of its backups can expire.
  */
 export async function backUpDaily(timer: ClusterTimer, due: number, parts: CloudHsm): Promise<void> {
   const stored = await parts.clusters.get(timer, timer.clusterId);
-  if (stored?.value.state !== 'ACTIVE' || stored.value.nextBackup !== due) return;
+  if (stored?.value.nextBackup !== due) return;
   const { value } = stored;
+  if (value.state !== 'ACTIVE' && expirable(await parts.backups.ofCluster(value, value.id)).length === 0)
+    return;
   const now = parts.clock.now();
   const next = Math.max(due, now) + DAY_MS;
   const serving = value.hsms.some(({ id }) => parts.host.state(id) === 'active');
@@ -225,14 +258,47 @@ async function hasSpaceForBackup(cluster: ClusterRecord, now: number, parts: Clo
  */
 const EXPIRY_TURN_MS = 60_000;
 
-/** Deletes backups older than the cluster's retention. The newest one is always kept. */
+/** Returns the backups that expire when they are old enough. The newest one is always kept. */
+const expirable = (newestFirst: readonly StoredBackup[]): readonly StoredBackup[] =>
+  newestFirst
+    .filter(({ value }) => value.state === 'READY')
+    .slice(1)
+    .filter(({ value }) => !value.neverExpires);
+
+/**
+ * Returns the backups that are older than the cluster's retention, and cannot be the last copy of a KMS key.
+ * None expires while the cluster has no HSMs, or while they lack a recoverable key. If the HSMs are not
+ * checked, a backup stays while it may have a key that the newest backup lacks.
+ */
+async function findExpired(
+  cluster: ClusterRecord,
+  backups: readonly StoredBackup[],
+  now: number,
+  parts: CloudHsm,
+): Promise<readonly StoredBackup[]> {
+  const oldest = now - cluster.retentionDays * DAY_MS;
+  const old = expirable(backups).filter(({ value }) => value.created < oldest);
+  if (old.length === 0 || cluster.state !== 'ACTIVE') return old;
+  if (cluster.hsms.length === 0) return [];
+  const { needed, list, missing } = await compareHsms(cluster, parts);
+  if (list !== undefined) return (await findKeySource(cluster, missing, parts)) === undefined ? old : [];
+  const listOf = ({ value }: StoredBackup) => parts.lists.read(value, value.content);
+  const newest = assertDefined(
+    backups.find(({ value }) => value.state === 'READY'),
+    'backup',
+  );
+  const lacked = findMissing(needed, await listOf(newest)) ?? [];
+  const expired: StoredBackup[] = [];
+  for (const backup of old) if (!mayHaveAny(lacked, await listOf(backup))) expired.push(backup);
+  return expired;
+}
+
+/** Deletes the backups that have expired. */
 export async function expireBackups(timer: ClusterTimer, now: number, parts: CloudHsm): Promise<void> {
   const cluster = await parts.clusters.get(timer, timer.clusterId);
   if (cluster === undefined) return;
-  const oldest = now - cluster.value.retentionDays * DAY_MS;
   const backups = await parts.backups.ofCluster(timer, timer.clusterId);
-  const ready = backups.filter(({ value }) => value.state === 'READY');
-  const expired = ready.slice(1).filter(({ value }) => !value.neverExpires && value.created < oldest);
+  const expired = await findExpired(cluster.value, backups, now, parts);
   const interrupted = backups.filter(({ value }) => value.isErasing && value.state !== 'DELETED');
   const deadline = performance.now() + EXPIRY_TURN_MS;
   for (const stored of [...interrupted, ...expired]) {
@@ -240,6 +306,21 @@ export async function expireBackups(timer: ClusterTimer, now: number, parts: Clo
     await beginErasure(stored, now, parts);
   }
   await removeOldRecords(withoutEvidence(backups), now, parts);
+  await removeUnusedLists(timer, now, parts);
+}
+
+/** Removes the cluster's key lists that no backup uses, in any Region. A damaged row may use any list. */
+async function removeUnusedLists(owner: ListOwner, now: number, parts: CloudHsm): Promise<void> {
+  const findUsed = async () => {
+    const image = parts.images.newestOf(owner.clusterId);
+    const used = image ? [image.content] : [];
+    for await (const { value } of parts.backups.everywhere(owner.account))
+      if (value.clusterId === owner.clusterId && value.state !== 'DELETED' && value.content)
+        used.push(value.content);
+    return used;
+  };
+  const used = await findUsed().catch(ignoreDamage);
+  if (used !== undefined && !parts.images.isUnread) await parts.lists.removeUnused(owner, used, now);
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Returns the command that `lockholm status` suggests to unlock, approve, renew or delete an HSM, if any. */
+/** Returns the command that `lockholm status` suggests to unlock, approve or renew an HSM, if any. */
 import { addressText } from '@lockholm/base/net/address';
 import { RENEW_COMMAND, unlockCommand } from '@lockholm/base/text/hsm-commands';
 import type { CloudHsm } from '../cloudhsm.ts';
@@ -24,8 +24,6 @@ export function hsmCommand(cluster: ClusterRecord, hsm: HsmRecord, parts: CloudH
     }
     case 'active':
       return hasExpired(cluster) ? `${RENEW_COMMAND} --hsm ${addressText(address)}` : undefined;
-    case 'zeroized':
-      return `aws cloudhsmv2 delete-hsm --cluster-id ${cluster.id} --hsm-id ${hsm.id} --region ${cluster.region}`;
     default:
       return undefined;
   }

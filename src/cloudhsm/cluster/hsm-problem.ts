@@ -1,6 +1,8 @@
 /** Diagnoses why an HSM cannot be used, and returns the API's StateCode and a StateMessage with advice. */
 import type { HsmStateCode } from '@lockholm/base/aws/shapes/cloudhsmv2';
-import { RENEW_COMMAND, UNLOCK_COMMAND } from '@lockholm/base/text/hsm-commands';
+import { isDeadHsm } from '@lockholm/base/aws/usability';
+import { RENEW_COMMAND, restoreCommand, UNLOCK_COMMAND } from '@lockholm/base/text/hsm-commands';
+import { lostFilesPhrases } from '@lockholm/keys/hsm/host';
 import type { HsmState } from '@lockholm/keys/hsm/protocol/values';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
@@ -10,8 +12,16 @@ import { expiryOfCluster, hasExpired } from './certificates.ts';
 
 /** The maximum length of a StateMessage, in characters. */
 const MAX_LENGTH = 300;
+/** The longest cause that leaves room for the advice after it. */
+const MAX_CAUSE = 160;
 
-type ProblemInState = (hsm: HsmRecord, reason: string, address: string) => HsmProblem | undefined;
+/** `restore` is the command that replaces the HSM. */
+type ProblemInState = (
+  hsm: HsmRecord,
+  reason: string,
+  address: string,
+  restore: string,
+) => HsmProblem | undefined;
 const nothing: ProblemInState = () => undefined;
 
 const problemsByState: Readonly<Record<HsmState, ProblemInState>> = {
@@ -21,8 +31,7 @@ const problemsByState: Readonly<Record<HsmState, ProblemInState>> = {
   joining: ({ id }, _reason, address) =>
     problem(
       'JOINING',
-      'Waiting for an administrator. If no other HSM is left, delete it and create another one, which is restored ' +
-        `from the newest backup. To approve it: lockholm hsm member approve ${id} --joining ${address}`,
+      `Waiting for an administrator to approve it: lockholm hsm member approve ${id} --joining ${address}`,
     ),
   restoring: () => problem('RESTORING', 'The backup is being restored.'),
   locked: (_hsm, _reason, address) =>
@@ -31,8 +40,17 @@ const problemsByState: Readonly<Record<HsmState, ProblemInState>> = {
       `Locked: its keys are encrypted until it gets the unlock code: ${UNLOCK_COMMAND} --hsm ${address}`,
     ),
   behind: () => problem('SYNCHRONIZING', 'Receiving the latest changes from the other HSMs of the cluster.'),
-  halted: (_hsm, reason) => problem('HALTED', `Halted: ${reason}`),
-  zeroized: () => problem('ZEROIZED', 'Zeroized: its keys are erased. Delete it and create another HSM.'),
+  halted(_hsm, reason, _address, restore) {
+    const [cause = '', advice] = reason.split(lostFilesPhrases.damaged);
+    // An HSM also halts with intact files, for example while its disk is full.
+    if (advice === undefined) return problem('PROCESS_FAILED', `Halted: ${reason}`);
+    return problem(
+      'HALTED',
+      `Halted: ${cause.slice(0, MAX_CAUSE)} Put back its files as they were, or run: ${restore}`,
+    );
+  },
+  zeroized: (_hsm, _reason, _address, restore) =>
+    problem('ZEROIZED', `Zeroized: its keys are erased. If you still need the keys, run: ${restore}`),
 };
 
 export interface HsmProblem {
@@ -46,6 +64,9 @@ export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHost
   const misplaced = machineProblem(cluster, hsm, host);
   if (misplaced !== undefined) return problem('MACHINE_UNAVAILABLE', misplaced);
   const status = host.status(hsm.id);
+  const restore = restoreCommand(cluster.id, cluster.region);
+  if (status?.problem.includes(lostFilesPhrases.missing))
+    return problem('FILES_MISSING', `Its files are missing. Put them back, or run: ${restore}`);
   if (status !== undefined && status.problem !== '') return problem('PROCESS_FAILED', status.problem);
   if (status?.deviceProblem) return problem('DEVICE_UNAVAILABLE', status.deviceProblem);
   const state = host.state(hsm.id);
@@ -68,8 +89,12 @@ export function hsmProblem(cluster: ClusterRecord, hsm: HsmRecord, host: HsmHost
   // An HSM that is restored from a backup has no certificate until it is unlocked, so the user must identify
   // it with `--identity`.
   const proof = state === 'locked' && status.certificate === '' ? `${address} --identity` : address;
-  return problemsByState[state](hsm, status.reason, proof);
+  return problemsByState[state](hsm, status.reason, proof, restore);
 }
+
+/** Whether the HSM can never serve its keys again, unless someone puts back its files. */
+export const isDead = (cluster: ClusterRecord, hsm: HsmRecord, host: HsmHosts): boolean =>
+  isDeadHsm(hsmProblem(cluster, hsm, host)?.code);
 
 /** Fits the text into StateMessage, whose pattern in the service model (`.*`) allows only one line. */
 const problem = (code: HsmStateCode, text: string): HsmProblem => ({

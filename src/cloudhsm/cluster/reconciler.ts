@@ -13,7 +13,7 @@ import { isConflict } from '@lockholm/platform/database/conflict';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { remoteCopiesOf } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
-import { clusterTable, type HsmRecord, locationOf, type StoredCluster } from '../cluster.ts';
+import { clusterTable, type HsmRecord, hasHadHsms, locationOf, type StoredCluster } from '../cluster.ts';
 import { isTenantMachine } from '../machines/machine.ts';
 import { machineProblem } from '../rules/machine.ts';
 import { AuditHeads } from './audit-heads.ts';
@@ -163,7 +163,7 @@ export class Reconciler {
       return this.#term?.run(() => this.#recordNewExports(task.slice(EXPORTS.length)));
     if (!task.startsWith(ALL_CLUSTERS)) return this.#pass(task);
     for await (const { id, value } of this.#parts.clusters.everywhere(task.slice(ALL_CLUSTERS.length)))
-      if (value.hsms.length > 0 || value.elsewhere !== undefined) this.reconcile(id);
+      if (hasHadHsms(value)) this.reconcile(id);
   }
 
   /**

@@ -21,16 +21,16 @@ export interface RestorePlan {
    * backups.
    */
   readonly images: readonly ClusterImage[];
-  /** The newest backup or image whose file exists. */
+  /** The backup or image to restore. */
   readonly newest?: Pick<BackupRecord, 'id' | 'created'>;
 }
 
 const planTable = settingTable.as<RestorePlan>();
 const planId = (clusterRow: string): string => `restore-hsms/${clusterRow}`;
 
-/** Whether the cluster is active and has HSMs on the server's own machine. */
-export const hasLocalHsms = ({ state, hsms, elsewhere }: ClusterRecord): boolean =>
-  state === 'ACTIVE' && hsms.length > 0 && elsewhere === undefined;
+/** Whether the cluster is active, and is not on another machine. It may have no HSMs. */
+export const isLocal = ({ state, elsewhere }: ClusterRecord): boolean =>
+  state === 'ACTIVE' && elsewhere === undefined;
 
 export const findPlan = ({ rows }: CloudHsm, clusterRow: string) => rows.get(planTable, planId(clusterRow));
 
@@ -50,7 +50,7 @@ export function carryOutPlan(
   parts: CloudHsm,
 ): RowsChange {
   const { value } = cluster;
-  if (!hasLocalHsms(value)) return {};
+  if (!isLocal(value)) return {};
   const added = images.map(({ backupId, created, content }) => ({
     ...newBackup(value, backupId, created),
     state: 'READY' as const,
@@ -58,6 +58,6 @@ export function carryOutPlan(
   }));
   return joinChanges(
     added.map((each) => hsmBackupTable.insert(backupRowId(each, each.id), each)),
-    newest ? restoreHsms(cluster, newest, parts) : {},
+    newest && value.hsms.length > 0 ? restoreHsms(cluster, newest, parts) : {},
   );
 }

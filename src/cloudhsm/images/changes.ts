@@ -1,23 +1,35 @@
-import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+/**
+ * Reads and compares the HSMs' counts of their changes to users and keys. A count only shows that a new backup
+ * is due. It is no evidence that a backup has a key.
+ */
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
+import type { BackupContent } from '../backup.ts';
 import type { HsmRecord } from '../cluster.ts';
 
-/**
- * Returns how many changes each HSM has made to its users and keys, by HSM id. For an inactive HSM, the
- * host's last report is used. If `isStrict`, the function rejects rather than return a count that may be too
- * low.
- */
-export async function changesOf(
-  hsms: readonly HsmRecord[],
-  { host }: { readonly host: HsmHosts },
-  isStrict = false,
-): Promise<Readonly<Record<string, number>>> {
-  const counted = hsms.map(async ({ id, state }) => {
-    const asked = host.state(id) === 'active' ? host.call('describe', { hsmId: id }) : undefined;
-    const status = (await (isStrict ? asked : asked?.catch(() => undefined))) ?? host.status(id);
-    if (isStrict && status === undefined && state === 'ACTIVE')
-      throw new HsmError('unavailable', `the host has not reported on ${id}`);
-    return [id, status?.changes ?? 0] as const;
+/** The number of changes that each HSM has made, by HSM id. An HSM whose count is not known is absent. */
+export type ChangeCounts = Readonly<Record<string, number>>;
+
+/** Returns the counts that the hosts have last reported. */
+export const reportedChanges = (hsms: readonly HsmRecord[], host: HsmHosts): ChangeCounts =>
+  Object.fromEntries(
+    hsms.flatMap(({ id }) => host.status(id) ?? []).map((each) => [each.hsmId, each.changes]),
+  );
+
+/** Like `reportedChanges`, but first has each active HSM report to all nodes. */
+export async function changesOf(hsms: readonly HsmRecord[], host: HsmHosts): Promise<ChangeCounts> {
+  const active = hsms.filter(({ id }) => host.state(id) === 'active');
+  const answers = await Promise.allSettled(active.map(({ id }) => host.call('describe', { hsmId: id })));
+  const fresh = active.flatMap(({ id }, index) => {
+    const answer = answers[index];
+    return answer?.status === 'fulfilled' ? [[id, answer.value.changes] as const] : [];
   });
-  return Object.fromEntries(await Promise.all(counted));
+  return { ...reportedChanges(hsms, host), ...Object.fromEntries(fresh) };
 }
+
+/** Whether the counts are those of a backup. A lower count differs too, because the HSM was reverted. */
+export const hasSameChanges = ({ changes }: BackupContent, counts: ChangeCounts): boolean =>
+  Object.entries(counts).every(([id, made]) => made === (changes[id] ?? 0));
+
+/** Whether an HSM reports fewer changes than it did for a backup. */
+export const wentBack = ({ changes }: BackupContent, counts: ChangeCounts): boolean =>
+  Object.entries(counts).some(([id, made]) => made < (changes[id] ?? 0));

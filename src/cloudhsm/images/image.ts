@@ -1,5 +1,5 @@
 /**
- * Types for cluster images. An image is a snapshot of an HSM cluster that is stored in the server's backup
+ * Types for cluster images. An image is the backup of an HSM cluster that is stored in the server's backup
  * repository. Unlike a CloudHSM backup, it has no database row until a restore uses it.
  */
 import type { BackupTargetKind } from '@lockholm/keys/hsm-host/backup-target';
@@ -11,6 +11,11 @@ export interface ClusterImage {
   /** Milliseconds since the epoch. */
   readonly created: number;
   readonly content: BackupContent;
+  /**
+   * Set if the image of a local cluster stays although no HSM can renew it. It may then have keys that were
+   * erased long before the recovery point, which the custody report must count.
+   */
+  readonly isKept?: true;
   /**
    * Set if the HSMs are on another machine. `target` is how that machine is set up to send images. If it
    * encrypts them under its owner's recovery key, `recipient` is the public half of that key
@@ -33,16 +38,10 @@ export interface ImageWithBytes {
   readonly bytes: Buffer;
 }
 
-/** Whether the image is up to date. `changes` has the number of changes to users and keys, by HSM id. */
-export const includesChanges = (
-  { content }: ClusterImage,
-  changes: Readonly<Record<string, number>>,
-): boolean => Object.entries(changes).every(([id, made]) => made <= (content.changes[id] ?? 0));
-
 /** The view of the server's backup repository that every node has. */
 export interface ImageRepository {
-  /** The images in the newest recovery point. */
-  readonly images: readonly StoredImage[];
+  /** The images in the newest recovery point. Undefined until that point has been read. */
+  readonly images: readonly StoredImage[] | undefined;
   /** Whether new keys are refused while they cannot be backed up. */
   readonly refusesInOutage: boolean;
   readonly isFailing: boolean;
@@ -54,6 +53,8 @@ export interface ImageRepository {
    * turn, and a caller with too many pending reads gets ThrottlingException.
    */
   read(party: string, copy: string, at: number, size: number): Promise<Buffer | undefined>;
+  /** Returns whether the repository accepts writes now. */
+  probe(): Promise<boolean>;
   /** Starts a recovery point soon, if this node writes the repository. */
   wake(): void;
 }

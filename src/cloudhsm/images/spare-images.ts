@@ -1,12 +1,12 @@
 /**
- * Keeps a spare copy of each remote cluster's newest image (encrypted snapshot) in the server's data folder
+ * Keeps a spare copy of each cluster's newest image (encrypted backup) in the server's data folder
  * (docs/internals/formats/hsm-image.md).
  *
  * The backup repository can lack a current image: a new repository starts empty, a reused one is out of date,
- * and copies in a bucket cannot be read after the seal is rotated. If the cluster's machine is lost or locked
- * at that time, it cannot resend the image, so the next recovery point uses the spare. An image that is not
- * encrypted under a recovery key (a key that the machine's owner keeps) gets no spare, because the code that
- * unlocks the HSMs and a copy of the server's disk would then be enough to read it.
+ * and copies in a bucket cannot be read after the seal is rotated. If the cluster's HSMs are lost or locked
+ * at that time, they cannot make another image, so the next recovery point uses the spare. An image from
+ * another machine gets a spare only if it is encrypted under a recovery key (a key that the machine's owner
+ * keeps). Otherwise the unlock code and a copy of the server's disk would be enough to read it.
  */
 import { hash } from 'node:crypto';
 import { mkdir, readFile, rm } from 'node:fs/promises';
@@ -24,7 +24,7 @@ const MAGIC = 'lockholm-hsm-spare-image-v1 ';
  */
 const RETRY_MS = 60_000;
 
-const needsSpare = ({ remote }: ClusterImage): boolean => remote !== undefined && remote.target !== 'server';
+const needsSpare = ({ remote }: ClusterImage): boolean => remote?.target !== 'server';
 
 /** Reads, replaces and removes the spare images, one file per cluster. */
 export class SpareImages {

@@ -28,14 +28,12 @@ import {
   type TenantMachine,
   tenantMachineTable,
 } from '../machines/machine.ts';
-import type { ClusterBackups } from '../operator/cluster-backups.ts';
 
 export interface MachineParts {
   readonly rows: Rows;
   readonly engine: Engine;
   readonly cloudHsm: CloudHsm & {
     readonly machines: MachineConnections;
-    readonly clusterBackups: ClusterBackups;
   };
 }
 

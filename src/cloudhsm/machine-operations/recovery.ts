@@ -4,38 +4,36 @@
  */
 
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
-import { ServiceError } from '@lockholm/base/errors';
-import { FormatVersionError, headerOfBackup } from '@lockholm/keys/hsm/host';
-import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
-import { BACKUP_PART_SIZE } from '@lockholm/keys/hsm-host/backup-files';
-import type { Location } from '@lockholm/keys/hsm-host/hosts';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { operationsOf, type Resolver } from '@lockholm/platform/service/operation';
 import { existing, noResource } from '@lockholm/platform/service/resolvers';
-import { backupRowId, hsmBackupTable, newBackup } from '../backup.ts';
-import { requireBackup, requireReady } from '../backups.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
+import { listBackups } from '../cluster/hsm-backups.ts';
 import { markHsmsLost } from '../cluster/mark-lost.ts';
-import { type ClusterRecord, type HsmRecord, putCluster, type StoredCluster } from '../cluster.ts';
+import { isSentByServer, requireRecipient } from '../cluster/provide-backup.ts';
+import {
+  type ClusterRecord,
+  type HsmRecord,
+  hasHadHsms,
+  putCluster,
+  type StoredCluster,
+} from '../cluster.ts';
 import { requireCluster } from '../clusters.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
-import type { StoredImage } from '../images/image.ts';
 import { isTenantMachine } from '../machines/machine.ts';
 import { addHsm } from '../operations/create-hsm.ts';
 import { clusterResource } from '../resources.ts';
-import { machineProblem, requireBackupAt } from '../rules/machine.ts';
+import { machineProblem, placeHsm } from '../rules/machine.ts';
 import type { MachineParts } from './manage.ts';
 
 const operation = operationsOf<typeof model, MachineParts>();
-/** The most bytes of an image that one GetHsmImage call returns. */
-const PAGE = 4 * 1024 * 1024;
 
 /**
  * Resolves the cluster, and also requires the CloudHSM action `alsoNeeds`. These operations have the same
  * effect as that action, so a policy that denies it must stop them too.
  */
-const onCluster =
+export const onCluster =
   (alsoNeeds: string): Resolver<{ readonly ClusterId: string }, StoredCluster, MachineParts> =>
   async (...given) => {
     const { resolved, targets } = await existing(clusterResource, 'ClusterId')(...given);
@@ -108,144 +106,32 @@ export const describeKeyBackup = operation('DescribeKeyBackup', {
 });
 
 /**
- * Returns a page of the cluster's newest image.
- *
- * An image and the code that unlocks the HSMs together reveal even non-extractable keys, which a tenant
- * cannot otherwise get from HSMs on the operator's machines. So the whole image is returned only if it is
- * encrypted under a recovery key, which is kept by the owner of the HSMs' machine, who already had their
- * files. For any other image, the caller gets only the header, which is not secret: an HSM that restores the
- * image shows it to anyone.
- */
-export const getHsmImage = operation('GetHsmImage', {
-  on: onCluster('cloudhsm:DescribeBackups'),
-  accepts: 'all',
-  readOnly: true,
-  audit: ['ClusterId', 'Offset'],
-  async run({ Offset: offset = 0 }, _call, { value: cluster }, { cloudHsm: { images, clusterBackups } }) {
-    const image = images.newestOf(cluster.id);
-    const KeyIds = offset === 0 ? await clusterBackups.keysSince(cluster, undefined) : [];
-    if (image === undefined) {
-      const Problem = images.whyNotBackedUp(cluster) ?? 'No image of it has been made yet.';
-      return { KeyIds, NewerKeyIds: KeyIds, Problem };
-    }
-    const { target = 'server', recipient } = image.remote ?? {};
-    const part = await readImage(
-      cluster.account,
-      image,
-      target === 'recovery-key' ? offset : 0,
-      PAGE,
-      images,
-    );
-    const hasMore = target === 'recovery-key' && offset + PAGE < image.content.size;
-    return {
-      KeyIds,
-      NewerKeyIds: offset === 0 ? await clusterBackups.keysMissingFrom(cluster, image) : [],
-      Image: {
-        BackupId: image.backupId,
-        Created: image.created,
-        Target: target,
-        ...(recipient && { Recipient: recipient }),
-        Part: target === 'server' ? headerOf(part) : part,
-        ...(hasMore && { NextOffset: offset + PAGE }),
-      },
-    };
-  },
-});
-
-function headerOf(start: Buffer): Buffer {
-  try {
-    const header = headerOfBackup(start);
-    if (header !== undefined) return header;
-  } catch (error) {
-    if (error instanceof FormatVersionError)
-      throw invalidRequest(`The image cannot be used: ${error.message}.`);
-    throw error;
-  }
-  throw invalidRequest('The image is not a backup of an HSM.');
-}
-
-async function readImage(
-  account: string,
-  image: StoredImage,
-  at: number,
-  size: number,
-  images: CloudHsm['images'],
-) {
-  const part = await images.read(account, image, at, size);
-  if (part !== undefined) return part;
-  throw new ServiceError(
-    'ConflictException',
-    `The image ${image.backupId} cannot be read from the server's backup. Ask its operator to run lockholm backup verify.`,
-  );
-}
-
-/**
- * Like CreateHsm for a cluster without HSMs, but the caller chooses the backup, which may be the newest
- * image.
+ * Like CreateHsm for a cluster without HSMs, but the caller chooses the backup. A dry run checks that the zone
+ * has a machine that may get the backup, so that the caller learns of a refusal before it erases any HSM.
  */
 export const restoreHsm = operation('RestoreHsm', {
   on: onCluster('cloudhsm:CreateHsm'),
   accepts: 'all',
   readOnly: false,
-  audit: ['ClusterId', 'AvailabilityZone', 'BackupId'],
-  async run({ AvailabilityZone, BackupId: id }, call, stored, { cloudHsm: parts }) {
+  audit: ['ClusterId', 'AvailabilityZone', 'BackupId', 'DryRun'],
+  async run({ AvailabilityZone, BackupId, DryRun }, call, stored, { cloudHsm: parts }) {
     const { value: cluster } = stored;
-    if (cluster.state !== 'ACTIVE' || cluster.hsms.length > 0)
+    if (cluster.state !== 'ACTIVE' || (cluster.hsms.length > 0 && !DryRun))
       throw invalidRequest(
         `The cluster ${cluster.id} has HSMs or was never activated, so it is not restored.`,
       );
-    const image = parts.images.newestOf(cluster.id);
-    const row = await parts.backups.get(cluster, id);
-    const provide = async (location: Location, placed: ClusterRecord): Promise<RowsChange> => {
-      if (image?.backupId === id && image.remote?.target === 'server')
-        await sendImage(image, location, parts);
-      if (image?.backupId === id && row === undefined) return adoptImage(image, location, placed, parts);
-      if (requireReady(requireBackup(row, id)).clusterId !== cluster.id)
-        throw invalidRequest(`The backup ${id} is of another cluster.`);
-      return requireBackupAt(location, placed, id, parts);
-    };
-    const { HsmId = '' } = await addHsm({ AvailabilityZone }, call, stored, parts, { id, provide });
+    const backup = (await listBackups(cluster, parts)).find(({ id }) => id === BackupId);
+    if (backup === undefined) throw noSuchBackup(cluster, BackupId);
+    if (DryRun) {
+      const { machine } = await placeHsm(cluster, AvailabilityZone, !hasHadHsms(cluster), parts, call.time);
+      if (backup.image !== undefined && isSentByServer(backup.image))
+        requireRecipient(backup.image, { account: cluster.account, machine }, parts);
+      return {};
+    }
+    const { HsmId = '' } = await addHsm({ AvailabilityZone }, call, stored, parts, backup);
     return { HsmId };
   },
 });
 
-/** Returns the change that makes the image a backup of the cluster, with its file on the machine. */
-async function adoptImage(
-  { backupId, created, content }: StoredImage,
-  location: Location,
-  cluster: ClusterRecord,
-  { host }: CloudHsm,
-): Promise<RowsChange> {
-  const { machine } = location;
-  const found = await host.callAt(location, 'hasBackup', { backupId }).catch(explainRefusal);
-  if (machine === undefined || !found.exists)
-    throw invalidRequest(
-      'The machine of this zone does not have the image. Set it up with lockholm init --restore.',
-    );
-  const backup = { ...newBackup(cluster, backupId, created), state: 'READY', content } as const;
-  return hsmBackupTable.insert(backupRowId(backup, backupId), { ...backup, machines: [machine] });
-}
-
-async function sendImage(image: StoredImage, location: Location, { host, images }: CloudHsm): Promise<void> {
-  // With the unlock code, the image reveals non-extractable keys. So a tenant's machine must not receive an
-  // image from the operator's machines, even if it claims to be set up with `--backup-to-server`.
-  if (isTenantMachine(location.machine) && !isTenantMachine(image.remote?.machine))
-    throw invalidRequest(
-      "An image from the operator's machines is restored only on the operator's machines.",
-    );
-  if (host.find(location)?.backupTarget.kind !== 'server')
-    throw invalidRequest('The machine of this zone must be set up with --backup-to-server.');
-  const {
-    backupId,
-    content: { size },
-  } = image;
-  const whole = await readImage(location.account, image, 0, size, images);
-  for (let offset = 0; offset < size; offset += BACKUP_PART_SIZE) {
-    const part = whole.subarray(offset, offset + BACKUP_PART_SIZE);
-    await host.callAt(location, 'writeBackup', { backupId, size, offset, part }).catch(explainRefusal);
-  }
-}
-
-function explainRefusal(error: unknown): never {
-  throw error instanceof HsmError ? invalidRequest(`The HSM machine failed: ${error.message}.`) : error;
-}
+export const noSuchBackup = ({ id }: ClusterRecord, backupId: string) =>
+  resourceNotFound(`${backupId} is not a backup of ${id}, or it is deleted or damaged.`);

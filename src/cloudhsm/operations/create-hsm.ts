@@ -5,13 +5,16 @@
  */
 
 import type { CreateHsmRequest, Hsm } from '@lockholm/base/aws/shapes/cloudhsmv2';
-import type { Location } from '@lockholm/keys/hsm-host/hosts';
-import type { RowsChange } from '@lockholm/platform/database/rows-contract';
+import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing } from '@lockholm/platform/service/resolvers';
+import { PENDING_DAYS } from '../backup.ts';
 import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
 import { operation } from '../cloudhsm.ts';
 import { describeHsm } from '../cluster/describe.ts';
+import { chooseBackup, type HsmBackup, listBackups } from '../cluster/hsm-backups.ts';
+import { isDead } from '../cluster/hsm-problem.ts';
+import { isSentByServer, provideBackup } from '../cluster/provide-backup.ts';
 import {
   type ClusterRecord,
   type HsmRecord,
@@ -21,10 +24,10 @@ import {
 } from '../cluster.ts';
 import { invalidRequest } from '../errors.ts';
 import { networkId, newId } from '../ids.ts';
-import { includesChanges } from '../images/image.ts';
+import { readNeededKeys } from '../key-lists/compare.ts';
 import { clusterResource } from '../resources.ts';
 import { allocateAddress } from '../rules/addresses.ts';
-import { placeHsm, requireBackupAt } from '../rules/machine.ts';
+import { placeHsm } from '../rules/machine.ts';
 import { MAX_HSMS } from '../rules/new-cluster.ts';
 
 /** CloudHSM API reference, "CreateHsm". */
@@ -36,20 +39,13 @@ export const createHsm = operation('CreateHsm', {
   run: async (input, call, cluster, parts) => ({ Hsm: await addHsm(input, call, cluster, parts) }),
 });
 
-/** A backup to restore in place of the cluster's newest. */
-export interface ChosenBackup {
-  readonly id: string;
-  /** Ensures that the machine has the backup's file, and returns the change that records this. */
-  provide(location: Location, placed: ClusterRecord): Promise<RowsChange>;
-}
-
-/** Commits a new HSM. With `backup`, the cluster MUST be active and have no HSM. */
+/** Commits a new HSM. With a `chosen` backup, the cluster MUST be active and have no HSM. */
 export async function addHsm(
   { AvailabilityZone, IpAddress }: Omit<CreateHsmRequest, 'ClusterId'>,
   call: CloudHsmCall,
   cluster: StoredCluster,
   parts: CloudHsm,
-  backup?: ChosenBackup,
+  chosen?: HsmBackup,
 ): Promise<Hsm> {
   const { value } = cluster;
   if (!Object.hasOwn(value.subnets, AvailabilityZone))
@@ -57,10 +53,10 @@ export async function addHsm(
       `The cluster ${value.id} has no subnet in ${AvailabilityZone}; it has them in ` +
         `${Object.keys(value.subnets).join(', ')}.`,
     );
-  const begin = backup
-    ? ({ beginning: 'restore', backupId: backup.id } as const)
+  const { beginning, backup } = chosen
+    ? ({ beginning: 'restore', backup: chosen } as const)
     : await bootstrapOf(value, parts);
-  const isFirst = begin.beginning === 'first' || !hasHadHsms(value);
+  const isFirst = beginning === 'first' || !hasHadHsms(value);
   const { placed, machine, host, change } = await placeHsm(
     value,
     AvailabilityZone,
@@ -68,16 +64,12 @@ export async function addHsm(
     parts,
     call.time,
   );
-  const location = { account: value.account, machine };
-  const copy =
-    begin.backupId === undefined
-      ? {}
-      : await (backup?.provide(location, placed) ?? requireBackupAt(location, placed, begin.backupId, parts));
   const counted = await parts.clusters.counted(call);
   if (counted.hsms >= MAX_HSMS)
     throw invalidRequest(`There are ${MAX_HSMS} HSMs in this account and Region, which is the limit.`);
   const id = newId('hsm');
   const taken = await allocateAddress(id, IpAddress, host, parts);
+  const copy = backup ? await provideBackup(backup, { account: value.account, machine }, placed, parts) : {};
   const hsm = {
     id,
     zone: AvailabilityZone,
@@ -85,7 +77,8 @@ export async function addHsm(
     address: taken.address,
     ...(machine !== undefined && { machine }),
     state: 'CREATE_IN_PROGRESS',
-    ...begin,
+    beginning,
+    ...(backup && { backupId: backup.id }),
     created: call.time,
   } as const;
   call.record.responseElements = { hsmId: id };
@@ -101,8 +94,9 @@ export async function addHsm(
  */
 async function bootstrapOf(
   cluster: ClusterRecord,
-  { backups, host, images }: CloudHsm,
-): Promise<Pick<HsmRecord, 'beginning' | 'backupId'>> {
+  parts: CloudHsm,
+): Promise<Pick<HsmRecord, 'beginning'> & { readonly backup?: HsmBackup }> {
+  const { host } = parts;
   const { id, state, hsms } = cluster;
   if (hsms.length === 0 && state === 'UNINITIALIZED') return { beginning: 'first' };
   if (state !== 'ACTIVE')
@@ -112,29 +106,40 @@ async function bootstrapOf(
     );
   // Ignore zeroized (erased) HSMs. They have no keys, and no administrator can log in to approve a new HSM.
   const whole = hsms.filter((hsm) => host.state(hsm.id) !== 'zeroized');
+  if (whole.length > 0 && whole.every((hsm) => hsm.state === 'ACTIVE' && isDead(cluster, hsm, host)))
+    throw invalidRequest(
+      `No HSM of ${id} can give its keys to a new HSM. To replace them: ${restoreCommand(id, cluster.region)}`,
+    );
   if (whole.some((hsm) => hsm.state === 'ACTIVE')) return { beginning: 'join' };
   if (whole.length > 0)
     throw invalidRequest(
       `The cluster ${id} has an HSM that is being made or deleted: wait until that is done.`,
     );
-  const newest = await backups.newestReady(cluster, id);
-  // Refuse if the cluster's image (its snapshot in the server's own backup) is newer than its newest CloudHSM
-  // backup, because restoring that backup would overwrite the image. This happens if an HSM was marked as
-  // lost or erased, and so made no last backup.
-  const image = images.newestOf(id);
-  const content = newest?.value.content;
-  const isAhead =
-    image?.remote !== undefined &&
-    image.created > (newest?.value.created ?? 0) &&
-    !(content !== undefined && includesChanges({ ...image, content }, image.content.changes));
-  if (isAhead)
+  return { beginning: 'restore', backup: await requireSafeBackup(cluster, parts) };
+}
+
+/**
+ * Returns the newest backup that has every key which KMS needs, or else the newest backup if that is not
+ * checked. In any other case a key could be left behind, so the owner must choose, and this throws
+ * CloudHsmInvalidRequestException.
+ */
+async function requireSafeBackup(cluster: ClusterRecord, parts: CloudHsm): Promise<HsmBackup> {
+  const { id, region } = cluster;
+  const needed = await readNeededKeys(cluster, parts.keyStores);
+  const backups = await listBackups(cluster, parts);
+  const backup = await chooseBackup(cluster, backups, needed, parts);
+  if (backup === undefined)
     throw invalidRequest(
-      `The server's backup has newer keys than any backup of ${id}. To restore them: lockholm key-store restore ${id}`,
+      `The cluster ${id} has neither an HSM with its keys nor an intact backup. To recover a backup that was deleted in the last ${PENDING_DAYS} days, run aws cloudhsmv2 restore-backup.`,
     );
-  const backupId = newest?.value.id ?? cluster.sourceBackupId;
-  if (backupId === undefined)
+  const isComplete = backup.missing?.length === 0;
+  if (!isComplete && (backup.missing !== undefined || backup.id !== backups[0]?.id))
     throw invalidRequest(
-      `The cluster ${id} has neither an HSM with its keys nor a backup: they are lost. Delete it.`,
+      `No backup of ${id} that can be reached is known to have every KMS key. To choose one: ${restoreCommand(id, region)}`,
     );
-  return { beginning: 'restore', backupId };
+  if (backup.place.kind === 'image' && !isSentByServer(backup.place.image))
+    throw invalidRequest(
+      `Only the owner of the HSMs' machine can read the newest backup of ${id}. To restore it: ${restoreCommand(id, region)}`,
+    );
+  return backup;
 }

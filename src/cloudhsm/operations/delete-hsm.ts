@@ -1,10 +1,14 @@
 import type { DeleteHsmRequest } from '@lockholm/base/aws/shapes/cloudhsmv2';
+import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing } from '@lockholm/platform/service/resolvers';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { operation } from '../cloudhsm.ts';
 import { hasUsableHsm } from '../cluster/describe.ts';
+import { chooseBackup, listBackups } from '../cluster/hsm-backups.ts';
+import { isDead } from '../cluster/hsm-problem.ts';
 import { markLostAdvice } from '../cluster/mark-lost.ts';
+import { compareHsms } from '../cluster/missing-keys.ts';
 import { createBackupRow } from '../cluster/new-backup.ts';
 import { type ClusterRecord, type HsmRecord, putHsm } from '../cluster.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
@@ -24,7 +28,7 @@ export const deleteHsm = operation('DeleteHsm', {
       throw invalidRequest(`The HSM ${hsm.id} is being deleted. ${markLostAdvice(hsm)}`);
     if (cluster.value.state === 'INITIALIZE_IN_PROGRESS')
       throw invalidRequest(`The cluster ${id} is being initialized. ${markLostAdvice(hsm)}`);
-    const saved = requireDeletable(cluster.value, hsm, parts);
+    const saved = await requireDeletable(cluster.value, hsm, parts);
     const last = saved === 'needs-backup' ? createBackupRow(cluster.value, call.time) : undefined;
     const lastBackup = last && { lastBackup: last.backup.id };
     call.record.responseElements = { hsmId: hsm.id };
@@ -55,26 +59,33 @@ function namedBy({ HsmId, EniId, EniIp }: DeleteHsmRequest, hsms: readonly HsmRe
 /**
  * Returns whether to back up first. Throws CloudHsmInvalidRequestException if the deletion could lose keys.
  */
-function requireDeletable(
+async function requireDeletable(
   cluster: ClusterRecord,
   hsm: HsmRecord,
-  { host }: CloudHsm,
-): 'needs-backup' | 'is-saved' {
-  // Every key is stored on all HSMs before it is acknowledged, so any usable HSM has the keys of an
-  // unreachable HSM.
+  parts: CloudHsm,
+): Promise<'needs-backup' | 'is-saved'> {
+  const { host } = parts;
   const isServed = hasUsableHsm(cluster, host);
   const problem = isServed ? undefined : machineProblem(cluster, hsm, host);
   if (problem !== undefined) throw invalidRequest(`${problem.replace(/\.?$/, '.')} ${markLostAdvice(hsm)}`);
   // If the cluster or the HSM never became active, no user keys can be lost.
   if (cluster.state !== 'ACTIVE' || hsm.state !== 'ACTIVE') return 'is-saved';
-  if (isServed) return 'needs-backup';
   const state = host.state(hsm.id);
+  if (state === 'active' || state === 'zeroized') return isServed ? 'needs-backup' : 'is-saved';
+  // The keys of this HSM cannot be backed up, so the other HSMs or a backup must have them.
+  const { needed, missing } = await compareHsms(cluster, parts);
+  if (isServed && missing.length === 0) return 'needs-backup';
+  // A backup's list shows that it has the KMS keys. Only the HSM's count can show other changes since then.
   const status = host.status(hsm.id);
-  // True if a backup already has all changes that the HSM has made to its users and keys.
-  const nothingNew = status !== undefined && status.saved > 0 && status.saved >= status.changes;
-  if (state === 'zeroized' || nothingNew) return 'is-saved';
+  const isUnchanged = status !== undefined && status.saved > 0 && status.saved >= status.changes;
+  if (!isServed && isUnchanged) {
+    const backup = await chooseBackup(cluster, await listBackups(cluster, parts), needed, parts);
+    if (backup?.missing?.length === 0) return 'is-saved';
+  }
+  const next = isDead(cluster, hsm, host)
+    ? `To replace it: ${restoreCommand(cluster.id, cluster.region)}`
+    : `Unlock it first. To discard them, run: lockholm hsm mark-lost ${hsm.id} --erase`;
   throw invalidRequest(
-    `The HSM ${hsm.id} is ${state ?? 'not running'}, so the keys that only it holds cannot be backed up: unlock it ` +
-      `first. To discard them, run: lockholm hsm mark-lost ${hsm.id} --erase`,
+    `The HSM ${hsm.id} is ${state ?? 'not running'}, so the keys that only it holds cannot be backed up. ${next}`,
   );
 }

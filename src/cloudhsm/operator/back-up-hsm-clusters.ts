@@ -27,9 +27,7 @@ export const backUpHsmClusters = (clusters: ClusterBackups) =>
     readOnly: false,
     audit: ['ClusterId'],
     async run({ ClusterId: wanted }, call) {
-      const made = await clusters.make({ ...(wanted !== undefined && { only: wanted }) });
-      const all = await clusters.describe(made);
-      const shown = all.filter(({ id }) => wanted === undefined || id === wanted).map(shownSavedCluster);
+      const shown = (await clusters.make(wanted)).map(shownSavedCluster);
       if (shown.length === 0 && wanted !== undefined)
         throw new ServiceError(
           'NotFoundException',

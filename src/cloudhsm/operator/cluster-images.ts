@@ -3,37 +3,34 @@
  *
  * Each cluster is saved as an image: a snapshot in the format of a CloudHSM backup that has no database row
  * until a restore uses it. Images of local clusters are made here. Those of remote clusters come from
- * images/remote-images.ts.
+ * images/images.ts.
  */
 
 import { existsSync, rmSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { spareImagesPath } from '@lockholm/base/files/data-files';
 import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
+import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import { hasHsmStore, hsmBackupsPath, hsmsPath, IMAGE_BACKUP_ID } from '@lockholm/keys/hsm-host/files';
 import { isDamaged } from '@lockholm/platform/database/damage';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import { scanAllPastDamage } from '@lockholm/platform/database/scan-all';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { hsmBackupTable } from '../backup.ts';
+import { describeMade, hsmBackupTable } from '../backup.ts';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { backupProblem } from '../cluster/back-up-now.ts';
-import {
-  carryOutPlan,
-  findPlan,
-  hasLocalHsms,
-  type RestorePlan,
-  replacePlan,
-} from '../cluster/restore-plan.ts';
+import { type HsmBackup, rankBackups } from '../cluster/hsm-backups.ts';
+import { carryOutPlan, findPlan, isLocal, type RestorePlan, replacePlan } from '../cluster/restore-plan.ts';
 import { type ClusterRecord, clusterTable } from '../cluster.ts';
 import { newId } from '../ids.ts';
-import { changesOf } from '../images/changes.ts';
-import { type ClusterImage, type ImageRepository, includesChanges } from '../images/image.ts';
+import { type ChangeCounts, changesOf } from '../images/changes.ts';
+import type { ClusterImage, ImageRepository } from '../images/image.ts';
+import { planNextImage } from '../images/next-image.ts';
 import { SpareImages } from '../images/spare-images.ts';
+import { readNeededKeys, withinDeadline } from '../key-lists/compare.ts';
 
 /** A cluster whose image is out of date, and the reason. */
 export interface StaleCluster {
@@ -42,25 +39,24 @@ export interface StaleCluster {
   readonly problem: string;
 }
 
-/** Copies the file of a new image to the backup. */
-type SaveImage<Saved> = (image: ClusterImage, path: string) => Promise<Saved>;
-
-/** The arguments of `ClusterImages.take` that apply to every cluster. */
-interface TakeOptions<Saved> {
+/** How `ClusterImages.take` makes and stores the images of one recovery point. */
+export interface TakeOptions<Saved> {
+  /** Whether to replace images that are current. */
   readonly renew: boolean;
-  readonly save: SaveImage<Saved>;
-  readonly isStrict: boolean;
+  /** Whether the recovery point is an on-demand backup, and not part of the continuous backup. */
+  readonly isOnDemand: boolean;
+  /** Copies a new image to the backup, from its bytes or its file. */
+  save(image: ClusterImage, content: Buffer | { readonly path: string }): Promise<Saved>;
 }
 
 /** The newest image of a cluster, if the cluster has one. */
 interface NewestImage<Saved> {
   readonly image: Saved | undefined;
+  /** The image's key list, if an HSM has just supplied it. */
+  readonly list?: KeyList | undefined;
   /** Why the image is missing or out of date. */
   readonly problem?: string;
 }
-
-/** How long to wait for an HSM. A hung HSM must not stop the backup of everything else. */
-const DEADLINE_MS = 3000;
 
 /**
  * Returns the images of the cluster with this row id. A cluster whose row is damaged keeps its image, because
@@ -113,17 +109,15 @@ export class ClusterImages {
   }
 
   /**
-   * Returns an image of each local cluster, and the clusters whose image is out of date.
+   * Returns an image of each local cluster, and the clusters whose image is out of date. A cluster keeps its
+   * image while no HSM can make a new one, because that may be the only copy of its keys.
    *
-   * @param known The images of the previous recovery point. An image is reused if its cluster is locked, or
-   *   if the cluster is unchanged and `renew` is false.
-   * @param save Must copy the file of a new image.
-   * @param isStrict Whether a cluster that cannot be queried counts as out of date.
+   * @param known The images of the previous recovery point.
+   * @param isStrict Whether a cluster counts as out of date if one of its HSMs has not reported.
    */
   async take<Saved extends ClusterImage>(
     known: readonly Saved[],
-    renew: boolean,
-    save: SaveImage<Saved>,
+    options: TakeOptions<Saved>,
     isStrict = false,
   ) {
     const images: Saved[] = [];
@@ -134,38 +128,71 @@ export class ClusterImages {
         images.push(...imagesOfRow(known, row));
         stale.push({ clusterId, account, problem: 'Its row in the database is damaged.' });
       }
-      if (cluster === undefined || !hasLocalHsms(cluster)) continue;
+      if (cluster === undefined || !isLocal(cluster)) continue;
       const previous = known.find(({ clusterId }) => clusterId === cluster.id);
-      const { image, problem } = await this.#refresh(cluster, previous, { renew, save, isStrict });
+      const { image, problem } = await this.#takeOne(cluster, previous, options, isStrict);
       if (problem !== undefined) stale.push({ clusterId: cluster.id, account: cluster.account, problem });
       if (image !== undefined) images.push(image);
     }
     return { images, stale };
   }
 
-  /** Makes a new image of a local cluster if one is due. If an HSM fails, the previous image is kept. */
-  async #refresh<Saved extends ClusterImage>(
+  /** Returns the image of a local cluster. The spare copy stands in for an image that the repository lacks. */
+  async #takeOne<Saved extends ClusterImage>(
     cluster: ClusterRecord,
-    previous: Saved | undefined,
-    { renew, save, isStrict }: TakeOptions<Saved>,
+    known: Saved | undefined,
+    options: TakeOptions<Saved>,
+    isStrict: boolean,
   ): Promise<NewestImage<Saved>> {
-    const changes = await Promise.race([
-      changesOf(cluster.hsms, this.#parts, isStrict).catch(() => undefined),
-      delay(DEADLINE_MS, undefined, { ref: false }),
-    ]);
-    if (changes === undefined) return { image: previous, problem: 'An HSM does not respond.' };
-    const isCurrent = previous !== undefined && includesChanges(previous, changes);
-    if (isCurrent && !renew) return { image: previous };
+    const { images } = this.#parts;
+    const spare = options.isOnDemand ? undefined : await images.spares?.newerThan(known, cluster.id);
+    const newest = await this.#refresh(cluster, spare?.image ?? known, options, isStrict);
+    if (options.isOnDemand) return newest;
+    await images.recordList(cluster, known, newest.list);
+    images.refresh(cluster);
+    if (newest.image !== undefined) return newest;
+    if (spare !== undefined)
+      return { ...newest, image: await options.save({ ...spare.image, isKept: true }, spare.bytes) };
+    const isNewlyKept = known !== undefined && !known.isKept && cluster.hsms.length === 0;
+    return { ...newest, image: isNewlyKept ? { ...known, isKept: true } : known };
+  }
+
+  /** Makes a new image of a local cluster if one is due. The result has no image if the previous one stays. */
+  async #refresh<Saved>(
+    cluster: ClusterRecord,
+    previous: ClusterImage | undefined,
+    { renew, save }: TakeOptions<Saved>,
+    isStrict: boolean,
+  ): Promise<NewestImage<Saved>> {
+    const { host } = this.#parts;
+    const { hsms } = cluster;
+    if (hsms.length === 0) return { image: undefined };
+    const changes = await withinDeadline(changesOf(hsms, host));
+    if (
+      changes === undefined ||
+      (isStrict && hsms.some(({ id, state }) => state === 'ACTIVE' && !(id in changes)))
+    )
+      return { image: undefined, problem: 'An HSM does not respond.' };
+    const active = hsms.filter(({ id }) => host.state(id) === 'active').map(({ id }) => id);
+    const next = await planNextImage({ cluster, previous, sources: active, changes, renew }, this.#parts);
+    const unchanged = (problem: string) => ({
+      image: undefined,
+      list: next.list,
+      ...(!next.isCurrent && { problem }),
+    });
+    const [hsmId] = next.sources;
+    if (hsmId === undefined)
+      return unchanged(next.refusal ?? backupProblem(cluster, host) ?? 'No HSM is active.');
     try {
-      return { image: await this.#queue.run(() => this.#make(cluster, changes, save)) };
+      return await this.#queue.run(() => this.#make(cluster, hsmId, changes, save));
     } catch (error) {
       if (!(error instanceof HsmError)) throw error;
-      return isCurrent ? { image: previous } : { image: previous, problem: error.message };
+      return unchanged(error.message);
     }
   }
 
   /**
-   * Returns the change that recreates the local HSMs of a restored server, each cluster from its newest
+   * Returns the change that recreates the local HSMs of a restored server, each cluster from its best
    * backup. If `keepsData`, the server keeps its existing data, and HSMs that still have their files are left
    * alone. Otherwise files outside the data folder belong to the state that was replaced, and may lack newer
    * keys.
@@ -183,30 +210,46 @@ export class ClusterImages {
         changes.push(await replace(isDamaged(cluster) ? await this.#plan(id, images) : undefined));
       if (isDamaged(cluster)) continue;
       const { value } = cluster;
-      if (!hasLocalHsms(value) || value.hsms.some((hsm) => hasHsmStore(home, hsm.id))) continue;
-      const plan = await this.#plan(id, images);
-      if (plan.newest === undefined) lost.push(value.id);
+      if (!isLocal(value) || value.hsms.some((hsm) => hasHsmStore(home, hsm.id))) continue;
+      const plan = await this.#plan(id, images, value);
+      if (plan.newest === undefined && value.hsms.length > 0) lost.push(value.id);
       changes.push(carryOutPlan(cluster, plan, this.#parts));
     }
     return { change: joinChanges(changes), lost };
   }
 
-  /** Returns the restore plan for a cluster. It takes only the row's id, because the row may be damaged. */
-  async #plan(row: string, images: readonly ClusterImage[]): Promise<RestorePlan> {
+  /** Returns the restore plan for the cluster with this row id. `cluster` is absent if the row is damaged. */
+  async #plan(row: string, images: readonly ClusterImage[], cluster?: ClusterRecord): Promise<RestorePlan> {
+    const [account = ''] = row.split('/');
     const prefix = row.slice(0, row.lastIndexOf('/') + 1);
     const rows = await Array.fromAsync(scanAllPastDamage(this.#parts.rows, hsmBackupTable, prefix));
     const stored = rows
       .flatMap(({ value }) => value ?? [])
       .filter(({ clusterId, source, state }) => prefix + clusterId === row && !source && state === 'READY')
-      .map(({ id, created }) => ({ backupId: id, created }));
-    const own = imagesOfRow(images, row);
-    const newest = [...own, ...stored]
-      .sort((a, b) => b.created - a.created)
-      .find(({ backupId }) => existsSync(join(hsmBackupsPath(this.#data), backupId)));
-    return {
-      images: own.filter(({ backupId }) => !rows.some(({ id }) => id === prefix + backupId)),
-      ...(newest && { newest: { id: newest.backupId, created: newest.created } }),
-    };
+      .map((backup) => ({ ...backup, content: backup.content }));
+    const own = imagesOfRow(images, row).filter(
+      ({ backupId }) => !rows.some(({ id }) => id === prefix + backupId),
+    );
+    const present = [...own.map((image) => ({ ...image, account, id: image.backupId })), ...stored]
+      .filter(({ id }) => existsSync(join(hsmBackupsPath(this.#data), id)))
+      .sort((a, b) => b.created - a.created);
+    const best = cluster === undefined ? present[0] : await this.#chooseFrom(present, cluster);
+    return { images: own, ...(best && { newest: { id: best.id, created: best.created } }) };
+  }
+
+  /**
+   * Chooses the backup for the restore of a whole server. The newest backup is used unless it is known to lack
+   * a key, because the list of an image is stored only after the recovery point that first has the image.
+   */
+  async #chooseFrom(
+    newestFirst: readonly HsmBackup[],
+    cluster: ClusterRecord,
+  ): Promise<HsmBackup | undefined> {
+    const needed = await readNeededKeys(cluster, this.#parts.keyStores);
+    for await (const newest of rankBackups(newestFirst.slice(0, 1), needed, this.#parts))
+      if (!newest.missing?.length) return newest;
+    for await (const best of rankBackups(newestFirst, needed, this.#parts)) return best;
+    return undefined;
   }
 
   /** Returns a warning for custody reports, if a restore has left the files of former HSMs behind. */
@@ -226,21 +269,22 @@ export class ClusterImages {
 
   async #make<Saved>(
     cluster: ClusterRecord,
-    changes: Readonly<Record<string, number>>,
-    save: SaveImage<Saved>,
-  ): Promise<Saved> {
+    hsmId: string,
+    changes: ChangeCounts,
+    save: TakeOptions<Saved>['save'],
+  ): Promise<NewestImage<Saved>> {
     const { host, clock } = this.#parts;
-    const source = cluster.hsms.find(({ id }) => host.state(id) === 'active');
-    if (source === undefined)
-      throw new HsmError('state', backupProblem(cluster, host) ?? 'No HSM is active.');
     const created = clock.now();
     try {
-      const made = await host.call('backup', { hsmId: source.id, backupId: IMAGE_BACKUP_ID });
-      const content = { ...made, sha256: Buffer.from(made.sha256).toString('hex'), changes };
-      return await save(
-        { clusterId: cluster.id, backupId: newId('backup'), created, content },
-        this.#scratch,
-      );
+      const request = { hsmId, backupId: IMAGE_BACKUP_ID, keepsFolder: true };
+      const { content, list } = describeMade(await host.call('backupWithKeys', request));
+      const image = {
+        clusterId: cluster.id,
+        backupId: newId('backup'),
+        created,
+        content: { ...content, changes },
+      };
+      return { image: await save(image, { path: this.#scratch }), list };
     } finally {
       await rm(this.#scratch, { force: true });
     }

@@ -1,9 +1,12 @@
-/** Lists the HSMs of all accounts for monitoring. Unlike hsm-status.ts, it calls no HSM and reads no keys. */
+/** Lists the HSMs of all accounts for monitoring. */
 
+import { setTimeout as delay } from 'node:timers/promises';
+import { ignoreDamage } from '@lockholm/platform/database/damage';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { expiryOfCluster } from '../cluster/certificates.ts';
 import { awaitsUnlockCode, isUsable } from '../cluster/describe.ts';
 import { hsmProblem } from '../cluster/hsm-problem.ts';
+import { hasRecoverableKeys } from '../cluster/missing-keys.ts';
 import { type ClusterRecord, membersOf } from '../cluster.ts';
 
 export const deviceStates = ['usable', 'unusable', 'unknown'] as const;
@@ -21,6 +24,8 @@ export interface HsmInventory {
    * repository.
    */
   readonly notBackedUp: readonly string[];
+  /** The clusters whose HSMs lack a KMS key that can be recovered. */
+  readonly lackingKeys: readonly string[];
   /**
    * The active clusters. `expires` is when the cluster's or its CA's certificate expires, in ms since the
    * epoch.
@@ -28,9 +33,24 @@ export interface HsmInventory {
   readonly clusters: readonly { readonly id: string; readonly expires: number }[];
 }
 
-export async function hsmInventory({ clusters, host, images }: CloudHsm): Promise<HsmInventory> {
+interface InventoryParts extends CloudHsm {
+  /** The ids of the clusters that lacked a recoverable key when their last comparison ended. */
+  readonly lackingKeys: Set<string>;
+}
+
+/** How long the inventory waits for comparisons. A slower one counts in the next inventory. */
+const COMPARISON_MS = 1000;
+
+export async function hsmInventory(parts: InventoryParts): Promise<HsmInventory> {
+  const { clusters, host, images } = parts;
   const all = await Array.fromAsync(clusters.intact(), ({ value }) => value);
+  const compared = all.map(async (cluster) => {
+    if (await isLackingKeys(cluster, parts)) parts.lackingKeys.add(cluster.id);
+    else parts.lackingKeys.delete(cluster.id);
+  });
+  await Promise.race([Promise.all(compared), delay(COMPARISON_MS, undefined, { ref: false })]);
   return {
+    lackingKeys: [...parts.lackingKeys],
     hsms: all.flatMap((cluster) =>
       membersOf(cluster).map((hsm) => ({
         id: hsm.id,
@@ -54,6 +74,17 @@ export async function hsmInventory({ clusters, host, images }: CloudHsm): Promis
       .filter(({ state }) => state === 'ACTIVE')
       .map((cluster) => ({ id: cluster.id, expires: expiryOfCluster(cluster) })),
   };
+}
+
+async function isLackingKeys(cluster: ClusterRecord, parts: CloudHsm): Promise<boolean> {
+  if (cluster.state !== 'ACTIVE') return false;
+  // As on AWS, an owner may disconnect a store and delete its HSMs until the keys are needed again.
+  if (cluster.hsms.length === 0) {
+    const stores = await parts.keyStores.all(cluster).catch(ignoreDamage);
+    if (stores?.every(({ value }) => value.clusterId !== cluster.id || value.state === 'DISCONNECTED'))
+      return false;
+  }
+  return hasRecoverableKeys(cluster, parts);
 }
 
 function deviceState({ hsms }: ClusterRecord, host: CloudHsm['host']): (typeof deviceStates)[number] {

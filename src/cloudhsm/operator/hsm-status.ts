@@ -2,16 +2,17 @@
 
 import { flag, listOf, structure, text, type ValueOf } from '@lockholm/base/aws/operator-shapes';
 import { addressText } from '@lockholm/base/net/address';
-import { openStoreCommand, RENEW_COMMAND } from '@lockholm/base/text/hsm-commands';
+import { openStoreCommand, RENEW_COMMAND, restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { digestFallbackTexts } from '@lockholm/base/wire/digest-fallback';
 import type { ExternalStoreRecord, KeyStoreRecord, KeyStores } from '@lockholm/kms';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { expiryOfCluster, hasExpired } from '../cluster/certificates.ts';
 import { awaitsUnlockCode, clusterState, isServing } from '../cluster/describe.ts';
 import { hsmCommand } from '../cluster/hsm-command.ts';
-import { hsmProblem } from '../cluster/hsm-problem.ts';
+import { hsmProblem, isDead } from '../cluster/hsm-problem.ts';
 import type { ClusterRecord, HsmRecord } from '../cluster.ts';
 import { addressOf } from '../rules/addresses.ts';
+import { machineProblem } from '../rules/machine.ts';
 import type { ClusterBackups } from './cluster-backups.ts';
 import { savedClusterMembers, shownSavedCluster } from './saved-clusters.ts';
 
@@ -185,13 +186,19 @@ function storeAdvice(
       Command: `aws kms disconnect-custom-key-store --custom-key-store-id ${id} --region ${region}`,
     };
   if (isServed || state === 'DISCONNECTED') return {};
-  const command =
-    of !== undefined &&
-    (of.hsms.length === 0 || of.hsms.some((each) => awaitsUnlockCode(of, each, parts.host)))
-      ? openStoreCommand(of.id, region)
-      : of?.hsms.map((each) => hsmCommand(of, each, parts)).find((each) => each !== undefined);
+  const command = of && reviveCommand(of, parts);
   return {
     Problem: `No HSM of its cluster is available, so ${state === 'CONNECTED' ? 'its keys cannot be used' : `it stays ${state}`}.`,
     ...(command !== undefined && { Command: command }),
   };
+}
+
+/** Returns the command that gives a cluster an HSM that serves. */
+function reviveCommand(of: ClusterRecord, parts: CloudHsm): string | undefined {
+  const { id, region, hsms } = of;
+  if (hsms.some((each) => awaitsUnlockCode(of, each, parts.host))) return openStoreCommand(id, region);
+  const isGone = (each: HsmRecord) =>
+    isDead(of, each, parts.host) || machineProblem(of, each, parts.host) !== undefined;
+  if (hsms.length === 0 || hsms.some(isGone)) return restoreCommand(id, region);
+  return hsms.map((each) => hsmCommand(of, each, parts)).find((each) => each !== undefined);
 }

@@ -6,7 +6,10 @@ import { joinChanges } from '@lockholm/platform/database/table';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import type { CloudHsm } from '../cloudhsm.ts';
 import { markHsmsLost } from '../cluster/mark-lost.ts';
+import { compareHsms } from '../cluster/missing-keys.ts';
 import { type ClusterRecord, type HsmRecord, locationOf, machinesOf } from '../cluster.ts';
+import { findMissing } from '../key-lists/compare.ts';
+import { ownerOf } from '../key-lists/stored-lists.ts';
 import type { MachineConnections } from '../machines/connections.ts';
 import { isTenantMachine, LOST_HOSTS, lostHostTable } from '../machines/machine.ts';
 
@@ -57,7 +60,8 @@ export const markHsmHostLost = (parts: Parts) =>
  * Returns the machines, clusters and accounts that are affected if the named host is lost. Only unreachable
  * machines count, because a replacement may have the same name.
  */
-async function findLoss(name: string, { clusters: rows, host, images }: Parts) {
+async function findLoss(name: string, parts: Parts) {
+  const { clusters: rows, host } = parts;
   const all = await Array.fromAsync(rows.everywhere());
   const named = all.flatMap(({ value }) => machinesOf(value)).filter(({ names }) => names.at(-1) === name);
   const machines = [...new Set(named.map(({ id }) => id))].filter(
@@ -71,22 +75,22 @@ async function findLoss(name: string, { clusters: rows, host, images }: Parts) {
   const isThere = (cluster: ClusterRecord) => (hsm: HsmRecord) =>
     hsm.markedLost === undefined && machines.includes(locationOf(cluster, hsm).machine ?? '');
   const clusters = all.filter(({ value }) => [...value.hsms, ...(value.lost ?? [])].some(isThere(value)));
-  const outcomeOf = (cluster: ClusterRecord): string => {
-    if (!cluster.hsms.every(isThere(cluster))) return 'keeps its keys on other machines';
-    return images.newestOf(cluster.id) === undefined
-      ? 'loses every key that is in no copy of the folder hsm-backups'
-      : "keeps the keys in the server's backup, which its tenant can restore";
-  };
+  const outcomes = await Promise.all(
+    clusters.map(async ({ value }) => ({
+      cluster: value,
+      outcome: await describeOutcome(value, value.hsms.filter(isThere(value)), parts),
+    })),
+  );
   const forHost = [
     `Give up the HSM host ${name}. If it returns it is refused, and its files are not erased.`,
     'The custody report counts its HSMs as still having their keys, and their last exports as unknown.',
   ];
   const effects = [
     ...forHost,
-    ...clusters.map(({ value }) => `${value.id} of account ${value.account} ${outcomeOf(value)}.`),
+    ...outcomes.map(({ cluster, outcome }) => `${cluster.id} of account ${cluster.account} ${outcome}.`),
   ];
   // Every affected tenant receives the description that is approved, so it only counts the clusters.
-  const byOutcome = Map.groupBy(clusters, ({ value }) => outcomeOf(value));
+  const byOutcome = Map.groupBy(outcomes, ({ outcome }) => outcome);
   const summary = [
     ...forHost,
     ...Array.from(byOutcome, ([outcome, { length }]) => `Cases in which a cluster ${outcome}: ${length}.`),
@@ -99,4 +103,25 @@ async function findLoss(name: string, { clusters: rows, host, images }: Parts) {
     summary,
     accounts: [...new Set(clusters.map(({ value }) => value.account))],
   };
+}
+
+/** Says where a cluster's KMS keys remain if these HSMs are lost. */
+async function describeOutcome(
+  cluster: ClusterRecord,
+  lost: readonly HsmRecord[],
+  parts: Parts,
+): Promise<string> {
+  const { needed, list, missing } = await compareHsms(cluster, parts);
+  if (lost.length < cluster.hsms.length && missing.length === 0)
+    return list === undefined
+      ? 'keeps HSMs on other machines, whose keys could not be checked'
+      : 'keeps its KMS keys on other machines';
+  const image = parts.images.newestOf(cluster.id);
+  if (image === undefined) return 'loses every key that is in no copy of the folder hsm-backups';
+  const lacked = findMissing(needed, await parts.lists.read(ownerOf(cluster), image.content));
+  if (lacked === undefined)
+    return "can be restored from the server's backup, whose keys could not be checked";
+  return lacked.length === 0
+    ? "keeps its KMS keys in the server's backup, which its tenant can restore"
+    : "LOSES KMS keys that the server's backup lacks, unless a copy of the folder hsm-backups has them";
 }

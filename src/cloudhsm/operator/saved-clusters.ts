@@ -18,7 +18,7 @@ export const savedClusterMembers = {
   ClusterId: text,
   AccountId: text,
   Region: text,
-  /** The cluster's newest backup. Absent if it has no backup. */
+  /** The backup that a restore would use. Absent if the cluster has no backup. */
   HsmBackupId: text,
   HsmBackupCreated: text,
   /** Whether its HSMs and their backups are on a remote machine. */
@@ -29,13 +29,20 @@ export const savedClusterMembers = {
   Device: text,
   /** Why the cluster cannot be backed up, and what to do. */
   Problem: text,
-  /** Whether users or keys in its HSMs have changed since the backup. Also true if an HSM is unreachable. */
+  /** False only if the backup is known to have all users and keys of the HSMs, also those outside KMS. */
   Changed: flag,
-  /**
-   * The number and ids of KMS keys whose material is not backed up. A server backup records at most 100 ids.
-   */
+  /** Whether the HSMs are known to differ from the backup. */
+  IsDifferent: flag,
+  /** The number of KMS keys in its key store, except those that are scheduled for deletion. */
+  KmsKeys: count,
+  /** Whether the backup was compared with those keys. */
+  IsChecked: flag,
+  /** The number and ids of the KMS keys that the backup is known to lack. */
   MissingKeys: count,
   FirstMissingKeys: listOf(text),
+  /** The KMS keys that the HSMs lack, and whether a backup or a related cluster may have any of them. */
+  KeysMissingFromHsms: listOf(text),
+  IsRecoverable: flag,
 } as const;
 export const savedClusterShape = structure(savedClusterMembers, [
   'Device',
@@ -59,7 +66,12 @@ export const shownSavedCluster = (cluster: ClusterBackupStatus): ShownSavedClust
   ...(cluster.notSent !== undefined && { NotSent: cluster.notSent }),
   ...(cluster.problem !== undefined && { Problem: cluster.problem }),
   ...(cluster.device !== undefined && { Device: cluster.device }),
-  Changed: cluster.changed,
-  MissingKeys: cluster.missingKeys,
-  FirstMissingKeys: cluster.firstMissingKeys,
+  Changed: cluster.comparison !== 'equal',
+  IsDifferent: cluster.comparison === 'different',
+  KmsKeys: cluster.kmsKeys,
+  IsChecked: cluster.missingFromBackup !== undefined,
+  MissingKeys: cluster.missingFromBackup?.length ?? 0,
+  FirstMissingKeys: cluster.missingFromBackup ?? [],
+  KeysMissingFromHsms: cluster.missingFromHsms,
+  IsRecoverable: cluster.isRecoverable,
 });

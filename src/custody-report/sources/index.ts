@@ -53,4 +53,5 @@ export type { KeyHost } from './records/key-hosts.ts';
 
 // The kinds of secret that the report must follow.
 
+export { oldestImageIn } from './hsms/hsm-copies.ts';
 export { type TrackedKind, trackedSecrets } from './records/inventory.ts';

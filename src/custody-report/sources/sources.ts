@@ -121,6 +121,11 @@ export interface KnownBackup {
    */
   readonly hsmImages?: Readonly<Record<string, boolean>>;
   /**
+   * The images that were kept although no HSM could renew them, by cluster ID. `since` is when the image was
+   * made, and `until` is the time of the first recovery point without it.
+   */
+  readonly keptImages?: Readonly<Record<string, { readonly since: number; readonly until?: number }>>;
+  /**
    * The images of clusters on other machines. `since` is the time of the oldest. `hostOpens` is true if that
    * machine's seal decrypts them.
    */

@@ -24,13 +24,16 @@ export interface HostKind {
   readonly mark: string;
   /** The version of its messages. */
   readonly version: number;
+  /** The version of the previous release, if that differs. Both ends accept it too. */
+  readonly previousVersion?: number;
 }
 
 export const HSM_HOST: HostKind = {
   command: 'hsm-host',
   noun: 'HSM',
   mark: 'hsm-host-id',
-  version: 7,
+  version: 8,
+  previousVersion: 7,
 };
 
 export const KEY_HOST: HostKind = {

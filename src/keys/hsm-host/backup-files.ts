@@ -2,11 +2,12 @@
  * Stores HSM backups as files in the host's data folder, and restores them into HSMs. The HSM encrypts each
  * backup, so this code handles only ciphertext (docs/internals/formats/hsm-store.md, "Backup").
  */
-import { createHash } from 'node:crypto';
+import { createHash, subtle } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { syncFolder } from '@lockholm/base/files/durable-file';
+import { headerOfBackup } from '../hsm/host.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { modes } from '../hsm/protocol/values.ts';
 import { hsmBackupsPath } from './files.ts';
@@ -22,6 +23,8 @@ export interface MadeBackup {
   readonly sha256: Buffer;
   /** The number of keys in the backup. */
   readonly keys: number;
+  /** The backup's key list (../hsm/protocol/key-list.ts). */
+  readonly handles: Buffer;
   /**
    * Whether the host secret (a key derived from the server's seal) can decrypt the backup. A restore then
    * does not need the cluster's unlock code, which people hold.
@@ -63,7 +66,8 @@ export class BackupFiles {
 
   async #fetch(link: HostLink): Promise<MadeBackup> {
     const before = await hostCanOpen(link);
-    const { size, sha256, keys } = await link.call('backup', {});
+    const { size, sha256, keys, handles: listed } = await link.call('backup', {});
+    const handles = Buffer.from(listed);
     // The unlock mode (manual or automatic) may have changed while the backup was made.
     const hostOpens = (await hostCanOpen(link)) || before;
     const expected = Buffer.from(sha256);
@@ -80,7 +84,7 @@ export class BackupFiles {
     const blob = Buffer.concat(parts);
     if (!createHash('sha256').update(blob).digest().equals(expected))
       throw new HsmError('internal', 'the backup does not match the hash that the HSM reported');
-    return { blob, size, sha256: expected, keys, hostOpens };
+    return { blob, size, sha256: expected, keys, handles, hostOpens };
   }
 
   /** Stores a backup as a file. Resolves when the file is durable. Rejects with HsmError `full`. */
@@ -100,6 +104,16 @@ export class BackupFiles {
     await this.write(backupId, await this.#read(sourceId));
   }
 
+  /**
+   * Returns the SHA-256 of a backup's file, and its header, which is empty if the file is not a backup.
+   * Rejects with HsmError `not-found`, or `refused` for a backup of another version.
+   */
+  async check(backupId: string): Promise<{ readonly sha256: Buffer; readonly header: Buffer }> {
+    const blob = await this.#read(backupId);
+    const sha256 = Buffer.from(await subtle.digest('SHA-256', blob));
+    return { sha256, header: headerOfBackup(blob) ?? Buffer.alloc(0) };
+  }
+
   has(backupId: string): boolean {
     return existsSync(this.#path(backupId));
   }
@@ -109,7 +123,7 @@ export class BackupFiles {
     await syncFolder(this.#folder);
   }
 
-  async #read(backupId: string): Promise<Buffer> {
+  async #read(backupId: string): Promise<Buffer<ArrayBuffer>> {
     try {
       return await readFile(this.#path(backupId));
     } catch (error) {

@@ -24,6 +24,7 @@ import { modes } from '../hsm/protocol/values.ts';
 import { BackupFiles } from './backup-files.ts';
 import type { BackupTarget } from './backup-target.ts';
 import { BrokerProcess } from './broker/process.ts';
+import type { HostRequest } from './client.ts';
 import { type Device, deviceDigest } from './devices.ts';
 import { eraseHsmFiles, hsmBackupsPath, hsmFolders, IMAGE_BACKUP_ID } from './files.ts';
 import { HostedHsm } from './hosted-hsm.ts';
@@ -126,17 +127,10 @@ export class Host {
         return {};
       },
       remove: ({ hsmId }) => this.#remove(hsmId),
-      backup: async ({ hsmId, backupId }) => {
-        const hsm = this.#require(hsmId);
-        const { changes } = await hsm.link().call('describe', {});
-        const { blob, ...made } = await this.#backups.make(hsm.link(), backupId);
-        await this.#images.copyToFolder(blob);
-        // This backup is temporary. Recording it in the mark would let DeleteHsm skip its final backup.
-        if (backupId === IMAGE_BACKUP_ID) return made;
-        await this.#marks.set(hsmId, { saved: changes });
-        this.#changed(hsm);
-        return made;
-      },
+      backup: (request) => this.#backUp({ ...request, keepsFolder: false }),
+      backupWithKeys: (request) => this.#backUp(request),
+      listKeys: ({ hsmId }) => this.#require(hsmId).link().call('listKeys', {}),
+      checkBackup: ({ backupId }) => this.#backups.check(backupId),
       removeBackup: async ({ backupId }) => {
         await this.#backups.remove(backupId);
         return {};
@@ -167,8 +161,10 @@ export class Host {
       measureDisks: async () => ({ disks: await this.#gauge.refresh() }),
       backupTarget: () => this.#images.describeTarget(),
       makeImage: ({ hsmId }) => this.#images.make(this.#require(hsmId)),
+      makeImageWithKeys: ({ hsmId }) => this.#images.make(this.#require(hsmId)),
       readImage: (request) => this.#images.read(request),
       writeBackup: async (request) => {
+        if (this.#options.machine !== undefined) this.#images.requireServerTarget();
         await this.#images.receive(request);
         return {};
       },
@@ -204,6 +200,18 @@ export class Host {
       return route.handle(request);
     };
     return { ...route, handle };
+  }
+
+  async #backUp({ hsmId, backupId, keepsFolder }: HostRequest<'backupWithKeys'>) {
+    const hsm = this.#require(hsmId);
+    const { changes } = await hsm.link().call('describe', {});
+    const { blob, ...made } = await this.#backups.make(hsm.link(), backupId);
+    if (!keepsFolder) await this.#images.copyToFolder(blob);
+    // This backup is temporary. Recording it in the mark would let DeleteHsm skip its final backup.
+    if (backupId === IMAGE_BACKUP_ID) return made;
+    await this.#marks.set(hsmId, { saved: changes });
+    this.#changed(hsm);
+    return made;
   }
 
   #connectBroker(request: RunRequest): Promise<Socket> {
@@ -315,16 +323,12 @@ export class Host {
     this.#approvalPolls.set(clusterId, setTimeout(poll, APPROVAL_POLL_MS).unref());
   }
 
-  /**
-   * Restores the HSM's backup if needed, and updates its member list and its flag that says whether another
-   * copy of its keys exists. Never rejects.
-   */
+  /** Restores the HSM's backup if needed, and updates its member list. Never rejects. */
   async #serve(hsm: HostedHsm, members: readonly HostedHsm[]): Promise<void> {
     try {
       await this.#restoreIfRequested(hsm);
       await hsm.stopWaitingForLostMembers();
       await this.#updateMembers(hsm, members);
-      await hsm.setHasReplica(this.#hasReplica(hsm, members));
       hsm.clearProblem();
     } catch (error) {
       if (error instanceof HsmError && error.code === 'unavailable') return;
@@ -362,16 +366,6 @@ export class Host {
       this.#approved.set(other, fingerprint);
       await hsm.refresh();
     }
-  }
-
-  /**
-   * Whether an active member or a backup has every key of the HSM. A backup counts if nothing changed since.
-   */
-  #hasReplica(hsm: HostedHsm, members: readonly HostedHsm[]): boolean {
-    const { changes, saved } = hsm.status();
-    return (
-      members.some((other) => other !== hsm && other.state === 'active') || (saved > 0 && saved >= changes)
-    );
   }
 }
 

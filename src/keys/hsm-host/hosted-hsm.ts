@@ -21,6 +21,7 @@ import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
 import type { FromHsm, HostReply, RollbackMark, ToHsm } from '../hsm/host.ts';
 import { CHANGE_SPACE, DISK_FULL, HsmError } from '../hsm/protocol/errors.ts';
+import { lostFilesPhrases } from '../hsm/protocol/tampering.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
 import { ClientPort } from './client-port.ts';
 import { closeAll, type HsmFiles, hasHsmStore, hsmFileBytes, openHsmFiles } from './files.ts';
@@ -82,7 +83,6 @@ export class HostedHsm {
   #problem = '';
   #stopHealthChecks: (() => void) | undefined;
   #restart: NodeJS.Timeout | undefined;
-  #hasReplica: boolean | undefined;
   /** Whether the HSM has confirmed that its clients are paused. */
   #isPauseConfirmed = false;
   #stopped = false;
@@ -204,9 +204,7 @@ export class HostedHsm {
    */
   #requireStore(): void {
     if (!this.request.made || hasHsmStore(this.#parts.home, this.id)) return;
-    throw new Error(
-      'its files are missing. Put them back, or delete the HSM and create another one from a backup',
-    );
+    throw new Error(lostFilesPhrases.missing);
   }
 
   /** Reports a failed start and schedules a retry. Each reason is logged once. */
@@ -269,16 +267,6 @@ export class HostedHsm {
 
   reportProblem(error: unknown): void {
     this.#setProblem(error instanceof HsmError ? error.message : 'The host failed; see its log.');
-  }
-
-  /**
-   * Reports to the HSM whether another copy of its keys exists. By default, the HSM erases itself after
-   * tampering only if such a copy exists.
-   */
-  async setHasReplica(hasReplica: boolean): Promise<void> {
-    if (this.#hasReplica === hasReplica || this.#link === undefined) return;
-    this.#hasReplica = hasReplica;
-    await this.#link.call('setHasReplica', { hasReplica });
   }
 
   /**
@@ -374,7 +362,6 @@ export class HostedHsm {
     });
     await link.call('start', this.#startRequest(), START_MS);
     this.#link = link;
-    this.#hasReplica = undefined;
     this.#stopHealthChecks = repeat(HEALTH_CHECK_MS, () => this.checkHealth());
     await this.refresh();
     this.#setProblem('');

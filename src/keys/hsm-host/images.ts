@@ -48,16 +48,16 @@ export class Images {
   /**
    * Makes an image of an HSM and keeps it for `read`. Rejects with `not-allowed` if the host has no target.
    */
-  async make(hsm: HostedHsm): Promise<HostReply<'makeImage'>> {
+  async make(hsm: HostedHsm): Promise<HostReply<'makeImageWithKeys'>> {
     const target = this.#target;
     if (target.kind === 'none') throw new HsmError('not-allowed', 'this machine sends no images');
-    const { blob, keys, hostOpens } = await this.#backups.fetch(hsm.link());
+    const { blob, ...made } = await this.#backups.fetch(hsm.link());
     await this.copyToFolder(blob);
     const sent = target.kind === 'folder' ? Buffer.alloc(0) : blob;
     const image =
       target.kind === 'recovery-key' ? await encryptBytesToRecipient(target.recipient, blob) : sent;
     this.#unread.set(hsm.id, image);
-    return { size: image.length, sha256: hash('sha256', image, 'buffer'), keys, hostOpens };
+    return { ...made, size: image.length, sha256: hash('sha256', image, 'buffer') };
   }
 
   /**
@@ -91,10 +91,14 @@ export class Images {
     return { part: image.subarray(offset, offset + BACKUP_PART_SIZE) };
   }
 
-  /** Accepts one part of a backup from the server, and writes the file after the last part. */
-  async receive({ backupId, size, offset, part }: HostRequest<'writeBackup'>): Promise<void> {
+  /** Throws `not-allowed` unless the host's owner has chosen to trust the server with backups. */
+  requireServerTarget(): void {
     if (this.#target.kind !== 'server')
       throw new HsmError('not-allowed', 'it was not started with --backup-to-server');
+  }
+
+  /** Accepts one part of a backup from the server, and writes the file after the last part. */
+  async receive({ backupId, size, offset, part }: HostRequest<'writeBackup'>): Promise<void> {
     if (offset === 0) this.#incoming = { backupId, parts: [], size: 0 };
     const incoming = this.#incoming;
     if (incoming?.backupId !== backupId || incoming.size !== offset || offset + part.length > size)

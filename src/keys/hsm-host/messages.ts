@@ -29,6 +29,7 @@ import { digestFallbackField } from '@lockholm/base/wire/digest-fallback';
 import { define, empty } from '@lockholm/base/wire/link';
 import { auditHead, exportList, unwrappedList } from '../hsm/host.ts';
 import { MAX_KEY_REPLACEMENTS, MAX_PEM_LENGTH } from '../hsm/protocol/chain.ts';
+import { keyListField } from '../hsm/protocol/key-list.ts';
 import { quorumStatus } from '../hsm/protocol/values.ts';
 import { backupTargets } from './backup-target.ts';
 
@@ -63,6 +64,9 @@ const target = struct({
 
 const hsm = { hsmId: id('hsm') } as const;
 const backup = { backupId: id('backup') } as const;
+const madeBackup = { size: u32, sha256, keys: u32, hostOpens: flag } as const;
+const madeImage = { ...madeBackup, size: imageSize } as const;
+const keyList = { handles: keyListField } as const;
 
 /**
  * The status of an HSM.
@@ -171,7 +175,7 @@ export const toHost = {
    * Creates a backup, replacing any with the same id. It is durable when the reply arrives. `hostOpens` is
    * true if the host secret can open it too.
    */
-  backup: define(5, struct({ ...hsm, ...backup }), struct({ size: u32, sha256, keys: u32, hostOpens: flag })),
+  backup: define(5, struct({ ...hsm, ...backup }), struct(madeBackup)),
   /** Deletes a backup file. Succeeds if it was already deleted. */
   removeBackup: define(6, struct(backup), empty),
   /**
@@ -208,17 +212,38 @@ export const toHost = {
    * Makes an image for the host's target, and keeps it for `readImage` in place of that HSM's previous image.
    * `size` and `sha256` describe what the server gets. `not-allowed`: the host has no target.
    */
-  makeImage: define(17, struct(hsm), struct({ size: imageSize, sha256, keys: u32, hostOpens: flag })),
+  makeImage: define(17, struct(hsm), struct(madeImage)),
   /** Returns the next part of the image. The host forgets the image after its last part. */
   readImage: define(18, struct({ ...hsm, offset: u32 }), struct({ part: bytes })),
   /**
    * Stores the file of a backup, in parts and in order. It is durable after the part that completes `size`.
-   * `not-allowed`: the host's target is not `server`.
+   * `not-allowed`: the host runs on a machine of its own, and its target is not `server`.
    */
   writeBackup: define(19, struct({ ...backup, size: imageSize, offset: u32, part: bytes }), empty),
 
   /** Returns the space under each folder that the host writes to. */
   measureDisks: define(20, empty, diskReport),
+
+  // The following messages need version 8 of the protocol (`HostClient.listsKeys`). A host of version 7
+  // closes the connection if it receives one.
+  /** Returns the key list of an active HSM (keys/hsm/protocol/key-list.ts). */
+  listKeys: define(21, struct(hsm), struct(keyList)),
+  /**
+   * Like `backup`, and also returns the backup's key list. With `keepsFolder`, a host whose target is a folder
+   * leaves the cluster's file there unchanged.
+   */
+  backupWithKeys: define(
+    22,
+    struct({ ...hsm, ...backup, keepsFolder: flag }),
+    struct({ ...madeBackup, ...keyList }),
+  ),
+  /** Like `makeImage`, and also returns the image's key list. */
+  makeImageWithKeys: define(23, struct(hsm), struct({ ...madeImage, ...keyList })),
+  /**
+   * Reads the file of a backup, and returns its hash and its header. The header is empty if the file is not a
+   * backup. `not-found`: the host has no such file.
+   */
+  checkBackup: define(24, struct(backup), struct({ sha256, header: bytes })),
 } as const;
 
 /**
@@ -230,6 +255,7 @@ export const leaderMessages: readonly (keyof typeof toHost)[] = [
   'initialize',
   'remove',
   'backup',
+  'backupWithKeys',
   'removeBackup',
   'copyBackup',
 ];

@@ -24,4 +24,4 @@ export {
 export type { FromHsm, ToHsm } from './protocol/ipc.ts';
 export { HsmLink } from './protocol/link.ts';
 // The kind of tampering that an HSM's status reports.
-export { type Tampering, tamperingIn } from './protocol/tampering.ts';
+export { lostFilesPhrases, type Tampering, tamperingIn } from './protocol/tampering.ts';

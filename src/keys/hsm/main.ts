@@ -10,6 +10,7 @@ import { routesOf } from '@lockholm/base/wire/link';
 import { createLog, errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import { startDigestSigning } from '../algorithms/digests.ts';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
+import { listKeys } from './backup/backup.ts';
 import { ClientConnections } from './client-connections.ts';
 import { StoreFile } from './files/file.ts';
 import { approveByHost, removeMember } from './operations/cluster.ts';
@@ -96,10 +97,7 @@ function hostLink(
     initialize: (request) => done(() => machine.initialize(request)),
     approveMember: ({ hsmId, identity }) => done(() => approveByHost(machine.active.hsm, hsmId, identity)),
     removeMember: ({ hsmId }) => done(() => removeMember(machine.active.hsm, hsmId)),
-    setHasReplica({ hasReplica }) {
-      machine.hasReplica = hasReplica;
-      return {};
-    },
+    listKeys: () => ({ handles: listKeys(machine.active.hsm) }),
     setDiskLow: ({ isLow }) =>
       done(() => machine.audit?.setRateLimited(isLow, new StoreFile(descriptors.log))),
     pauseClients: ({ isPaused }) => done(() => clients.setPaused(isPaused)),

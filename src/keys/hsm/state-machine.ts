@@ -42,7 +42,7 @@ import { DISK_FULL, HsmError, isFull } from './protocol/errors.ts';
 import { FormatVersionError } from './protocol/format-version.ts';
 import type { HostReply, HostRequest } from './protocol/host-messages.ts';
 import { bootstraps } from './protocol/host-messages.ts';
-import { tamperPhrases } from './protocol/tampering.ts';
+import { lostFilesPhrases, tamperPhrases } from './protocol/tampering.ts';
 import { type HsmState, modes } from './protocol/values.ts';
 import { describe } from './status.ts';
 import { type TlsIdentity, tlsIdentity } from './tls-identity.ts';
@@ -59,8 +59,8 @@ export interface HsmStateMachineOptions extends HostHooks {
   peerLost(hsmId: string): void;
 }
 
-const HOW_TO_RECOVER =
-  'Put back its files as they were, or delete this HSM and create another one in the cluster or from a backup.';
+const howToRecover = ({ clusterId }: HsmIds): string =>
+  `${lostFilesPhrases.damaged} as they were, or run: lockholm key-store restore ${clusterId}`;
 const WAITS_FOR_SPACE = `${DISK_FULL}. The HSM starts automatically once there is free space.`;
 const DISK_RETRY_MS = 1_000;
 
@@ -70,8 +70,6 @@ const DISK_RETRY_MS = 1_000;
 export class HsmStateMachine {
   readonly backups = new BackupTransfer();
   readonly exports = new ExportReceipts();
-  /** Whether an active member or a backup has all keys, as far as the host knows. */
-  hasReplica = false;
   readonly #options: HsmStateMachineOptions;
   readonly #lifecycle: Lifecycle;
   /** Identifies this HSM until it has a stored identity. It is never stored (members/approval.ts). */
@@ -145,8 +143,8 @@ export class HsmStateMachine {
       const peers = new PeerLinks(createPeerLinkHandlers(this.#replicaHooks(start)), log);
       this.#lifecycle.begin({ start, store, audit, peers });
     } catch (error) {
-      // The store of another version is intact, so the advice to delete the HSM does not apply to it.
-      const advice = error instanceof FormatVersionError ? '' : ` ${HOW_TO_RECOVER}`;
+      // The store of another version is intact, so the advice to replace the HSM does not apply to it.
+      const advice = error instanceof FormatVersionError ? '' : ` ${howToRecover(start)}`;
       this.#lifecycle.fail(`${(error as Error).message}.${advice}`, start, facts);
       return;
     }
@@ -258,7 +256,7 @@ export class HsmStateMachine {
     try {
       store.zeroize(isTampered);
     } catch (error) {
-      this.#halt(`its files could not be erased. ${HOW_TO_RECOVER}`);
+      this.#halt('its files could not be erased');
       throw error;
     }
     this.#lifecycle.close('zeroized', `erased ${why}`);
@@ -302,7 +300,7 @@ export class HsmStateMachine {
       const why = facts.tamperAnswer === 0 ? '' : `, because a file ${tamperPhrases.altered}`;
       this.#lifecycle.close('zeroized', `erased at an earlier time${why}`);
     } else if (facts.hsmId !== start.hsmId || facts.clusterId !== start.clusterId) {
-      this.#halt(`${tamperPhrases.replaced} ${facts.hsmId} of cluster ${facts.clusterId}. ${HOW_TO_RECOVER}`);
+      this.#halt(`${tamperPhrases.replaced} ${facts.hsmId} of cluster ${facts.clusterId}`);
     } else {
       const key = openWithHostSecret(facts.wraps, this.#options.hostSecret);
       if (key === undefined) this.#lifecycle.close('locked');
@@ -411,7 +409,7 @@ export class HsmStateMachine {
   }
 
   #rolledBack(): HsmError {
-    this.#halt(`${tamperPhrases.rolledBack}. ${HOW_TO_RECOVER}`);
+    this.#halt(tamperPhrases.rolledBack);
     return new HsmError('state', 'the HSM was rolled back');
   }
 
@@ -420,16 +418,17 @@ export class HsmStateMachine {
    * too.
    */
   #tampered(what: string): HsmError {
-    const { store, audit, peers } = this.#lifecycle.requireParts();
-    const hasReplica = this.hasReplica || peers.live.length > 0;
-    const { answer, zeroize } = tamperAnswerFor(store, hasReplica);
-    audit.note('TAMPERED', { details: { what, answer, heldElsewhere: hasReplica } });
-    if (zeroize) this.zeroize(`because ${what} ${tamperPhrases.altered}`, { isTampered: true });
-    else this.#halt(`${what} ${tamperPhrases.altered}. ${HOW_TO_RECOVER}`);
+    const { store, audit } = this.#lifecycle.requireParts();
+    const answer = tamperAnswerFor(store);
+    audit.note('TAMPERED', { details: { what, answer } });
+    if (answer === 'halt') this.#halt(`${what} ${tamperPhrases.altered}`);
+    else this.zeroize(`because ${what} ${tamperPhrases.altered}`, { isTampered: true });
     return new HsmError('tampered', `${what} was altered`);
   }
 
-  #halt(reason: string): void {
+  /** Halts because the files cannot be used. */
+  #halt(cause: string): void {
+    const reason = `${cause}. ${howToRecover(this.place)}`;
     this.audit?.note('HALT', { details: { reason } });
     this.#lifecycle.close('halted', reason);
   }

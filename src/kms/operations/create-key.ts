@@ -27,7 +27,7 @@ import {
 } from '../rules/chosen-key.ts';
 import { newKeyPolicy } from '../rules/key-policy.ts';
 import { requireKind, requireSpecOrigin } from '../rules/key-specs.ts';
-import { connectedExternalStore, connectedStore, requireTwoHsms } from '../rules/key-stores.ts';
+import { connectedExternalStore, connectedStore, requireNewKeys } from '../rules/key-stores.ts';
 import { newKeyTagTarget, requireValidTags } from '../rules/tags.ts';
 
 /**
@@ -133,7 +133,7 @@ async function buildKey(
   if (await kms.keyStores.getExternal(call, id))
     throw validationError(`Keys in custom key store ${id} must have the origin EXTERNAL_KEY_STORE.`);
   const store = await connectedStore(id, call, kms);
-  await requireTwoHsms(store.value, kms.clusters);
+  await requireNewKeys(store.value, kms.clusters);
   return { ...(await newKeyInStore(kms, traits, store, call)), store: store.value };
 }
 

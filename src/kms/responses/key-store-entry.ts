@@ -1,6 +1,7 @@
 /** Formats a custom key store as DescribeCustomKeyStores returns it. */
 
 import type { CustomKeyStoresListEntry } from '@lockholm/base/aws/shapes/kms';
+import { keyArn } from '@lockholm/base/ids';
 import type { HsmClusters } from '../hsm-clusters.ts';
 import type { AnyKeyStore } from '../key-store.ts';
 import type { Kms } from '../kms.ts';
@@ -8,7 +9,7 @@ import { isSameCertificate } from '../rules/key-stores.ts';
 
 export async function describeStore(stored: AnyKeyStore, kms: Kms): Promise<CustomKeyStoresListEntry> {
   const store = await withCertificates(stored, kms.clusters);
-  return { ...keyStoreListEntry(store), ...failuresOf(store, kms) };
+  return { ...keyStoreListEntry(store), ...(await failuresOf(store, kms)) };
 }
 
 /**
@@ -28,17 +29,18 @@ async function withCertificates(store: AnyKeyStore, clusters: HsmClusters): Prom
 }
 
 /**
- * Returns Lockholm's own members, which describe the failed uses of keys that this node has seen. As on AWS,
- * a store stays CONNECTED while its proxy fails, or its HSMs lack a key.
+ * Returns Lockholm's own members, which say why keys cannot be used. As on AWS, a store stays CONNECTED while
+ * its proxy fails, or its HSMs lack a key.
  */
-function failuresOf({ id, state }: AnyKeyStore, { proxies, storeBackend }: Kms): CustomKeyStoresListEntry {
-  if (state !== 'CONNECTED') return {};
-  const proxyFailure = proxies.outcomes.recentFailure(id);
-  const missing = storeBackend.missingKeys(id);
-  return {
-    ...(proxyFailure !== undefined && { XksProxyFailure: proxyFailure }),
-    ...(missing.length > 0 && { MissingKeys: missing.map((KeyArn) => ({ KeyArn })) }),
-  };
+async function failuresOf(store: AnyKeyStore, { proxies, clusters }: Kms): Promise<CustomKeyStoresListEntry> {
+  if (store.state !== 'CONNECTED') return {};
+  if (store.type !== 'AWS_CLOUDHSM') {
+    const XksProxyFailure = proxies.outcomes.recentFailure(store.id);
+    return XksProxyFailure === undefined ? {} : { XksProxyFailure };
+  }
+  const missing = await clusters.findMissingKeys(store, store.clusterId);
+  if (missing.length === 0) return {};
+  return { MissingKeys: missing.map((KeyId) => ({ KeyId, KeyArn: keyArn(store, KeyId) })) };
 }
 
 const keyStoreListEntry = (store: AnyKeyStore): CustomKeyStoresListEntry => ({

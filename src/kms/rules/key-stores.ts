@@ -100,9 +100,15 @@ export function requireTwoZones({ id, hsms }: HsmCluster): void {
   if (!inTwoZones(hsms.filter(({ serves }) => serves))) throw tooFewHsms(id);
 }
 
-/** Rejects unless the store's cluster can keep a new key on two HSMs in different availability zones. */
-export async function requireTwoHsms(store: KeyStoreRecord, clusters: HsmClusters): Promise<void> {
-  requireTwoZones(await findCluster(store, store.clusterId, clusters));
+/**
+ * Rejects with CloudHsmClusterInvalidConfigurationException unless the store's cluster can keep a new key on
+ * two HSMs in different availability zones, and back it up without replacing the last copy of another key.
+ */
+export async function requireNewKeys(store: KeyStoreRecord, clusters: HsmClusters): Promise<void> {
+  const cluster = await findCluster(store, store.clusterId, clusters);
+  const refusal = await clusters.whyNoNewKeys(store, store.clusterId);
+  if (refusal !== undefined) throw clusterInvalidConfiguration(`No key was created. ${refusal}`);
+  requireTwoZones(cluster);
 }
 
 /** Creates the error for a cluster that lacks active HSMs in two availability zones. */

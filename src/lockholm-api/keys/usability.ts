@@ -3,18 +3,10 @@
  * ignores policies, which differ by caller.
  */
 
-import type { CustomKeyStoresListEntry } from '@lockholm/base/aws/shapes/kms';
 import type { KeyUsability } from '@lockholm/base/aws/shapes/lockholm';
-import {
-  commandIn,
-  type Fault,
-  MISSING_KEY_ADVICE,
-  storeFault,
-  unusable,
-} from '@lockholm/base/aws/usability';
+import { commandIn, type Fault, missingKeyFault, storeFault, unusable } from '@lockholm/base/aws/usability';
 import { describeCluster } from '@lockholm/cloudhsm';
 import {
-  arnOf,
   describeStore,
   type KeyRecord,
   type KeyState,
@@ -76,11 +68,9 @@ export function usabilityCheck(parts: UsabilityParts, mayInspectStores: () => Pr
     const own = faultsByState[state](value);
     if (store === undefined || (own && state !== 'Unavailable')) return own;
     const { fault, missing } = await stores.getOrInsertComputed(store.id, () => checkStore(store));
-    if (!missing?.some(({ KeyArn }) => KeyArn === arnOf(value))) return fault ?? own;
-    return unusable(
-      'missing from the HSMs',
-      `The HSMs did not have this key when it was last used. ${MISSING_KEY_ADVICE}`,
-    );
+    if (store.type !== 'AWS_CLOUDHSM' || !missing?.has(value.id)) return fault ?? own;
+    const lacked = missingKeyFault(store.clusterId, store.region);
+    return (await mayInspectStores()) ? lacked : unusable(lacked.reason, STORE_ADVICE);
   }
 
   return async (key: StoredKey): Promise<KeyUsability> => {
@@ -93,7 +83,7 @@ export function usabilityCheck(parts: UsabilityParts, mayInspectStores: () => Pr
 async function findStoreFault(
   store: NonNullable<StoredKey['store']>,
   { kms, cloudHsm }: UsabilityParts,
-): Promise<{ fault: Fault | undefined; missing?: CustomKeyStoresListEntry['MissingKeys'] }> {
+): Promise<{ fault: Fault | undefined; missing?: ReadonlySet<string | undefined> }> {
   const entry = await describeStore(store, kms);
   if (store.type !== 'AWS_CLOUDHSM') return { fault: storeFault(entry, undefined, store.region) };
   // KMS finds no cluster during a restore drill, or if the cluster was deleted.
@@ -105,7 +95,7 @@ async function findStoreFault(
       fault: unusable('no HSM cluster', 'The cluster was deleted, or this server is a restore drill.'),
     };
   const fault = storeFault(entry, describeCluster(cluster.value, cloudHsm.host), store.region);
-  return { fault, missing: entry.MissingKeys };
+  return { fault, missing: new Set(entry.MissingKeys?.map(({ KeyId }) => KeyId)) };
 }
 
 /** Returns why a key cannot be used, for the custody report. Undefined if it can, or does not exist. */

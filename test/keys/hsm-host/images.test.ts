@@ -3,14 +3,12 @@ import assert from 'node:assert/strict';
 import { createSecretKey } from 'node:crypto';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { imageRepository } from '../../../src/backup/image-repository.ts';
 import type { Backup } from '../../../src/backup/write/backup.ts';
 import { createIdentity, decryptBytes } from '../../../src/base/crypto/age.ts';
 import type { StoredImage } from '../../../src/cloudhsm/images/image.ts';
-import { RemoteImages } from '../../../src/cloudhsm/images/remote-images.ts';
 import { SpareImages } from '../../../src/cloudhsm/images/spare-images.ts';
-import type { ClusterRecord } from '../../../src/cloudhsm/index.ts';
 import { HSM_HOST, serverIdentity } from '../../../src/keys/hosts/preshared-key.ts';
 import { ServerListener } from '../../../src/keys/hosts/server-listener.ts';
 import { connectToHost } from '../../../src/keys/hosts/tls.ts';
@@ -20,8 +18,8 @@ import { headerOfBackup } from '../../../src/keys/hsm/host.ts';
 import { BackupFiles } from '../../../src/keys/hsm-host/backup-files.ts';
 import { readBackupTarget, writeBackupTarget } from '../../../src/keys/hsm-host/backup-target.ts';
 import type { HostedHsm } from '../../../src/keys/hsm-host/hosted-hsm.ts';
-import type { HsmHosts } from '../../../src/keys/hsm-host/hosts.ts';
 import { Images } from '../../../src/keys/hsm-host/images.ts';
+import { clusterOf, scriptImages } from '../../cloudhsm/scripted-images.ts';
 import { developmentSample } from '../../support/development-hosts.ts';
 import { temporaryFolder } from '../../support/temporary-folder.ts';
 import vectors from '../../vectors/hsm-image.json' with { type: 'json' };
@@ -117,44 +115,27 @@ test('a host with another protocol version is refused, and both ends say why', a
 });
 
 /** A cluster on a machine with a recovery key, whose host answers every request with `call`. */
-function remoteCluster(call: () => Promise<never>) {
-  const host = {
-    isLeading: true,
-    find: () => ({ backupTarget: { kind: 'recovery-key', recipient: 'age1' } }),
-    state: () => 'active',
-    status: () => ({ changes: 1 }),
-    call,
-  } as unknown as HsmHosts;
-  const images = new RemoteImages({ host, clock: { now: () => 0 } });
-  images.repository = {
-    images: [],
-    refusesInOutage: true,
-    isFailing: false,
-    isOnDataDisk: false,
-    read: async () => undefined,
-    wake: () => undefined,
-  };
-  const hsms = [{ id: 'hsm-a', state: 'ACTIVE' }];
-  return {
-    images,
-    cluster: { id: 'cluster-a', state: 'ACTIVE', elsewhere: 'm', hsms } as unknown as ClusterRecord,
-  };
+async function remoteCluster(t: TestContext, call: () => Promise<never>) {
+  const images = await scriptImages(t, { call, backupTarget: { kind: 'recovery-key', recipient: 'age1' } });
+  return { images, cluster: clusterOf('cluster-a') };
 }
 
-test('a machine that never answers delays no point of the repository', async () => {
-  const { images, cluster } = remoteCluster(() => Promise.withResolvers<never>().promise);
+test('a machine that never answers delays no point of the repository', async (t) => {
+  const { images, cluster } = await remoteCluster(t, () => Promise.withResolvers<never>().promise);
   for (const _ of [1, 2]) assert.equal(await images.take(cluster, undefined, () => assert.fail()), undefined);
 });
 
-test('a new key is refused if its machine fails before the image is made', async () => {
-  const { images, cluster } = remoteCluster(() => Promise.reject(new Error('lost')));
-  await assert.rejects(images.awaitImage(cluster), { code: 'KMSInternalException' });
+test('a new key is refused if its machine fails before the image is made', async (t) => {
+  const { images, cluster } = await remoteCluster(t, () => Promise.reject(new Error('lost')));
+  let now = performance.now();
+  t.mock.method(performance, 'now', () => (now += 5000));
+  await assert.rejects(images.awaitKey(cluster, '0'.repeat(16)), { code: 'KMSInternalException' });
 });
 
 test('a repository that lacks the image of a lost machine, or has an earlier one, gets the spare', async (t) => {
   const folder = await temporaryFolder();
   t.after(() => folder.remove());
-  const { images, cluster } = remoteCluster(() => Promise.withResolvers<never>().promise);
+  const { images, cluster } = await remoteCluster(t, () => Promise.withResolvers<never>().promise);
   const file = join(folder.path, cluster.id);
   const clock = { now: () => 10 };
   const { image, bytes } = vectors.spare;
@@ -198,8 +179,8 @@ test('a spare is not written if it would crowd the disk, and a failed one is not
   assert.equal(load.mock.callCount(), 1);
 });
 
-test('without a repository, a cluster whose HSMs were deleted keeps no spare', (t) => {
-  const { images, cluster } = remoteCluster(() => Promise.withResolvers<never>().promise);
+test('without a repository, a cluster whose HSMs were deleted keeps no spare', async (t) => {
+  const { images, cluster } = await remoteCluster(t, () => Promise.withResolvers<never>().promise);
   images.repository = undefined;
   images.spares = new SpareImages('unused', { now: () => 10 });
   const update = t.mock.method(images.spares, 'update', async () => undefined);

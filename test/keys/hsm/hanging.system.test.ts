@@ -1,4 +1,5 @@
 /** An HSM that stops answering without closing its connections, as when a network drops packets. */
+
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
@@ -10,6 +11,7 @@ import { StorePool } from '../../../src/kms/key-stores/cloudhsm/pool.ts';
 import { TestApplication, u32 } from '../../cli/pkcs11-bridge/application.ts';
 import { bridgeTo } from '../../cli/pkcs11-bridge/cluster.ts';
 import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
+import { WITHOUT_BACKUPS } from '../../support/without-backups.ts';
 
 const cluster = new TestCluster();
 const first = await cluster.active();
@@ -29,7 +31,7 @@ const ignore = () => undefined;
 const pool = new StorePool({
   store,
   password,
-  clusters: { find: async () => found, awaitBackup: async () => undefined },
+  clusters: { find: async () => found, ...WITHOUT_BACKUPS },
   warn: ignore,
   refused: ignore,
 });

@@ -3,7 +3,8 @@ import { cpSync, readFileSync, renameSync, statSync, truncateSync, writeFileSync
 import { after, test } from 'node:test';
 import { setTimeout as wait } from 'node:timers/promises';
 import { tamperingIn } from '../../../src/keys/hsm/protocol/tampering.ts';
-import { refusal, TestCluster } from '../../support/hsm-cluster.ts';
+import { tamperAnswers } from '../../../src/keys/hsm/protocol/values.ts';
+import { ADMIN, refusal, TestCluster } from '../../support/hsm-cluster.ts';
 import type { HostedHsm } from '../../support/hsm-host.ts';
 import { seeded } from '../../support/random.ts';
 
@@ -25,6 +26,12 @@ async function withKeys(count: number): Promise<{ cluster: TestCluster; hsm: Hos
   }
   alice.close();
   return { cluster, hsm, handles };
+}
+
+async function chooseZeroization(cluster: TestCluster, hsm: HostedHsm): Promise<void> {
+  const admin = await cluster.login(hsm, ADMIN);
+  await admin.call('setTamperAnswer', { answer: tamperAnswers.indexOf('zeroize-always') });
+  admin.close();
 }
 
 function flip(path: string, at: number): void {
@@ -59,7 +66,7 @@ test('a changed byte anywhere in the log halts the HSM at its start', async () =
     await hsm.start();
     const { state, reason } = await hsm.describe();
     assert.equal(state, 'halted', `byte ${at}`);
-    assert.match(reason, /altered.*create another/s);
+    assert.match(reason, /altered.*key-store restore cluster-/s);
     await hsm.stop();
   }
   writeFileSync(hsm.path('log'), whole);
@@ -88,7 +95,7 @@ test('a running HSM detects a changed byte at the next use, and forgets all keys
     assert.equal(await refusal(alice.call('encrypt', use(handles[0] ?? ''))), 'tampered', `${name} ${at}`);
     const { state, reason } = await hsm.describe();
     assert.equal(state, 'halted');
-    assert.match(reason, /altered.*create another/s);
+    assert.match(reason, /altered.*key-store restore cluster-/s);
     assert.notEqual(await refusal(alice.call('encrypt', use(handles[1] ?? ''))), 'done');
     await hsm.stop();
     flip(hsm.path(name), at);
@@ -98,6 +105,7 @@ test('a running HSM detects a changed byte at the next use, and forgets all keys
 
 test('no change is acknowledged after the log was altered, and a restart keeps the reason for erasing', async () => {
   const { cluster, hsm } = await withKeys(1);
+  await chooseZeroization(cluster, hsm);
   const other = await cluster.join(hsm, 'hsm-second23456', { mode: 'automatic' });
   const alice = await cluster.login(other);
   const made = { label: 'k', usage: 0, extractable: false };
@@ -128,7 +136,7 @@ test('rewriting a file with the same bytes is accepted, and replacing the file i
 
 test('an older copy of the files halts a running HSM, and does not erase it', async () => {
   const { cluster, hsm, handles } = await withKeys(1);
-  await hsm.asked.call('setHasReplica', { hasReplica: true });
+  await chooseZeroization(cluster, hsm);
   const old = names.map((name) => readFileSync(hsm.path(name)));
   const alice = await cluster.login(hsm);
   await alice.call('generateKey', { label: 'later', usage: 0, extractable: false });
@@ -140,14 +148,18 @@ test('an older copy of the files halts a running HSM, and does not erase it', as
   assert.match(reason, /older/);
 });
 
-test('a tampered HSM erases itself if a backup has its keys', async () => {
+test('by default, HSMs that are altered at the same time halt, and keep their files', async () => {
   const { cluster, hsm, handles } = await withKeys(1);
-  await hsm.asked.call('setHasReplica', { hasReplica: true });
-  const alice = await cluster.login(hsm);
-  flip(hsm.path('log'), statSync(hsm.path('log')).size - 5);
-  assert.equal(await refusal(alice.call('encrypt', use(handles[0] ?? ''))), 'tampered');
-  await cluster.reaches(hsm, 'zeroized');
-  assert.equal(statSync(hsm.path('log')).size, 0);
+  const both = [hsm, await cluster.join(hsm, 'hsm-second23456', { mode: 'automatic' })];
+  const sessions = await Promise.all(both.map((each) => cluster.login(each)));
+  await settled();
+  for (const each of both) flip(each.path('log'), statSync(each.path('log')).size - 5);
+  for (const alice of sessions)
+    assert.equal(await refusal(alice.call('encrypt', use(handles[0] ?? ''))), 'tampered');
+  for (const each of both) {
+    await cluster.reaches(each, 'halted');
+    assert.ok(statSync(each.path('log')).size > 0);
+  }
 });
 
 test('one damaged superblock slot is repaired, but two halt the HSM', async () => {

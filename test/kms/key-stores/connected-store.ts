@@ -1,6 +1,7 @@
 /**
  * A connected key store on real rows and engines, whose HSMs are stand-ins. Importing this file starts KMS.
  */
+
 import assert from 'node:assert/strict';
 import { after, type TestContext } from 'node:test';
 import { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
@@ -11,6 +12,7 @@ import { StorePool } from '../../../src/kms/key-stores/cloudhsm/pool.ts';
 import { US_EAST } from '../../support/calls.ts';
 import { withFaults } from '../../support/faults.ts';
 import { ACCOUNT, startKms } from '../../support/kms.ts';
+import { WITHOUT_BACKUPS } from '../../support/without-backups.ts';
 
 const kms = await startKms();
 after(() => kms.stop());
@@ -46,7 +48,7 @@ export const clusterOf = (...hsms: readonly HsmMember[]): HsmClusters => ({
     hsms,
     lost: [],
   }),
-  awaitBackup: async () => undefined,
+  ...WITHOUT_BACKUPS,
 });
 
 export const parts = {

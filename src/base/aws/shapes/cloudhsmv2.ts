@@ -79,6 +79,7 @@ export type HsmStateCode =
   | 'LOCKED'
   | 'SYNCHRONIZING'
   | 'HALTED'
+  | 'FILES_MISSING'
   | 'ZEROIZED';
 
 export interface Hsm {
@@ -428,6 +429,7 @@ export const hsmStateCodeValues = [
   'LOCKED',
   'SYNCHRONIZING',
   'HALTED',
+  'FILES_MISSING',
   'ZEROIZED',
 ] as const;
 const hsmStateCode: Shape = { type: 'string', enum: hsmStateCodeValues };

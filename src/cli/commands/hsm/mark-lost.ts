@@ -4,10 +4,12 @@
  */
 
 import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { isDeadHsm } from '@lockholm/base/aws/usability';
 import type { Command } from 'commander';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions, type TaskOptions } from '../../client/task.ts';
+import { comparisonIn, keysText, namedKeys, sourceText } from '../../hsm-client/backup-report.ts';
 import { awaitCluster, describeCluster, listClusters } from '../../hsm-client/cluster.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
@@ -56,7 +58,9 @@ async function markHsmLost(HsmId: string, options: Options): Promise<void> {
   if (isIncomplete)
     print(`${HsmId} was NOT erased, because its machine is unreachable. Destroy its files on that machine.`);
   const outcome = IsErasing ? 'is erased and deleted' : 'was marked as lost';
-  print(`${HsmId} ${outcome}. To replace it:\n  ${commandLine(options, 'key-store', 'restore', ClusterId)}`);
+  print(
+    `${HsmId} ${outcome}. If you want to replace it:\n  ${commandLine(options, 'key-store', 'restore', ClusterId)}`,
+  );
 }
 
 /** Waits until the cluster no longer lists the HSM, which a background job of the server erases. */
@@ -68,25 +72,30 @@ async function awaitErasure(api: ApiClient, clusterId: string, hsmId: string): P
 /** Describes what a cluster loses if the HSMs in `lost` are removed. */
 export async function lossText(api: ApiClient, ClusterId: string, lost: readonly string[]): Promise<string> {
   const { Hsms = [], State } = await describeCluster(api, ClusterId);
+  if (State !== 'ACTIVE' && State !== 'DEGRADED') return `${ClusterId} has no keys yet.`;
   const left = Hsms.filter(
     ({ HsmId = '', State, StateCode }) =>
-      !lost.includes(HsmId) && State !== 'CREATE_IN_PROGRESS' && StateCode !== 'ZEROIZED',
+      !lost.includes(HsmId) && (State === 'ACTIVE' || State === 'DEGRADED') && !isDeadHsm(StateCode),
   );
-  if (State !== 'ACTIVE' && State !== 'DEGRADED') return `${ClusterId} has no keys yet.`;
-  if (left.length > 0)
-    return `${ClusterId} then has its keys only in ${left.map(({ HsmId }) => HsmId).join(', ')}.`;
   // A damaged backup must not prevent the erasure of an HSM.
   const found = await api.call(model, 'GetHsmImage', { ClusterId }).catch((error: unknown) => {
     if (error instanceof ApiFailure) return error;
     throw error;
   });
+  if (left.length > 0) {
+    const missing = found instanceof ApiFailure ? [] : found.HsmMissingKeyIds;
+    const lacks = missing.length === 0 ? '' : ` They LACK the KMS keys ${namedKeys(missing)}.`;
+    return `${ClusterId} then has its keys only in ${left.map(({ HsmId }) => HsmId).join(', ')}.${lacks}`;
+  }
   if (found instanceof ApiFailure)
     return `The backup of ${ClusterId} could not be checked, so assume that it LOSES every key. ${found.message}`;
-  const { Image, KeyIds, NewerKeyIds } = found;
+  const { Image, KeyIds } = found;
   if (Image === undefined)
-    return `${ClusterId} is not in the server's backup. It LOSES every key that no file in hsm-backups has (KMS keys: ${KeyIds.length}).`;
-  const lacks = NewerKeyIds.length === 0 ? 'no KMS key' : `the KMS keys ${NewerKeyIds.join(', ')}`;
-  return `${ClusterId} loses all changes since its backup of ${new Date(Image.Created).toISOString()}, which lacks ${lacks}.`;
+    return `${ClusterId} has no backup, so it LOSES every key (KMS keys: ${KeyIds.length}).`;
+  const changes = `${ClusterId} loses all changes since ${sourceText(Image)}.`;
+  const needsCopy =
+    ' That backup cannot be reached, so unless you have a copy of its file, every key is LOST.';
+  return `${changes} ${keysText(comparisonIn(found))}${Image.Target === 'unreachable' ? needsCopy : ''}`;
 }
 
 /** Opens a client for the Region of one of a machine's clusters. */

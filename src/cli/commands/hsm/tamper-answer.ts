@@ -9,14 +9,17 @@ import { setChangeAction } from '../../hsm-client/answer.ts';
 import { addLoginOptions, withUserSession } from '../../hsm-client/login.ts';
 import { offlineMembers } from '../../hsm-client/unreached.ts';
 
+/** The protocol also has `auto`, which is how the default is stored. It means `halt`. */
+const ANSWERS: readonly TamperAnswer[] = ['halt', 'zeroize-always'];
+
 export function registerTamperAnswer(hsm: Command): void {
   const command = hsm
     .command('tamper-answer')
-    .argument('<answer>', tamperAnswers.join(', '), parseAnswer)
+    .argument('<answer>', ANSWERS.join(' or '), parseAnswer)
     .summary('Set how an HSM responds to tampering')
     .description(
-      'Set how an HSM responds to tampering with its files. The HSM always clears its memory. With auto, it also erases its files if a running ' +
-        'HSM or a backup has the keys, and otherwise halts.',
+      'Set how an HSM responds to tampering with its files. The HSM always clears its memory. With halt, the default, it keeps its files. ' +
+        'With zeroize-always, it also erases them, even if they are the only copy of the keys.',
     );
   setChangeAction(addLoginOptions(command), async (options, answer) => {
     const index = tamperAnswers.indexOf(answer as TamperAnswer);
@@ -33,7 +36,11 @@ export function registerTamperAnswer(hsm: Command): void {
 }
 
 function parseAnswer(given: string): TamperAnswer {
-  const found = tamperAnswers.find((answer) => answer === given);
-  if (found === undefined) throw new InvalidArgumentError(`It must be one of ${tamperAnswers.join(', ')}.`);
+  if (given === 'auto')
+    throw new InvalidArgumentError(
+      'It was removed, because an HSM cannot know that another copy of its keys exists. Use halt, or zeroize-always on a server with a continuous backup.',
+    );
+  const found = ANSWERS.find((answer) => answer === given);
+  if (found === undefined) throw new InvalidArgumentError(`It must be ${ANSWERS.join(' or ')}.`);
   return found;
 }

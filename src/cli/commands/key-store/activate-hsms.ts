@@ -3,6 +3,7 @@
  * HSMs that are waiting to join.
  */
 import type * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
+import { isDeadHsm } from '@lockholm/base/aws/usability';
 import type { TcpAddress } from '@lockholm/base/net/address';
 import { addressText } from '@lockholm/base/net/address';
 import { HsmConnection } from '@lockholm/keys/hsm/client';
@@ -37,34 +38,83 @@ export interface HsmActivation {
   readonly asAdmin: AsAdmin;
 }
 
+type HsmUnlocking = Omit<HsmActivation, 'asAdmin'>;
+
+/** The server reconnects to a machine that has restarted within this time. */
+const RECONNECT_MS = 15_000;
+
 /**
- * Unlocks and approves the cluster's HSMs, and waits until all are active. The cluster's connection details
- * (its profile) MUST be saved on this machine. Rejects with a Failure that names the HSMs which did not
- * become active.
+ * Unlocks the cluster's locked HSMs, and waits until each HSM has either verified its files or halted. It waits
+ * only briefly for an HSM that may never be ready. The cluster's profile MUST be saved on this machine.
+ */
+export async function unlockHsms(opening: HsmUnlocking): Promise<void> {
+  const patience = performance.now() + RECONNECT_MS;
+  const step = async (): Promise<readonly cloudhsm.Hsm[]> => {
+    const { Hsms = [] } = await describeCluster(opening.api, opening.clusterId);
+    const hasDead = Hsms.some(({ StateCode }) => isDeadHsm(StateCode));
+    const mayBeStuck = ({ State, StateCode }: cloudhsm.Hsm): boolean =>
+      State === 'DELETE_IN_PROGRESS' ||
+      StateCode === 'MACHINE_UNAVAILABLE' ||
+      (StateCode === 'SYNCHRONIZING' && !hasDead);
+    const waiting = Hsms.filter((hsm) =>
+      mayBeStuck(hsm)
+        ? performance.now() < patience
+        : hsm.StateCode === 'LOCKED' || hsm.StateCode === 'STARTING' || hsm.StateCode === 'RESTORING',
+    );
+    await unlockLocked(waiting, opening);
+    return waiting;
+  };
+  await poll(step, describeWaiting);
+}
+
+/**
+ * Unlocks and approves the cluster's HSMs, and waits until all are active, except those that are dead or
+ * unreachable. The cluster's connection details (its profile) MUST be saved on this machine. Rejects with a
+ * Failure that names the HSMs which did not become active.
  */
 export async function activateHsms(opening: HsmActivation): Promise<void> {
   const approved = new Set<string>();
   const step = async (): Promise<readonly cloudhsm.Hsm[]> => {
     const { Hsms = [] } = await describeCluster(opening.api, opening.clusterId);
-    const waiting = Hsms.filter(({ State }) => State !== 'ACTIVE');
-    const joining: cloudhsm.Hsm[] = [];
-    for (const hsm of waiting) {
-      const state = await stateAt(reportedAddress(hsm, opening.hsmsOn));
-      if (state === 'locked') await unlockHsm(hsm, opening);
-      if (state === 'joining') joining.push(hsm);
-    }
+    const alive = Hsms.filter(({ StateCode }) => !isDeadHsm(StateCode));
+    const waiting = alive.filter(
+      ({ State, StateCode }) =>
+        State !== 'ACTIVE' && (State !== 'DEGRADED' || StateCode !== 'MACHINE_UNAVAILABLE'),
+    );
+    const joining = await unlockLocked(waiting, opening);
     // Approve last. An approval may have to wait for other administrators, and that must not leave an HSM
     // locked.
     for (const hsm of joining) {
       const id = hsm.HsmId ?? '';
       // An approval needs an active HSM.
-      if (waiting.length === Hsms.length || approved.has(id)) continue;
+      if (alive.every(({ State }) => State !== 'ACTIVE') || approved.has(id)) continue;
       await approveHsm(hsm, opening);
       approved.add(id);
     }
-    return waiting;
+    // An HSM that waits for the changes of a dead one becomes active only once that one is replaced.
+    const isStuck = ({ StateCode }: cloudhsm.Hsm) =>
+      StateCode === 'SYNCHRONIZING' && alive.length < Hsms.length;
+    return waiting.filter((hsm) => !isStuck(hsm));
   };
-  await poll(step, (waiting) => (waiting.length === 0 ? undefined : waiting.map(hsmText).join('\n')));
+  await poll(step, describeWaiting);
+}
+
+const describeWaiting = (hsms: readonly cloudhsm.Hsm[]): string | undefined =>
+  hsms.length === 0 ? undefined : hsms.map(hsmText).join('\n');
+
+/** Unlocks those of the HSMs that are locked, and returns those that are waiting to join. */
+async function unlockLocked(
+  hsms: readonly cloudhsm.Hsm[],
+  opening: HsmUnlocking,
+): Promise<readonly cloudhsm.Hsm[]> {
+  const joining: cloudhsm.Hsm[] = [];
+  for (const hsm of hsms) {
+    if (hsm.StateCode === 'MACHINE_UNAVAILABLE') continue;
+    const state = await stateAt(reportedAddress(hsm, opening.hsmsOn));
+    if (state === 'locked') await unlockHsm(hsm, opening);
+    if (state === 'joining') joining.push(hsm);
+  }
+  return joining;
 }
 
 /**
@@ -99,7 +149,7 @@ async function stateAt(address: TcpAddress): Promise<HsmState | undefined> {
  * backup. It must therefore be on this machine, or on a machine that the user has named. Such an
  * unauthenticated connection never receives the key of an existing HSM's files.
  */
-async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: HsmActivation): Promise<void> {
+async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: HsmUnlocking): Promise<void> {
   const unlockCode = await code();
   const address = reportedAddress(hsm, hsmsOn);
   const selection = { clusterId, data, trustAnchor: anchorPath(clusterId), allowExpired: true } as const;
@@ -116,7 +166,9 @@ async function unlockHsm(hsm: cloudhsm.Hsm, { clusterId, data, hsmsOn, code }: H
   } catch (error) {
     if (error instanceof HsmError && error.code === 'wrong-credential')
       throw new Failure(`The unlock code is not the one that opens ${hsm.HsmId} of ${clusterId}.`);
-    throw adviseOnError(error, addressText(address));
+    // The HSM has found its files altered or outdated. The caller sees that in its state.
+    const state = await stateAt(address);
+    if (state !== 'halted' && state !== 'zeroized') throw adviseOnError(error, addressText(address));
   } finally {
     connection.close();
   }

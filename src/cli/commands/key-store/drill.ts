@@ -1,48 +1,77 @@
 /**
- * `lockholm key-store drill`: a restore drill. It checks that the user's secrets decrypt the newest backup of
- * a key store's HSM cluster, and that no key is newer than the backup. It changes nothing.
+ * `lockholm key-store drill`: a restore drill. It checks that the user's secrets decrypt the backup from which
+ * a key store's HSM cluster would be restored, and that this backup and the HSMs have every KMS key of the
+ * store. It changes nothing.
  */
 
+import * as model from '@lockholm/base/aws/shapes/lockholm';
 import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
+import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions } from '../../client/task.ts';
+import { keysText } from '../../hsm-client/backup-report.ts';
 import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
-import { defaultSecretsFolder } from '../../hsm-client/recovery-key.ts';
-import { Failure } from '../../terminal/failure.ts';
+import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
+import type { OptionsOf } from '../../terminal/options.ts';
 import { print, printJson } from '../../terminal/output.ts';
-import { keysText, openNewestBackup } from './newest-backup.ts';
-import { addBackupOptions, clusterNamed } from './restore.ts';
-import { readClusterSecrets } from './secrets.ts';
+import { parsePath } from '../../terminal/path-argument.ts';
+import { lackText, requireNoRelatedKeys } from './missing-keys.ts';
+import { openBackup } from './open-backup.ts';
+import { USER_HELP } from './options.ts';
+import { findClusterSecrets, SECRETS_HELP } from './secrets.ts';
+import { clusterNamed } from './store.ts';
 
-const HEADER_ONLY =
-  "The operator's machine holds these HSMs, so only the header of the backup was opened. That does not reveal a key that the HSMs themselves lack, such as after a restore from an older backup.";
+const defineDrill = (keyStore: Command) =>
+  addTaskOptions(
+    keyStore
+      .command('drill')
+      .argument('<name>', 'the name of the key store, or a cluster ID')
+      .summary('Run a restore drill for a key store')
+      .description(
+        'Run a restore drill for a key store. This checks that your secrets open the backup that a restore would use, and that this backup and the HSMs have every KMS key of the store. The exit code is 3 if the backup cannot be checked. The HSMs are not affected.',
+      )
+      .option('--secrets <path>', SECRETS_HELP, parsePath)
+      .option('--user <name>', USER_HELP)
+      .option('--from <folder>', 'use the backups in this folder instead of the server’s', parsePath),
+  );
 
 export function registerDrill(keyStore: Command): void {
-  const command = keyStore
-    .command('drill')
-    .argument('<name>', 'the name of the key store, or a cluster ID')
-    .summary('Run a restore drill for a key store')
-    .description(
-      'Run a restore drill for a key store. This checks that your secrets can decrypt the newest backup, and that no key is newer than the backup. If it can read the whole backup, it also looks for each key there. The HSMs are not affected.',
-    );
-  addTaskOptions(addBackupOptions(command)).action(async (name, options) => {
-    const api = await ApiClient.open(options);
-    const clusterId = await clusterNamed(api, name);
-    const secrets = await readClusterSecrets(
-      options.secrets ?? defaultSecretsFolder(),
-      clusterId,
-      options.user,
-    );
-    const backup = await openNewestBackup(api, clusterId, secrets, options.from);
-    const { id, source, blob, keys, missingKeys } = backup;
-    const device = deviceOf(await describeCluster(api, clusterId));
-    const text = `The secrets open ${clusterId} in ${source}. ${keysText(backup, device)}`;
-    if (options.json)
-      printJson({ ClusterId: clusterId, BackupId: id, KeyIds: keys, MissingKeyIds: missingKeys });
-    if (missingKeys.length > 0)
-      throw new Failure(
-        `${text}\nTo create a newer backup, the operator runs: lockholm hsm backup --cluster-id ${clusterId}`,
-      );
-    if (!options.json) print(blob === undefined ? `${text}\n${HEADER_ONLY}` : text);
-  });
+  defineDrill(keyStore).action(drill);
+}
+
+async function drill(name: string, options: OptionsOf<typeof defineDrill>): Promise<void> {
+  const api = await ApiClient.open(options);
+  const clusterId = await clusterNamed(api, name);
+  const report = await api.call(model, 'GetHsmImage', { ClusterId: clusterId });
+  await requireNoRelatedKeys(api, clusterId, report);
+  const secrets = await findClusterSecrets(options.secrets, clusterId, options.user);
+  const backup = await openBackup(api, clusterId, report, secrets, options.from);
+  const { id, source, keys, missingKeys, isUnopened } = backup;
+  const { HsmMissingKeyIds, Problem } = report;
+  const device = deviceOf(await describeCluster(api, clusterId));
+  const lines = [
+    isUnopened
+      ? `The secrets were NOT TRIED on ${source}, because its host runs an earlier release. ${keysText(backup, device)}`
+      : `The secrets open ${clusterId} in ${source}. ${keysText(backup, device)}`,
+    ...(Problem !== undefined && device === undefined && options.from === undefined ? [Problem] : []),
+  ];
+  if (options.json)
+    printJson({
+      ClusterId: clusterId,
+      BackupId: id,
+      KeyIds: keys,
+      MissingKeyIds: missingKeys,
+      HsmMissingKeyIds,
+    });
+  if (HsmMissingKeyIds.length > 0) {
+    const next = `To restore them: ${commandLine(api.target, 'key-store', 'restore', name)}`;
+    throw new Failure([...lines, lackText(clusterId, HsmMissingKeyIds), next].join('\n'));
+  }
+  const renew = `To create a newer backup, the operator runs: lockholm hsm backup --cluster-id ${clusterId}`;
+  if (missingKeys?.length) throw new Failure([...lines, renew].join('\n'));
+  if (missingKeys === undefined || isUnopened) {
+    process.exitCode = EXIT_INCOMPLETE;
+    lines.push(`A backup can be checked if a host of this release has made it. ${renew}`);
+  }
+  if (!options.json) print(lines.join('\n'));
 }

@@ -8,8 +8,13 @@ import { developmentDataMessage } from '@lockholm/base/development-data';
 import { readFileIfExists } from '@lockholm/base/files/durable-file';
 import { checkUnlockCode } from '@lockholm/keys/hsm/client/unlock';
 import { HSM_PASSWORD, HSM_UNLOCK_CODE } from '@lockholm/settings/hsm-variables';
-import { ADMIN, anchorPath } from '../../hsm-client/cluster-profile.ts';
-import { type RecoveryKey, readRecoveryKey, recoveryKeysIn } from '../../hsm-client/recovery-key.ts';
+import { ADMIN, anchorPath, existingFile, readClusterProfile } from '../../hsm-client/cluster-profile.ts';
+import {
+  defaultSecretsFolder,
+  type RecoveryKey,
+  readRecoveryKey,
+  recoveryKeysIn,
+} from '../../hsm-client/recovery-key.ts';
 import { EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { readSecret } from '../../terminal/secret-input.ts';
 import { readSecretsFile, secretsFileName } from '../../terminal/secrets-file.ts';
@@ -61,28 +66,44 @@ export const hasSecretsOf = (given: string, clusterId: string): boolean =>
   findFile(given, clusterId) !== undefined;
 
 /**
+ * Like `readClusterSecrets`, but by default looks where `key-store create` wrote the secrets. If they are not
+ * there, and this machine has saved the cluster's CA, the user is prompted for them.
+ */
+export async function findClusterSecrets(
+  given: string | undefined,
+  clusterId: string,
+  user?: string,
+): Promise<ClusterSecrets> {
+  if (given !== undefined) return readClusterSecrets(given, clusterId, user);
+  const saved = existingFile((await readClusterProfile(clusterId))?.unlockCodeFile);
+  const usual = saved && (readSecretsFile(saved) === undefined ? dirname(saved) : saved);
+  return readClusterSecrets(usual ?? defaultSecretsFolder(), clusterId, user, true);
+}
+
+/**
  * Reads a cluster's secrets from the file or folder `given`. The stored password is used only for `admin`.
- * Rejects with a Failure if the secrets are not found.
+ * Rejects with a Failure if the secrets are not found, unless `mayPrompt` is set.
  */
 export async function readClusterSecrets(
   given: string,
   clusterId: string,
   user: string = ADMIN,
+  mayPrompt = false,
 ): Promise<ClusterSecrets> {
   const missing = new Failure(
     `${given} does not have the secrets of ${clusterId}: name the file ${secretsFileName(clusterId)}, or its folder.`,
     EXIT_USAGE,
   );
   const file = findFile(given, clusterId);
-  const kept = file && readSecretsFile(file);
-  if (!kept) throw missing;
-  const trustAnchor = (await readFileIfExists(anchorPath(clusterId))) ?? kept.trustAnchor;
+  const kept = file === undefined ? undefined : readSecretsFile(file);
+  if (kept === undefined && !mayPrompt) throw missing;
+  const trustAnchor = (await readFileIfExists(anchorPath(clusterId))) ?? kept?.trustAnchor;
   if (trustAnchor === undefined) throw missing;
-  const unlockCodeFile = kept.unlockCode && file;
-  const passwordFile = user === ADMIN ? kept.password && file : undefined;
+  const unlockCodeFile = kept?.unlockCode && file;
+  const passwordFile = user === ADMIN ? kept?.password && file : undefined;
   // The other recovery keys in the folder are needed if the cluster has moved to another machine.
-  const own = kept.recoveryKey === undefined ? [] : [await readRecoveryKey(file)];
-  const recoveryKeys = [...own, ...(await recoveryKeysIn(dirname(file)))];
+  const own = file === undefined || kept?.recoveryKey === undefined ? [] : [await readRecoveryKey(file)];
+  const recoveryKeys = file === undefined ? [] : [...own, ...(await recoveryKeysIn(dirname(file)))];
   const read = (name: string, file: string | undefined, variable: string, question: string) =>
     readSecret({
       name,

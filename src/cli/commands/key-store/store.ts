@@ -75,3 +75,11 @@ export const listStores = (api: ApiClient): Promise<readonly kms.CustomKeyStores
     const page = await api.call(kms, 'DescribeCustomKeyStores', Marker ? { Marker } : {});
     return [page.CustomKeyStores, page.NextMarker];
   });
+
+/** Returns the key store that uses the cluster, if there is one. */
+export const findStoreOf = async (api: ApiClient, clusterId: string) =>
+  (await listStores(api)).find(({ CloudHsmClusterId }) => CloudHsmClusterId === clusterId);
+
+/** Returns the cluster id for a key store's name. A cluster id is returned unchanged. */
+export const clusterNamed = async (api: ApiClient, name: string): Promise<string> =>
+  /^cluster-[2-7a-zA-Z]{11,16}$/.test(name) ? name : (await requireStore(api, name)).CloudHsmClusterId;

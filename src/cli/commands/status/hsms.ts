@@ -1,6 +1,8 @@
 /** Formats the sections of `lockholm status` about HSM clusters and custom key stores. */
+
+import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import type { HsmStatus, ShownCluster, ShownKeyStore } from '@lockholm/cloudhsm/operator/hsm-status';
-import { missingKeys } from '../backup/clusters.ts';
+import { namedKeys } from '../../hsm-client/backup-report.ts';
 
 /** Returns the status lines of each cluster, its HSMs and its backup. */
 export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly string[] =>
@@ -22,26 +24,46 @@ export const clustersText = ({ HsmClusters: clusters }: HsmStatus): readonly str
       ? []
       : [`  keys in the hardware HSM ${cluster.Device}, and in no backup of Lockholm`]),
     ...(cluster.NotSent === undefined ? [] : [`  NOT BACKED UP off its machine. ${cluster.NotSent}`]),
-    ...backupText(cluster).map((line) => `  ${line}`),
+    ...[...lackingText(cluster), ...backupText(cluster)].map((line) => `  ${line}`),
   ]);
 
-function backupText(cluster: ShownCluster): readonly string[] {
-  const { ClusterId, Changed, MissingKeys, Problem, HsmBackupCreated: created } = cluster;
-  const where = cluster.NotSent === undefined ? '' : ', which may be only on its machine';
-  if (!Changed && MissingKeys === 0)
-    return created === undefined
-      ? []
-      : [`${cluster.Device === undefined ? 'all' : 'all else'} in its backup of ${created}${where}`];
-  const isCertain = MissingKeys > 0 || cluster.Hsms.every(({ State }) => State !== 'unknown');
+function lackingText(cluster: ShownCluster): readonly string[] {
+  const { ClusterId, Region, Hsms, KeysMissingFromHsms: keys, IsRecoverable } = cluster;
+  if (keys.length === 0) return [];
+  const lacking = Hsms.length === 0 ? 'NO HSM has its KMS keys' : 'its HSMs LACK KMS keys';
   return [
-    created === undefined
-      ? 'IN NO BACKUP'
-      : `${isCertain ? 'CHANGED' : 'MAY HAVE CHANGED'} since its newest backup, of ${created}`,
-    ...missingKeys(cluster),
-    Problem === undefined
-      ? `  lockholm hsm backup --cluster-id ${ClusterId}`
-      : 'unlock it, then: lockholm hsm backup',
+    `${lacking} (${keys.length}): ${namedKeys(keys)}`,
+    IsRecoverable ? `  ${restoreCommand(ClusterId, Region)}` : '  No backup has those keys.',
   ];
+}
+
+function backupText(cluster: ShownCluster): readonly string[] {
+  const { ClusterId, Changed, IsDifferent, Problem, HsmBackupCreated: created } = cluster;
+  const where = cluster.NotSent === undefined ? '' : ', which may be only on its machine';
+  const isActivated = cluster.State === 'ACTIVE' || cluster.State === 'DEGRADED';
+  if (!isActivated) return [];
+  const isComplete = !Changed && cluster.MissingKeys === 0;
+  if (isComplete)
+    return [`${cluster.Device === undefined ? 'all' : 'all else'} in its backup of ${created}${where}`];
+  const canBackUp = IsDifferent && Problem === undefined && !cluster.IsRecoverable;
+  return [
+    ...(created === undefined
+      ? ['IN NO BACKUP']
+      : [
+          `${kmsKeysText(cluster)} its backup of ${created}${where}`,
+          IsDifferent
+            ? 'the HSMs have CHANGED since that backup'
+            : 'its other keys and users are not checked',
+        ]),
+    ...(canBackUp ? [`  lockholm hsm backup --cluster-id ${ClusterId}`] : []),
+  ];
+}
+
+/** Returns the start of a line about a backup, which says whether that backup has the KMS keys. */
+function kmsKeysText({ KmsKeys, IsChecked, MissingKeys, FirstMissingKeys }: ShownCluster): string {
+  if (!IsChecked) return `its KMS keys (${KmsKeys}) are not checked in`;
+  if (MissingKeys === 0) return `its KMS keys (${KmsKeys}) are in`;
+  return `${MissingKeys} of its KMS keys (${namedKeys(FirstMissingKeys)}) are NOT IN`;
 }
 
 /** Returns a status line for each key store, followed by the command that fixes its problem, if any. */

@@ -12,7 +12,7 @@ import {
   lockedCopyName,
   unlockName,
 } from '@lockholm/custody-rules/names';
-import type { HsmCluster, KnownBackup } from '../../sources/index.ts';
+import { type HsmCluster, type KnownBackup, oldestImageIn } from '../../sources/index.ts';
 import { type AccessPeriod, accessToHsmHost, exposures } from '../shared/exposures.ts';
 import type { MaterialHistory, StoragePeriod } from '../shared/key-history.ts';
 import { type ExposureContext, readersOfStorage, untilBackupsExpire } from '../shared/material-exposures.ts';
@@ -42,7 +42,12 @@ export function hsmExposures(
     wasAutoUnlock: false,
   };
   const entry = material.lineage[0]?.eventId ?? id;
-  const withImages = context.backups.filter((backup) => mayHaveHadImages(backup, clusters));
+  const withImages = context.backups
+    .filter((backup) => mayHaveHadImages(backup, clusters))
+    .map((backup) => ({
+      ...backup,
+      created: Math.min(backup.created, ...clusters.map((each) => oldestImageIn(backup, each))),
+    }));
   // Each machine is evaluated alone, so that a declared root user on one machine does not replace the
   // worst-case default on another.
   const atMachines = (access: 'disks' | 'memory') => (period: AccessPeriod) =>

@@ -18,16 +18,26 @@ import type { HsmCluster, HsmMaterialName } from './hsm-facts.ts';
 export type HostOf = (machine: string | undefined) => string | undefined;
 
 /**
+ * Returns the earliest time at which a server backup's images of a local cluster can have been made. That is
+ * before the backup's oldest recovery point if the image was kept, as it is for a cluster without HSMs.
+ */
+export function oldestImageIn({ created, keptImages }: KnownBackup, clusterId: string): number {
+  const { since = created, until = Infinity } = keptImages?.[clusterId] ?? {};
+  return created < until ? Math.min(since, created) : created;
+}
+
+/**
  * If a server backup has images of the cluster that may hold the material, returns them as one HSM backup.
  */
 export function imagesIn(
-  { id, created, completed = Infinity, hsmImages }: KnownBackup,
+  backup: KnownBackup,
   cluster: ClusterRecord,
   { made = 0, erased = Infinity }: HsmMaterialName,
   { host }: Machine,
 ) {
+  const { id, completed = Infinity, hsmImages } = backup;
   const sealOpens = hsmImages?.[cluster.id];
-  if (sealOpens === undefined || made > completed || erased < created) return [];
+  if (sealOpens === undefined || made > completed || erased < oldestImageIn(backup, cluster.id)) return [];
   return [{ id: `${cluster.id} in ${id}`, until: undefined, host, sealOpens }];
 }
 

@@ -16,6 +16,7 @@
 import { DAY_MS } from '@lockholm/base/clock';
 import { type BackupRecord, type ClusterRecord, PENDING_DAYS, remoteCopiesOf } from '@lockholm/cloudhsm';
 import type { KnownBackup } from '../sources.ts';
+import { oldestImageIn } from './hsm-copies.ts';
 import type { EarlierBackup, FamilyQuorum, QuorumGap } from './hsm-facts.ts';
 
 const HOUR_MS = 3_600_000;
@@ -140,12 +141,12 @@ const hasFile = ({ created, completed = Infinity }: KnownBackup, backup: BackupR
   backup.elsewhere === undefined && backup.created <= completed && (backup.deletion ?? Infinity) >= created;
 
 const hasEarlierImage = (
-  { created, hsmImages = {}, remoteImages = [] }: KnownBackup,
+  backup: KnownBackup,
   { id, deleted = Infinity }: ClusterRecord,
   since: number,
 ): boolean =>
   // Ignore clusters that were deleted before the backup's oldest data. A backup repository's record still
   // names a cluster after all copies of its files ("images") have been pruned.
-  created <= deleted &&
-  ((Object.hasOwn(hsmImages, id) && created <= since) ||
-    remoteImages.some((images) => images.clusterId === id && images.since < since));
+  backup.created <= deleted &&
+  ((Object.hasOwn(backup.hsmImages ?? {}, id) && oldestImageIn(backup, id) <= since) ||
+    (backup.remoteImages ?? []).some((images) => images.clusterId === id && images.since < since));

@@ -14,6 +14,7 @@ import {
   type BackupFacts,
   type BackupRecord,
   getLastRestore,
+  type KeptImage,
   listBackups,
   type RemoteImages,
 } from '@lockholm/backup/state';
@@ -267,10 +268,16 @@ async function allKeysAndClustersEver(rows: Rows, backups: readonly BackupRecord
     hsmImages[id] ||= sealOpens;
   for await (const { value: cluster } of scanAll(rows, clusterTable, ''))
     if (cluster.elsewhere === undefined) hsmImages[cluster.id] ||= cluster.start === 'automatic';
+  const keptImages: Record<string, KeptImage> = {};
+  for (const [id, kept] of backups.flatMap(({ holds }) => Object.entries(holds?.keptImages ?? {}))) {
+    const other = keptImages[id] ?? kept;
+    const until = Math.max(kept.until ?? Infinity, other.until ?? Infinity);
+    keptImages[id] = { since: Math.min(kept.since, other.since), ...(until < Infinity && { until }) };
+  }
   // Count all domain keys up to the highest. Pruning removes the earlier ids from the records, but not their
   // keys from the copy.
   const highest = Math.max(0, ...new Set(backups.flatMap(({ holds }) => holds?.domainKeys ?? [])));
-  return { domainKeys: Array.from({ length: highest }, (_, i) => i + 1), hsmImages };
+  return { domainKeys: Array.from({ length: highest }, (_, i) => i + 1), hsmImages, keptImages };
 }
 
 /** Returns every backup that holds or held anything, including deleted ones, with its current location. */
@@ -328,6 +335,7 @@ async function toKnownBackup(record: Copy, isPruned: boolean): Promise<KnownBack
     ...(record.keepsVersions && { keepsVersions: true }),
     ...(holds?.remoteImages && { remoteImages: Object.values(holds.remoteImages) }),
     ...(holds?.hsmImages && { hsmImages: holds.hsmImages }),
+    ...(holds?.keptImages && { keptImages: holds.keptImages }),
     deleted: deleted && { time: deleted.time, how: deleted.how, entry: deleted.eventId },
     where: record.provider !== undefined ? 'bucket' : isThere ? 'machine' : 'moved',
   };

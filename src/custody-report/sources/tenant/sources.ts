@@ -246,7 +246,12 @@ const redactIssuers = (account: AccountId, issuers: readonly SuppliedIssuer[]): 
   );
 
 /** Removes a backup's path, and its lists of HSM clusters, which cover all accounts. */
-const redactBackup = ({ hsmImages: _, remoteImages: _remote, ...backup }: KnownBackup): KnownBackup => ({
+const redactBackup = ({
+  hsmImages: _,
+  keptImages: _kept,
+  remoteImages: _remote,
+  ...backup
+}: KnownBackup): KnownBackup => ({
   ...backup,
   path: '',
 });

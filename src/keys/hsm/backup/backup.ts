@@ -16,6 +16,7 @@ import { kinds } from '../files/objects.ts';
 import type { Wrap } from '../files/superblock.ts';
 import { type Change, decodeChanges, encodeChanges } from '../files/vault.ts';
 import { HsmError } from '../protocol/errors.ts';
+import { KeyList } from '../protocol/key-list.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
 import { type BackupHeader, formatBackupHeader, readBackupHeader } from './header.ts';
 
@@ -56,6 +57,10 @@ export function makeBackup(hsm: UnlockedHsm, wrapsOf: (key: KeyObject) => readon
   if (blob.length > MAX_BACKUP) throw backupTooLarge();
   return blob;
 }
+
+/** Returns the encoded key list of the HSM, which is also that of a backup made now. */
+export const listKeys = ({ vault }: UnlockedHsm): Buffer =>
+  KeyList.of(vault.entries('key').map(([handle]) => handle)).bytes;
 
 const backupTooLarge = (): HsmError =>
   new HsmError('full', 'the cluster is too large for a backup, which has at most 100,000 objects and 64 MiB');

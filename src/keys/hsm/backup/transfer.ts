@@ -4,7 +4,7 @@ import type { Wrap } from '../files/superblock.ts';
 import { HsmError } from '../protocol/errors.ts';
 import type { HostReply, HostRequest } from '../protocol/host-messages.ts';
 import type { UnlockedHsm } from '../unlocked-hsm.ts';
-import { MAX_BACKUP, makeBackup, parseBackup, type SealedBackup } from './backup.ts';
+import { listKeys, MAX_BACKUP, makeBackup, parseBackup, type SealedBackup } from './backup.ts';
 
 const MAX_PART = 512 * 1024;
 const NOTHING = Buffer.alloc(0);
@@ -23,7 +23,8 @@ export class BackupTransfer {
     const made = makeBackup(hsm, wrapsOf);
     hsm.audit.write('BACKUP', { details: { keys } });
     this.#made = made;
-    return { size: made.length, sha256: createHash('sha256').update(made).digest(), keys };
+    const sha256 = createHash('sha256').update(made).digest();
+    return { size: made.length, sha256, keys, handles: listKeys(hsm) };
   }
 
   read({ offset, length }: HostRequest<'readBackup'>): HostReply<'readBackup'> {

@@ -106,15 +106,11 @@ export class TamperWatch {
 }
 
 /**
- * Returns the response to tampering that the tenant chose. `hasReplica` is true if another copy of the keys
- * exists. If the store's header, which records that choice, is not authenticated yet, that choice may be
- * forged, so the HSM only halts, which is reversible.
+ * Returns the response to tampering that the tenant chose. The default, which is stored as `auto`, is to
+ * halt, because an HSM cannot know that another copy of its keys exists. The HSM also halts if the store's
+ * header is not authenticated yet, because the choice that the header records may be forged.
  */
-export function tamperAnswerFor(
-  store: HsmStore,
-  hasReplica: boolean,
-): { readonly answer: TamperAnswer; readonly zeroize: boolean } {
-  const stored = tamperAnswers[store.facts?.tamperAnswer ?? 0] ?? 'halt';
-  const answer = store.authentic ? stored : 'halt';
-  return { answer, zeroize: answer === 'zeroize-always' || (answer === 'auto' && hasReplica) };
+export function tamperAnswerFor({ facts, authentic }: HsmStore): Exclude<TamperAnswer, 'auto'> {
+  const isChosen = authentic && tamperAnswers[facts?.tamperAnswer ?? 0] === 'zeroize-always';
+  return isChosen ? 'zeroize-always' : 'halt';
 }

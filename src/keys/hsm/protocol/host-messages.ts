@@ -22,6 +22,7 @@ import {
 } from '@lockholm/base/wire/codec';
 import { digestFallbackField } from '@lockholm/base/wire/digest-fallback';
 import { define, empty } from '@lockholm/base/wire/link';
+import { keyListField } from './key-list.ts';
 import { HANDLE, isTime, LINEAGE, quorumStatus } from './values.ts';
 
 /** A position in the log: the number of records, and the tag of the last one. */
@@ -126,10 +127,13 @@ export const toHsm = {
   approveMember: define(4, struct({ hsmId: text, identity: bytes }), empty),
   /** Removes a deleted HSM from the cluster, so that creating a key no longer requires it. */
   removeMember: define(5, struct({ hsmId: text }), empty),
-  /** Whether an active member or a backup has all keys of this HSM, as far as the host knows. */
-  setHasReplica: define(6, struct({ hasReplica: flag }), empty),
-  /** Creates a backup and keeps it for `readBackup`, replacing any earlier one. */
-  backup: define(7, empty, struct({ size: u32, sha256: bytes, keys: u32 })),
+  /** Returns the key list (key-list.ts). Fails with `state` unless the HSM is active. */
+  listKeys: define(6, empty, struct({ handles: keyListField })),
+  /**
+   * Creates a backup and keeps it for `readBackup`, replacing any earlier one. `handles` is the backup's key
+   * list.
+   */
+  backup: define(7, empty, struct({ size: u32, sha256: bytes, keys: u32, handles: keyListField })),
   readBackup: define(8, struct({ offset: u32, length: u32 }), struct({ part: bytes })),
   /**
    * Sends one part of a backup to an HSM in state `restoring`. After the last part, the host sends `restore`,

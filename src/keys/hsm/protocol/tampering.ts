@@ -13,3 +13,12 @@ export type Tampering = keyof typeof tamperPhrases;
 /** Returns the kind of tampering that a status reports, if any. */
 export const tamperingIn = (reason: string): Tampering | undefined =>
   (Object.keys(tamperPhrases) as Tampering[]).find((kind) => reason.includes(tamperPhrases[kind]));
+
+/**
+ * An HSM that cannot use its files begins its advice with `damaged`. A host reports an HSM without files
+ * with `missing`. These phrases are part of the protocol too.
+ */
+export const lostFilesPhrases = {
+  damaged: 'Put back its files',
+  missing: 'its files are missing',
+} as const;

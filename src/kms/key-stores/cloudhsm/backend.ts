@@ -26,9 +26,6 @@ export interface BackendParts {
 
 /** Creates the backend for keys in CloudHSM key stores. A use fails over to another HSM of the cluster. */
 export function hsmBackend({ connections, credentials, warn }: BackendParts): StoreBackend {
-  /** The ARNs for `missingKeys`, by store. A cluster loses keys when it is restored from an older backup. */
-  const missing = new Map<string, Set<string>>();
-
   /**
    * Runs `work` on an HSM. The pool may retry it on another HSM, which is safe because using a key changes
    * nothing but the HSM's count of its uses.
@@ -42,24 +39,9 @@ export function hsmBackend({ connections, credentials, warn }: BackendParts): St
     }
   }
 
-  /** Uses a key, and records whether the HSM has it. */
-  async function useAndRecord(material: HsmMaterial, login: Login, request: UseRequest) {
-    const { store, keyArn } = material;
-    try {
-      const result = await useInHsm(material, login, request);
-      missing.get(store.id)?.delete(keyArn);
-      return result;
-    } catch (error) {
-      if (error instanceof HsmError && error.code === 'not-found')
-        missing.getOrInsertComputed(store.id, () => new Set()).add(keyArn);
-      throw error;
-    }
-  }
-
   return {
     use: (material, request) =>
-      using(material, (login) => useAndRecord(material, login, request as unknown as UseRequest) as never),
-    missingKeys: (storeId) => [...(missing.get(storeId) ?? [])],
+      using(material, (login) => useInHsm(material, login, request as unknown as UseRequest) as never),
     async reEncrypt(source, decryption, destination, encryption, call) {
       // If the keys are in different key stores, no HSM has both, so the plaintext passes through this
       // process.
@@ -80,10 +62,7 @@ export function hsmBackend({ connections, credentials, warn }: BackendParts): St
         };
       });
     },
-    destroy(material) {
-      missing.get(material.store.id)?.delete(material.keyArn);
-      return eraseKey(material, connections, warn);
-    },
+    destroy: (material) => eraseKey(material, connections, warn),
     create: (store, keyId, options) => createHsmKey(store, keyId, connections, options),
     async random(store, length) {
       try {

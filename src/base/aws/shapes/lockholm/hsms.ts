@@ -43,22 +43,56 @@ export type HsmMachine = ValueOf<typeof hsmMachine>;
 
 const hsmImageOffset = { ...integer, min: 0 };
 
+const hsmBackupMembers = {
+  BackupId: hsmResourceId,
+  Created: timestamp,
+  Target: doc(
+    text,
+    "For the image in the server's backup, recovery-key, server or folder. For a CloudHSM backup, machine. " +
+      'For either, unreachable if it cannot be read now.',
+  ),
+  MissingKeys: doc(integer, 'The number of KMS keys that it lacks. Absent if that is not checked.'),
+} as const;
+const hsmBackupSummary = structure(hsmBackupMembers, ['MissingKeys']);
+export type HsmBackupSummary = ValueOf<typeof hsmBackupSummary>;
+
 const hsmImage = structure(
   {
-    BackupId: hsmResourceId,
-    Created: timestamp,
-    Target: doc(text, 'recovery-key, server or folder.'),
+    ...hsmBackupMembers,
     Recipient: doc(text, 'The public half of the recovery key.'),
     Part: doc(
       { type: 'blob' },
       'With a recovery key, the bytes from Offset on. ' +
-        'For server, only the header, which has no key material.',
+        'Otherwise at most the header, which has no key material.',
     ),
     NextOffset: hsmImageOffset,
+    AvailabilityZone: doc(text, 'For machine, a zone whose machine has the file.'),
   },
-  ['Recipient', 'NextOffset'],
+  ['MissingKeys', 'Recipient', 'NextOffset', 'AvailabilityZone'],
 );
 export type HsmImage = ValueOf<typeof hsmImage>;
+
+const backupReport = structure(
+  {
+    KeyIds: doc(listOf(text), 'The KMS keys, except those that are scheduled for deletion.'),
+    NewerKeyIds: doc(listOf(text), 'Those that the backup is not known to have.'),
+    HsmMissingKeyIds: doc(listOf(text), 'Those that the HSMs are known to lack.'),
+    Image: hsmImage,
+    Alternatives: doc(
+      listOf(hsmBackupSummary),
+      'If the backup lacks keys, the best backups that have or may have a key which the HSMs lack, or ' +
+        'without working HSMs, which the backup lacks.',
+    ),
+    Related: doc(
+      structure({ ClusterId: hsmResourceId, IsDeleted: flag, BackupId: hsmResourceId }, ['BackupId']),
+      'A related cluster whose HSMs or backup have or may have keys that the HSMs lack, unless a backup ' +
+        'of this cluster has one.',
+    ),
+    Problem: doc(text, "Why new keys do not reach the server's backup."),
+  },
+  ['Image', 'Alternatives', 'Related', 'Problem'],
+);
+export type BackupReport = ValueOf<typeof backupReport>;
 
 export const hsmOperations = declareOperations({
   AddHsmMachine: {
@@ -148,26 +182,32 @@ export const hsmOperations = declareOperations({
 
   GetHsmImage: {
     documentation:
-      "Returns the newest image of a cluster from the server's backup, and the KMS keys that it " +
-      'should have.',
-    input: structure({ ClusterId: hsmResourceId, Offset: doc(hsmImageOffset, 'Default: 0.') }, ['Offset']),
-    output: structure(
+      'Returns the backup from which a cluster would be restored, and compares that backup and the HSMs ' +
+      "with the KMS keys of the cluster's key store.",
+    input: structure(
       {
-        KeyIds: doc(listOf(text), 'The KMS keys of its key store. Empty unless Offset is 0.'),
-        NewerKeyIds: doc(listOf(text), 'Those that the image may lack, judging by their age.'),
-        Image: hsmImage,
-        Problem: doc(text, 'Why there is no image.'),
+        ClusterId: hsmResourceId,
+        BackupId: doc(hsmResourceId, 'Default: the newest backup that has every KMS key, or else the best.'),
+        Offset: doc(hsmImageOffset, 'Default: 0. At any other offset, only a part of the image is returned.'),
       },
-      ['Image', 'Problem'],
+      ['BackupId', 'Offset'],
     ),
+    output: backupReport,
   },
 
   RestoreHsm: {
     documentation:
-      'Creates the first HSM of a cluster that has none, from a backup or from its newest image. ' +
-      'Also needs cloudhsm:CreateHsm.',
-    input: structure({ ClusterId: hsmResourceId, AvailabilityZone: machineZone, BackupId: hsmResourceId }),
-    output: structure({ HsmId: hsmResourceId }),
+      'Creates the first HSM of a cluster that has none, from one of its backups. Also needs cloudhsm:CreateHsm.',
+    input: structure(
+      {
+        ClusterId: hsmResourceId,
+        AvailabilityZone: machineZone,
+        BackupId: hsmResourceId,
+        DryRun: doc(flag, 'Only checks the backup and the machine of the zone. The cluster may have HSMs.'),
+      },
+      ['DryRun'],
+    ),
+    output: structure({ HsmId: hsmResourceId }, ['HsmId']),
   },
 });
 

@@ -203,6 +203,14 @@ function findRemaining(
   ];
 }
 
+const REMAINING_COPIES = [
+  'These copies of its keys remain:',
+  '  The cluster’s backups, until you delete them. To list them: aws cloudhsmv2 describe-backups',
+  '  The server’s backups, until you delete the cluster and its backups, and their retention ends.',
+  '  Its hardware HSM, or the --backup-folder of its machine, if it has one.',
+  'To destroy them, see "Zeroize a cluster" in docs/kms/cloudhsm-clusters.md.',
+];
+
 /** Returns the command's result. Throws a Failure if no HSM is known to be erased, although some exist. */
 function report(
   erased: readonly string[],
@@ -220,9 +228,7 @@ function report(
   ];
   if (!isComplete && erased.length + earlier.length === 0)
     throw new Failure(['Nothing was erased.', ...lines].join('\n'));
-  lines.push(
-    'Backups of the cluster, or its hardware HSM, still hold its keys: aws cloudhsmv2 describe-backups',
-  );
+  lines.push(...REMAINING_COPIES);
   return {
     data: {
       message: isComplete ? 'Zeroized' : 'Some HSMs may still hold keys',

@@ -1,5 +1,6 @@
 /**
- * Restores a tenant's HSM host: this machine takes the place of a lost host, with all of its HSM clusters.
+ * Restores a tenant's HSM host: this machine takes the place of a lost host, with all of its HSM clusters, or
+ * replaces its own dead or reverted HSMs.
  * The *secrets* of a cluster are the file with which the tenant can decrypt its backups and log in.
  */
 
@@ -24,15 +25,17 @@ import { confirm } from '../../../terminal/confirm.ts';
 import { EXIT_USAGE, Failure } from '../../../terminal/failure.ts';
 import { readSecretsFile } from '../../../terminal/secrets-file.ts';
 import { clientFor, machineText, markLostConfirmed } from '../../hsm/mark-lost.ts';
-import { isBackupId } from '../../key-store/newest-backup.ts';
+import { isBackupId } from '../../key-store/open-backup.ts';
+import { restoreCluster } from '../../key-store/restore-cluster.ts';
 import {
+  diagnose,
   isActivated,
+  needsConfirmation,
   planRestore,
   planText,
   type RestorePlan,
-  restoreCluster,
-} from '../../key-store/restore.ts';
-import { hasSecretsOf } from '../../key-store/secrets.ts';
+} from '../../key-store/restore-plan.ts';
+import { hasSecretsOf, readClusterSecrets } from '../../key-store/secrets.ts';
 import type { RecoveryOptions } from './options.ts';
 
 export type MachineRestoreOptions = AddOptions & RecoveryOptions & Required<Pick<RecoveryOptions, 'restore'>>;
@@ -59,7 +62,7 @@ export async function planMachineRestore(
   const { plans, skipped } = await planClusters(api, options, own, replaced);
   const lost = replaced.filter(({ MarkedLost }) => MarkedLost === undefined);
   const effects = [...lost.map(machineText), ...plans.map(planText), ...skipped];
-  const losesKeys = plans.some(({ backup }) => backup?.missingKeys.length);
+  const losesKeys = plans.some(needsConfirmation);
   await confirm(effects, 'Continue?', options.yes || (lost.length === 0 && !losesKeys));
   return {
     recoveryKeyFile: plans
@@ -175,12 +178,12 @@ async function planClusters(
     const described = await describeCluster(api, id);
     if (!isActivated(described)) continue;
     const gone = lost.filter((hsmId) => described.Hsms?.some(({ HsmId }) => HsmId === hsmId));
-    if (!hasSecretsOf(options.restore, id))
+    if (!hasSecretsOf(options.restore, id)) {
       skipped.push(`${id} is NOT restored, because ${options.restore} does not have its secrets.`);
-    else
-      plans.push(
-        await planRestore(api, id, gone, { ...options, secrets: options.restore, ...(from && { from }) }),
-      );
+      continue;
+    }
+    const secrets = await readClusterSecrets(options.restore, id, options.user);
+    plans.push(await planRestore(await diagnose({ api, clusterId: id, secrets, lost: gone }), from));
   }
   if (plans.length === 0)
     throw new Failure(

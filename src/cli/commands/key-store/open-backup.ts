@@ -1,5 +1,5 @@
 /**
- * Finds the newest backup of an HSM cluster, and checks that the user's secrets can decrypt it. This changes
+ * Fetches the backup of an HSM cluster, and checks that the user's secrets can decrypt it. This changes
  * nothing, and calls no HSM.
  *
  * The secrets are the *unlock code*, which decrypts the HSMs' files and backups, and an administrator's
@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { decryptBytes } from '@lockholm/base/crypto/age';
+import { assertDefined } from '@lockholm/base/ids';
 import {
   checkBackup,
   checkBackupHeader,
@@ -22,25 +23,27 @@ import { parseCertificate } from '@lockholm/keys/hsm/protocol/chain';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { ApiClient } from '../../client/api-client.ts';
 import { allPages } from '../../client/task.ts';
+import { comparisonIn, type KeyComparison, sourceText } from '../../hsm-client/backup-report.ts';
 import { Failure } from '../../terminal/failure.ts';
 import type { ClusterSecrets } from './secrets.ts';
 
-export interface OpenedBackup {
+export interface OpenedBackup extends KeyComparison {
   readonly id: string;
   /** Where the backup was found, for messages. */
   readonly source: string;
   /**
-   * The backup's bytes. They are undefined for HSMs on the operator's machines, because tenants can fetch
-   * only the header of such a backup.
+   * The backup's bytes. They are undefined unless the backup is encrypted to a recovery key, or was read
+   * from a folder, because tenants can fetch only the header of any other backup.
    */
   readonly blob: Buffer | undefined;
   /** The file of the recovery key that decrypted the backup. */
   readonly recoveryKeyFile?: string;
   /** The cluster's CA in PEM, checked against the secrets. */
   readonly trustAnchor: string;
-  /** The IDs of the key store's KMS keys. `missingKeys` are those that the backup lacks. */
-  readonly keys: readonly string[];
-  readonly missingKeys: readonly string[];
+  /** If the backup is a file on one of the HSMs' machines, a zone of that machine. */
+  readonly zone?: string | undefined;
+  /** Set if the machine could not supply the backup's header, so that the unlock code was not tried. */
+  readonly isUnopened?: true;
 }
 
 type Found = Pick<OpenedBackup, 'id' | 'source' | 'recoveryKeyFile'> & { readonly blob: Buffer };
@@ -48,36 +51,40 @@ type Found = Pick<OpenedBackup, 'id' | 'source' | 'recoveryKeyFile'> & { readonl
 const FROM_ADVICE = 'name it with --from in `key-store drill`, or in `init --restore` on your own HSM host.';
 
 /**
- * Finds and checks the newest backup. `from` is a folder of backups to use instead of the server's. Rejects
+ * Checks the backup that the server's `report` names. `from` is a folder of backups to use instead. Rejects
  * with a Failure if there is no backup, or if the secrets do not match it.
  */
-export async function openNewestBackup(
+export async function openBackup(
   api: ApiClient,
   clusterId: string,
+  report: model.BackupReport,
   secrets: ClusterSecrets,
   from: string | undefined,
 ): Promise<OpenedBackup> {
-  const {
-    Image: image,
-    KeyIds: keys,
-    NewerKeyIds,
-    Problem,
-  } = await api.call(model, 'GetHsmImage', { ClusterId: clusterId });
+  const { Image: image, KeyIds: keys } = report;
   if (from !== undefined)
-    return openWhole(await findFile(api, clusterId, from, image), clusterId, secrets, keys);
-  if (image === undefined || image.Target === 'folder')
+    return openBestFile(await findFiles(api, clusterId, from, image), clusterId, secrets, keys);
+  if (image === undefined)
     throw new Failure(
-      image === undefined
-        ? `The server's backup does not have ${clusterId}. ${Problem}\nTo use a copy of the folder hsm-backups, ${FROM_ADVICE}`
-        : `The backups of ${clusterId} are in the --backup-folder of its machine. To use that folder, ${FROM_ADVICE}`,
+      `${clusterId} has no intact backup. ${report.Problem ?? ''}\nTo use a copy of the folder hsm-backups, ${FROM_ADVICE}`,
     );
-  const source = `the server's backup of ${new Date(image.Created).toISOString()}`;
+  const source = sourceText(image);
+  if (image.Target === 'folder')
+    throw new Failure(
+      `The backups of ${clusterId} are in the --backup-folder of its machine. To use that folder, ${FROM_ADVICE}`,
+    );
+  if (image.Target === 'unreachable')
+    throw new Failure(
+      `${source} cannot be read now. Its machine is unreachable, or the server's backup is failing.\nTo use a copy of the folder hsm-backups, ${FROM_ADVICE}`,
+    );
   if (image.Target === 'recovery-key')
     return openWhole(await decryptImage(api, clusterId, image, secrets, source), clusterId, secrets, keys);
+  const { trustAnchor } = secrets;
+  const opened = { id: image.BackupId, source, blob: undefined, trustAnchor, zone: image.AvailabilityZone };
+  if (image.Part.length === 0) return { ...opened, ...comparisonIn(report), isUnopened: true };
   const code = await secrets.unlockCode();
   explainingErrors(source, clusterId, () => checkBackupHeader(Buffer.from(image.Part), code));
-  const { trustAnchor } = secrets;
-  return { id: image.BackupId, source, blob: undefined, trustAnchor, keys, missingKeys: NewerKeyIds };
+  return { ...opened, ...comparisonIn(report) };
 }
 
 /**
@@ -111,15 +118,15 @@ async function decryptImage(
 }
 
 /**
- * Reads the newest backup from a folder. A `--backup-folder` has a file per cluster, and a copy of
+ * Lists the backups in a folder, newest first. A `--backup-folder` has a file per cluster, and a copy of
  * `hsm-backups` has a file per backup.
  */
-async function findFile(
+async function findFiles(
   api: ApiClient,
   clusterId: string,
   folder: string,
   image: model.HsmImage | undefined,
-): Promise<Found> {
+): Promise<readonly Omit<Found, 'blob'>[]> {
   const backups = await allPages(async (NextToken) => {
     const Filters = { clusterIds: [clusterId], states: ['READY'] };
     const page = await api.call(cloudhsm, 'DescribeBackups', { Filters, ...(NextToken && { NextToken }) });
@@ -128,10 +135,40 @@ async function findFile(
   // Validate the ids, because they become file names.
   const ids = backups.flatMap(({ BackupId = '' }) => (isBackupId(BackupId) ? BackupId : []));
   const latest = image?.Target === 'folder' ? image.BackupId : ids[0];
-  const name = [clusterId, ...ids].find((each) => existsSync(join(folder, each)));
-  const id = name === clusterId ? latest : name;
-  if (name === undefined || id === undefined) throw new Failure(`${folder} has no backup of ${clusterId}.`);
-  return { id, source: join(folder, name), blob: await readFile(join(folder, name)) };
+  const files = [
+    ...(latest === undefined ? [] : [{ id: latest, source: join(folder, clusterId) }]),
+    ...ids.map((id) => ({ id, source: join(folder, id) })),
+  ].filter(({ source }) => existsSync(source));
+  if (files.length === 0) throw new Failure(`${folder} has no backup of ${clusterId}.`);
+  return files;
+}
+
+/**
+ * Opens the newest file that has every KMS key, or else the one that lacks the fewest. The newest file must
+ * open. An earlier one is skipped if it does not, for example because it needs an earlier password.
+ */
+async function openBestFile(
+  files: readonly Omit<Found, 'blob'>[],
+  clusterId: string,
+  secrets: ClusterSecrets,
+  keys: readonly string[],
+): Promise<OpenedBackup> {
+  let best: Awaited<ReturnType<typeof openWhole>> | undefined;
+  for (const file of files) {
+    try {
+      const opened = await openWhole(
+        { ...file, blob: await readFile(file.source) },
+        clusterId,
+        secrets,
+        keys,
+      );
+      if (opened.missingKeys.length < (best?.missingKeys.length ?? Infinity)) best = opened;
+    } catch (error) {
+      if (best === undefined || !(error instanceof Failure)) throw error;
+    }
+    if (best?.missingKeys.length === 0) break;
+  }
+  return assertDefined(best, 'backup');
 }
 
 export const isBackupId = (text: string): boolean => /^backup-[2-7a-zA-Z]{11,16}$/.test(text);
@@ -145,7 +182,7 @@ async function openWhole(
   clusterId: string,
   secrets: ClusterSecrets,
   keys: readonly string[],
-): Promise<OpenedBackup> {
+): Promise<OpenedBackup & { readonly missingKeys: readonly string[] }> {
   const { source, blob } = found;
   const code = await secrets.unlockCode();
   const backup = explainingErrors(source, clusterId, () => {
@@ -194,26 +231,4 @@ function explainingErrors<T>(source: string, clusterId: string, open: () => T): 
         : `The backup of ${clusterId} in ${source} is damaged: ${error.message}.`,
     );
   }
-}
-
-/** The maximum number of key IDs in a message. */
-const NAMED = 10;
-
-/**
- * Describes which KMS keys the backup has. For a key in a hardware HSM, the backup has only a record, which
- * the HSMs need in order to use the key. Without the backup's bytes, only its age is known, which does not
- * show whether the HSMs had a key.
- */
-export function keysText({ blob, keys, missingKeys: missing }: OpenedBackup, device?: string): string {
-  const more = missing.length > NAMED ? ` and ${missing.length - NAMED} more` : '';
-  const lacking = `${missing.length} of ${keys.length} KMS keys: ${missing.slice(0, NAMED).join(', ')}${more}`;
-  const all = `every KMS key of the store (${keys.length})`;
-  const has = device === undefined ? `It has ${all}.` : `This backup has the record of ${all}.`;
-  const complete =
-    blob === undefined ? `No KMS key of the store (${keys.length}) is newer than this backup.` : has;
-  if (device === undefined) return missing.length === 0 ? complete : `It LACKS ${lacking}.`;
-  const where = `The keys are only in the hardware HSM ${device}, as expected: back it up with its vendor’s tools.`;
-  return missing.length === 0
-    ? `${where} ${complete}`
-    : `${where} The HSMs also need a record of each key, and this backup LACKS the records of ${lacking}.`;
 }

@@ -1,0 +1,63 @@
+/** Tells the owner of a key store how to recover the KMS keys that its HSMs lack, or how to give them up. */
+
+import type * as model from '@lockholm/base/aws/shapes/lockholm';
+import type { ApiClient } from '../../client/api-client.ts';
+import { commandLine, withTarget } from '../../client/command-line.ts';
+import { NAMED_KEYS, namedKeys, sourceText } from '../../hsm-client/backup-report.ts';
+import { requireClusterId } from '../../hsm-client/cluster-profile.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { quoteForShell } from '../../terminal/output.ts';
+import { findStoreOf } from './store.ts';
+
+export const lackText = (clusterId: string, keys: readonly string[]): string =>
+  `The HSMs of ${clusterId} LACK the KMS keys ${namedKeys(keys)}.`;
+
+/** Whether one of the cluster's own backups has or may have a key that the HSMs lack. */
+export const isInBackup = ({ Image, Alternatives = [] }: model.BackupReport): boolean =>
+  Image?.MissingKeys === 0 || Alternatives.length > 0;
+
+export const giveUpText = ({ target }: ApiClient, keys: readonly string[]): string =>
+  [
+    'To give up a key, and all data that is encrypted under it, schedule its deletion:',
+    ...keys.slice(0, NAMED_KEYS).map((id) => `  ${commandLine(target, 'key', 'delete', id)}`),
+  ].join('\n');
+
+/** Lists backups, one on each line, with the number of KMS keys that each lacks. */
+export const backupsText = (backups: readonly model.HsmBackupSummary[]): string =>
+  backups
+    .map((backup) => {
+      const { MissingKeys: count, Target } = backup;
+      const keys = count === undefined ? 'not checked' : `KMS keys that it lacks: ${count}`;
+      return `  ${sourceText(backup)}: ${keys}${Target === 'unreachable' ? '; cannot be read now' : ''}`;
+    })
+    .join('\n');
+
+/**
+ * Rejects with a Failure if keys that the HSMs lack are in a related cluster, as after the key store was pointed
+ * to a cluster from an older backup. The message has the commands that point the store back.
+ */
+export async function requireNoRelatedKeys(
+  api: ApiClient,
+  clusterId: string,
+  report: model.BackupReport | undefined,
+): Promise<void> {
+  const store = report?.Related && (await findStoreOf(api, clusterId));
+  if (report?.Related === undefined || store === undefined) return;
+  const { IsDeleted, BackupId } = report.Related;
+  const other = requireClusterId(report.Related.ClusterId);
+  const { CustomKeyStoreName: name = '', CustomKeyStoreId: id = '' } = store;
+  const update = `aws kms update-custom-key-store --custom-key-store-id ${quoteForShell(id)} --cloud-hsm-cluster-id ${other}`;
+  const steps = IsDeleted
+    ? [
+        `${BackupId} of the deleted cluster ${other} has or may have them. Create a cluster from that backup, and point the key store to it: see "Restore lost HSMs" in docs/kms/custom-key-stores.md.`,
+      ]
+    : [
+        `The related cluster ${other} has or may have them. To point the key store back to that cluster:`,
+        `  ${commandLine(api.target, 'key-store', 'restore', other)}`,
+        `  ${commandLine(api.target, 'key-store', 'disconnect', name)}`,
+        `  ${withTarget(update, api.target)}`,
+        `  ${commandLine(api.target, 'key-store', 'connect', name)}`,
+      ];
+  const missing = report.HsmMissingKeyIds;
+  throw new Failure([lackText(clusterId, missing), ...steps, giveUpText(api, missing)].join('\n'));
+}

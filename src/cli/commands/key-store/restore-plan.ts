@@ -1,0 +1,154 @@
+/**
+ * Decides how a cluster gets its keys back, and describes what that loses. Planning changes nothing.
+ *
+ * If an HSM with every KMS key remains, only the dead HSMs are replaced, and they get their keys from that HSM.
+ * Otherwise all HSMs are replaced from one backup, because backups are never merged.
+ */
+
+import type * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';
+import * as model from '@lockholm/base/aws/shapes/lockholm';
+import { isDeadHsm } from '@lockholm/base/aws/usability';
+import { type ApiClient, ApiFailure } from '../../client/api-client.ts';
+import { readTaskProgress } from '../../client/task.ts';
+import { keysText, namedKeys } from '../../hsm-client/backup-report.ts';
+import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
+import { requireClusterId } from '../../hsm-client/cluster-profile.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { backupsText, isInBackup, requireNoRelatedKeys } from './missing-keys.ts';
+import { isIssuedBy, type OpenedBackup, openBackup } from './open-backup.ts';
+import type { ClusterSecrets } from './secrets.ts';
+
+/** What a plan is made for. */
+export interface RestoreRequest {
+  readonly api: ApiClient;
+  readonly clusterId: string;
+  readonly secrets: ClusterSecrets;
+  /**
+   * For the replacement of a machine, the ids of its HSMs, which the caller marks as lost. Any other
+   * unreachable HSM is then expected to return.
+   */
+  readonly lost?: readonly string[];
+  /** The backup that the owner has chosen. */
+  readonly backupId?: string | undefined;
+}
+
+/** The state of a cluster's HSMs, and the server's comparison of its keys. */
+export interface Diagnosis extends RestoreRequest {
+  /** The cluster before any HSM was replaced. */
+  readonly cluster: cloudhsm.Cluster;
+  /** The HSMs to remove first. */
+  readonly replaced: readonly cloudhsm.Hsm[];
+  /** Undefined if it could not be read, which is tolerated only while an HSM with keys remains. */
+  readonly report: model.BackupReport | undefined;
+  /** Whether the keys must come from the backup that `report` names. */
+  readonly needsBackup: boolean;
+}
+
+export interface RestorePlan extends Omit<Diagnosis, 'needsBackup'> {
+  /** The backup to restore. It is undefined if an HSM with the keys remains. */
+  readonly backup: OpenedBackup | undefined;
+}
+
+/** The goal of a run, saved so that an interrupted run can be resumed. */
+export interface Progress {
+  /** The number of HSMs that the cluster should have. */
+  readonly hsms: number;
+  /** Whether the key store must be reconnected with a new password. */
+  readonly reconnects: boolean;
+  /** Set once an HSM has been created from a backup. */
+  readonly isRestored?: boolean;
+}
+
+export const taskOf = (clusterId: string): string => `the cluster ${clusterId}`;
+
+export const isActivated = ({ State }: cloudhsm.Cluster): boolean =>
+  State === 'ACTIVE' || State === 'DEGRADED';
+
+export const isUnreachable = ({ StateCode }: cloudhsm.Hsm): boolean => StateCode === 'MACHINE_UNAVAILABLE';
+
+/** Whether an HSM has no keys, because it was zeroized, or has never received any. */
+const isEmpty = ({ State, StateCode }: cloudhsm.Hsm): boolean =>
+  StateCode === 'ZEROIZED' ||
+  (State === 'CREATE_IN_PROGRESS' && (StateCode === 'JOINING' || StateCode === 'PROCESS_FAILED'));
+
+/** Reads the server's comparison. It resolves with the error if the server refuses the call. */
+export const readReport = (api: ApiClient, ClusterId: string, BackupId?: string) =>
+  api.call(model, 'GetHsmImage', { ClusterId, ...(BackupId && { BackupId }) }).catch((error: unknown) => {
+    if (error instanceof ApiFailure) return error;
+    throw error;
+  });
+
+/** Finds out which HSMs must be replaced, and from which backup. Rejects with a Failure. */
+export async function diagnose(request: RestoreRequest): Promise<Diagnosis> {
+  const { api, clusterId, lost, backupId } = request;
+  // Compare first, because an HSM notices altered files when it lists its keys.
+  const answer = await readReport(api, requireClusterId(clusterId), backupId);
+  const cluster = await describeCluster(api, clusterId);
+  if (!isActivated(cluster))
+    throw new Failure(`The cluster ${clusterId} is ${cluster.State}, so it has no keys.`);
+  const hsms = (cluster.Hsms ?? []).filter(({ HsmId = '' }) => !lost?.includes(HsmId));
+  const isHolder = (hsm: cloudhsm.Hsm): boolean =>
+    isUnreachable(hsm)
+      ? lost !== undefined
+      : !isDeadHsm(hsm.StateCode) && !isEmpty(hsm) && hsm.State !== 'DELETE_IN_PROGRESS';
+  const hasHolder = hsms.some(isHolder);
+  if (answer instanceof ApiFailure && (!hasHolder || backupId !== undefined)) throw answer;
+  const report = answer instanceof ApiFailure ? undefined : answer;
+  if (backupId === undefined) await requireNoRelatedKeys(api, clusterId, report);
+  const diagnosis = { ...request, cluster, report };
+  if (!hasHolder) return { ...diagnosis, replaced: hsms, needsBackup: true };
+  const isResumed = (await readTaskProgress<Progress>(api, taskOf(clusterId)))?.isRestored === true;
+  if (isResumed || !report?.HsmMissingKeyIds.length || !isInBackup(report))
+    return {
+      ...diagnosis,
+      replaced: hsms.filter(({ StateCode }) => isDeadHsm(StateCode)),
+      needsBackup: false,
+    };
+  // The backup that lacks the fewest keys may be one of these very HSMs. An alternative has a key they lack.
+  const better = backupId === undefined ? report.Alternatives?.[0]?.BackupId : undefined;
+  const other = better && (await api.call(model, 'GetHsmImage', { ClusterId: clusterId, BackupId: better }));
+  return { ...diagnosis, ...(other && { report: other }), replaced: hsms, needsBackup: true };
+}
+
+/** Opens the backup that is needed, if any, and checks the secrets. Rejects with a Failure. */
+export async function planRestore(diagnosis: Diagnosis, from?: string): Promise<RestorePlan> {
+  const { needsBackup, ...plan } = diagnosis;
+  const { api, clusterId, cluster, secrets, report } = plan;
+  const backup = needsBackup && report ? await openBackup(api, clusterId, report, secrets, from) : undefined;
+  const certificate = cluster.Certificates?.ClusterCertificate ?? '';
+  if (backup?.blob === undefined && !isIssuedBy(certificate, secrets.trustAnchor))
+    throw new Failure(`The certificate in the secrets is not the CA that ${clusterId} has now.`);
+  return { ...plan, backup };
+}
+
+/** Whether the plan removes an HSM that may hold keys, or restores a backup that may lack a KMS key. */
+export const needsConfirmation = ({ replaced, backup }: RestorePlan): boolean =>
+  !replaced.every(isEmpty) || (backup !== undefined && backup.missingKeys?.length !== 0);
+
+/** Describes which HSMs are removed, where the cluster's keys will come from, and which keys are lost. */
+export function planText({ clusterId, cluster, replaced, backup, report }: RestorePlan): string {
+  const removals = replaced.map(removalText);
+  if (backup === undefined) {
+    const missing = report?.HsmMissingKeyIds ?? [];
+    const lacks = missing.length === 0 ? '' : ` They LACK the KMS keys ${namedKeys(missing)}.`;
+    return [...removals, `${clusterId} gets its keys from the HSMs that are left.${lacks}`].join('\n');
+  }
+  const others = report?.Alternatives?.filter(({ BackupId }) => BackupId !== backup.id) ?? [];
+  return [
+    ...removals,
+    `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}`,
+    'The HSMs’ users, passwords and other keys return to their state in that backup: later ones are lost, and deleted ones come back.',
+    ...(others.length > 0 && backup.missingKeys?.length ? [`Other backups:\n${backupsText(others)}`] : []),
+  ].join('\n');
+}
+
+function removalText(hsm: cloudhsm.Hsm): string {
+  const { HsmId, State, StateCode } = hsm;
+  if (isEmpty(hsm)) return `${HsmId} has no keys, and will be deleted.`;
+  if (State === 'ACTIVE') return `${HsmId} lacks KMS keys. It will be backed up, and then ERASED.`;
+  if (isUnreachable(hsm))
+    return `${HsmId} is unreachable, and will be marked as LOST. If its machine is only switched off, start it instead.`;
+  if (StateCode === 'FILES_MISSING')
+    return `The files of ${HsmId} are missing, and it will be DELETED. If they are only misplaced, put them back instead.`;
+  return `${HsmId} is ${StateCode === 'HALTED' ? 'halted' : 'not usable'}, and will be ERASED without a backup. If you can put back its files as they were, do that instead.`;
+}

@@ -1,0 +1,42 @@
+/** Describes the server's comparison of a cluster's backup with the KMS keys of its key store. */
+import type * as model from '@lockholm/base/aws/shapes/lockholm';
+
+export interface KeyComparison {
+  /** The IDs of the key store's KMS keys, except those that are scheduled for deletion. */
+  readonly keys: readonly string[];
+  /** Those that the backup lacks, or undefined if that is not checked. */
+  readonly missingKeys: readonly string[] | undefined;
+}
+
+export const comparisonIn = ({ KeyIds, NewerKeyIds, Image }: model.BackupReport): KeyComparison => ({
+  keys: KeyIds,
+  missingKeys: Image?.MissingKeys === undefined ? undefined : NewerKeyIds,
+});
+
+/** Names a backup in a message. */
+export const sourceText = ({ BackupId, Created }: model.HsmBackupSummary): string =>
+  `${BackupId} of ${new Date(Created).toISOString()}`;
+
+/** The maximum number of key IDs in a message. */
+export const NAMED_KEYS = 10;
+
+export const namedKeys = (ids: readonly string[]): string =>
+  ids.slice(0, NAMED_KEYS).join(', ') +
+  (ids.length > NAMED_KEYS ? ` and ${ids.length - NAMED_KEYS} more` : '');
+
+/**
+ * Describes which KMS keys a backup has. For a key in the hardware HSM `device`, the backup has only a record,
+ * which the HSMs need in order to use the key.
+ */
+export function keysText({ keys, missingKeys: missing }: KeyComparison, device?: string): string {
+  const where =
+    device === undefined
+      ? ''
+      : `The keys are only in the hardware HSM ${device}, as expected: back it up with its vendor’s tools. The HSMs also need a record of each key. `;
+  if (missing === undefined)
+    return `${where}That backup has no list of its keys, so the KMS keys of the store (${keys.length}) are NOT CHECKED.`;
+  if (missing.length === 0)
+    return `${where}That backup has ${device ? 'the record of ' : ''}every KMS key of the store (${keys.length}).`;
+  const lacking = `${missing.length} of ${keys.length} KMS keys: ${namedKeys(missing)}`;
+  return `${where}That backup LACKS ${device ? 'the records of ' : ''}${lacking}.`;
+}

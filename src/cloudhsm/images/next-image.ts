@@ -1,0 +1,82 @@
+/**
+ * Decides whether a cluster's image is replaced, wherever its HSMs run.
+ *
+ * The repository has one current image of each cluster, which may be the last copy of a key. HSMs can lose
+ * keys, for example if their machine is reverted, or if they are restored from an older backup. So the HSMs'
+ * keys are compared before an image is requested. While they lack a KMS key that the image has or may have,
+ * the image stays.
+ */
+import { restoreCommand } from '@lockholm/base/text/hsm-commands';
+import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
+import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
+import type { KeyStores } from '@lockholm/kms';
+import type { ClusterRecord } from '../cluster.ts';
+import { findMissing, listHsmKeys, mayHaveAny, readNeededKeys } from '../key-lists/compare.ts';
+import { ownerOf, type StoredLists } from '../key-lists/stored-lists.ts';
+import { type ChangeCounts, hasSameChanges, wentBack } from './changes.ts';
+import type { ClusterImage } from './image.ts';
+
+export interface ImageParts {
+  readonly host: HsmHosts;
+  readonly keyStores: KeyStores;
+  readonly lists: StoredLists;
+}
+
+export interface ImageRequest {
+  readonly cluster: ClusterRecord;
+  readonly previous: ClusterImage | undefined;
+  /** The ids of the active HSMs that can make an image. */
+  readonly sources: readonly string[];
+  readonly changes: ChangeCounts;
+  /** Whether to replace an image that is current. */
+  readonly renew: boolean;
+}
+
+export interface NextImage {
+  /** Whether the previous image has all that the HSMs are known to have. */
+  readonly isCurrent: boolean;
+  /** The key list of a current image, if an HSM has just confirmed it. */
+  readonly list?: KeyList | undefined;
+  /** The HSMs from which to request a new image. It is empty if the previous image stays. */
+  readonly sources: readonly string[];
+  /** Why active HSMs may not replace an image that is not current. */
+  readonly refusal?: string;
+}
+
+export async function planNextImage(request: ImageRequest, parts: ImageParts): Promise<NextImage> {
+  const { cluster, previous, sources, changes, renew } = request;
+  if (previous === undefined) return { isCurrent: false, sources };
+  const { content } = previous;
+  const lists = [...(await listHsmKeys(cluster, parts.host)).values()];
+  const isSilent = lists.length === 0 && sources.some((hsmId) => parts.host.listsKeys(hsmId));
+  const isCurrent =
+    !isSilent && hasSameChanges(content, changes) && lists.every(({ id }) => id === content.keyList);
+  const confirmed = { isCurrent, list: isCurrent ? lists[0] : undefined };
+  if (sources.length === 0 || (isCurrent && !renew)) return { ...confirmed, sources: [] };
+  const refusals = await findRefusals(request, previous, parts);
+  const allowed = sources.filter((_, index) => refusals[index] === undefined);
+  const refusal = allowed.length === 0 && refusals[0];
+  return { ...confirmed, sources: allowed, ...(refusal && { refusal }) };
+}
+
+/** Returns for each source why it may not replace the image, or undefined if it may. */
+async function findRefusals(
+  { cluster, sources, changes }: ImageRequest,
+  { content }: ClusterImage,
+  { host, keyStores, lists }: ImageParts,
+): Promise<readonly (string | undefined)[]> {
+  const needed = await readNeededKeys(cluster, keyStores);
+  // List the keys again, because the rows must be read first.
+  const listed = await listHsmKeys(cluster, host);
+  const saved = await lists.read(ownerOf(cluster), content);
+  return sources.map((hsmId) => {
+    if (!host.listsKeys(hsmId))
+      return wentBack(content, changes)
+        ? 'The HSMs went back to an earlier state. Upgrade their host, so that their keys can be compared.'
+        : undefined;
+    if (!listed.has(hsmId)) return 'An HSM does not respond.';
+    return mayHaveAny(findMissing(needed, listed.get(hsmId)) ?? [], saved)
+      ? `The HSMs lack KMS keys, so the earlier backup is kept. To restore them: ${restoreCommand(cluster.id, cluster.region)}`
+      : undefined;
+  });
+}

@@ -1,0 +1,210 @@
+/** The last copy of a key is kept until its owner restores the key or gives it up, and no longer. */
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cp } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
+import * as kms from '../../../src/base/aws/shapes/kms.ts';
+import * as own from '../../../src/base/aws/shapes/lockholm.ts';
+import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
+import { formatSecrets, readSecretsFile } from '../../../src/cli/terminal/secrets-file.ts';
+import { awaitRotation } from '../../seal-rotation/commands.ts';
+import { waitFor } from '../../support/cloudhsm.ts';
+import { printedCommand, printedCommands } from '../../support/printed-commands.ts';
+import { requirePrograms } from '../../support/programs.ts';
+import { losses, recover, takeSnapshot } from './losses.ts';
+import { type Place, Site } from './site.ts';
+
+await requirePrograms('bash');
+
+async function start(t: TestContext, place: Place, hasBackup: boolean): Promise<Site> {
+  const site = await Site.start(place, hasBackup);
+  t.after(() => site.stop());
+  return site;
+}
+
+const reportOf = (site: Site) => site.api.call(own, 'GetHsmImage', { ClusterId: site.clusterId });
+const imagesOf = (site: Site) => readdirSync(site.path('repository', 'clusters'));
+const createHsm = (site: Site, ClusterId = site.clusterId, AvailabilityZone = 'us-east-1a') =>
+  site.api.call(cloudhsm, 'CreateHsm', { ClusterId, AvailabilityZone });
+const REFUSED = { code: 'CloudHsmClusterInvalidConfigurationException', message: /key-store restore/ };
+
+async function prune(site: Site): Promise<void> {
+  const { code, output } = await site.operate('backup prune --now --yes');
+  assert.equal(code, 0, output);
+}
+
+for (const place of ['the server', 'a tenant’s host'] as const)
+  test(`reverted HSMs on ${place} are reported, and their backup stays until the keys are given up`, async (t) => {
+    const site = await start(t, place, true);
+    await takeSnapshot(site);
+    const keys = [await site.createKey(), await site.createKey()];
+    await losses['the machine is reverted'](site);
+    assert.doesNotMatch(
+      (await site.operate('status')).output,
+      /HsmKeysMissing|all in its backup/,
+      'not checked',
+    );
+
+    assert.equal((await site.run('lockholm key-store unlock vault')).code, 3);
+    await waitFor('the problem', async () =>
+      /HsmKeysMissing/.test((await site.operate('status --check')).output),
+    );
+    assert.match(await site.succeed('lockholm key list'), /missing from the HSMs/);
+    assert.equal((await site.run('lockholm key-store drill vault')).code, 1);
+    await assert.rejects(site.createKey(), REFUSED);
+    await site.backUp();
+    await prune(site);
+    const { Image, HsmMissingKeyIds } = await reportOf(site);
+    assert.equal(Image?.MissingKeys, 0);
+    assert.deepEqual(HsmMissingKeyIds.toSorted(), keys.map(({ id }) => id).toSorted());
+    assert.equal((await site.run('lockholm key-store restore vault')).code, 1);
+    assert.equal(
+      (await site.hsms()).filter(({ State }) => State === 'ACTIVE').length,
+      2,
+      'no HSM is erased unasked',
+    );
+
+    for (const { id } of keys) await site.succeed(`lockholm key delete ${id} --yes`);
+    await site.createKey();
+    await prune(site);
+    assert.ok(!imagesOf(site).some((name) => name.endsWith(Image?.BackupId ?? '')));
+    await site.succeed('lockholm key-store drill vault');
+  });
+
+test('the image of a cluster without HSMs outlasts pruning and a rotation, and CreateHsm restores it', async (t) => {
+  const site = await start(t, 'the server', true);
+  const key = await site.createKey();
+  await losses['the HSMs are deleted'](site);
+  await prune(site);
+  await callUnchecked(site.path('server'), 'RotateSeal', {});
+  await awaitRotation(site.path('server'), 2);
+  await prune(site);
+  assert.equal((await site.operate('status --check')).code, 1);
+  await createHsm(site);
+  await site.succeed('lockholm key-store unlock vault');
+  assert.ok(await site.decrypts(key));
+});
+
+test('a zeroized key leaves the server’s backup once its cluster is deleted, and not before', async (t) => {
+  const site = await start(t, 'the server', true);
+  const key = await site.createKey();
+  const output = await site.succeed('lockholm hsm cluster zeroize --key-store vault --yes --data server');
+  assert.match(output, /copies of its keys remain.*cluster’s backups.*server’s backups/s);
+  assert.doesNotMatch(output, /restore/);
+  for (const { HsmId } of await site.hsms())
+    await site.api.call(cloudhsm, 'DeleteHsm', { ClusterId: site.clusterId, HsmId });
+  await waitFor('the deletion', async () => (await site.hsms()).length === 0);
+  await prune(site);
+  assert.equal(imagesOf(site).length, 1);
+  const report = await site.succeed(`lockholm custody report ${key.id} --json --data server`);
+  assert.match(report, new RegExp(`${site.clusterId} in `));
+
+  await site.api.call(cloudhsm, 'DeleteCluster', { ClusterId: site.clusterId });
+  await waitFor(
+    'the end of the spare',
+    async () => readdirSync(site.path('server', 'spare-images')).length === 0,
+  );
+  await prune(site);
+  assert.deepEqual(imagesOf(site), []);
+});
+
+test('without a backup that has every key, the owner chooses, and a damaged backup is never chosen', async (t) => {
+  const site = await start(t, 'the server', false);
+  const older = await site.createKey();
+  const intact = await site.backUp();
+  const newer = await site.createKey();
+  const damaged = join(site.backupsFolder, await site.backUp());
+  const bytes = readFileSync(damaged);
+  writeFileSync(damaged, bytes.with(-1, (bytes.at(-1) ?? 0) ^ 1));
+  await losses['the HSMs are deleted'](site);
+  assert.match((await site.operate('status')).output, new RegExp(`${newer.id}\\) are NOT IN`));
+  await assert.rejects(createHsm(site), /To choose one: lockholm key-store restore/);
+  const refusal = await site.run('lockholm key-store restore vault');
+  assert.match(
+    refusal.output,
+    new RegExp(`from ${intact} .* LACKS 1 of 2 KMS keys: ${newer.id}.*passwords`, 's'),
+  );
+  await site.run(printedCommand(refusal.output, '--yes'));
+  assert.deepEqual([await site.decrypts(older), await site.decrypts(newer)], [true, false]);
+});
+
+test('a key that no backup has is only reported', async (t) => {
+  const site = await start(t, 'the server', false);
+  await takeSnapshot(site);
+  const { id } = await site.createKey();
+  await losses['the machine is reverted'](site);
+  assert.match(await recover(site), new RegExp(`LACK the KMS keys ${id}. No backup has them`));
+  const status = (await site.operate('status')).output;
+  assert.match(status, new RegExp(`LACK KMS keys \\(1\\): ${id}`));
+  assert.doesNotMatch(status, /HsmKeysMissing/);
+  assert.ok(await site.decrypts(await site.createKey()));
+});
+
+test('a locked HSM is not deleted while it may have the only copy of a key', async (t) => {
+  const site = await start(t, 'the server', false);
+  await site.backUp();
+  await site.createKey();
+  await site.stopMachine();
+  await site.startMachine();
+  for (const { HsmId } of await site.hsms())
+    await assert.rejects(
+      site.api.call(cloudhsm, 'DeleteHsm', { ClusterId: site.clusterId, HsmId }),
+      /Unlock it/,
+    );
+});
+
+test('a store that points to a cluster from an older backup is reported, and can be pointed back', async (t) => {
+  const site = await start(t, 'the server', true);
+  const { api, clusterId: original } = site;
+  const SourceBackupId = await site.backUp();
+  const key = await site.createKey();
+  const [{ SubnetMapping = {}, HsmType = '' } = {}] =
+    (await api.call(cloudhsm, 'DescribeClusters', {})).Clusters ?? [];
+  const request = { HsmType, SubnetIds: Object.values(SubnetMapping), SourceBackupId };
+  const clone = (await api.call(cloudhsm, 'CreateCluster', request)).Cluster?.ClusterId ?? '';
+  const secrets = readSecretsFile(site.path('home', 'lockholm-secrets', `${original}.txt`)) ?? assert.fail();
+  writeFileSync(site.path('clone.txt'), formatSecrets({ ...secrets, clusterId: clone }));
+  await waitFor('the clone', () => createHsm(site, clone).catch(() => undefined));
+  await site.succeed(`lockholm key-store unlock ${clone} --secrets clone.txt`);
+  const { CustomKeyStoreId = '' } = await site.store();
+  const pointTo = (CloudHsmClusterId: string) =>
+    api.call(kms, 'UpdateCustomKeyStore', { CustomKeyStoreId, CloudHsmClusterId });
+  await site.succeed('lockholm key-store disconnect vault');
+  await pointTo(clone);
+  await site.succeed('lockholm key-store connect vault --password-file clone.txt');
+
+  assert.match(await site.succeed('lockholm key list'), /missing from the HSMs/);
+  assert.equal((await site.run('lockholm key-store drill vault --secrets clone.txt')).code, 1);
+  await waitFor('the problem', async () =>
+    /HsmKeysMissing/.test((await site.operate('status --check')).output),
+  );
+  await assert.rejects(site.createKey(), REFUSED);
+
+  const { output } = await site.run(
+    printedCommand((await site.operate('status')).output, 'key-store restore'),
+  );
+  const [restore = '', disconnect = '', connect = ''] = printedCommands(output);
+  await site.succeed(restore);
+  await site.succeed(disconnect);
+  await pointTo(/--cloud-hsm-cluster-id (\S+)/.exec(output)?.[1] ?? assert.fail(output));
+  await site.succeed(connect);
+  assert.ok(await site.decrypts(key));
+});
+
+test('reverted HSMs do not overwrite the backup folder of their machine', async (t) => {
+  const site = await start(t, 'a tenant’s host', false);
+  await site.stopMachine();
+  const target = `lockholm-hsm-backup-target-v1 folder ${site.path('private')}\n`;
+  writeFileSync(join(site.machineFolder, 'data', 'backup-target'), target);
+  await site.startMachine();
+  await takeSnapshot(site);
+  await site.createKey();
+  await site.backUp();
+  await cp(site.path('private', site.clusterId), site.path('last-copy'));
+  await losses['the machine is reverted'](site);
+  await site.run('lockholm key-store unlock vault');
+  await site.backUp();
+  assert.deepEqual(readFileSync(site.path('private', site.clusterId)), readFileSync(site.path('last-copy')));
+});

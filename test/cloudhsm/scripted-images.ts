@@ -1,0 +1,53 @@
+/** The images of a server whose only HSM host is remote, and answers as a test scripts it. */
+import type { TestContext } from 'node:test';
+import type { ClusterRecord } from '../../src/cloudhsm/cluster.ts';
+import type { ImageRepository } from '../../src/cloudhsm/images/image.ts';
+import { Images } from '../../src/cloudhsm/images/images.ts';
+import { StoredLists } from '../../src/cloudhsm/key-lists/stored-lists.ts';
+import type { HsmHosts } from '../../src/keys/hsm-host/hosts.ts';
+import { KeyStores } from '../../src/kms/key-stores.ts';
+import { temporaryRows } from '../platform/database/temporary.ts';
+
+export const clusterOf = (id: string, account = '111122223333') =>
+  ({
+    id,
+    account,
+    region: 'us-east-1',
+    state: 'ACTIVE',
+    elsewhere: 'm',
+    hsms: [{ id, state: 'ACTIVE' }],
+  }) as unknown as ClusterRecord;
+
+export interface Script {
+  readonly call: (name: string, request: { hsmId: string }) => Promise<object>;
+  readonly backupTarget?: object;
+  readonly repository?: Partial<ImageRepository>;
+  /** False for a host of the previous release. */
+  readonly listsKeys?: boolean;
+}
+
+export async function scriptImages(t: TestContext, script: Script): Promise<Images> {
+  const { call, backupTarget = { kind: 'server' }, repository, listsKeys = true } = script;
+  const rows = await temporaryRows(t);
+  const host = {
+    isLeading: true,
+    find: () => ({ backupTarget }),
+    state: () => 'active',
+    status: (hsmId: string) => ({ hsmId, changes: 1 }),
+    listsKeys: () => listsKeys,
+    call,
+  } as unknown as HsmHosts;
+  const parts = { host, keyStores: new KeyStores(rows), lists: new StoredLists(rows) };
+  const images = new Images({ ...parts, clock: { now: () => 0 } });
+  images.repository = {
+    images: [],
+    refusesInOutage: true,
+    isFailing: false,
+    isOnDataDisk: false,
+    read: async () => undefined,
+    probe: async () => true,
+    wake: () => undefined,
+    ...repository,
+  };
+  return images;
+}
