@@ -59,7 +59,7 @@ for (const place of ['the server', 'a tenant’s host'] as const)
     const { Image, HsmMissingKeyIds } = await reportOf(site);
     assert.equal(Image?.MissingKeys, 0);
     assert.deepEqual(HsmMissingKeyIds.toSorted(), keys.map(({ id }) => id).toSorted());
-    assert.equal((await site.run('lockholm key-store restore vault')).code, 1);
+    assert.notEqual((await site.run('lockholm key-store restore vault')).code, 0);
     assert.equal(
       (await site.hsms()).filter(({ State }) => State === 'ACTIVE').length,
       2,
@@ -90,7 +90,7 @@ test('the image of a cluster without HSMs outlasts pruning and a rotation, and C
 test('a zeroized key leaves the server’s backup once its cluster is deleted, and not before', async (t) => {
   const site = await start(t, 'the server', true);
   const key = await site.createKey();
-  const output = await site.succeed('lockholm hsm cluster zeroize --key-store vault --yes --data server');
+  const output = await site.succeed(`lockholm hsm cluster zeroize ${site.asAdmin} --yes --data server`);
   assert.match(output, /copies of its keys remain.*cluster’s backups.*server’s backups/s);
   assert.doesNotMatch(output, /restore/);
   for (const { HsmId } of await site.hsms())

@@ -38,7 +38,7 @@ export const losses = {
     await whileStopped(site, async () => hsms.map(({ HsmId }) => site.alter(HsmId)));
   },
   async 'both HSMs erase themselves'(site: Site) {
-    await site.succeed('lockholm hsm tamper-answer zeroize-always --key-store vault');
+    await site.succeed(`lockholm hsm tamper-answer zeroize-always ${site.asAdmin}`);
     await alter(site, 2);
   },
   async 'the files are deleted'(site: Site) {

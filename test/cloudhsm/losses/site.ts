@@ -93,6 +93,11 @@ export class Site {
     return `--provider nobody --listen ${this.#hostListen}`;
   }
 
+  /** The flags with which `lockholm hsm` logs in as the administrator. */
+  get asAdmin(): string {
+    return `--key-store vault --user admin --password-file home/lockholm-secrets/${this.clusterId}.txt`;
+  }
+
   /** The folder that is reverted or lost with the HSMs' machine. On the server, it has only the HSMs' files. */
   get machineFolder(): string {
     if (this.place === 'the server') return this.path('server-hsm-files');
