@@ -25,7 +25,7 @@ export const withinDeadline = <T>(answer: Promise<T>): Promise<T | undefined> =>
   Promise.race([answer, delay(DEADLINE_MS, undefined, { ref: false })]);
 
 /** Converts an HsmError to undefined. */
-export function ignoreHsmError(error: unknown): undefined {
+function ignoreHsmError(error: unknown): undefined {
   if (!(error instanceof HsmError)) throw error;
 }
 

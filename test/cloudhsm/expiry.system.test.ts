@@ -1,0 +1,93 @@
+/** A backup expires with its retention, unless it may be the last copy of a KMS key. The tests run in order. */
+import assert from 'node:assert/strict';
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { DAY_MS } from '../../src/base/clock.ts';
+import { newKeyId } from '../../src/base/ids.ts';
+import { hsmLimitTable } from '../../src/cloudhsm/clusters.ts';
+import { userRoles } from '../../src/keys/hsm/protocol/values.ts';
+import { ADMIN, waitFor } from '../support/cloudhsm.ts';
+import { activeCluster, PLACE, startCloudHsm } from '../support/cloudhsm-parts.ts';
+import { makeCustomerCa } from '../support/customer-ca.ts';
+import { fileNeedsOneServer } from '../support/one-server.ts';
+import { overwriteRow } from '../support/rows.ts';
+
+await fileNeedsOneServer('runs the service and its HSM host in this process');
+const hsm = await startCloudHsm();
+after(() => hsm.stop());
+const { parts } = hsm;
+const { id, connect } = await activeCluster(hsm, makeCustomerCa(), {
+  BackupRetentionPolicy: { Type: 'DAYS', Value: '7' },
+});
+const prefix = `${PLACE.account}/${PLACE.region}`;
+await overwriteRow(hsm.rows, 'key-store', `${prefix}/cks-1`, { ...PLACE, id: 'cks-1', clusterId: id });
+
+const user = { user: 'alice', password: 'a-password-of-alice' };
+async function connectAs(credentials: typeof user) {
+  const connection = await connect();
+  await connection.call('login', { ...credentials, alone: false });
+  return connection;
+}
+const admin = await connectAs(ADMIN);
+await admin.call('createUser', { ...user, role: userRoles.indexOf('crypto-user') });
+admin.close();
+
+const files = () => readdirSync(join(hsm.data, 'hsm-backups'));
+const lists = () => parts.rows.scan(hsmLimitTable, `${PLACE.account}/keys/`, { limit: 100 });
+
+/** Advances the clock by less than a day at a time, so that it is believed. */
+async function passDays(days: number): Promise<void> {
+  for (let half = 0; half < days * 2; half++) {
+    hsm.clock.ahead += DAY_MS / 2 + 1;
+    for (let round = 0; round < 3; round++) await hsm.runJobs();
+  }
+}
+
+async function backupsWith(handle: string): Promise<number> {
+  const ready = (await parts.backups.intactOf({ ...PLACE, id })).filter(({ state }) => state === 'READY');
+  const found = await Promise.all(ready.map((backup) => parts.lists.read(backup, backup.content)));
+  return found.filter((list) => list?.handles.has(handle)).length;
+}
+
+test('a key that the HSMs have lost stays in the backups until it is given up, and then leaves them', async () => {
+  const alice = await connectAs(user);
+  const { handle } = (await alice.call('generateKey', { label: 'k', usage: 0, extractable: false })).key;
+  const keyId = newKeyId(false);
+  const store = (await parts.keyStores.require(PLACE, 'cks-1')).value;
+  const setState = (state: string) =>
+    overwriteRow(hsm.rows, 'key', `${prefix}/${keyId}`, {
+      id: keyId,
+      state,
+      inStore: { id: 'cks-1', handle },
+    });
+  parts.keyStores.keys.add(store, keyId);
+  await setState('Enabled');
+  await passDays(2);
+  await alice.call('deleteKey', { handle });
+  alice.close();
+  await passDays(9);
+  assert.equal(await backupsWith(handle), 2);
+  assert.equal((await lists()).length, 2, 'each distinct list is stored once');
+
+  await setState('PendingDeletion');
+  await passDays(1);
+  assert.equal(await backupsWith(handle), 0);
+  assert.equal((await lists()).length, 1);
+});
+
+test('no backup of a cluster without HSMs expires, until the cluster is deleted', async () => {
+  const [{ HsmId }] = (await hsm.call('DescribeClusters')).Clusters[0].Hsms;
+  await hsm.call('DeleteHsm', { ClusterId: id, HsmId });
+  await waitFor('the deletion', async () => {
+    await hsm.runJobs();
+    return (await parts.clusters.get(PLACE, id))?.value.hsms.length === 0;
+  });
+  const kept = files();
+  await passDays(9);
+  assert.deepEqual(files(), kept);
+
+  await hsm.call('DeleteCluster', { ClusterId: id });
+  await passDays(2);
+  assert.equal(files().length, 1);
+});
