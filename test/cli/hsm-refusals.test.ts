@@ -39,10 +39,13 @@ test('if no HSM can be asked for its requests, the reason is shown', async () =>
 /** Restores a cluster of this CA, for which the server reports the locked HSM. */
 async function restore(t: TestContext, ca: string, unlockCode: string) {
   await lock();
-  const Hsms = [{ HsmId: hsm.plan.hsmId, State: 'DEGRADED', EniIp: addressText(hsm.address) }] as const;
+  const Hsms = [
+    { HsmId: hsm.plan.hsmId, State: 'DEGRADED', StateCode: 'LOCKED', EniIp: addressText(hsm.address) },
+  ] as const;
   const { run, write } = scriptServer(t, registerKeyStore, {
     DescribeClusters: { Clusters: [{ State: 'DEGRADED', Hsms, Certificates: { ClusterCertificate: ca } }] },
     DescribeCustomKeyStores: {},
+    GetHsmImage: { KeyIds: [], NewerKeyIds: [], HsmMissingKeyIds: [] },
     TagResource: {},
   });
   const { clusterId } = cluster;

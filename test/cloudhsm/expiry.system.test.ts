@@ -1,4 +1,6 @@
-/** A backup expires with its retention, unless it may be the last copy of a KMS key. The tests run in order. */
+/**
+ * A backup expires with its retention, unless it may be the last copy of a KMS key. The tests run in order.
+ */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -95,7 +95,7 @@ async function add({ bind }: Pick<typeof markHsmLost, 'bind'> | typeof createHsm
     },
     images: { newestOf: () => given.image },
     backups: { intactOf: async () => (given.backup ? [given.backup] : []) },
-    clusters: { counted: async () => ({ hsms: given.hsms ?? 0 }) },
+    clusters: { counted: async () => ({ hsms: given.hsms ?? 0 }), intact: () => [] },
     keyStores: noStores,
     network: { port: 2221 },
     rows: { get: async () => undefined },

@@ -5,6 +5,7 @@ import { hash } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { ClusterRecord } from '../../src/cloudhsm/cluster.ts';
+import { waitFor } from '../support/cloudhsm.ts';
 import { clusterOf, type Script, scriptImages } from './scripted-images.ts';
 
 const BYTES = Buffer.from('image');
@@ -77,7 +78,8 @@ test('a host of the previous release is backed up, but CreateKey asks for its up
     listsKeys: false,
     repository: { images: [earlierImage(0)] },
   });
-  assert.equal(await fetch(clusterOf('a')), 'fetched');
+  await fetch(clusterOf('a'));
+  await waitFor('the image', async () => asked.length === 2);
   assert.deepEqual(asked, ['makeImage', 'readImage']);
   assert.match(images.whyNotAwaited(clusterOf('a')) ?? '', /Upgrade it/);
 });
@@ -87,7 +89,7 @@ test('a count that went back is not up to date, and without a list it replaces n
     listsKeys: false,
     repository: { images: [earlierImage(5)] },
   });
-  assert.match(await fetch(clusterOf('a')), /went back to an earlier state/);
+  await waitFor('the refusal', async () => /went back to an earlier state/.test(await fetch(clusterOf('a'))));
 });
 
 test('no image is requested before the repository has been read', async (t) => {

@@ -25,8 +25,8 @@ export const namedKeys = (ids: readonly string[]): string =>
   (ids.length > NAMED_KEYS ? ` and ${ids.length - NAMED_KEYS} more` : '');
 
 /**
- * Describes which KMS keys a backup has. For a key in the hardware HSM `device`, the backup has only a record,
- * which the HSMs need in order to use the key.
+ * Describes which KMS keys a backup has. For a key in the hardware HSM `device`, the backup has only a
+ * record, which the HSMs need in order to use the key.
  */
 export function keysText({ keys, missingKeys: missing }: KeyComparison, device?: string): string {
   const where =

@@ -1,7 +1,7 @@
 /**
  * Lists the backups from which a cluster can be restored, and chooses among them. To users, a cluster's image
- * in the server's backup and its CloudHSM backups are all just HSM backups. `status`, the drill, CreateHsm and
- * `lockholm key-store restore` get their backup from `chooseBackup`, so they agree.
+ * in the server's backup and its CloudHSM backups are all just HSM backups. `status`, the drill, CreateHsm
+ * and `lockholm key-store restore` get their backup from `chooseBackup`, so they agree.
  */
 import { ServiceError } from '@lockholm/base/errors';
 import { retry } from '@lockholm/base/scheduling/retry';

@@ -2,9 +2,9 @@
  * Finds the KMS keys that a cluster's HSMs lack, and where else they may be.
  *
  * A missing key is *recoverable* if a backup or a related cluster has it or may have it. While a cluster has
- * a recoverable key, none of its backups expires or is overwritten, and its key store takes no new keys: a new
- * key would be in the HSMs but not in that backup, and backups are never merged. This lasts until the owner
- * restores the key, or gives it up by scheduling its deletion.
+ * a recoverable key, none of its backups expires or is overwritten, and its key store takes no new keys: a
+ * new key would be in the HSMs but not in that backup, and backups are never merged. This lasts until the
+ * owner restores the key, or gives it up by scheduling its deletion.
  */
 import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
@@ -36,8 +36,8 @@ export interface KeySource {
 }
 
 /**
- * Returns where any of the missing keys can be recovered, or undefined if nowhere. It prefers a source that is
- * known to have a key, and then the cluster's own backups.
+ * Returns where any of the missing keys can be recovered, or undefined if nowhere. It prefers a source that
+ * is known to have a key, and then the cluster's own backups.
  */
 export async function findKeySource(
   cluster: ClusterRecord,

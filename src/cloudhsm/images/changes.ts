@@ -1,6 +1,6 @@
 /**
- * Reads and compares the HSMs' counts of their changes to users and keys. A count only shows that a new backup
- * is due. It is no evidence that a backup has a key.
+ * Reads and compares the HSMs' counts of their changes to users and keys. A count only shows that a new
+ * backup is due. It is no evidence that a backup has a key.
  */
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
 import type { BackupContent } from '../backup.ts';

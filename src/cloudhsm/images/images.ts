@@ -68,7 +68,9 @@ export class Images {
   /** Undefined until the data folder is known. */
   spares: SpareImages | undefined;
   readonly #parts: Parts;
-  /** The images that no recovery point has taken yet. This and the next four fields are keyed by cluster id. */
+  /**
+   * The images that no recovery point has taken yet. This and the next four fields are keyed by cluster id.
+   */
   readonly #fetched = new Map<string, FetchedImage>();
   /** The clusters that are being compared or fetched, each with its row if it must be compared again. */
   readonly #updating = new Map<string, ClusterRecord | undefined>();

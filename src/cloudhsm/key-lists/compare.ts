@@ -2,9 +2,9 @@
  * Compares the keys that KMS needs with the keys in a cluster's HSMs or backups
  * (docs/internals/decisions/lost-hsms.md).
  *
- * Each KMS key's row has the handle of its HSM key. An unlocked HSM lists its handles, and each backup records
- * that list when it is made. Every statement about who has a key comes from `findMissing`. If there is no
- * list, the result is *not checked*, which means neither complete nor lacking.
+ * Each KMS key's row has the handle of its HSM key. An unlocked HSM lists its handles, and each backup
+ * records that list when it is made. Every statement about who has a key comes from `findMissing`. If there
+ * is no list, the result is *not checked*, which means neither complete nor lacking.
  *
  * Callers MUST read the rows before they list the HSMs. A row is committed only after every HSM has its key,
  * so in that order a new key never appears to be missing.

@@ -1,6 +1,6 @@
 /**
- * Stores the key lists of backups in the database. A list has up to 26 KiB, and most backups of a cluster have
- * the same one. So a backup records only the id of its list, and each distinct list has one row.
+ * Stores the key lists of backups in the database. A list has up to 26 KiB, and most backups of a cluster
+ * have the same one. So a backup records only the id of its list, and each distinct list has one row.
  *
  * A backup whose list is absent or damaged counts as not checked. Losing a row therefore loses no key.
  */

@@ -1,4 +1,6 @@
-/** The operation GetHsmImage, from which the CLI learns what a restore of a cluster would recover and lose. */
+/**
+ * The operation GetHsmImage, from which the CLI learns what a restore of a cluster would recover and lose.
+ */
 
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
 import { ServiceError } from '@lockholm/base/errors';
@@ -32,11 +34,11 @@ const MAX_ALTERNATIVES = 10;
  * Returns the backup that a restore would use, or the one that the caller names, and compares it and the HSMs
  * with the keys that KMS needs. With an offset, it only returns a further page of the cluster's image.
  *
- * A backup and the code that unlocks the HSMs together reveal even non-extractable keys, which a tenant cannot
- * otherwise get from HSMs on the operator's machines. So a whole backup is returned only if it is encrypted
- * under a recovery key, which is kept by the owner of the HSMs' machine, who already had their files. For any
- * other backup, the caller gets only the header, which is not secret: an HSM that restores the backup shows it
- * to anyone.
+ * A backup and the code that unlocks the HSMs together reveal even non-extractable keys, which a tenant
+ * cannot otherwise get from HSMs on the operator's machines. So a whole backup is returned only if it is
+ * encrypted under a recovery key, which is kept by the owner of the HSMs' machine, who already had their
+ * files. For any other backup, the caller gets only the header, which is not secret: an HSM that restores the
+ * backup shows it to anyone.
  */
 export const getHsmImage = operation('GetHsmImage', {
   on: onCluster('cloudhsm:DescribeBackups'),

@@ -106,8 +106,9 @@ export const describeKeyBackup = operation('DescribeKeyBackup', {
 });
 
 /**
- * Like CreateHsm for a cluster without HSMs, but the caller chooses the backup. A dry run checks that the zone
- * has a machine that may get the backup, so that the caller learns of a refusal before it erases any HSM.
+ * Like CreateHsm for a cluster without HSMs, but the caller chooses the backup. A dry run checks that the
+ * zone has a machine that may get the backup, so that the caller learns of a refusal before it erases any
+ * HSM.
  */
 export const restoreHsm = operation('RestoreHsm', {
   on: onCluster('cloudhsm:CreateHsm'),

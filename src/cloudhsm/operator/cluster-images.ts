@@ -137,7 +137,9 @@ export class ClusterImages {
     return { images, stale };
   }
 
-  /** Returns the image of a local cluster. The spare copy stands in for an image that the repository lacks. */
+  /**
+   * Returns the image of a local cluster. The spare copy stands in for an image that the repository lacks.
+   */
   async #takeOne<Saved extends ClusterImage>(
     cluster: ClusterRecord,
     known: Saved | undefined,
@@ -157,7 +159,9 @@ export class ClusterImages {
     return { ...newest, image: isNewlyKept ? { ...known, isKept: true } : known };
   }
 
-  /** Makes a new image of a local cluster if one is due. The result has no image if the previous one stays. */
+  /**
+   * Makes a new image of a local cluster if one is due. The result has no image if the previous one stays.
+   */
   async #refresh<Saved>(
     cluster: ClusterRecord,
     previous: ClusterImage | undefined,
@@ -238,8 +242,9 @@ export class ClusterImages {
   }
 
   /**
-   * Chooses the backup for the restore of a whole server. The newest backup is used unless it is known to lack
-   * a key, because the list of an image is stored only after the recovery point that first has the image.
+   * Chooses the backup for the restore of a whole server. The newest backup is used unless it is known to
+   * lack a key, because the list of an image is stored only after the recovery point that first has the
+   * image.
    */
   async #chooseFrom(
     newestFirst: readonly HsmBackup[],

@@ -2,7 +2,7 @@
  * Stores HSM backups as files in the host's data folder, and restores them into HSMs. The HSM encrypts each
  * backup, so this code handles only ciphertext (docs/internals/formats/hsm-store.md, "Backup").
  */
-import { createHash, subtle } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -110,7 +110,7 @@ export class BackupFiles {
    */
   async check(backupId: string): Promise<{ readonly sha256: Buffer; readonly header: Buffer }> {
     const blob = await this.#read(backupId);
-    const sha256 = Buffer.from(await subtle.digest('SHA-256', blob));
+    const sha256 = createHash('sha256').update(blob).digest();
     return { sha256, header: headerOfBackup(blob) ?? Buffer.alloc(0) };
   }
 
@@ -123,7 +123,7 @@ export class BackupFiles {
     await syncFolder(this.#folder);
   }
 
-  async #read(backupId: string): Promise<Buffer<ArrayBuffer>> {
+  async #read(backupId: string): Promise<Buffer> {
     try {
       return await readFile(this.#path(backupId));
     } catch (error) {

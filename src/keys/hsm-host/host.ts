@@ -96,7 +96,10 @@ export class Host {
     this.#home = options.home ?? options.data;
     this.#marks = new RollbackMarks(this.#home);
     this.#backups = new BackupFiles(options.data);
-    const target = options.machine?.backupTarget ?? { kind: 'none' };
+    // On the server's own machine, the API process reads and writes the files of backups in any case.
+    const target = options.machine
+      ? (options.machine.backupTarget ?? { kind: 'none' })
+      : ({ kind: 'server' } as const);
     this.#images = new Images(target, this.#backups);
     const folders = [
       { id: 'data', folder: options.data },
@@ -164,7 +167,6 @@ export class Host {
       makeImageWithKeys: ({ hsmId }) => this.#images.make(this.#require(hsmId)),
       readImage: (request) => this.#images.read(request),
       writeBackup: async (request) => {
-        if (this.#options.machine !== undefined) this.#images.requireServerTarget();
         await this.#images.receive(request);
         return {};
       },

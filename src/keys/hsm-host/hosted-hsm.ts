@@ -19,9 +19,14 @@ import { programFile } from '@lockholm/base/program-file';
 import { repeat } from '@lockholm/base/scheduling/repeat';
 import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import { FATAL_EXIT } from '../engine/protocol/ipc.ts';
-import type { FromHsm, HostReply, RollbackMark, ToHsm } from '../hsm/host.ts';
+import {
+  type FromHsm,
+  type HostReply,
+  lostFilesPhrases,
+  type RollbackMark,
+  type ToHsm,
+} from '../hsm/host.ts';
 import { CHANGE_SPACE, DISK_FULL, HsmError } from '../hsm/protocol/errors.ts';
-import { lostFilesPhrases } from '../hsm/protocol/tampering.ts';
 import { type HsmState, hsmStates } from '../hsm/protocol/values.ts';
 import { ClientPort } from './client-port.ts';
 import { closeAll, type HsmFiles, hasHsmStore, hsmFileBytes, openHsmFiles } from './files.ts';

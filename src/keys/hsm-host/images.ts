@@ -91,14 +91,10 @@ export class Images {
     return { part: image.subarray(offset, offset + BACKUP_PART_SIZE) };
   }
 
-  /** Throws `not-allowed` unless the host's owner has chosen to trust the server with backups. */
-  requireServerTarget(): void {
-    if (this.#target.kind !== 'server')
-      throw new HsmError('not-allowed', 'it was not started with --backup-to-server');
-  }
-
   /** Accepts one part of a backup from the server, and writes the file after the last part. */
   async receive({ backupId, size, offset, part }: HostRequest<'writeBackup'>): Promise<void> {
+    if (this.#target.kind !== 'server')
+      throw new HsmError('not-allowed', 'it was not started with --backup-to-server');
     if (offset === 0) this.#incoming = { backupId, parts: [], size: 0 };
     const incoming = this.#incoming;
     if (incoming?.backupId !== backupId || incoming.size !== offset || offset + part.length > size)

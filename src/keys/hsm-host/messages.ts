@@ -229,8 +229,8 @@ export const toHost = {
   /** Returns the key list of an active HSM (keys/hsm/protocol/key-list.ts). */
   listKeys: define(21, struct(hsm), struct(keyList)),
   /**
-   * Like `backup`, and also returns the backup's key list. With `keepsFolder`, a host whose target is a folder
-   * leaves the cluster's file there unchanged.
+   * Like `backup`, and also returns the backup's key list. With `keepsFolder`, a host whose target is a
+   * folder leaves the cluster's file there unchanged.
    */
   backupWithKeys: define(
     22,

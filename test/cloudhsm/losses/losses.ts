@@ -70,8 +70,8 @@ const NEXT_STEP = /^lockholm (?:key-store (?:restore|unlock|connect)|init --as t
 const MAX_STEPS = 10;
 
 /**
- * Follows the advice of `lockholm status`, and then that of each command, until one succeeds. Returns all that
- * was printed.
+ * Follows the advice of `lockholm status`, and then that of each command, until one succeeds. Returns all
+ * that was printed.
  */
 export async function recover(site: Site): Promise<string> {
   let message = (await site.operate('status')).output;

@@ -98,7 +98,9 @@ export class Site {
     return `--key-store vault --user admin --password-file home/lockholm-secrets/${this.clusterId}.txt`;
   }
 
-  /** The folder that is reverted or lost with the HSMs' machine. On the server, it has only the HSMs' files. */
+  /**
+   * The folder that is reverted or lost with the HSMs' machine. On the server, it has only the HSMs' files.
+   */
   get machineFolder(): string {
     if (this.place === 'the server') return this.path('server-hsm-files');
     return this.place === 'a tenant’s host' ? this.path('home', 'lockholm-hsms') : this.path('host');

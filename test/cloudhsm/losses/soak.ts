@@ -1,7 +1,7 @@
 /**
  * Runs random sequences of key creations, backups, restarts, losses and restores:
- * `npm run soak -- hsm-losses [--minutes N] [--seed N]`. After each recovery every key must decrypt, unless no
- * intact copy of it was left and Lockholm said so.
+ * `npm run soak -- hsm-losses [--minutes N] [--seed N]`. After each recovery every key must decrypt, unless
+ * no intact copy of it was left and Lockholm said so.
  */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';

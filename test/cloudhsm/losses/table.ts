@@ -1,4 +1,6 @@
-/** The table of HSM losses. Its rows cover every possible pair of a loss, a place, a backup and a key's age. */
+/**
+ * The table of HSM losses. Its rows cover every possible pair of a loss, a place, a backup and a key's age.
+ */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

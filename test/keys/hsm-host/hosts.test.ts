@@ -139,7 +139,9 @@ test('the file of a deleted backup is erased when its host is back, and stays re
     const host = new HsmHosts([client]);
     host.lead(termOf());
     const backups = { get: async () => stored, everywhere: () => [stored] };
-    return { host, backups, rows: { commit }, events: { commit } } as unknown as CloudHsm;
+    const lists = { removeUnused: async () => undefined };
+    const images = { newestOf: () => undefined };
+    return { host, backups, images, lists, rows: { commit }, events: { commit } } as unknown as CloudHsm;
   };
   const outcome = () => [stored.value.state, stored.value.machines, near.hasFile(), far.hasFile()];
   const parts = partsWith(await near.connect());

@@ -44,8 +44,8 @@ type HsmUnlocking = Omit<HsmActivation, 'asAdmin'>;
 const RECONNECT_MS = 15_000;
 
 /**
- * Unlocks the cluster's locked HSMs, and waits until each HSM has either verified its files or halted. It waits
- * only briefly for an HSM that may never be ready. The cluster's profile MUST be saved on this machine.
+ * Unlocks the cluster's locked HSMs, and waits until each HSM has either verified its files or halted. It
+ * waits only briefly for an HSM that may never be ready. The cluster's profile MUST be saved on this machine.
  */
 export async function unlockHsms(opening: HsmUnlocking): Promise<void> {
   const patience = performance.now() + RECONNECT_MS;

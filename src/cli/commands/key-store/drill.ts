@@ -1,7 +1,7 @@
 /**
- * `lockholm key-store drill`: a restore drill. It checks that the user's secrets decrypt the backup from which
- * a key store's HSM cluster would be restored, and that this backup and the HSMs have every KMS key of the
- * store. It changes nothing.
+ * `lockholm key-store drill`: a restore drill. It checks that the user's secrets decrypt the backup from
+ * which a key store's HSM cluster would be restored, and that this backup and the HSMs have every KMS key of
+ * the store. It changes nothing.
  */
 
 import * as model from '@lockholm/base/aws/shapes/lockholm';

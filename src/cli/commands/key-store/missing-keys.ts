@@ -33,8 +33,8 @@ export const backupsText = (backups: readonly model.HsmBackupSummary[]): string 
     .join('\n');
 
 /**
- * Rejects with a Failure if keys that the HSMs lack are in a related cluster, as after the key store was pointed
- * to a cluster from an older backup. The message has the commands that point the store back.
+ * Rejects with a Failure if keys that the HSMs lack are in a related cluster, as after the key store was
+ * pointed to a cluster from an older backup. The message has the commands that point the store back.
  */
 export async function requireNoRelatedKeys(
   api: ApiClient,

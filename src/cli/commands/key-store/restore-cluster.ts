@@ -1,7 +1,7 @@
 /**
- * Carries out the plan of a restore: it removes the HSMs that are replaced, restores the first new HSM, unlocks
- * and adds HSMs, and reconnects the key store. Each step reads the current state first, so an interrupted run
- * can be resumed.
+ * Carries out the plan of a restore: it removes the HSMs that are replaced, restores the first new HSM,
+ * unlocks and adds HSMs, and reconnects the key store. Each step reads the current state first, so an
+ * interrupted run can be resumed.
  */
 
 import { rm } from 'node:fs/promises';
@@ -47,8 +47,8 @@ export type RestoreOptions = TaskOptions &
 
 /**
  * Carries out a plan, and returns the text to print. The HSMs in `plan.lost` MUST already be marked as lost,
- * and the backup's bytes (`blob`), if the plan has them, MUST be stored on the HSMs' machine. It sets the exit
- * code EXIT_INCOMPLETE if an HSM or a recoverable key is still missing afterwards.
+ * and the backup's bytes (`blob`), if the plan has them, MUST be stored on the HSMs' machine. It sets the
+ * exit code EXIT_INCOMPLETE if an HSM or a recoverable key is still missing afterwards.
  */
 export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Promise<string> =>
   withTaskLock(plan.api, taskOf(plan.clusterId), async (progressFile) => {
@@ -89,7 +89,9 @@ export const restoreCluster = (plan: RestorePlan, options: RestoreOptions): Prom
     return [...lines, ...(isLocal ? [secretsText(api, clusterId)] : [])].join('\n');
   });
 
-/** Removes the HSMs that the plan replaces, and waits until they are gone. A working HSM is backed up first. */
+/**
+ * Removes the HSMs that the plan replaces, and waits until they are gone. A working HSM is backed up first.
+ */
 async function removeHsms({ api, clusterId: ClusterId, replaced }: RestorePlan): Promise<void> {
   if (replaced.length === 0) return;
   for (const hsm of replaced) {

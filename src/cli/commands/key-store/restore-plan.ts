@@ -1,8 +1,8 @@
 /**
  * Decides how a cluster gets its keys back, and describes what that loses. Planning changes nothing.
  *
- * If an HSM with every KMS key remains, only the dead HSMs are replaced, and they get their keys from that HSM.
- * Otherwise all HSMs are replaced from one backup, because backups are never merged.
+ * If an HSM with every KMS key remains, only the dead HSMs are replaced, and they get their keys from that
+ * HSM. Otherwise all HSMs are replaced from one backup, because backups are never merged.
  */
 
 import type * as cloudhsm from '@lockholm/base/aws/shapes/cloudhsmv2';

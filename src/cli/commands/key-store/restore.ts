@@ -1,7 +1,7 @@
 /**
  * `lockholm key-store unlock` and `restore`: bring an HSM cluster and its custom key store back into service,
- * using only the store's secrets. Both unlock locked HSMs, and add missing ones. Only `restore` removes an HSM,
- * or goes back to a backup.
+ * using only the store's secrets. Both unlock locked HSMs, and add missing ones. Only `restore` removes an
+ * HSM, or goes back to a backup.
  *
  * Both begin by unlocking, because only an unlocked HSM can verify its files and list its keys.
  *
@@ -105,7 +105,8 @@ async function unlock(name: string, options: UnlockOptions): Promise<void> {
 async function restore(name: string, options: Options): Promise<void> {
   const api = await ApiClient.open(options);
   const clusterId = await clusterNamed(api, name);
-  // Check this before reading the secrets, because a cluster that was created from a backup has no file of them.
+  // Check this before reading the secrets, because a cluster that was created from a backup has no file of
+  // them.
   const report = options.backup === undefined ? await readReport(api, clusterId) : undefined;
   if (!(report instanceof ApiFailure)) await requireNoRelatedKeys(api, clusterId, report);
   const { request, hsmsOn } = await unlockCluster(api, clusterId, options);
@@ -160,8 +161,8 @@ function restoreLine(api: ApiClient, name: string, options: Options, ...more: re
 }
 
 /**
- * Throws a Failure that lists the backups, if the owner must choose one. That is so if each backup would leave
- * behind a key that another backup, or the present HSMs, may have.
+ * Throws a Failure that lists the backups, if the owner must choose one. That is so if each backup would
+ * leave behind a key that another backup, or the present HSMs, may have.
  */
 function requireNoChoice(
   { api, clusterId, report, replaced }: Diagnosis,
@@ -186,8 +187,8 @@ function requireNoChoice(
 }
 
 /**
- * Rejects with a Failure unless the server can supply the backup. Only the owner of a tenant's HSM host can read
- * its images, and `init --restore` puts them on that host or on its replacement.
+ * Rejects with a Failure unless the server can supply the backup. Only the owner of a tenant's HSM host can
+ * read its images, and `init --restore` puts them on that host or on its replacement.
  */
 async function requireBackupOnServer({ api, clusterId, report }: Diagnosis, options: Options): Promise<void> {
   const target = report?.Image?.Target;
@@ -214,8 +215,8 @@ async function requireBackupOnServer({ api, clusterId, report }: Diagnosis, opti
 }
 
 /**
- * Returns the first zone in which the server would restore the plan's backup, as a list. It rejects if there is
- * none, so that no HSM is removed for a restore that cannot follow.
+ * Returns the first zone in which the server would restore the plan's backup, as a list. It rejects if there
+ * is none, so that no HSM is removed for a restore that cannot follow.
  */
 async function findZones({ api, clusterId, cluster, backup, replaced }: RestorePlan) {
   if (backup === undefined || replaced.length === 0) return undefined;
