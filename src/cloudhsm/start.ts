@@ -64,15 +64,16 @@ export function bindCloudHsm({
   allowList = () => [],
 }: CloudHsmParts) {
   const lists = new StoredLists(rows);
+  const clusters = new Clusters(rows);
   const cloudHsm: CloudHsm = {
     rows,
     ledger,
-    clusters: new Clusters(rows),
+    clusters,
     backups: new Backups(rows),
     serverBackups: backup,
     isSuspendedByOperator: backup.isSuspendedByOperator,
     host,
-    images: new Images({ host, clock, keyStores, lists }),
+    images: new Images({ host, clock, clusters, keyStores, lists }),
     lists,
     keyStores,
     events: { commit: (change, event) => own.commit(change, { ...own.begin(), ...event }) },

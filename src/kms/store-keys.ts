@@ -32,12 +32,15 @@ export interface NeededKeys {
 interface Candidates {
   /** The id of the store by row id, or undefined while the store is not known. */
   readonly stores: Map<string, string | undefined>;
+  /** The first scan. It is undefined if it has failed, or if the change feed has missed rows since. */
   scan: Promise<void> | undefined;
-  /** When the scan began, by `performance.now`. */
+  /** When the last scan began, by `performance.now`. */
   scanned: number;
+  /** The candidates whose rows the last scan did not find. */
+  absent: ReadonlySet<string>;
 }
 
-/** The scan is repeated after this time, to find rows that a repair has brought back. */
+/** The scan is repeated after this time, to forget deleted keys and find repaired ones. */
 const RESCAN_MS = 3_600_000;
 
 export class StoreKeys {
@@ -86,25 +89,34 @@ export class StoreKeys {
       stores: new Map(),
       scan: undefined,
       scanned: 0,
+      absent: new Set(),
     }));
   }
 
   async #scanned(accountRegion: AccountRegion): Promise<Candidates> {
     const candidates = this.#candidatesIn(accountRegion);
-    if (candidates.scan === undefined || performance.now() > candidates.scanned + RESCAN_MS) {
-      candidates.scanned = performance.now();
-      candidates.scan = this.#scan(accountRegion, candidates.stores).catch((error: unknown) => {
-        candidates.scan = undefined;
-        throw error;
-      });
-    }
+    const scan = () => this.#scan(accountRegion, candidates);
+    candidates.scan ??= scan().catch((error: unknown) => {
+      candidates.scan = undefined;
+      throw error;
+    });
+    // No caller waits for a repeated scan. If it fails, the next one follows after the same time.
+    if (performance.now() > candidates.scanned + RESCAN_MS) void scan().catch(() => undefined);
     await candidates.scan;
     return candidates;
   }
 
-  async #scan(accountRegion: AccountRegion, stores: Candidates['stores']): Promise<void> {
+  async #scan(accountRegion: AccountRegion, candidates: Candidates): Promise<void> {
+    const { stores } = candidates;
+    candidates.scanned = performance.now();
+    const absent = new Set(stores.keys());
     const prefix = accountRegionPrefix(accountRegion);
-    for await (const { id, value } of scanAllPastDamage(this.#rows, keyTable, prefix))
+    for await (const { id, value } of scanAllPastDamage(this.#rows, keyTable, prefix)) {
+      absent.delete(id);
       if (value === undefined || value.inStore !== undefined) stores.set(id, value?.inStore?.id);
+    }
+    // A row that is absent once may be about to be committed.
+    for (const id of absent.intersection(candidates.absent)) stores.delete(id);
+    candidates.absent = absent;
   }
 }

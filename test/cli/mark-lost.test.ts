@@ -43,6 +43,7 @@ const withOther = (State: Hsm['State'], more: Pick<Hsm, 'StateCode'> = {}) => ({
 for (const [what, changes, loss] of [
   ['was never activated', { State: 'UNINITIALIZED' }, /cluster-a has no keys yet/],
   ['has another HSM', withOther('ACTIVE'), /has its keys only in hsm-other\./],
+  ['has an HSM that is not checked', withOther('DEGRADED'), /No such HSM is known to have.*LOSES every key/],
   ['has no backup, and only an empty HSM', withOther('CREATE_IN_PROGRESS'), /LOSES every key.*KMS keys: 2/],
   ['has only a halted HSM', withOther('DEGRADED', { StateCode: 'HALTED' }), /LOSES every key/],
   ['has only a zeroized HSM', withOther('DEGRADED', { StateCode: 'ZEROIZED' }), /LOSES every key/],

@@ -1,6 +1,7 @@
 /** The images of a server whose only HSM host is remote, and answers as a test scripts it. */
 import type { TestContext } from 'node:test';
 import type { ClusterRecord } from '../../src/cloudhsm/cluster.ts';
+import { Clusters } from '../../src/cloudhsm/clusters.ts';
 import type { ImageRepository } from '../../src/cloudhsm/images/image.ts';
 import { Images } from '../../src/cloudhsm/images/images.ts';
 import { StoredLists } from '../../src/cloudhsm/key-lists/stored-lists.ts';
@@ -37,7 +38,12 @@ export async function scriptImages(t: TestContext, script: Script): Promise<Imag
     listsKeys: () => listsKeys,
     call,
   } as unknown as HsmHosts;
-  const parts = { host, keyStores: new KeyStores(rows), lists: new StoredLists(rows) };
+  const parts = {
+    host,
+    clusters: new Clusters(rows),
+    keyStores: new KeyStores(rows),
+    lists: new StoredLists(rows),
+  };
   const images = new Images({ ...parts, clock: { now: () => 0 } });
   images.repository = {
     images: [],

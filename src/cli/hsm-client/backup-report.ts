@@ -1,4 +1,5 @@
 /** Describes the server's comparison of a cluster's backup with the KMS keys of its key store. */
+import type { Hsm } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
 
 export interface KeyComparison {
@@ -12,6 +13,10 @@ export const comparisonIn = ({ KeyIds, NewerKeyIds, Image }: model.BackupReport)
   keys: KeyIds,
   missingKeys: Image?.MissingKeys === undefined ? undefined : NewerKeyIds,
 });
+
+/** Whether one of these HSMs is known to have every KMS key. */
+export const hasCompleteHsm = (hsms: readonly Hsm[], report: model.BackupReport | undefined): boolean =>
+  hsms.some(({ HsmId = '' }) => report?.CompleteHsmIds?.includes(HsmId));
 
 /** Names a backup in a message. */
 export const sourceText = ({ BackupId, Created }: model.HsmBackupSummary): string =>

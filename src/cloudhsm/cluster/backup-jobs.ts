@@ -26,9 +26,11 @@ import { type ClusterRecord, locationOf, putCluster } from '../cluster.ts';
 import type { ClusterEvent, ClusterEventName } from '../events.ts';
 import { backupArn, clusterArn } from '../ids.ts';
 import { changesOf } from '../images/changes.ts';
-import { findMissing, mayHaveAny } from '../key-lists/compare.ts';
+import { joinLists, listHsmKeys } from '../key-lists/compare.ts';
+import { isLastCopy, readProtectedKeys } from '../key-lists/last-copy.ts';
 import type { ListOwner } from '../key-lists/stored-lists.ts';
 import type { BackupTimer, ClusterTimer } from '../timers.ts';
+import { compareBackups, listBackups } from './hsm-backups.ts';
 import { compareHsms, findKeySource } from './missing-keys.ts';
 import { createBackupWithJob } from './new-backup.ts';
 import { eventOf } from './progress.ts';
@@ -61,7 +63,7 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
   const changes = await changesOf(cluster.hsms, parts.host);
   const hsmIds = [...sources.values()];
   // A host's backup folder has one file for each cluster, which may be the last copy of a key.
-  const keepsFolder = cluster.elsewhere !== undefined && (await mayLackRecoverableKeys(cluster, parts));
+  const keepsFolder = cluster.elsewhere !== undefined && (await mayHaveLastCopy(cluster, parts));
   const results = await Promise.allSettled(
     hsmIds.map(async (hsmId) =>
       describeMade(
@@ -96,10 +98,14 @@ export async function makeBackup(timer: BackupTimer, parts: CloudHsm, leaving?: 
   });
 }
 
-/** Whether the HSMs lack a recoverable key, or have not shown that they do not. */
-async function mayLackRecoverableKeys(cluster: ClusterRecord, parts: CloudHsm): Promise<boolean> {
-  const { list, missing } = await compareHsms(cluster, parts);
-  return list === undefined || (await findKeySource(cluster, missing, parts)) !== undefined;
+/** Whether any backup may be the last copy of a KMS key. That is so unless the HSMs show otherwise. */
+async function mayHaveLastCopy(cluster: ClusterRecord, parts: CloudHsm): Promise<boolean> {
+  const keys = await readProtectedKeys(cluster, parts);
+  const list = joinLists(cluster, await listHsmKeys(cluster, parts.host));
+  if (list === undefined || (parts.images.isUnread && isLastCopy(keys, list, undefined))) return true;
+  for await (const backup of compareBackups(await listBackups(cluster, parts), keys.needed, parts))
+    if (isLastCopy(keys, list, backup.list)) return true;
+  return false;
 }
 
 /** Returns the keys that all files of a backup have, because a restore may use any of them. */
@@ -280,16 +286,15 @@ async function findExpired(
   const old = expirable(backups).filter(({ value }) => value.created < oldest);
   if (old.length === 0 || cluster.state !== 'ACTIVE') return old;
   if (cluster.hsms.length === 0) return [];
-  const { needed, list, missing } = await compareHsms(cluster, parts);
-  if (list !== undefined) return (await findKeySource(cluster, missing, parts)) === undefined ? old : [];
+  const keys = await readProtectedKeys(cluster, parts);
+  const { list, missing } = await compareHsms(cluster, parts);
+  if ((await findKeySource(cluster, missing, parts)) !== undefined) return [];
   const listOf = ({ value }: StoredBackup) => parts.lists.read(value, value.content);
-  const newest = assertDefined(
-    backups.find(({ value }) => value.state === 'READY'),
-    'backup',
-  );
-  const lacked = findMissing(needed, await listOf(newest)) ?? [];
+  const newest = backups.find(({ value }) => value.state === 'READY');
+  const current = list ?? (newest && (await listOf(newest)));
+  if (current === undefined) return old;
   const expired: StoredBackup[] = [];
-  for (const backup of old) if (!mayHaveAny(lacked, await listOf(backup))) expired.push(backup);
+  for (const backup of old) if (!isLastCopy(keys, current, await listOf(backup))) expired.push(backup);
   return expired;
 }
 

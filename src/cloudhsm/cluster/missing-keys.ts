@@ -20,12 +20,18 @@ export interface HsmKeys {
   readonly list: KeyList | undefined;
   /** The needed keys that the HSMs are known to lack. */
   readonly missing: readonly StoreKey[];
+  /** The ids of the HSMs that are known to have every needed key. */
+  readonly complete: readonly string[];
 }
 
 export async function compareHsms(cluster: ClusterRecord, parts: CloudHsm): Promise<HsmKeys> {
   const needed = await readNeededKeys(cluster, parts.keyStores);
-  const list = joinLists(cluster, await listHsmKeys(cluster, parts.host));
-  return { needed, list, missing: findMissing(needed, list) ?? [] };
+  const lists = await listHsmKeys(cluster, parts.host);
+  const list = joinLists(cluster, lists);
+  const complete = cluster.hsms
+    .map(({ id }) => id)
+    .filter((id) => findMissing(needed, lists.get(id))?.length === 0);
+  return { needed, list, missing: findMissing(needed, list) ?? [], complete };
 }
 
 /** A cluster whose HSMs or backups have or may have a missing key. */
@@ -33,6 +39,8 @@ export interface KeySource {
   readonly cluster: ClusterRecord;
   /** Set if the key is in a backup, and not in the HSMs. */
   readonly backupId?: string;
+  /** Whether the source is known to have a missing key. */
+  readonly isChecked: boolean;
 }
 
 /**
@@ -47,8 +55,8 @@ export async function findKeySource(
   if (missing.length === 0) return undefined;
   let unchecked: KeySource | undefined;
   for await (const { list, ...source } of listSources(cluster, parts)) {
-    if (list === undefined) unchecked ??= source;
-    else if (mayHaveAny(missing, list)) return source;
+    if (list === undefined) unchecked ??= { ...source, isChecked: false };
+    else if (mayHaveAny(missing, list)) return { ...source, isChecked: true };
   }
   return unchecked;
 }
@@ -57,7 +65,7 @@ export async function findKeySource(
 async function* listSources(
   own: ClusterRecord,
   parts: CloudHsm,
-): AsyncGenerator<KeySource & { readonly list: KeyList | undefined }> {
+): AsyncGenerator<Omit<KeySource, 'isChecked'> & { readonly list: KeyList | undefined }> {
   async function* backupsOf(cluster: ClusterRecord) {
     const backups = await listBackups(cluster, parts);
     for await (const { id, list } of compareBackups(backups, { keys: [], isPartial: false }, parts))

@@ -338,7 +338,8 @@ export class Images {
     // The account's other clusters may have used up the rate limit while this machine took its time to
     // answer.
     if (rateLimit.waitMs(performance.now()) > 0) throw new HsmError('busy', TOO_MANY);
-    rateLimit.spend(size, performance.now());
+    // The list is stored too, and in base64 it grows by a third.
+    rateLimit.spend(size + (4 / 3) * (list?.bytes.length ?? 0), performance.now());
     const bytes = Buffer.alloc(size);
     for (let offset = 0; offset < size; offset += BACKUP_PART_SIZE) {
       const { part } = await host.call('readImage', { hsmId, offset });

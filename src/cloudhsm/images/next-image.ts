@@ -10,14 +10,18 @@ import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
 import type { KeyStores } from '@lockholm/kms';
+import type { BackupContent } from '../backup.ts';
 import type { ClusterRecord } from '../cluster.ts';
-import { findMissing, listHsmKeys, mayHaveAny, readNeededKeys } from '../key-lists/compare.ts';
+import type { Clusters } from '../clusters.ts';
+import { listHsmKeys } from '../key-lists/compare.ts';
+import { includesAll, isLastCopy, readProtectedKeys } from '../key-lists/last-copy.ts';
 import { ownerOf, type StoredLists } from '../key-lists/stored-lists.ts';
 import { type ChangeCounts, hasSameChanges, wentBack } from './changes.ts';
 import type { ClusterImage } from './image.ts';
 
 export interface ImageParts {
   readonly host: HsmHosts;
+  readonly clusters: Clusters;
   readonly keyStores: KeyStores;
   readonly lists: StoredLists;
 }
@@ -47,13 +51,18 @@ export async function planNextImage(request: ImageRequest, parts: ImageParts): P
   const { cluster, previous, sources, changes, renew } = request;
   if (previous === undefined) return { isCurrent: false, sources };
   const { content } = previous;
-  const lists = [...(await listHsmKeys(cluster, parts.host)).values()];
+  const listed = await listHsmKeys(cluster, parts.host);
+  const lists = [...listed.values()];
   const isSilent = lists.length === 0 && sources.some((hsmId) => parts.host.listsKeys(hsmId));
   const isCurrent =
     !isSilent && hasSameChanges(content, changes) && lists.every(({ id }) => id === content.keyList);
   const confirmed = { isCurrent, list: isCurrent ? lists[0] : undefined };
   if (sources.length === 0 || (isCurrent && !renew)) return { ...confirmed, sources: [] };
-  const refusals = await findRefusals(request, previous, parts);
+  const saved = await parts.lists.read(ownerOf(cluster), content);
+  // In the usual case no key has disappeared, and no KMS row needs to be read.
+  const complete = sources.filter((hsmId) => includesAll(listed.get(hsmId), saved));
+  if (complete.length > 0) return { ...confirmed, sources: complete };
+  const refusals = await findRefusals(request, content, saved, parts);
   const allowed = sources.filter((_, index) => refusals[index] === undefined);
   const refusal = allowed.length === 0 && refusals[0];
   return { ...confirmed, sources: allowed, ...(refusal && { refusal }) };
@@ -62,20 +71,22 @@ export async function planNextImage(request: ImageRequest, parts: ImageParts): P
 /** Returns for each source why it may not replace the image, or undefined if it may. */
 async function findRefusals(
   { cluster, sources, changes }: ImageRequest,
-  { content }: ClusterImage,
-  { host, keyStores, lists }: ImageParts,
+  content: BackupContent,
+  saved: KeyList | undefined,
+  parts: ImageParts,
 ): Promise<readonly (string | undefined)[]> {
-  const needed = await readNeededKeys(cluster, keyStores);
+  const { host } = parts;
+  const keys = await readProtectedKeys(cluster, parts);
   // List the keys again, because the rows must be read first.
   const listed = await listHsmKeys(cluster, host);
-  const saved = await lists.read(ownerOf(cluster), content);
   return sources.map((hsmId) => {
     if (!host.listsKeys(hsmId))
       return wentBack(content, changes)
         ? 'The HSMs went back to an earlier state. Upgrade their host, so that their keys can be compared.'
         : undefined;
-    if (!listed.has(hsmId)) return 'An HSM does not respond.';
-    return mayHaveAny(findMissing(needed, listed.get(hsmId)) ?? [], saved)
+    const list = listed.get(hsmId);
+    if (list === undefined) return 'An HSM does not respond.';
+    return isLastCopy(keys, list, saved)
       ? `The HSMs lack KMS keys, so the earlier backup is kept. To restore them: ${restoreCommand(cluster.id, cluster.region)}`
       : undefined;
   });

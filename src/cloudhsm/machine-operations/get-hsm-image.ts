@@ -47,7 +47,7 @@ export const getHsmImage = operation('GetHsmImage', {
   audit: ['ClusterId', 'BackupId', 'Offset'],
   async run({ BackupId, Offset = 0 }, _call, { value: cluster }, { cloudHsm: parts }) {
     if (Offset > 0) return readFurtherPage(cluster, Offset, parts);
-    const { needed, missing } = await compareHsms(cluster, parts);
+    const { needed, missing, complete } = await compareHsms(cluster, parts);
     const all = await listBackups(cluster, parts);
     const backup = await chooseBackup(
       cluster,
@@ -59,21 +59,22 @@ export const getHsmImage = operation('GetHsmImage', {
     const source = await findKeySource(cluster, missing, parts);
     const isRelated = source !== undefined && source.cluster.id !== cluster.id;
     // Without HSMs every key is missing, and the question is what the chosen backup leaves behind.
-    const wanted = cluster.hsms.length > 0 && missing.length > 0 ? missing : backup?.missing;
+    const wanted =
+      cluster.hsms.length > 0 && missing.length > 0 ? missing : backup ? (backup.missing ?? []) : needed.keys;
     // Any answer without the image could lead the caller to give up a key that the image has.
-    if (parts.images.isUnread && backup?.missing?.length !== 0) throw unreadRepository();
+    if (parts.images.isUnread && BackupId === undefined) throw unreadRepository();
     const Problem = parts.images.whyNotBackedUp(cluster);
     return {
       KeyIds: idsOf(needed.keys),
       NewerKeyIds: idsOf(backup?.missing ?? needed.keys),
       HsmMissingKeyIds: idsOf(missing),
+      CompleteHsmIds: complete,
       ...(backup && { Image: await describeBackup(cluster, backup, parts) }),
-      ...(backup?.missing?.length !== 0 && {
-        Alternatives: await findAlternatives(cluster, all, { needed, wanted: wanted ?? [] }, parts),
-      }),
+      ...(backup?.missing?.length !== 0 && (await findAlternatives(cluster, all, { needed, wanted }, parts))),
       ...(isRelated && {
         Related: {
           ClusterId: source.cluster.id,
+          IsChecked: source.isChecked,
           IsDeleted: source.cluster.state !== 'ACTIVE',
           ...(source.backupId && { BackupId: source.backupId }),
         },
@@ -86,26 +87,34 @@ export const getHsmImage = operation('GetHsmImage', {
 const unreadRepository = () =>
   new ServiceError(
     'ConflictException',
-    "The server's backup cannot be read now, and may have keys that no other backup has. Its operator can find the reason with: lockholm status",
+    "The server's backup cannot be read now, and may have keys that no other backup has. To restore another backup anyway, name it with --backup. The operator can find the reason with: lockholm status",
   );
 
 const idsOf = (keys: readonly StoreKey[]): readonly string[] => keys.map(({ id }) => id);
 
-/** Returns the best backups that have or may have any of the `wanted` keys. */
+/**
+ * Returns the best backups that have or may have any of the `wanted` keys, and those that have lost their
+ * file.
+ */
 async function findAlternatives(
   cluster: ClusterRecord,
   backups: readonly HsmBackup[],
   { needed, wanted }: { readonly needed: NeededKeys; readonly wanted: readonly StoreKey[] },
   parts: CloudHsm,
-): Promise<readonly model.HsmBackupSummary[]> {
+): Promise<Pick<model.BackupReport, 'Alternatives' | 'BackupsWithoutFile'>> {
+  const candidates: string[] = [];
   async function* withWantedKeys() {
-    for await (const backup of rankBackups(backups, needed, parts))
-      if (mayHaveAny(wanted, backup.list)) yield backup;
+    for await (const backup of rankBackups(backups, needed, parts)) {
+      if (!mayHaveAny(wanted, backup.list)) continue;
+      candidates.push(backup.id);
+      yield backup;
+    }
   }
-  const found: model.HsmBackupSummary[] = [];
+  const Alternatives: model.HsmBackupSummary[] = [];
   for await (const backup of locateBackups(cluster, withWantedKeys(), parts))
-    if (found.push(summaryOf(backup)) === MAX_ALTERNATIVES) break;
-  return found;
+    if (Alternatives.push(summaryOf(backup)) === MAX_ALTERNATIVES) break;
+  const withoutFile = candidates.filter((id) => Alternatives.every(({ BackupId }) => BackupId !== id));
+  return { Alternatives, BackupsWithoutFile: withoutFile.slice(0, MAX_ALTERNATIVES) };
 }
 
 const summaryOf = ({ id, created, missing, place }: LocatedBackup): model.HsmBackupSummary => ({

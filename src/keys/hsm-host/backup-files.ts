@@ -6,7 +6,9 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { syncFolder } from '@lockholm/base/files/durable-file';
+import { TaskQueue } from '@lockholm/base/scheduling/task-queue';
 import { headerOfBackup } from '../hsm/host.ts';
 import { HsmError } from '../hsm/protocol/errors.ts';
 import { modes } from '../hsm/protocol/values.ts';
@@ -37,6 +39,7 @@ export interface MadeBackup {
  */
 export class BackupFiles {
   readonly #folder: string;
+  readonly #checks = new TaskQueue();
   readonly #making = new WeakMap<HostLink, Promise<unknown>>();
 
   constructor(data: string) {
@@ -108,10 +111,17 @@ export class BackupFiles {
    * Returns the SHA-256 of a backup's file, and its header, which is empty if the file is not a backup.
    * Rejects with HsmError `not-found`, or `refused` for a backup of another version.
    */
-  async check(backupId: string): Promise<{ readonly sha256: Buffer; readonly header: Buffer }> {
-    const blob = await this.#read(backupId);
-    const sha256 = createHash('sha256').update(blob).digest();
-    return { sha256, header: headerOfBackup(blob) ?? Buffer.alloc(0) };
+  check(backupId: string): Promise<{ readonly sha256: Buffer; readonly header: Buffer }> {
+    // Tenants can request checks, so one file is in memory at a time, and it is hashed in parts.
+    return this.#checks.run(async () => {
+      const blob = await this.#read(backupId);
+      const hash = createHash('sha256');
+      for (let offset = 0; offset < blob.length; offset += BACKUP_PART_SIZE) {
+        hash.update(blob.subarray(offset, offset + BACKUP_PART_SIZE));
+        await setImmediate();
+      }
+      return { sha256: hash.digest(), header: headerOfBackup(blob) ?? Buffer.alloc(0) };
+    });
   }
 
   has(backupId: string): boolean {

@@ -155,43 +155,52 @@ test('a locked HSM is not deleted while it may have the only copy of a key', asy
     );
 });
 
-test('a store that points to a cluster from an older backup is reported, and can be pointed back', async (t) => {
-  const site = await start(t, 'the server', true);
-  const { api, clusterId: original } = site;
-  const SourceBackupId = await site.backUp();
-  const key = await site.createKey();
-  const [{ SubnetMapping = {}, HsmType = '' } = {}] =
-    (await api.call(cloudhsm, 'DescribeClusters', {})).Clusters ?? [];
-  const request = { HsmType, SubnetIds: Object.values(SubnetMapping), SourceBackupId };
-  const clone = (await api.call(cloudhsm, 'CreateCluster', request)).Cluster?.ClusterId ?? '';
-  const secrets = readSecretsFile(site.path('home', 'lockholm-secrets', `${original}.txt`)) ?? assert.fail();
-  writeFileSync(site.path('clone.txt'), formatSecrets({ ...secrets, clusterId: clone }));
-  await waitFor('the clone', () => createHsm(site, clone).catch(() => undefined));
-  await site.succeed(`lockholm key-store unlock ${clone} --secrets clone.txt`);
-  const { CustomKeyStoreId = '' } = await site.store();
-  const pointTo = (CloudHsmClusterId: string) =>
-    api.call(kms, 'UpdateCustomKeyStore', { CustomKeyStoreId, CloudHsmClusterId });
-  await site.succeed('lockholm key-store disconnect vault');
-  await pointTo(clone);
-  await site.succeed('lockholm key-store connect vault --password-file clone.txt');
+for (const isReverted of [false, true])
+  test(`a store that points to a cluster from an older backup can be pointed back${isReverted ? ' to reverted HSMs' : ''}`, async (t) => {
+    const site = await start(t, 'the server', true);
+    const { api, clusterId: original } = site;
+    const SourceBackupId = await site.backUp();
+    if (isReverted) await takeSnapshot(site);
+    const key = await site.createKey();
+    if (isReverted) {
+      await losses['the machine is reverted'](site);
+      await site.run('lockholm key-store unlock vault');
+    }
+    const [{ SubnetMapping = {}, HsmType = '' } = {}] =
+      (await api.call(cloudhsm, 'DescribeClusters', {})).Clusters ?? [];
+    const request = { HsmType, SubnetIds: Object.values(SubnetMapping), SourceBackupId };
+    const clone = (await api.call(cloudhsm, 'CreateCluster', request)).Cluster?.ClusterId ?? '';
+    const secrets =
+      readSecretsFile(site.path('home', 'lockholm-secrets', `${original}.txt`)) ?? assert.fail();
+    writeFileSync(site.path('clone.txt'), formatSecrets({ ...secrets, clusterId: clone }));
+    await waitFor('the clone', () => createHsm(site, clone).catch(() => undefined));
+    await site.succeed(`lockholm key-store unlock ${clone} --secrets clone.txt`);
+    const { CustomKeyStoreId = '' } = await site.store();
+    const pointTo = (CloudHsmClusterId: string) =>
+      api.call(kms, 'UpdateCustomKeyStore', { CustomKeyStoreId, CloudHsmClusterId });
+    await site.succeed('lockholm key-store disconnect vault');
+    await pointTo(clone);
+    await site.succeed('lockholm key-store connect vault --password-file clone.txt');
 
-  assert.match(await site.succeed('lockholm key list'), /missing from the HSMs/);
-  assert.equal((await site.run('lockholm key-store drill vault --secrets clone.txt')).code, 1);
-  await waitFor('the problem', async () =>
-    /HsmKeysMissing/.test((await site.operate('status --check')).output),
-  );
-  await assert.rejects(site.createKey(), REFUSED);
+    await prune(site);
+    assert.match(await site.succeed('lockholm key list'), /missing from the HSMs/);
+    assert.equal((await site.run('lockholm key-store drill vault --secrets clone.txt')).code, 1);
+    await waitFor('the problem', async () =>
+      /HsmKeysMissing/.test((await site.operate('status --check')).output),
+    );
+    await assert.rejects(site.createKey(), REFUSED);
 
-  const { output } = await site.run(
-    printedCommand((await site.operate('status')).output, 'key-store restore'),
-  );
-  const [restore = '', disconnect = '', connect = ''] = printedCommands(output);
-  await site.succeed(restore);
-  await site.succeed(disconnect);
-  await pointTo(/--cloud-hsm-cluster-id (\S+)/.exec(output)?.[1] ?? assert.fail(output));
-  await site.succeed(connect);
-  assert.ok(await site.decrypts(key));
-});
+    const { output } = await site.run(
+      printedCommand((await site.operate('status')).output, 'key-store restore'),
+    );
+    const [restore = '', disconnect = '', connect = ''] = printedCommands(output);
+    await site.succeed(restore);
+    await site.succeed(disconnect);
+    await pointTo(/--cloud-hsm-cluster-id (\S+)/.exec(output)?.[1] ?? assert.fail(output));
+    await site.succeed(connect);
+    if (isReverted) await recover(site);
+    assert.ok(await site.decrypts(key));
+  });
 
 test('reverted HSMs do not overwrite the backup folder of their machine', async (t) => {
   const site = await start(t, 'a tenant’s host', false);
@@ -200,11 +209,18 @@ test('reverted HSMs do not overwrite the backup folder of their machine', async 
   writeFileSync(join(site.machineFolder, 'data', 'backup-target'), target);
   await site.startMachine();
   await takeSnapshot(site);
-  await site.createKey();
+  const key = await site.createKey();
   await site.backUp();
   await cp(site.path('private', site.clusterId), site.path('last-copy'));
   await losses['the machine is reverted'](site);
   await site.run('lockholm key-store unlock vault');
   await site.backUp();
   assert.deepEqual(readFileSync(site.path('private', site.clusterId)), readFileSync(site.path('last-copy')));
+
+  const { code, output } = await site.run('lockholm key-store restore vault');
+  assert.equal(code, 3);
+  assert.match(output, /files are missing.*`init --restore` with --from/s);
+  const restore = 'lockholm init --as tenant-hsm-host --profile shop --restore home/lockholm-secrets';
+  await site.succeed(`${restore} ${site.initFlags} --from private --yes`);
+  assert.ok(await site.decrypts(key));
 });

@@ -78,6 +78,8 @@ export async function recover(site: Site): Promise<string> {
   let transcript = message;
   for (let step = 0; step < MAX_STEPS; step++) {
     const command = printedCommands(message).find((each) => NEXT_STEP.test(each));
+    // The only advice that is left is to find a copy of a backup, which this owner does not have.
+    if (command === undefined && message.includes('lockholm key delete')) return transcript;
     assert.ok(command !== undefined, `no next step was printed:\n${transcript}`);
     const { code, output } = await (command.startsWith('lockholm init')
       ? replaceHost(site, command, message)

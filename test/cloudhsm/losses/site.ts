@@ -33,6 +33,7 @@ export class Site {
   #hostListen = '';
   #hsmPort = 0;
   #server: TestServer | undefined;
+  #logged = () => '';
   #host: HsmMachine | undefined;
   #api: ApiClient | undefined;
 
@@ -112,6 +113,11 @@ export class Site {
     return join(this.machineFolder, this.place === 'a tenant’s host' ? 'data' : '', 'hsm-backups');
   }
 
+  /** The log of the server's last run. */
+  get serverLog(): string {
+    return this.#logged();
+  }
+
   get isHostRunning(): boolean {
     return this.#host !== undefined;
   }
@@ -133,11 +139,14 @@ export class Site {
 
   async startServer(): Promise<void> {
     const hsmPort = this.#hsmPort;
+    // The server has its own copy of the host's key, which a loss of the host does not affect.
+    const keyFile = this.path('hsm-host-key');
+    if (this.place === 'the operator’s host') await cp(this.#host?.keyFile ?? assert.fail(), keyFile);
     const args = [
       ...['--config', this.path('server.yaml'), '--seal', this.path('private', 'seal')],
       ...(this.hasBackup ? ['--backup', this.path('repository')] : []),
       ...(this.place === 'the operator’s host'
-        ? withHsmsAt({ ...(this.#host ?? assert.fail()), hsmPort })
+        ? withHsmsAt({ ...(this.#host ?? assert.fail()), keyFile, hsmPort })
         : ['--hsm-port', String(hsmPort)]),
     ];
     this.#server = await startProcess({
@@ -146,6 +155,7 @@ export class Site {
       args,
       isUnready: true,
     });
+    this.#logged = this.#server.logged;
   }
 
   async stopServer(): Promise<void> {

@@ -48,6 +48,7 @@ export function testLosses(rows: readonly Row[]): void {
     test(`${loss} on ${place}, with a ${backup} backup and a key ${newest} than the daily one`, async (t) => {
       const site = await Site.start(place, backup === 'continuous');
       t.after(() => site.stop());
+      t.after(() => t.passed || t.diagnostic(site.serverLog));
       if (loss === 'the machine is reverted') await takeSnapshot(site);
       const older = await site.createKey();
       const daily = await site.backUp();

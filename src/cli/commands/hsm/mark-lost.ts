@@ -9,7 +9,7 @@ import type { Command } from 'commander';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { commandLine } from '../../client/command-line.ts';
 import { addTaskOptions, type TaskOptions } from '../../client/task.ts';
-import { comparisonIn, keysText, namedKeys, sourceText } from '../../hsm-client/backup-report.ts';
+import { comparisonIn, hasCompleteHsm, keysText, sourceText } from '../../hsm-client/backup-report.ts';
 import { awaitCluster, describeCluster, listClusters } from '../../hsm-client/cluster.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { EXIT_INCOMPLETE, Failure } from '../../terminal/failure.ts';
@@ -82,11 +82,14 @@ export async function lossText(api: ApiClient, ClusterId: string, lost: readonly
     if (error instanceof ApiFailure) return error;
     throw error;
   });
-  if (left.length > 0) {
-    const missing = found instanceof ApiFailure ? [] : found.HsmMissingKeyIds;
-    const lacks = missing.length === 0 ? '' : ` They LACK the KMS keys ${namedKeys(missing)}.`;
-    return `${ClusterId} then has its keys only in ${left.map(({ HsmId }) => HsmId).join(', ')}.${lacks}`;
-  }
+  if (left.length === 0) return backupLossText(ClusterId, found);
+  const only = `${ClusterId} then has its keys only in ${left.map(({ HsmId }) => HsmId).join(', ')}.`;
+  if (!(found instanceof ApiFailure) && hasCompleteHsm(left, found)) return only;
+  return `${only} No such HSM is known to have every KMS key. If they lack keys, the following applies. ${backupLossText(ClusterId, found)}`;
+}
+
+/** Describes what a cluster loses if it must be restored from its backup. */
+function backupLossText(ClusterId: string, found: model.BackupReport | ApiFailure): string {
   if (found instanceof ApiFailure)
     return `The backup of ${ClusterId} could not be checked, so assume that it LOSES every key. ${found.message}`;
   const { Image, KeyIds } = found;

@@ -1,5 +1,6 @@
 /** Tells the owner of a key store how to recover the KMS keys that its HSMs lack, or how to give them up. */
 
+import type { CustomKeyStoresListEntry } from '@lockholm/base/aws/shapes/kms';
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
 import type { ApiClient } from '../../client/api-client.ts';
 import { commandLine, withTarget } from '../../client/command-line.ts';
@@ -15,6 +16,16 @@ export const lackText = (clusterId: string, keys: readonly string[]): string =>
 /** Whether one of the cluster's own backups has or may have a key that the HSMs lack. */
 export const isInBackup = ({ Image, Alternatives = [] }: model.BackupReport): boolean =>
   Image?.MissingKeys === 0 || Alternatives.length > 0;
+
+/** Returns advice on the backups that have a missing key but no file, if there are any. */
+export const withoutFileText = ({ BackupsWithoutFile: ids = [] }: model.BackupReport): readonly string[] =>
+  ids.length === 0
+    ? []
+    : [
+        `These backups have or may have such a key, but their files are missing or damaged: ${ids.join(', ')}.`,
+        'If you have a copy of one, put it into the folder hsm-backups on the HSMs’ machine, and run this command again.',
+        'On your own HSM host, you can instead run `init --restore` with --from and its --backup-folder: docs/kms/on-premises-hsms.md',
+      ];
 
 export const giveUpText = ({ target }: ApiClient, keys: readonly string[]): string =>
   [
@@ -43,21 +54,35 @@ export async function requireNoRelatedKeys(
 ): Promise<void> {
   const store = report?.Related && (await findStoreOf(api, clusterId));
   if (report?.Related === undefined || store === undefined) return;
-  const { IsDeleted, BackupId } = report.Related;
-  const other = requireClusterId(report.Related.ClusterId);
-  const { CustomKeyStoreName: name = '', CustomKeyStoreId: id = '' } = store;
-  const update = `aws kms update-custom-key-store --custom-key-store-id ${quoteForShell(id)} --cloud-hsm-cluster-id ${other}`;
-  const steps = IsDeleted
-    ? [
-        `${BackupId} of the deleted cluster ${other} has or may have them. Create a cluster from that backup, and point the key store to it: see "Restore lost HSMs" in docs/kms/custom-key-stores.md.`,
-      ]
-    : [
-        `The related cluster ${other} has or may have them. To point the key store back to that cluster:`,
-        `  ${commandLine(api.target, 'key-store', 'restore', other)}`,
-        `  ${commandLine(api.target, 'key-store', 'disconnect', name)}`,
-        `  ${withTarget(update, api.target)}`,
-        `  ${commandLine(api.target, 'key-store', 'connect', name)}`,
-      ];
+  const steps = relatedSteps(api, report.Related, store);
   const missing = report.HsmMissingKeyIds;
   throw new Failure([lackText(clusterId, missing), ...steps, giveUpText(api, missing)].join('\n'));
+}
+
+function relatedSteps(
+  { target }: ApiClient,
+  { ClusterId, IsChecked, IsDeleted, BackupId }: NonNullable<model.BackupReport['Related']>,
+  { CustomKeyStoreName: name = '', CustomKeyStoreId: id = '' }: CustomKeyStoresListEntry,
+): readonly string[] {
+  const other = requireClusterId(ClusterId);
+  const has = IsChecked ? 'has' : 'may have';
+  if (IsDeleted)
+    return [
+      `${BackupId} of the deleted cluster ${other} ${has} such a key. Create a cluster from that backup, and point the key store to it: see "Restore lost HSMs" in docs/kms/custom-key-stores.md.`,
+    ];
+  const unlock = `  ${commandLine(target, 'key-store', 'restore', other)}`;
+  if (!IsChecked && BackupId === undefined)
+    return [
+      `The HSMs of the related cluster ${other} cannot be checked. Bring them back, and run this command again:`,
+      unlock,
+    ];
+  const update = `aws kms update-custom-key-store --custom-key-store-id ${quoteForShell(id)} --cloud-hsm-cluster-id ${other}`;
+  return [
+    `The related cluster ${other} ${has} such a key. To point the key store back to that cluster:`,
+    unlock,
+    `  ${commandLine(target, 'key-store', 'disconnect', name)}`,
+    `  ${withTarget(update, target)}`,
+    `  ${commandLine(target, 'key-store', 'connect', name)}`,
+    ...(BackupId === undefined ? [] : [`  ${commandLine(target, 'key-store', 'restore', name)}`]),
+  ];
 }

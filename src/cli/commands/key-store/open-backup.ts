@@ -25,6 +25,7 @@ import type { ApiClient } from '../../client/api-client.ts';
 import { allPages } from '../../client/task.ts';
 import { comparisonIn, type KeyComparison, sourceText } from '../../hsm-client/backup-report.ts';
 import { Failure } from '../../terminal/failure.ts';
+import { withoutFileText } from './missing-keys.ts';
 import type { ClusterSecrets } from './secrets.ts';
 
 export interface OpenedBackup extends KeyComparison {
@@ -66,7 +67,7 @@ export async function openBackup(
     return openBestFile(await findFiles(api, clusterId, from, image), clusterId, secrets, keys);
   if (image === undefined)
     throw new Failure(
-      `${clusterId} has no intact backup. ${report.Problem ?? ''}\nTo use a copy of the folder hsm-backups, ${FROM_ADVICE}`,
+      `${clusterId} has no intact backup. ${[report.Problem ?? '', ...withoutFileText(report)].join('\n')}\nTo use a copy of the folder hsm-backups, ${FROM_ADVICE}`,
     );
   const source = sourceText(image);
   if (image.Target === 'folder')

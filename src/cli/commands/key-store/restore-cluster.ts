@@ -33,7 +33,7 @@ import { recordChange } from '../../terminal/partial-changes.ts';
 import { activateHsms, type HsmActivation } from './activate-hsms.ts';
 import { reconnectStore } from './connect.ts';
 import type { MachineOptions } from './machine-options.ts';
-import { giveUpText, isInBackup, lackText } from './missing-keys.ts';
+import { giveUpText, isInBackup, lackText, withoutFileText } from './missing-keys.ts';
 import type { OpenedBackup } from './open-backup.ts';
 import { isUnreachable, type Progress, type RestorePlan, readReport, taskOf } from './restore-plan.ts';
 import { locateThisMachine } from './secrets-location.ts';
@@ -118,13 +118,19 @@ async function describeRemainingFaults(api: ApiClient, clusterId: string): Promi
   const missing = (await findStoreOf(api, clusterId))?.MissingKeys?.map(({ KeyId = '' }) => KeyId);
   if (missing === undefined) return lines;
   const report = await readReport(api, clusterId);
-  if (!(report instanceof ApiFailure) && !isInBackup(report) && report.Related === undefined)
-    return [...lines, `${lackText(clusterId, missing)} No backup has them.`, giveUpText(api, missing)];
+  const lacks = lackText(clusterId, missing);
+  const isRestorable =
+    !(report instanceof ApiFailure) && (isInBackup(report) || report.Related !== undefined);
+  const obstacles = report instanceof ApiFailure ? [report.message] : withoutFileText(report);
+  if (!isRestorable && obstacles.length === 0)
+    return [...lines, `${lacks} No backup has them.`, giveUpText(api, missing)];
   process.exitCode = EXIT_INCOMPLETE;
+  const restore = `To restore them: ${commandLine(api.target, 'key-store', 'restore', clusterId)}`;
   return [
     ...lines,
-    `${lackText(clusterId, missing)} The store takes no new keys until you restore them or give them up.`,
-    `To restore them: ${commandLine(api.target, 'key-store', 'restore', clusterId)}`,
+    `${lacks} The store takes no new keys until you restore them or give them up.`,
+    ...(isRestorable ? [restore] : obstacles),
+    ...(isRestorable || report instanceof ApiFailure ? [] : [giveUpText(api, missing)]),
   ];
 }
 

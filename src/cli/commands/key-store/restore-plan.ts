@@ -10,11 +10,11 @@ import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { isDeadHsm } from '@lockholm/base/aws/usability';
 import { type ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { readTaskProgress } from '../../client/task.ts';
-import { keysText, namedKeys } from '../../hsm-client/backup-report.ts';
+import { hasCompleteHsm, keysText, namedKeys } from '../../hsm-client/backup-report.ts';
 import { describeCluster, deviceOf } from '../../hsm-client/cluster.ts';
 import { requireClusterId } from '../../hsm-client/cluster-profile.ts';
 import { Failure } from '../../terminal/failure.ts';
-import { backupsText, isInBackup, requireNoRelatedKeys } from './missing-keys.ts';
+import { backupsText, isInBackup, requireNoRelatedKeys, withoutFileText } from './missing-keys.ts';
 import { isIssuedBy, type OpenedBackup, openBackup } from './open-backup.ts';
 import type { ClusterSecrets } from './secrets.ts';
 
@@ -30,6 +30,8 @@ export interface RestoreRequest {
   readonly lost?: readonly string[];
   /** The backup that the owner has chosen. */
   readonly backupId?: string | undefined;
+  /** A folder of backups to use instead of the server's. */
+  readonly from?: string | undefined;
 }
 
 /** The state of a cluster's HSMs, and the server's comparison of its keys. */
@@ -78,9 +80,16 @@ export const readReport = (api: ApiClient, ClusterId: string, BackupId?: string)
     throw error;
   });
 
+/** Returns the diagnosis by which only the dead HSMs are replaced. */
+const keepingHsms = (diagnosis: Omit<Diagnosis, 'replaced' | 'needsBackup'>): Diagnosis => ({
+  ...diagnosis,
+  replaced: (diagnosis.cluster.Hsms ?? []).filter(({ StateCode }) => isDeadHsm(StateCode)),
+  needsBackup: false,
+});
+
 /** Finds out which HSMs must be replaced, and from which backup. Rejects with a Failure. */
 export async function diagnose(request: RestoreRequest): Promise<Diagnosis> {
-  const { api, clusterId, lost, backupId } = request;
+  const { api, clusterId, lost, backupId, from } = request;
   // Compare first, because an HSM notices altered files when it lists its keys.
   const answer = await readReport(api, requireClusterId(clusterId), backupId);
   const cluster = await describeCluster(api, clusterId);
@@ -98,12 +107,12 @@ export async function diagnose(request: RestoreRequest): Promise<Diagnosis> {
   const diagnosis = { ...request, cluster, report };
   if (!hasHolder) return { ...diagnosis, replaced: hsms, needsBackup: true };
   const isResumed = (await readTaskProgress<Progress>(api, taskOf(clusterId)))?.isRestored === true;
-  if (isResumed || !report?.HsmMissingKeyIds.length || !isInBackup(report))
-    return {
-      ...diagnosis,
-      replaced: hsms.filter(({ StateCode }) => isDeadHsm(StateCode)),
-      needsBackup: false,
-    };
+  const isLacking = !isResumed && report !== undefined && report.HsmMissingKeyIds.length > 0;
+  if (backupId !== undefined && !isLacking && !isResumed)
+    throw new Failure(
+      `The HSMs of ${clusterId} are not known to lack a KMS key, so ${backupId} is not restored. To use that backup, create a cluster from it with aws cloudhsmv2 create-cluster.`,
+    );
+  if (!isLacking || (from === undefined && !isInBackup(report))) return keepingHsms(diagnosis);
   // The backup that lacks the fewest keys may be one of these very HSMs. An alternative has a key they lack.
   const better = backupId === undefined ? report.Alternatives?.[0]?.BackupId : undefined;
   const other = better && (await api.call(model, 'GetHsmImage', { ClusterId: clusterId, BackupId: better }));
@@ -111,10 +120,14 @@ export async function diagnose(request: RestoreRequest): Promise<Diagnosis> {
 }
 
 /** Opens the backup that is needed, if any, and checks the secrets. Rejects with a Failure. */
-export async function planRestore(diagnosis: Diagnosis, from?: string): Promise<RestorePlan> {
+export async function planRestore(diagnosis: Diagnosis): Promise<RestorePlan> {
   const { needsBackup, ...plan } = diagnosis;
-  const { api, clusterId, cluster, secrets, report } = plan;
+  const { api, clusterId, cluster, secrets, report, replaced, from } = plan;
   const backup = needsBackup && report ? await openBackup(api, clusterId, report, secrets, from) : undefined;
+  // Working HSMs are not replaced from a folder whose backups lack the same keys.
+  const isNoBetter = report?.HsmMissingKeyIds.every((id) => backup?.missingKeys?.includes(id));
+  if (from !== undefined && isNoBetter && replaced.some(({ State }) => State === 'ACTIVE'))
+    return planRestore(keepingHsms(diagnosis));
   const certificate = cluster.Certificates?.ClusterCertificate ?? '';
   if (backup?.blob === undefined && !isIssuedBy(certificate, secrets.trustAnchor))
     throw new Failure(`The certificate in the secrets is not the CA that ${clusterId} has now.`);
@@ -130,8 +143,12 @@ export function planText({ clusterId, cluster, replaced, backup, report }: Resto
   const removals = replaced.map(removalText);
   if (backup === undefined) {
     const missing = report?.HsmMissingKeyIds ?? [];
-    const lacks = missing.length === 0 ? '' : ` They LACK the KMS keys ${namedKeys(missing)}.`;
-    return [...removals, `${clusterId} gets its keys from the HSMs that are left.${lacks}`].join('\n');
+    const doubt =
+      missing.length > 0
+        ? ` They LACK the KMS keys ${namedKeys(missing)}.`
+        : ' They are NOT CHECKED for the KMS keys.';
+    const keys = hasCompleteHsm(cluster.Hsms ?? [], report) ? '' : doubt;
+    return [...removals, `${clusterId} gets its keys from the HSMs that are left.${keys}`].join('\n');
   }
   const others = report?.Alternatives?.filter(({ BackupId }) => BackupId !== backup.id) ?? [];
   return [
@@ -139,6 +156,7 @@ export function planText({ clusterId, cluster, replaced, backup, report }: Resto
     `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}`,
     'The HSMs’ users, passwords and other keys return to their state in that backup: later ones are lost, and deleted ones come back.',
     ...(others.length > 0 && backup.missingKeys?.length ? [`Other backups:\n${backupsText(others)}`] : []),
+    ...(report && backup.missingKeys?.length ? withoutFileText(report) : []),
   ].join('\n');
 }
 

@@ -176,11 +176,7 @@ export const dataFolderFiles: Files = [
   ],
   [/^volumes\/[^/]+\/slots-/, 'key-material'],
   [/^volumes\/(?:lock\.|[^/.]+\/(?:[^/.]+\.map|writers$))/, noSecret],
-  [/^hsm(?:-backups)?\//, 'hsm-storage-key'],
-  [
-    /^spare-images\//,
-    { harmless: 'Opening one needs the recovery key, which counts as being beside the files of its HSMs.' },
-  ],
+  [/^(?:hsm|hsm-backups|spare-images)\//, 'hsm-storage-key'],
   [/^tls\//, tlsAuthority],
   [/^(?:journal|tiles|volume-captures|hsm-marks)\//, noSecret],
   [/^(?:history|last-drill|recover|unsaved-keys)\.json(?:\.\d+\.new)?$/, noSecret],

@@ -77,20 +77,27 @@ const backupReport = structure(
     KeyIds: doc(listOf(text), 'The KMS keys, except those that are scheduled for deletion.'),
     NewerKeyIds: doc(listOf(text), 'Those that the backup is not known to have.'),
     HsmMissingKeyIds: doc(listOf(text), 'Those that the HSMs are known to lack.'),
+    CompleteHsmIds: doc(listOf(hsmResourceId), 'The HSMs that are known to have all of KeyIds.'),
     Image: hsmImage,
     Alternatives: doc(
       listOf(hsmBackupSummary),
       'If the backup lacks keys, the best backups that have or may have a key which the HSMs lack, or ' +
         'without working HSMs, which the backup lacks.',
     ),
+    BackupsWithoutFile: doc(
+      listOf(hsmResourceId),
+      'Further such backups, whose files are missing or damaged.',
+    ),
     Related: doc(
-      structure({ ClusterId: hsmResourceId, IsDeleted: flag, BackupId: hsmResourceId }, ['BackupId']),
+      structure({ ClusterId: hsmResourceId, IsChecked: flag, IsDeleted: flag, BackupId: hsmResourceId }, [
+        'BackupId',
+      ]),
       'A related cluster whose HSMs or backup have or may have keys that the HSMs lack, unless a backup ' +
         'of this cluster has one.',
     ),
     Problem: doc(text, "Why new keys do not reach the server's backup."),
   },
-  ['Image', 'Alternatives', 'Related', 'Problem'],
+  ['CompleteHsmIds', 'Image', 'Alternatives', 'BackupsWithoutFile', 'Related', 'Problem'],
 );
 export type BackupReport = ValueOf<typeof backupReport>;
 

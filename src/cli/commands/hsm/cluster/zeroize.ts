@@ -206,7 +206,7 @@ function findRemaining(
 const REMAINING_COPIES = [
   'These copies of its keys remain:',
   '  The cluster’s backups, until you delete them. To list them: aws cloudhsmv2 describe-backups',
-  '  The server’s backups, until you delete the cluster and its backups, and their retention ends.',
+  '  The server’s backups and its folder spare-images, until you delete the cluster and its backups, and their retention ends.',
   '  Its hardware HSM, or the --backup-folder of its machine, if it has one.',
   'To destroy them, see "Zeroize a cluster" in docs/kms/cloudhsm-clusters.md.',
 ];

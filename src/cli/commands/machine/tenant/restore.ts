@@ -183,7 +183,7 @@ async function planClusters(
       continue;
     }
     const secrets = await readClusterSecrets(options.restore, id, options.user);
-    plans.push(await planRestore(await diagnose({ api, clusterId: id, secrets, lost: gone }), from));
+    plans.push(await planRestore(await diagnose({ api, clusterId: id, secrets, lost: gone, from })));
   }
   if (plans.length === 0)
     throw new Failure(
