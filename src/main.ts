@@ -286,6 +286,7 @@ const commands = new Map<string, Register>([
     'admin scrub',
     async (program) => (await import('@lockholm/cli/commands/admin/scrub')).registerScrub(program),
   ],
+  ['admin ca', async (program) => (await import('@lockholm/cli/commands/admin/ca')).registerCa(program)],
   [
     'admin clock',
     async (program) => (await import('@lockholm/cli/commands/admin/clock')).registerClock(program),

@@ -6,6 +6,7 @@
 import { backedUpPoolTable } from '@lockholm/ebs';
 import type { Subsystem } from '@lockholm/platform/service/subsystem';
 import { progressTable, unsavedKeyTable } from './nodes/records.ts';
+import { acceptVolume, checkVolumes } from './operations/check-volumes.ts';
 import { createBackup } from './operations/create-backup.ts';
 import { deleteBackup } from './operations/delete-backup.ts';
 import { describeBackup } from './operations/describe-backup.ts';
@@ -50,6 +51,8 @@ const operatorOperations = (parts: WatchedBackup) =>
     cancelHandOver,
     describeVolumeHost,
     markVolumeHostLost,
+    checkVolumes,
+    acceptVolume,
   ].map((operation) => operation(parts));
 
 declare module '@lockholm/platform/service/operator/api' {

@@ -6,12 +6,14 @@ import { type RepositoryIdentity, readIdentity } from './repository/identity.ts'
 export { IDENTITY_FILE, refuseDevelopmentBucket } from './repository/identity.ts';
 export { backupReserveOf } from './repository/reserve-size.ts';
 export {
+  findUnmovableEntries,
   isInRecoveryMode,
   isReplacing,
   readyPath,
   recoveringPath,
   replacedWarnings,
 } from './restore/recovery-files.ts';
+export { restoreCommand } from './restore/restore-command.ts';
 
 /** Rejects with BackupError unless the folder has a repository of a known format. */
 export const readFolderIdentity = (path: string): Promise<RepositoryIdentity> =>

@@ -11,11 +11,13 @@ import type { StartContext } from '@lockholm/settings/start-context';
 import { listBackups } from './record.ts';
 import { skippedContentText } from './repository/recovery-point.ts';
 import type { BackupParts } from './status.ts';
-import type { CapturedDisk } from './volumes/captures.ts';
+import type { CapturedDisk, Captures } from './volumes/captures.ts';
 import { capturedTimes } from './volumes/captures.ts';
+import { describeLosses } from './volumes/loss-advice.ts';
+import type { VolumeLoss } from './volumes/volume-check.ts';
 
 export type WatchedBackup = BackupParts &
-  Pick<StartContext, 'settings' | 'live' | 'clock'> & { readonly volumeHost: VolumeClient };
+  Pick<StartContext, 'settings' | 'live' | 'clock'> & { readonly volumeHost: VolumeClient; readonly captures: Pick<Captures, 'check' | 'drop'> };
 
 interface BackupState {
   /**
@@ -23,6 +25,7 @@ interface BackupState {
    */
   readonly backedUp: number;
   readonly volumes: readonly CapturedDisk[];
+  readonly losses: readonly VolumeLoss[];
 }
 
 /**
@@ -39,12 +42,13 @@ export const captureGraceMs = (backupVolumeInterval: number): number =>
   backupVolumeInterval * 1000 + STALE_MS.repository;
 
 export const backupProblems: Problems<WatchedBackup, BackupState> = {
-  async read({ rows, continuous }) {
+  async read({ rows, continuous, captures }) {
     const newest = (await listBackups(rows)).findLast(
       ({ value }) => value.status === 'Complete' && value.kind === undefined,
     );
     return {
       volumes: await capturedTimes(rows),
+      losses: await captures.check.listLosses(),
       backedUp: Math.max(newest?.value.created ?? 0, continuous?.state.newest?.time ?? 0),
     };
   },
@@ -68,6 +72,16 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       // In recovery mode, the API process reports this itself, before the monitor exists
       // (server/api-process/recovery-mode.ts).
       detect: () => undefined,
+    },
+    VolumeDataLost: {
+      level: 'critical',
+      minutes: 0,
+      summary:
+        'The data of a volume or snapshot is missing, or older than its backup. The backup keeps its copy, and saves no new writes to that volume.',
+      advice:
+        'If the disk of the volumes is not mounted, mount it and restart. Otherwise restore the backup with the command that `lockholm status` shows. ' +
+        'To give up the data instead, see the choices that `lockholm recover` lists.',
+      detect: ({ settings }, state) => describeLosses(state?.losses ?? [], settings),
     },
     VolumeBackupStale: {
       level: 'critical',

@@ -10,6 +10,7 @@
  */
 
 import { relative, sep } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { lockholmVersion } from '@lockholm/base/files/version';
 import { assertDefined } from '@lockholm/base/ids';
 import type { ClusterImages } from '@lockholm/cloudhsm';
@@ -57,6 +58,9 @@ import type { BackupSource } from './write/source.ts';
 /** How long the leader's published progress counts as recent. It allows for clock skew between nodes. */
 const RECENT_MS = 150_000;
 
+/** How long the start of a single server waits for the check of its volumes, which then continues. */
+const VOLUME_CHECK_WAIT_MS = 5_000;
+
 interface BackupStart extends StartContext, Pick<BackupSource, 'store' | 'deployment'> {
   readonly seal: CallSeal;
   readonly tables: Tables;
@@ -93,6 +97,8 @@ export interface BoundBackup extends Omit<WatchedBackup, 'goLive'> {
   readonly fillReplacementHosts: LeaderWork;
   /** Starts the continuous backup. Rejects with BackupError if the server is behind its repository. */
   start(): Promise<void>;
+  /** Begins to check the volume host's data, now and whenever the host reconnects. It never rejects. */
+  watchVolumes(): Promise<void>;
   /** Whether content may be removed, because no backup still has to copy it. */
   mayRemove(): Promise<boolean>;
   /** Whether the server has been compared with its repository, and is not behind it. */
@@ -173,6 +179,8 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     continuous,
     onDemand,
     volumeHost,
+    captures: source.captures,
+    watchVolumes: () => watchVolumes(apiProcess, source.captures),
     suspension: apiProcess.suspension,
     handOver: apiProcess.handOver,
     cleanStop,
@@ -204,6 +212,14 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
     differsFromLeader: () => differsFromLeader(apiProcess),
     neededIndex: () => (continuous ? (continuous.state.newest?.logSize ?? 0) : Infinity),
   };
+}
+
+async function watchVolumes({ settings, volumeHost, log }: BackupStart, { check }: Captures): Promise<void> {
+  const warn = (error: unknown) => log.warn('the data of the volumes was not checked', { error });
+  volumeHost.onConnected(() => void check.checkAll().catch(warn));
+  // Do not connect to a separate host, which a restored server must leave alone until it is promoted.
+  if (settings.store !== null && volumeHost.state !== 'connected') return;
+  await Promise.race([check.checkAll().catch(warn), delay(VOLUME_CHECK_WAIT_MS, undefined, { ref: false })]);
 }
 
 function requireOutside(data: string, path: string): void {

@@ -78,7 +78,8 @@ function claimExportsOfRow(unclaimed: UnclaimedExports, row: string): readonly s
 /** Starts, ends and reconciles the exports of attached volumes on the volume host. */
 export class Attachments {
   readonly #platform: Platform;
-  readonly #failures = new Map<string, string>();
+  /** Why each attached volume could not be exported again, by volume id. */
+  readonly #failures = new Map<string, { readonly reason: string; readonly isOfHost: boolean }>();
   /** The slot that each running AttachVolume has reserved. Slots number the attachments of an account. */
   readonly #reserved = new Set<string>();
   /** The requests for exports that the host has not answered yet. */
@@ -92,9 +93,12 @@ export class Attachments {
     this.#platform = platform;
   }
 
-  /** The reason why each attached volume could not be exported again, by volume id. */
-  get failures(): ReadonlyMap<string, string> {
-    return this.#failures;
+  /**
+   * The ids of the attached volumes that could not be exported again. It omits those for which the host lacks
+   * the data or cannot listen, which other problems report.
+   */
+  get unserved(): readonly string[] {
+    return [...this.#failures].flatMap(([id, { isOfHost }]) => (isOfHost ? [] : id));
   }
 
   /**
@@ -420,9 +424,10 @@ export class Attachments {
       await this.serve(volume, attachment, key.bytes, term);
     } catch (error) {
       const reason = messageOf(error);
-      if (this.#failures.get(volume.id) !== reason)
+      if (this.#failures.get(volume.id)?.reason !== reason)
         log.warn('an attached volume cannot be served', { volume: arnOf(volume), reason });
-      this.#failures.set(volume.id, reason);
+      const isOfHost = error instanceof VolumeError && ['not-found', 'internal'].includes(error.code);
+      this.#failures.set(volume.id, { reason, isOfHost });
     }
   }
 }

@@ -23,6 +23,7 @@ export const ec2Problems: Problems<Ec2, HostStatus> = {
       summary: 'The volume host does not answer, or cannot read or write volumes.',
       advice:
         '`lockholm status` shows the cause. If the disk is full, enlarge it or have tenants delete snapshots; writes then resume. ' +
+        'If a file is damaged, `lockholm admin scrub` shows the next step. ' +
         'After an I/O error, repair the disk and restart the server. If a separate host is permanently lost, run `lockholm machine mark-lost volume-host`.',
       detect: (_, host) => listed(host?.problems),
     },
@@ -33,7 +34,7 @@ export const ec2Problems: Problems<Ec2, HostStatus> = {
       advice:
         'Look for `cannot be served` in the server log. Usually its KMS key is disabled, its key store is disconnected or its grant was revoked. ' +
         'The tenant corrects that or detaches the volume; the server retries every minute.',
-      detect: ({ attachments }) => listed([...attachments.failures.keys()]),
+      detect: ({ attachments }) => listed(attachments.unserved),
     },
   },
 };

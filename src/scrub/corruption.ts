@@ -4,12 +4,11 @@
  * docs/operations/scrub-and-repair.md, "Recover from database corruption".
  */
 
-import { lstatSync } from 'node:fs';
+import { restoreCommand } from '@lockholm/backup/inspect';
 import type { BackupCopies } from '@lockholm/backup/readers';
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { DAY_MS } from '@lockholm/base/clock';
 import { ServiceError } from '@lockholm/base/errors';
-import { quoteForShell } from '@lockholm/base/text/printable';
 import { ignoreCorruption, type Store } from '@lockholm/platform/database/contract';
 import type { Settings } from '@lockholm/settings/settings';
 import type { Check } from './contract.ts';
@@ -34,36 +33,13 @@ export const structureCheck = ({ store }: Pick<CorruptionParts, 'store'>): Check
 });
 
 /**
- * Returns ` --config FILE`, or '' if the server has no configuration file. Without a file, the supervisor
- * passes the default path, where a file is either missing or was ignored because it belongs to another user.
- */
-function configFlag(): string {
-  const file = process.env.LOCKHOLM_CONFIG ?? '';
-  try {
-    return [0, process.getuid?.()].includes(lstatSync(file).uid) ? ` --config ${quoteForShell(file)}` : '';
-  } catch {
-    return '';
-  }
-}
-
-/**
- * Returns the command that restores a backup into a new folder next to the data folder, so that nothing is
- * overwritten. The command names the configuration file explicitly, because the CLI does not apply the
- * installed configuration to any other data folder.
- */
-export const restoreCommand = ({ data, backup }: CorruptionParts['settings'], at?: string): string =>
-  `lockholm backup restore ${quoteForShell(backup ?? 'BACKUP')} --data ${quoteForShell(`${data}-restored`)}` +
-  configFlag() +
-  (at === undefined ? '' : ` --at ${at}`);
-
-/**
  * Returns the cause and the next step if corruption has been detected, or else undefined. It runs no check.
  */
 export function describeCorruption({ store, settings, copies }: CorruptionParts): string | undefined {
   const cause = store.damage();
   if (cause === undefined) return undefined;
   const at = copies?.lastGoodTime;
-  const command = restoreCommand(settings, at === undefined ? undefined : isoTime(at));
+  const command = restoreCommand(settings, { at: at === undefined ? undefined : isoTime(at) });
   return settings.backup === null
     ? `${cause}. This server has no backup repository, so keep its data folder, and read ` +
         `docs/operations/scrub-and-repair.md#recover-from-database-corruption. To restore an on-demand backup: ${command}`

@@ -14,6 +14,7 @@
  * it. In that case rows can be restored from the backup, but never accepted or marked as lost.
  */
 
+import { restoreCommand } from '@lockholm/backup/inspect';
 import { hash } from 'node:crypto';
 import { ACCEPTED_ROW, acceptedTable } from '@lockholm/audit-tree/operations/refused-rows';
 import { INDEX_JOB } from '@lockholm/audit-tree/rebuild-indexes';
@@ -34,7 +35,6 @@ import {
   reportAsCorruption,
   requireIntactStructure,
   requireNoCorruption,
-  restoreCommand,
 } from './corruption.ts';
 import type { Finding, ScrubRecords } from './records.ts';
 import type { Repairer } from './repairer.ts';
@@ -129,7 +129,7 @@ const checkRows = (parts: RecoveryParts) =>
         Digest: digest,
         ...(corruption !== undefined && { Corruption: corruption }),
         ...(settings.backup !== null &&
-          parts.database === undefined && { RestoreCommand: restoreCommand(settings, 'TIME') }),
+          parts.database === undefined && { RestoreCommand: restoreCommand(settings, { at: 'TIME' }) }),
       };
     },
   });

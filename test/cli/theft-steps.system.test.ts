@@ -71,8 +71,8 @@ test('the status points to the list, whose steps give both users the new CA', as
   list = await operator(commandIn(status, 'lockholm custody report'));
   assert.doesNotMatch(list.replace(/\s+/g, ' '), /stored nothing under|unless they were replaced/);
 
+  await operator(commandIn(list, 'lockholm admin ca replace'));
   await server.stop();
-  await operator(commandIn(list, 'rm -r'));
   server = await startServer(options);
   await operator(`${commandIn(list, `cp ${data}`)}; cp recovery/ca.pem ../tenant`);
   assert.match(await tenant('lockholm key list --profile shop', 1), /replaced the CA.*cp ca\.pem \S+\.pem/);

@@ -12,6 +12,7 @@ const LONG_FILES = [
   'test/audit-verifier/verify-log.system.test.ts',
   'test/backup/bucket.system.test.ts',
   'test/backup/damaged-content.system.test.ts',
+  'test/backup/lost-files.system.test.ts',
   'test/backup/nodes.system.test.ts',
   'test/backup/volume-host.system.test.ts',
   'test/console/large-bucket.system.test.ts',

@@ -15,6 +15,7 @@ import type { CoveredAction } from './rules.ts';
  */
 export const OPERATIONS_NEEDING_APPROVAL: ReadonlyMap<string, CoveredAction> = new Map([
   ['AcceptRows', 'restore'],
+  ['AcceptVolume', 'restore'],
   ['AcknowledgeClock', 'clock'],
   ['AddSealSlot', 'seal'],
   ['AnnounceRootRecipient', 'credentials'],

@@ -26,7 +26,7 @@ export interface PendingRestore {
   readonly newestPoint: string | null;
   /** Set by `lockholm recover`, which also promotes the server to production. */
   readonly isRecovery?: true;
-  /** Set for an off-site copy, which is usually restored after a compromise. It is used only in messages. */
+  /** Set for an off-site copy, which is usually restored after a compromise. */
   readonly isCopy?: true;
   /** Set by `init --restore --stolen`. The first start then records the theft, and creates a new local CA. */
   readonly isStolen?: true;

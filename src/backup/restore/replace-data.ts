@@ -11,14 +11,7 @@ import { mkdir, readdir, readlink, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replacedPath } from '@lockholm/base/files/data-files';
 import { replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
-import { isReplacing, movingPath, readyPath, recoveringPath } from './recovery-files.ts';
-
-/**
- * Matches the files and subfolders of the data folder that are replaced. The seal, certificates, settings and
- * locks stay.
- */
-const REPLACED_ENTRIES =
-  /^(?:lockholm\.db.*|node|journal|tiles|objects|volumes|volume-captures|hsm|hsm-.*|unsaved-keys\.json)$/;
+import { isReplacing, movingPath, REPLACED_ENTRIES, readyPath, recoveringPath } from './recovery-files.ts';
 
 /** Swaps in the restored data, if any is waiting. The caller MUST hold the lock of the data folder. */
 export async function replaceData(data: string): Promise<void> {

@@ -4,7 +4,7 @@ import { listDisks, replaceHost, scheduleFor } from '@lockholm/ebs';
 import type { VolumeClient } from '@lockholm/keys/volume-host/client';
 import type { VolumeError } from '@lockholm/keys/volume-host/errors';
 import type { Rows, RowsChange } from '@lockholm/platform/database/rows-contract';
-import { listCaptures } from '../volumes/captures.ts';
+import { listCaptures } from '../volumes/capture.ts';
 import { IntactRows } from '../volumes/intact-rows.ts';
 import { reconcileDiskRows } from '../volumes/restore.ts';
 import type { PendingRestore } from './pending-restore.ts';
@@ -29,13 +29,13 @@ export async function settleVolumes(
  */
 export async function settleHostedVolumes(
   rows: Rows,
-  { volumeHost, newestPoint }: PendingRestore,
+  { volumeHost, newestPoint, isCopy }: PendingRestore,
   now: number,
 ): Promise<readonly RowsChange[]> {
   const intact = new IntactRows(rows);
   const complete = (await listDisks(intact)).filter(({ hasContent }) => hasContent);
-  // After a rollback, the earlier host may have dropped any capture.
-  const kept = [...complete, ...(newestPoint === null ? [] : await listCaptures(intact))];
+  // After a rollback, or since an off-site copy was made, the earlier host may have dropped any capture.
+  const kept = [...complete, ...(newestPoint === null || isCopy ? [] : await listCaptures(intact))];
   const images = new Set(volumeHost?.images ?? kept.map(({ id }) => id));
   return [
     ...(volumeHost

@@ -8,6 +8,8 @@ import { hash } from 'node:crypto';
 import type { VolumeCalls } from '@lockholm/keys/volume-host/client';
 import type { VolumeError } from '@lockholm/keys/volume-host/errors';
 import { BLOCK_SIZE, CAPTURES_FOLDER } from '@lockholm/keys/volume-host/layout';
+import type { Rows } from '@lockholm/platform/database/rows-contract';
+import { scanAll } from '@lockholm/platform/database/scan-all';
 import { defineTable } from '@lockholm/platform/database/table';
 import { ignoreDamage } from '../errors.ts';
 import { readCopy } from '../repository/copies.ts';
@@ -94,6 +96,19 @@ export const captureTable = defineTable<Capture>({
   },
   charges: 'none',
 });
+
+/** Returns all captures, oldest first. */
+export const listCaptures = async (rows: Pick<Rows, 'scan'>): Promise<readonly Capture[]> =>
+  (await Array.fromAsync(scanAll(rows, captureTable, ''), ({ value }) => value)).sort(
+    (a, b) => a.time - b.time,
+  );
+
+/**
+ * Returns the time of the content that a restore would give to a disk with these captures. A later full
+ * capture does not count, because it may not be completely copied yet.
+ */
+export const savedTime = (own: readonly Capture[] = []): number | undefined =>
+  (own.findLast(isDifferential) ?? own[0])?.time;
 
 /**
  * A handler for `catch` that returns undefined if content is gone or damaged. It rethrows if the host does

@@ -34,10 +34,13 @@ import {
   type DifferentialCapture,
   ignoreLostOnHost,
   isDifferential,
+  listCaptures,
   Manifest,
   type ManifestEntry,
+  savedTime,
 } from './capture.ts';
 import { IntactRows } from './intact-rows.ts';
+import { VolumeCheck } from './volume-check.ts';
 import { type ManifestSources, writeManifest } from './write-manifest.ts';
 
 export interface CapturesParts {
@@ -51,12 +54,6 @@ export interface CapturesParts {
   /** Returns whether deleted content may be removed, because no backup still has to copy it. */
   readonly mayRemove: () => Promise<boolean>;
 }
-
-/** Returns all captures, oldest first. */
-export const listCaptures = async (rows: Pick<Rows, 'scan'>): Promise<readonly Capture[]> =>
-  (await Array.fromAsync(scanAll(rows, captureTable, ''), ({ value }) => value)).sort(
-    (a, b) => a.time - b.time,
-  );
 
 /**
  * The captures of one volume, oldest first, and the full one that the next differential capture is based on.
@@ -89,6 +86,8 @@ export const isHostDown = (error: unknown): boolean =>
 
 /** Takes, lists and drops the captures of all volumes and snapshots, which are together called disks. */
 export class Captures {
+  /** A disk that fails this check gets no capture, and keeps those that it has. */
+  readonly check: VolumeCheck;
   readonly #parts: CapturesParts;
   /**
    * Each queue takes one full capture at a time. Renewing all volumes may take hours, so the first capture of
@@ -100,6 +99,7 @@ export class Captures {
 
   constructor(parts: CapturesParts) {
     this.#parts = parts;
+    this.check = new VolumeCheck(parts);
   }
 
   /** Like `listCaptures`, without those whose rows are damaged. */
@@ -204,7 +204,7 @@ export class Captures {
 
   /**
    * Returns whether the volume may differ from its capture. For a detached volume the row decides, so that
-   * the host need not be running.
+   * the host need not open it.
    */
   async hasChanged(volume: Disk, capture: Capture): Promise<boolean> {
     if (volume.attachment === undefined) return volume.version !== capture.detachedVersion;
@@ -354,6 +354,7 @@ export class Captures {
     commit: (capture: Capture, manifest: Manifest) => Promise<void>,
   ): Promise<Capture> {
     const { host, clock, signal } = this.#parts;
+    await this.check.requireIntact(disk, [disk.id, ...own.slice(-1).map(({ id }) => id)]);
     const id = CAPTURE_PREFIX + randomUUID();
     this.#unfinished.add(id);
     try {
@@ -374,6 +375,8 @@ export class Captures {
         sha256: hash('sha256', manifest.bytes, 'hex'),
         ...(disk.kind === 'volume' && !disk.attachment && { detachedVersion: disk.version }),
       };
+      // The host may have restarted with other files meanwhile.
+      await this.check.requireIntact(disk);
       await commit(capture, manifest);
       return capture;
     } finally {
@@ -383,13 +386,6 @@ export class Captures {
 }
 
 export type CapturedDisk = Disk & { readonly captured: number | undefined };
-
-/**
- * Returns the time of the content that a restore would give to a disk with these captures. A later full
- * capture does not count, because it may not be completely copied yet.
- */
-export const savedTime = (own: readonly Capture[] = []): number | undefined =>
-  (own.findLast(isDifferential) ?? own[0])?.time;
 
 /** Returns each volume and snapshot with its `savedTime`. */
 export async function capturedTimes(rows: Rows): Promise<readonly CapturedDisk[]> {

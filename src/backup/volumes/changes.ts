@@ -33,8 +33,9 @@ import {
   isDifferential,
   Manifest,
   manifestCopy,
+  savedTime,
 } from './capture.ts';
-import { type Captures, isHostDown, savedTime } from './captures.ts';
+import { type Captures, isHostDown } from './captures.ts';
 import { IntactRows } from './intact-rows.ts';
 
 export interface ChangesParts {
@@ -180,7 +181,7 @@ export class VolumeChanges {
       if (!isChosen(volume)) return;
       try {
         // Fail at once if the host is down, instead of waiting for it once for each volume.
-        if (hostFailure !== undefined && volume.attachment) throw hostFailure;
+        if (hostFailure !== undefined && (volume.attachment || captures.check.isDue)) throw hostFailure;
         const base = await this.#runExclusively(volume, async () =>
           this.#refresh(volume, await capturesOf(volume), writePoint),
         );
@@ -222,6 +223,7 @@ export class VolumeChanges {
     // Use the oldest full capture that is not obsolete, because a later one may not be completely copied yet.
     const base = own.find((each) => !isDifferential(each) && !this.#obsolete.has(each.id));
     if (base === undefined) return undefined;
+    await captures.check.requireIntact(volume);
     const last = own.findLast((each) => each === base || each.base === base.id) ?? base;
     const isCurrent = last === own.at(-1) && !(await captures.hasChanged(volume, last));
     if (isCurrent && (last === base || (await this.#isSaved(last)))) return base;

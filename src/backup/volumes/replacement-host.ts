@@ -21,7 +21,7 @@ import { joinChanges } from '@lockholm/platform/database/table';
 import { commitWithEvent, type EventParts, encodeServerEvent } from '@lockholm/platform/service/server-event';
 import { accessThrough, type RepositoryPlace, repositoryProcess } from '../repository/access.ts';
 import { requireRepository } from '../repository/repository.ts';
-import { listCaptures } from './captures.ts';
+import { listCaptures } from './capture.ts';
 import { fillHost, reconcileDiskRows } from './restore.ts';
 
 interface ReplacementParts {

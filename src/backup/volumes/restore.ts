@@ -20,11 +20,11 @@ import {
   type Capture,
   captureTable,
   isDifferential,
+  listCaptures,
   Manifest,
   type ManifestEntry,
   UNMAPPED,
 } from './capture.ts';
-import { listCaptures } from './captures.ts';
 import { IntactRows } from './intact-rows.ts';
 
 export interface RestoredVolumes {

@@ -12,6 +12,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { BackupError } from '@lockholm/backup/errors';
+import { restoreCommand } from '@lockholm/backup/inspect';
 import type { Repository } from '@lockholm/backup/repositories';
 import {
   bucketRepository,
@@ -122,7 +123,7 @@ export async function restoreServer(
     print(
       `An earlier run has restored the state of ${isoTime(earlier.time)} into ${place}, and that is kept.`,
     );
-  if (source === 'survived') print(`${place} still has its data, so the backup is not restored.`);
+  if (source === 'survived') print(`${place} still has its data, so the backup is not restored.\n${howToReplaceData(plan)}`);
   // The service's user must be able to enter new folders. This exposes no secret, because each is written
   // with an explicit mode.
   process.umask(0o022);
@@ -144,6 +145,11 @@ export async function restoreServer(
   }
   reportUnusableCertificates(plan);
 }
+
+const howToReplaceData = ({ settings, layout }: RestorePlan): string =>
+  settings.store === null
+    ? `To replace that data with the backup, stop the server, and run: ${restoreCommand(settings, { config: layout.settings })}`
+    : 'To replace that data with the backup, stop all nodes, and repeat this command with an empty data folder, and with --store naming an empty database.';
 
 const isWrongSeal = (error: unknown): boolean =>
   (error instanceof SealError && error.code === 'refused') ||

@@ -3,3 +3,8 @@ import { join } from 'node:path';
 
 export const authorityPath = (data: string): string => join(data, 'tls', 'ca.pem');
 export const authorityKeyPath = (data: string): string => join(data, 'tls', 'ca.key');
+
+/** What the next start does with the CA, as chosen with `lockholm admin ca`. */
+export type AuthorityChoice = 'restore' | 'replace';
+/** The file with the choice, in one line. It exists until a start has carried the choice out. */
+export const authorityChoicePath = (data: string): string => join(data, 'ca-choice');

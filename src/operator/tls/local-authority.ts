@@ -4,6 +4,7 @@
  */
 
 import { createPrivateKey, createPublicKey, generateKeyPairSync, hash, type KeyObject } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
@@ -44,11 +45,13 @@ export interface LocalAuthority {
 }
 
 /**
- * Loads the data folder's certificate authority. It is created if its key or certificate is missing, and
- * renewed if it is due.
+ * Loads the data folder's certificate authority. It is created if its key is missing, and renewed if it is
+ * due. A server MUST call `settleAuthority` first, which refuses to replace a key that was lost.
  */
 export async function openLocalAuthority(data: string): Promise<LocalAuthority> {
-  const key = (await readAuthority(data))?.key ?? (await writeAuthority(data, newKey()));
+  const keyPem = await readFileIfExists(authorityKeyPath(data));
+  const key = keyPem === undefined ? newKey() : createPrivateKey(keyPem);
+  if (keyPem === undefined || !existsSync(authorityPath(data))) await writeAuthority(data, key);
   await renewLocalAuthority(data);
   return {
     issue: (names) => issueFor([...new Set(['localhost', '127.0.0.1', '::1', hostname(), ...names])], key),
@@ -74,10 +77,10 @@ async function readAuthority(data: string) {
 }
 
 /**
- * Writes the CA's key and a new certificate. The certificate is written last: if it is missing, the next
- * start creates both again.
+ * Writes the CA's key and a new certificate. The key is written first, so a certificate without a key
+ * means that the key was lost.
  */
-async function writeAuthority(data: string, key: KeyObject): Promise<KeyObject> {
+async function writeAuthority(data: string, key: KeyObject): Promise<void> {
   const name = distinguishedName({ CN: NAME });
   const usage = new KeyUsage(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign);
   const certificate = issueCertificate({
@@ -95,7 +98,6 @@ async function writeAuthority(data: string, key: KeyObject): Promise<KeyObject> 
   await mkdir(join(data, 'tls'), { recursive: true, mode: 0o700 });
   await replaceFileDurably(authorityKeyPath(data), pemOfKey(key), 0o600);
   await replaceFileDurably(authorityPath(data), certificate, 0o644);
-  return key;
 }
 
 function issueFor(names: readonly string[], issuerKey: KeyObject): TlsCertificate {

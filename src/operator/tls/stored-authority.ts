@@ -59,8 +59,8 @@ export async function storeAuthority(
 }
 
 /**
- * Deletes the row, because a rotation of the seal changes its wrapping key. The next start stores the CA
- * again.
+ * Deletes the row, because the CA is being replaced, or a rotation of the seal changes its wrapping key. The
+ * next start stores the data folder's CA.
  */
 export async function dropStoredAuthority(rows: Rows): Promise<void> {
   const stored = await rows.get(authorityTable, AUTHORITY_ROW);

@@ -4,6 +4,7 @@
  * store (XKS) proxy.
  */
 
+import { existsSync } from 'node:fs';
 import type { Region } from '@lockholm/base/ids';
 import { HOME_REGION, OPERATOR_ACCOUNT } from '@lockholm/base/ids';
 import type { HttpHead } from '@lockholm/base/net/http-head';
@@ -15,9 +16,10 @@ import { ensureAccount } from '@lockholm/operator/accounts/ensure-account';
 import { devProtocol } from '@lockholm/operator/dev/protocol';
 import { applyInitFile } from '@lockholm/operator/init/start';
 import { placeOperatorSocket } from '@lockholm/operator/socket';
-import { authorityPath } from '@lockholm/operator/tls/authority-files';
+import { authorityKeyPath, authorityPath } from '@lockholm/operator/tls/authority-files';
 import { renewLocalAuthority } from '@lockholm/operator/tls/local-authority';
 import { remoteEndpoint } from '@lockholm/operator/tls/remote-endpoint';
+import { settleAuthority } from '@lockholm/operator/tls/settle-authority';
 import { storeAuthority } from '@lockholm/operator/tls/stored-authority';
 import { openTrustList } from '@lockholm/operator/tls/trust-list';
 import { ServerNames } from '@lockholm/platform/api/bucket-host';
@@ -56,6 +58,9 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   let endpoint = '';
   let isStarting = true;
   closing.defer(() => pipeline.throttled.flush());
+  // In recovery mode, the row of the CA may be among those that the server refuses.
+  if (settings.tls === 'auto' && !(isInRecoveryMode && existsSync(authorityKeyPath(data))))
+    await settleAuthority(data, rows, apiProcess.authenticator);
   const trust = await openTrustList({
     live,
     log,
@@ -67,6 +72,7 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   const tls = trust.api;
   if (settings.tls === 'auto' && !isInRecoveryMode)
     await storeAuthority(data, rows, apiProcess.authenticator);
+  await apiProcess.backups.watchVolumes();
   const monitoring = startMonitoring({ ...apiProcess, trust, isStarting: () => isStarting });
   const { unready, degraded } = monitoring.monitor;
   const adminEndpoint = await listenForAdmin(monitoring);

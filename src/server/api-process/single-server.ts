@@ -15,6 +15,8 @@ import {
   replaceData,
   singleServerBackup,
 } from '@lockholm/backup/api-process';
+import { BackupError } from '@lockholm/backup/errors';
+import { restoreCommand } from '@lockholm/backup/inspect';
 import { databasePath, journalPath } from '@lockholm/base/files/data-files';
 import { freeSpace, keepStartReserve } from '@lockholm/base/files/disk-space';
 import type { Log } from '@lockholm/base/log';
@@ -121,7 +123,12 @@ async function openFolder(context: StartContext, isRestart: boolean): Promise<Op
   const { settings, log, closing } = context;
   const { data } = settings;
   // Move in the replacement data, if `lockholm recover` has prepared any.
-  await replaceData(data);
+  await replaceData(data).catch((error: NodeJS.ErrnoException) => {
+    // `lockholm recover` looks for mount points first, but may see other mounts than the server.
+    if (error.code !== 'EBUSY') throw error;
+    const advice = `Keep the data folder, and restore the backup into a new one: ${restoreCommand(settings)}`;
+    throw new BackupError('target', `${error.path} is a mount point, so it cannot be replaced. ${advice}`);
+  });
   const sqlite = closing.adopt(await (isRestart ? reopenStore(context) : openStore(context)), (open) =>
     open.close(),
   );

@@ -22,7 +22,7 @@ const defineCommand = (admin: Command) =>
       .command('scrub')
       .summary('Check stored data for damage, and repair it')
       .description(
-        'Check stored data for damage, and repair it. The scrub covers the database, objects, the audit log and the backup.',
+        'Check stored data for damage, and repair it. The scrub covers the database, objects, the audit log and the backup. It also checks that the files of volumes are present and current.',
       )
       .option('--report', 'show what the server has found so far, without starting a scrub')
       .option(
@@ -158,7 +158,10 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
   if (Corruption !== undefined) return [`The database is corrupt: ${Corruption}`];
   // The server refuses to use database rows that contradict the audit log, or that it could not check.
   const isRefused = Incomplete || Rows.some(({ Kind }) => Kind !== 'damaged');
+  const volumes = await callOperator(data, 'CheckVolumes', {});
   return [
+    ...(volumes.Losses === undefined ? [] : [volumes.Losses]),
+    ...(volumes.Failure === undefined ? [] : [`The check of volumes ended early: ${volumes.Failure}`]),
     ...failed.map(({ Name, Failure: failure }) => `The check of ${Name} ended early: ${failure}`),
     // Only with `--report`, because a scrub that has just ended has also checked the waiting items.
     ...(report && found.Waiting > 0

@@ -11,8 +11,9 @@ import { existsSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { isInRecoveryMode, isReplacing, readyPath, recoveringPath } from '@lockholm/backup/inspect';
+import { findUnmovableEntries, isInRecoveryMode, isReplacing, readyPath, recoveringPath, restoreCommand } from '@lockholm/backup/inspect';
 import { bucketRepository } from '@lockholm/backup/repositories';
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { randomUUID } from '@lockholm/base/crypto/random';
 import {
   databasePath,
@@ -31,6 +32,7 @@ import type { RecoveryChoice, RecoveryMode } from '@lockholm/recovery/recovery-m
 import type { Command } from 'commander';
 import { configuredCommandLine } from '../../client/command-line.ts';
 import { callOperatorIfRunning, OperatorFailure } from '../../client/operator-client.ts';
+import { configFileOf } from '../../program/program.ts';
 import { EXIT_INCOMPLETE, EXIT_USAGE, Failure } from '../../terminal/failure.ts';
 import { printNotice } from '../../terminal/output.ts';
 import { progressLine, readableSize } from '../../terminal/progress.ts';
@@ -51,6 +53,8 @@ const FORWARD =
   'This rolls it forward to that recovery point, which brings back every key, permission and object up to then. Later calls, if there were any, are lost. ' +
   'If it is a copy, stop it instead. If a copy wrote to the repository meanwhile, this takes over its changes and deletions: see docs/operations/rollback-recovery.md.\n' +
   'A new log then begins: sessions end, witnesses need its key, and each tenant’s check fails until it is run with --accept-loss.';
+
+const VOLUMES_GO_BACK = 'Each volume is detached, and set back to its last capture in the backup.';
 
 /** Returns the cause of recovery mode, or `serving`, or `silent` if the server does not respond. */
 const fetchRecoveryMode = (data: string): Promise<RecoveryMode | 'serving' | 'silent'> =>
@@ -88,9 +92,20 @@ export async function findRecoveryModeStep(
     throw new Failure(
       `${finding}\nTo keep the database as it is instead: ${configuredCommandLine(data, 'recover', '--keep')}\nSee docs/operations/rollback-recovery.md.`,
     );
+  if (!isNode) requireMovableData(data, finding, forward.repository);
   const prepare = () =>
     isNode ? choose(data, 'forward') : restoreBeside(data, recoveryMode, forward, command, settings);
-  return { finding, remedy: FORWARD, run: () => prepare().then(() => waitForServer(data)) };
+  return { finding, remedy: isNode ? FORWARD : `${FORWARD}\n${VOLUMES_GO_BACK}`, run: () => prepare().then(() => waitForServer(data)) };
+}
+
+/** Throws Failure, with the command that works instead, if a single server could not replace its data. */
+function requireMovableData(data: string, finding: string, backup: string): void {
+  const mounts = findUnmovableEntries(data);
+  if (mounts.length === 0) return;
+  throw new Failure(
+    `${finding}\nThis command cannot roll the server forward, because it cannot replace a mount point: ${mounts.join(', ')}. Nothing was changed.\n` +
+      `Stop the server, keep its data folder, and run: ${restoreCommand({ data, backup }, { config: configFileOf(data) })}`,
+  );
 }
 
 const keepSingleServer = (data: string): Step => ({
@@ -156,7 +171,7 @@ async function restoreBeside(
   const line = progressLine();
   const restored = join(folder, 'restored');
   try {
-    const { pendingRestore, losses } = await restoreBackup({
+    const { pendingRestore, losses, volumeTimes = {} } = await restoreBackup({
       backup,
       repository,
       tables,
@@ -183,6 +198,9 @@ async function restoreBeside(
       await replaceFileDurably(pendingRestorePath(restored), rollback, 0o600);
     }
     await rename(restored, readyPath(data));
+    printNotice(`Restored the state of ${isoTime(pendingRestore.time)}.`);
+    for (const [id, time] of Object.entries(volumeTimes))
+      printNotice(`${printable(id)} is detached, and has its content of ${isoTime(time)}.`);
   } catch (error) {
     await rm(folder, { recursive: true, force: true });
     throw error;

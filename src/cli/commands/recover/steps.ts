@@ -14,6 +14,7 @@ import { printNotice } from '../../terminal/output.ts';
 import { describeAccountSteps, setPromotionExitCode } from '../backup/promote.ts';
 import { findRowStep } from './rows.ts';
 import type { Step } from './step.ts';
+import { findVolumeStep } from './volumes.ts';
 
 /** The health problems that a new audit log resolves. */
 const LOG_PROBLEMS: readonly string[] = ['CheckpointFailing', 'WitnessDisagrees'];
@@ -29,6 +30,10 @@ export const addDecisionOptions = optionGroup((command) =>
     .option(
       '--claim-bucket',
       'take ownership of a disputed bucket; use this only if no other copy of the server will run again',
+    )
+    .option(
+      '--accept-volume <id>',
+      'keep a volume that is older than its backup, and erase its newer writes from the backup',
     )
     .option('--new-log', 'accept the audit log as it is, even if the server finds nothing wrong with it'),
 );
@@ -58,6 +63,7 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
     ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
     ...(Pending ? [promote(data, Pending)] : []),
     ...(dispute ? [claimBucket(data, dispute.Detail, decided)] : []),
+    ...(all.some(({ Kind }) => Kind === 'VolumeDataLost') ? await findVolumeStep(data, decided.acceptVolume) : []),
   ];
 }
 

@@ -23,9 +23,8 @@ import { type ChecklistItem, findOwnerToContact } from './securing.ts';
  * so the CLI's error for an untrusted certificate repeats the remaining steps.
  */
 const REPLACE_AUTHORITY = [
-  'Stop the server.',
-  'rm -r DATA_FOLDER/tls',
-  'Start the server again. It creates a new CA, which clients refuse until they have it.',
+  'lockholm admin ca replace',
+  'Restart the server. It creates a new CA, which clients refuse until they have it.',
   'If lockholm init made the server: cp DATA_FOLDER/tls/ca.pem RECOVERY_FOLDER/ca.pem',
   'Give DATA_FOLDER/tls/ca.pem to every tenant and application, in place of the stolen CA.',
   'For a profile: cp ca.pem "$(aws configure get ca_bundle --profile PROFILE)"',

@@ -188,7 +188,7 @@ export const dataFolderFiles: Files = [
   [/^spill-[0-9a-f-]{36}$/, noSecret],
   [/^(?:api-|drill-)?lock\.(?:db|db-journal|pid)$/, noSecret],
   [
-    /^(?:VERSION|node|recovery-mode|config|erasure-failed|start-reserve|restore\.json|later-calls\.jsonl)$/,
+    /^(?:VERSION|node|ca-choice|recovery-mode|config|erasure-failed|start-reserve|restore\.json|later-calls\.jsonl)$/,
     noSecret,
   ],
 ];

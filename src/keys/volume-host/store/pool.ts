@@ -235,10 +235,7 @@ export class Pool {
   }
 
   #reportDamage(id: string, reason: string): void {
-    this.#options.damaged.set(
-      id,
-      `${this.#mapPath(id)} is damaged (${reason}): restore ${id} from a backup, or delete it`,
-    );
+    this.#options.damaged.set(id, `${this.#mapPath(id)} is damaged (${reason})`);
   }
 
   #mapPath(id: string): string {

@@ -73,6 +73,7 @@ export function tenantLogOf({ writes, action }: Declaration): 'account' | 'all' 
 
 export const declarations = {
   AcceptRows: { reveals: 'nothing', writes: 'safeguards', action: 'restore' },
+  AcceptVolume: { reveals: 'nothing', writes: 'safeguards', action: 'restore' },
   AcknowledgeClock: { reveals: 'server', writes: 'safeguards', action: 'clock' },
   AcknowledgeRepairs: { reveals: 'server', writes: 'server' },
   AddExportReceipt: { reveals: 'inventory', writes: 'account' },
@@ -86,6 +87,7 @@ export const declarations = {
   BeginNewLog: { reveals: 'server', writes: 'safeguards', action: 'restore' },
   CancelHandOver: { reveals: 'nothing', writes: 'server' },
   CheckRows: { reveals: 'damage', writes: 'nothing' },
+  CheckVolumes: { reveals: 'damage', writes: 'nothing' },
   ClaimStorage: { reveals: 'server', writes: 'safeguards', action: 'restore' },
   CompareEncryption: { reveals: 'inventory', writes: 'nothing' },
   CreateAccessKey: { reveals: 'credential', writes: 'access', action: 'credentials' },

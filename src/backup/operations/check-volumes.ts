@@ -1,0 +1,80 @@
+/** The operator operations that find lost volume data (../volumes/volume-check.ts), and accept its loss. */
+
+import { isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
+import { messageOf, validationError } from '@lockholm/base/errors';
+import { operatorOperation } from '@lockholm/platform/service/operator/operation';
+import type { WatchedBackup } from '../problems.ts';
+import { describeLosses } from '../volumes/loss-advice.ts';
+import type { VolumeLoss } from '../volumes/volume-check.ts';
+
+type Parts = Pick<WatchedBackup, 'captures' | 'settings' | 'volumeHost'>;
+
+/** Checks now that the host has the data of every volume and snapshot. */
+export const checkVolumes = ({ captures, settings, volumeHost }: Parts) =>
+  operatorOperation({
+    name: 'CheckVolumes',
+    input: structure({}),
+    output: structure(
+      {
+        /** Names the volumes and snapshots that have lost data, with the next step. */
+        Losses: text,
+        /** The ids of the volumes that can be read, but are older than their backup. */
+        Outdated: listOf(text),
+        /** Why the check could not finish. */
+        Failure: text,
+      },
+      ['Losses', 'Failure'],
+    ),
+    readOnly: true,
+    audit: [],
+    async run() {
+      // A restored server must not connect to a separate host before it is promoted.
+      const mayConnect = settings.store === null || volumeHost.state !== 'unused';
+      const failure = await (mayConnect ? captures.check.checkAll() : Promise.resolve()).then(
+        () => undefined,
+        messageOf,
+      );
+      const losses = await captures.check.listLosses();
+      const described = describeLosses(losses, settings);
+      return {
+        ...(described !== undefined && { Losses: described }),
+        Outdated: losses.filter(({ kind }) => kind === 'outdated').map(({ disk }) => disk.id),
+        ...(failure !== undefined && { Failure: failure }),
+      };
+    },
+  });
+
+/**
+ * Accepts the present content of a volume that is older than its backup. It drops the volume's captures, so
+ * the backup captures the volume like a new one.
+ */
+export const acceptVolume = (parts: Parts) =>
+  operatorOperation({
+    name: 'AcceptVolume',
+    input: structure({ VolumeId: text }),
+    output: structure({}),
+    readOnly: false,
+    approval: {
+      async describe({ VolumeId }) {
+        const { disk, captures, saved = 0 } = await requireOutdated(parts, VolumeId);
+        return {
+          effects: [
+            `Keep the present content of ${disk.id}. The backup discards the writes up to ${isoTime(saved)} that the volume lacks.`,
+          ],
+          accounts: [disk.account],
+          boundTo: captures.map(({ time }) => time),
+        };
+      },
+    },
+    audit: ['VolumeId'],
+    async run({ VolumeId }) {
+      await parts.captures.drop((await requireOutdated(parts, VolumeId)).captures);
+      return {};
+    },
+  });
+
+async function requireOutdated({ captures }: Parts, id: string): Promise<VolumeLoss> {
+  const loss = (await captures.check.listLosses()).find(({ disk }) => disk.id === id);
+  if (loss?.kind !== 'outdated') throw validationError('This volume is not known to be older than its backup.');
+  return loss;
+}

@@ -1,0 +1,30 @@
+/** Describes lost volume data, for `lockholm status`, `lockholm admin scrub` and `lockholm recover`. */
+
+import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import type { Settings } from '@lockholm/settings/settings';
+import { restoreCommand } from '../restore/restore-command.ts';
+import type { VolumeLoss } from './volume-check.ts';
+
+const MAX_NAMED = 20;
+
+function describeLoss({ disk, kind, saved }: VolumeLoss): string {
+  const state = kind === 'missing' ? 'is missing or damaged' : 'is older than its backup';
+  const copy = saved === undefined ? 'no copy in the backup' : `backed up as of ${isoTime(saved)}`;
+  return `${disk.id} ${state} (${copy})`;
+}
+
+/** Names the losses, and the command that brings their data back. Returns undefined if there are none. */
+export function describeLosses(
+  losses: readonly VolumeLoss[],
+  settings: Pick<Settings, 'data' | 'backup' | 'store'>,
+): string | undefined {
+  if (losses.length === 0) return undefined;
+  const more = losses.length > MAX_NAMED ? [`${losses.length - MAX_NAMED} more are in the server log`] : [];
+  const named = [...losses.slice(0, MAX_NAMED).map(describeLoss), ...more].join('; ');
+  if (settings.backup === null)
+    return `${named}. This server has no backup repository. To restore an on-demand backup: ${restoreCommand(settings)}`;
+  if (losses.every(({ saved }) => saved === undefined)) return `${named}.`;
+  return settings.store === null
+    ? `${named}. To restore the data, stop the server, keep its data folder, and run: ${restoreCommand(settings)}`
+    : `${named}. To restore all volumes onto a new host, stop the volume host, keep its data folder, and run: lockholm machine mark-lost volume-host`;
+}

@@ -1,0 +1,31 @@
+/** The step of `lockholm recover` for volumes and snapshots whose data is missing or older than the backup. */
+
+import { writeRequest } from '../../client/approval-request.ts';
+import { commandLine } from '../../client/command-line.ts';
+import { callOperator } from '../../client/operator-client.ts';
+import { Failure } from '../../terminal/failure.ts';
+import { printNotice } from '../../terminal/output.ts';
+import type { Step } from './step.ts';
+
+/** Returns the step. `accepted` is the value of `--accept-volume`. */
+export async function findVolumeStep(data: string, accepted: string | undefined): Promise<readonly Step[]> {
+  const { Losses, Outdated } = await callOperator(data, 'CheckVolumes', {});
+  if (Losses === undefined) return [];
+  const accept = (id: string) => `  ${commandLine({ data }, 'recover', '--accept-volume', id, '--yes')}`;
+  const remedy = [
+    'If you do not need the data, have its owner delete the volume or snapshot.',
+    ...(Outdated.length === 0
+      ? []
+      : ['To keep the older content of a volume, and erase its newer writes from the backup:']),
+    ...Outdated.map(accept),
+  ].join('\n');
+  const run: Step['run'] = async (options) => {
+    if (accepted === undefined) throw new Failure('No volume was changed. Choose one of the steps above.');
+    // With `--request`, only write a request for multi-party approval.
+    if (await writeRequest(data, 'AcceptVolume', { VolumeId: accepted }, options)) return false;
+    await callOperator(data, 'AcceptVolume', { VolumeId: accepted });
+    printNotice(`${accepted} keeps its present content. It has no current backup until its next capture.`);
+    return true;
+  };
+  return [{ finding: Losses, remedy, run }];
+}

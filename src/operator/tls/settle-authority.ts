@@ -1,0 +1,88 @@
+/**
+ * Compares the files of the local certificate authority (CA) with its copy in the database, before the server
+ * uses them.
+ *
+ * A missing or different key has two explanations. If the key was lost, a new CA would lock out every client,
+ * and overwrite the copy. If the operator removed the key because it was exposed, restoring it would keep a
+ * stolen CA in use. So the server refuses to start until the operator has chosen with `lockholm admin ca`.
+ */
+
+import { createPublicKey } from 'node:crypto';
+import { rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { readFileIfExists, replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
+import { ignoreMissing } from '@lockholm/base/files/missing-files';
+import { TlsError } from '@lockholm/base/files/trust/material';
+import { quoteForShell } from '@lockholm/base/text/printable';
+import {
+  AUTHORITY_ROW,
+  authorityTable,
+  getAuthorityKeyHash,
+} from '@lockholm/platform/auth/stored-authority-row';
+import { getTheft } from '@lockholm/platform/auth/theft';
+import type { RowAuthenticator, Rows } from '@lockholm/platform/database/rows-contract';
+import {
+  type AuthorityChoice,
+  authorityChoicePath,
+  authorityKeyPath,
+  authorityPath,
+} from './authority-files.ts';
+import { dropStoredAuthority, restoreAuthority } from './stored-authority.ts';
+
+/**
+ * Carries out the operator's choice, if there is one, and restores a lost certificate. Afterwards the data
+ * folder has the CA that clients trust, or no CA if a new one may be created.
+ * @throws TlsError with the commands to choose from, if the key is missing or is not that of the stored CA.
+ */
+export async function settleAuthority(
+  data: string,
+  rows: Rows,
+  authenticator: RowAuthenticator,
+): Promise<void> {
+  await applyChoice(data, rows, authenticator);
+  const stored = (await rows.get(authorityTable, AUTHORITY_ROW))?.value.certificate;
+  const certificate = await readFileIfExists(authorityPath(data));
+  const trusted = stored ?? certificate;
+  if (trusted === undefined) return;
+  const key = await readFileIfExists(authorityKeyPath(data));
+  if (!haveSameKey(key, trusted)) {
+    const problem = key === undefined ? 'is missing' : 'is not the key of the CA that this server last used';
+    throw new TlsError(`${authorityKeyPath(data)} ${problem}.\n${await describeChoices(data, rows)}`);
+  }
+  if (!haveSameKey(certificate, trusted)) await replaceFileDurably(authorityPath(data), trusted, 0o644);
+}
+
+/** The choice's file is removed last, so the next start repeats the steps after a crash. */
+async function applyChoice(data: string, rows: Rows, authenticator: RowAuthenticator): Promise<void> {
+  const choice = (await readFileIfExists(authorityChoicePath(data)))?.trim();
+  if (choice === undefined) return;
+  if (choice === 'restore') await restoreAuthority(data, rows, authenticator);
+  if (choice === 'replace') {
+    await dropStoredAuthority(rows);
+    for (const path of [authorityPath(data), authorityKeyPath(data)]) await rm(path, { force: true });
+    await syncFolder(dirname(authorityPath(data))).catch(ignoreMissing);
+  }
+  await rm(authorityChoicePath(data));
+  await syncFolder(data);
+}
+
+/** Whether two private keys or certificates in PEM have the same public key. A damaged one has none. */
+function haveSameKey(one: string | undefined, other: string): boolean {
+  try {
+    return one !== undefined && createPublicKey(one).equals(createPublicKey(other));
+  } catch {
+    return false;
+  }
+}
+
+async function describeChoices(data: string, rows: Rows): Promise<string> {
+  const command = (choice: AuthorityChoice) => `lockholm admin ca ${choice} --data ${quoteForShell(data)}`;
+  const replace = `create a new CA, which every client must then be given: ${command('replace')}`;
+  const stored = await getAuthorityKeyHash(rows);
+  if (stored === undefined) return `The database has no copy of it. Put the file back, or ${replace}`;
+  if (stored === (await getTheft(rows))?.authority) return `That CA was stolen, so ${replace}`;
+  return (
+    `To restore that CA from the database, so that clients keep working: ${command('restore')}\n` +
+    `If its key may have been exposed, ${replace}`
+  );
+}

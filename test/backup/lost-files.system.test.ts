@@ -1,0 +1,216 @@
+/**
+ * Deletes each file or folder of docs/reference/server-files.md that holds state, or puts back an older copy.
+ * The operator then runs only the commands that Lockholm prints. Afterwards a client must be able to read all
+ * data, both from that server and from a restore of its backup.
+ */
+import assert from 'node:assert/strict';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { tableRows } from '../support/documents.ts';
+import { follow, printedCommand, printedCommands, runPrinted } from '../support/printed-commands.ts';
+import { buildSite, copyFiles } from './lost-files-site.ts';
+import { until } from './site.ts';
+
+const site = await buildSite();
+after(() => site[Symbol.asyncDispose]());
+const { terminal, volumes } = site;
+const data = join(site.cwd, 'server/data');
+const olderData = join(site.older, 'server/data');
+
+/** Each kind of damage takes a pattern, relative to the data folder. */
+const damages = {
+  deleted(pattern: string): void {
+    const names = globSync(pattern, { cwd: data });
+    assert.notDeepEqual(names, [], `nothing matches ${pattern}`);
+    for (const name of names) rmSync(join(data, name), { recursive: true });
+  },
+  older(pattern: string): void {
+    damages.deleted(pattern);
+    for (const name of globSync(pattern, { cwd: olderData })) copyFiles(join(olderData, name), join(data, name));
+  },
+  /** Files that the older copy lacks stay. */
+  overwritten: (name: string): void => copyFiles(join(olderData, name), data),
+};
+
+async function refusal(): Promise<string> {
+  return (await site.start()) ?? assert.fail('the server has started');
+}
+
+const starts = async (): Promise<void> => assert.equal(await site.start(), undefined);
+
+async function scrubs(): Promise<void> {
+  await starts();
+  const scrub = await site.run('admin scrub');
+  assert.equal(scrub.code, 0, scrub.output);
+}
+
+async function restoresBackup(message: string): Promise<void> {
+  await site.stop();
+  await site.takeOver(await follow(message, 'backup restore', terminal));
+}
+
+/** Returns the status, after the server has had a chance to capture the damaged volumes. */
+async function statusOfLostVolumes(): Promise<string> {
+  await starts();
+  // A stop captures every volume that has changed.
+  await starts();
+  const [status, scrub] = [await site.run('status'), await site.run('admin scrub')];
+  assert.deepEqual([status.code, scrub.code], [1, 1], status.output + scrub.output);
+  assert.doesNotMatch(status.output, /KMS key/);
+  assert.equal(printedCommand(scrub.output, 'backup restore'), printedCommand(status.output, 'backup restore'));
+  return status.output;
+}
+
+/** What the operator does after the damage. */
+const responses = {
+  'nothing to do': starts,
+  'the scrub repairs it': scrubs,
+  'the start prints backup restore': async () => restoresBackup(await refusal()),
+  'status prints backup restore': async () => restoresBackup(await statusOfLostVolumes()),
+  async 'recover rolls forward'() {
+    await refusal();
+    const shown = await follow((await site.run('status')).output, 'recover', terminal, 1);
+    assert.match(shown, /repeat this command with --yes/);
+    const { code, output } = await site.run('recover --yes');
+    assert.equal(code, 0, output);
+    assert.match(output, new RegExp(`${volumes.attached} is detached, and has its content of 2`));
+  },
+  async 'the start prints admin ca restore'() {
+    await follow(await refusal(), 'ca restore', terminal);
+    await starts();
+  },
+  async 'the start prints init --restore'() {
+    await site.takeOver(await follow(await refusal(), 'init --restore', terminal));
+  },
+};
+
+type Row = readonly [pattern: string, damage: keyof typeof damages, response: keyof typeof responses];
+
+const TABLE: readonly Row[] = [
+  ['lockholm.db*', 'deleted', 'the start prints backup restore'],
+  ['lockholm.db*', 'older', 'the start prints backup restore'],
+  ['journal', 'deleted', 'the start prints backup restore'],
+  ['journal', 'older', 'the start prints backup restore'],
+  ['node', 'deleted', 'the start prints backup restore'],
+  ['tiles', 'deleted', 'the scrub repairs it'],
+  ['tiles', 'older', 'the scrub repairs it'],
+  ['objects', 'deleted', 'the scrub repairs it'],
+  ['objects', 'older', 'the scrub repairs it'],
+  ['volumes', 'deleted', 'status prints backup restore'],
+  ['volumes', 'older', 'status prints backup restore'],
+  ['volumes', 'overwritten', 'status prints backup restore'],
+  ['volumes/*/slots-0', 'deleted', 'status prints backup restore'],
+  ['volumes/*/slots-0', 'older', 'status prints backup restore'],
+  [`volumes/*/${volumes.detached}.map`, 'deleted', 'status prints backup restore'],
+  [`volumes/*/${volumes.attached}.map`, 'older', 'status prints backup restore'],
+  [`volumes/*/${site.snapshot}.map`, 'deleted', 'status prints backup restore'],
+  ['volume-captures', 'deleted', 'nothing to do'],
+  ['volume-captures', 'older', 'nothing to do'],
+  ['tls', 'deleted', 'the start prints admin ca restore'],
+  ['tls', 'older', 'the start prints admin ca restore'],
+  ['tls/ca.key', 'deleted', 'the start prints admin ca restore'],
+  ['tls/ca.pem', 'deleted', 'nothing to do'],
+  ['tls/ca.pem', 'older', 'nothing to do'],
+  ['../seal', 'deleted', 'the start prints init --restore'],
+  ['*', 'older', 'recover rolls forward'],
+];
+
+/** Loses the whole server, replaces it from its backup, and reads all data. */
+async function requireGoodBackup(inVolumes?: string): Promise<void> {
+  await site.stop();
+  for (const name of globSync('server/data*', { cwd: site.cwd })) rmSync(join(site.cwd, name), { recursive: true });
+  const { code, output } = await site.run('init --restore safe --folder server');
+  assert.equal(code, 0, output);
+  await site.takeOver(output);
+  await site.readAll(inVolumes);
+}
+
+for (const [pattern, damage, response] of TABLE)
+  test(`${pattern.replace(/-[0-9a-f]+\.map/, '-ID.map')} is ${damage}: ${response}`, async () => {
+    await site.reset();
+    damages[damage](pattern);
+    await responses[response]();
+    await site.readAll();
+    const status = await site.run('status');
+    assert.equal(status.code, 0, status.output);
+    await requireGoodBackup();
+  });
+
+test('the table has every file of the reference, except those that this server lacks', () => {
+  const absent = ['hsm-backups', 'hsm', 'hsm-marks', 'spare-images', 'seal.generation-N', 'credentials'];
+  const covered = TABLE.map(([pattern]) => pattern.replace(/^\.\.\/|\*$/, ''));
+  for (const [paths = ''] of tableRows('docs/reference/server-files.md', 'Path'))
+    for (const [, name = ''] of paths.matchAll(/`([^`/]+)\/?`/g))
+      assert.ok([...covered, ...absent].includes(name), name);
+});
+
+test('the operator can accept older volumes, which are then backed up again', async () => {
+  await site.reset();
+  damages.older('volumes');
+  const choices = await follow(await statusOfLostVolumes(), 'recover', terminal, 1);
+  assert.equal((await site.run('recover --yes')).code, 1, '--yes alone accepts nothing');
+  for (const id of Object.values(volumes)) await follow(choices, `--accept-volume ${id}`, terminal);
+  assert.equal((await site.run('status')).code, 0);
+  await requireGoodBackup('old.');
+});
+
+test('writes to an older volume do not end the problem, or reach the backup', async () => {
+  await site.reset();
+  damages.overwritten('volumes');
+  await starts();
+  await site.writeVolume(volumes.attached, 'late');
+  await site.call('ec2:DetachVolume', { VolumeId: volumes.attached });
+  assert.match(await statusOfLostVolumes(), new RegExp(`${volumes.attached} is older`));
+  await requireGoodBackup();
+});
+
+test('deleting a lost volume ends its problem', async () => {
+  await site.reset();
+  damages.deleted(`volumes/*/${volumes.detached}.map`);
+  await statusOfLostVolumes();
+  await site.call('ec2:DeleteVolume', { VolumeId: volumes.detached });
+  await until(async () => (await site.run('status')).code === 0);
+});
+
+test('init --restore keeps the data that it finds, and prints the command that replaces it', async () => {
+  await site.reset();
+  damages.deleted('volumes');
+  await restoresBackup((await site.run('init --restore safe --folder server')).output);
+  await site.readAll();
+});
+
+test('the operator can replace a CA whose key is gone, and the backup then has the new one', async () => {
+  await site.reset();
+  const before = readFileSync(join(data, 'tls/ca.key'), 'utf8');
+  damages.deleted('tls');
+  await follow(await refusal(), 'ca replace', terminal);
+  await starts();
+  assert.notEqual(readFileSync(join(data, 'tls/ca.key'), 'utf8'), before);
+  site.trustPresentCa();
+  await requireGoodBackup();
+});
+
+test('a rotation of the seal does not discard the last copy of the CA', async () => {
+  await site.reset();
+  await starts();
+  damages.deleted('tls');
+  await site.run('seal rotate --yes');
+  await follow(await refusal(), 'ca restore', terminal);
+  await starts();
+  await site.readAll();
+});
+
+test('with a mount point, recover changes nothing, and prints a command that works', async (t) => {
+  await site.reset();
+  damages.older('*');
+  const objects = join(data, 'objects');
+  if (spawnSync('mount', ['--bind', objects, objects]).status !== 0) return t.skip('this user cannot mount');
+  using _mounted = { [Symbol.dispose]: () => void execFileSync('umount', ['--lazy', objects]) };
+  await refusal();
+  const { code, output } = await site.run('recover --yes');
+  assert.deepEqual([code, existsSync(join(data, 'replaced'))], [1, false], output);
+  await restoresBackup(output);
+  await site.readAll();
+});
