@@ -116,7 +116,7 @@ const commands = new Map<string, Register>([
           const settings = serverSettingsFor(given);
           const checks = await import('@lockholm/server/supervisor/check');
           if (settings.as !== 'server') return { problems: checks.findHostProblems(settings), warnings: [] };
-          const problems = await checks.findStartProblems(settings);
+          const problems = await checks.findStartProblems(settings, findSettingsFile(given.config));
           return { problems, warnings: problems.length > 0 ? [] : await checks.findStartWarnings(settings) };
         },
         findMachine(given) {

@@ -17,7 +17,10 @@ import { describeLosses } from './volumes/loss-advice.ts';
 import type { VolumeLoss } from './volumes/volume-check.ts';
 
 export type WatchedBackup = BackupParts &
-  Pick<StartContext, 'settings' | 'live' | 'clock'> & { readonly volumeHost: VolumeClient; readonly captures: Pick<Captures, 'check' | 'drop'> };
+  Pick<StartContext, 'settings' | 'live' | 'clock'> & {
+    readonly volumeHost: VolumeClient;
+    readonly captures: Pick<Captures, 'check' | 'drop'>;
+  };
 
 interface BackupState {
   /**

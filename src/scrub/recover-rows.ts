@@ -14,10 +14,10 @@
  * it. In that case rows can be restored from the backup, but never accepted or marked as lost.
  */
 
-import { restoreCommand } from '@lockholm/backup/inspect';
 import { hash } from 'node:crypto';
 import { ACCEPTED_ROW, acceptedTable } from '@lockholm/audit-tree/operations/refused-rows';
 import { INDEX_JOB } from '@lockholm/audit-tree/rebuild-indexes';
+import { restoreCommand } from '@lockholm/backup/inspect';
 import { count, flag, listOf, oneOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { ServiceError } from '@lockholm/base/errors';
 import type { FreshRows, RefusedRow } from '@lockholm/platform/audit/fresh-rows/fresh-rows';

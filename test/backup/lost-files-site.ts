@@ -36,7 +36,9 @@ export async function buildSite() {
   /** Starts the server. Resolves with undefined when it serves, and otherwise with what it has printed. */
   async function start(command = 'lockholm serve'): Promise<string | undefined> {
     await stop();
-    const line = command.replace(/^lockholm/, `exec '${process.execPath}' '${lockholmMain}'`).replace(/ &.*/, '');
+    const line = command
+      .replace(/^lockholm/, `exec '${process.execPath}' '${lockholmMain}'`)
+      .replace(/ &.*/, '');
     const env = { ...programEnvironment, HOME: cwd, ...terminal.env };
     const child = spawn('bash', ['-c', line], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
     const closed = once(child, 'close');
@@ -77,18 +79,24 @@ export async function buildSite() {
   };
   trustPresentCa();
   const callee = () => ({ endpoint, ca: trust.ca, credentialsFile: join(cwd, 'safe/credentials') });
-  const call = async (action: string, input: object = {}) => succeeded(await anyCaller(callee())(action, input));
+  const call = async (action: string, input: object = {}) =>
+    succeeded(await anyCaller(callee())(action, input));
   const json = async (action: string, input: object = {}) => JSON.parse(await call(action, input));
   const s3: ReturnType<typeof s3Caller> = (...args) => s3Caller(callee())(...args);
   const stateOf = async (VolumeId: string) =>
     element(await call('ec2:DescribeVolumes', { 'VolumeId.1': VolumeId }), 'status');
 
   async function openVolume(VolumeId: string): Promise<NbdClient> {
-    await until(async () => !(await call('ec2:DescribeVolumes', { 'VolumeId.1': VolumeId })).includes('detaching'));
+    await until(
+      async () => !(await call('ec2:DescribeVolumes', { 'VolumeId.1': VolumeId })).includes('detaching'),
+    );
     if ((await stateOf(VolumeId)) === 'available')
       await call('ec2:AttachVolume', { VolumeId, InstanceId: `i-${VolumeId.slice(4)}`, Device: '/dev/sdf' });
     const { Port, Identity, PreSharedKey } = await json('lockholm:GetVolumeConnection', { VolumeId });
-    return NbdClient.open({ port: Port, identity: Identity, psk: Buffer.from(PreSharedKey, 'hex') }, VolumeId);
+    return NbdClient.open(
+      { port: Port, identity: Identity, psk: Buffer.from(PreSharedKey, 'hex') },
+      VolumeId,
+    );
   }
 
   async function readVolume(id: string): Promise<string> {
@@ -102,7 +110,10 @@ export async function buildSite() {
   }
 
   const newVolume = async () =>
-    element(await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, Encrypted: true }), 'volumeId');
+    element(
+      await call('ec2:CreateVolume', { AvailabilityZone: 'us-east-1a', Size: 1, Encrypted: true }),
+      'volumeId',
+    );
   succeeded(await s3('PUT', '/files'));
   const volumes = { attached: await newVolume(), detached: await newVolume() };
   const checks: (() => Promise<void>)[] = [];
@@ -111,7 +122,9 @@ export async function buildSite() {
   async function addData(text: string): Promise<void> {
     const { KeyId } = (await json('kms:CreateKey')).KeyMetadata;
     const { CiphertextBlob } = await json('kms:Encrypt', { KeyId, Plaintext: btoa(text) });
-    checks.push(async () => assert.equal((await json('kms:Decrypt', { CiphertextBlob })).Plaintext, btoa(text)));
+    checks.push(async () =>
+      assert.equal((await json('kms:Decrypt', { CiphertextBlob })).Plaintext, btoa(text)),
+    );
     for (const size of [SMALL, LARGE]) {
       const [path, body] = [`/files/${text}-${size}`, Buffer.alloc(size, text)];
       succeeded(await s3('PUT', path, { body }));
@@ -169,7 +182,10 @@ export async function buildSite() {
     /** Runs the commands that a restore has printed to replace the server. */
     async takeOver(printed: string): Promise<void> {
       const steps = printedCommands(printed.slice(printed.search(/^(?:To replace the old server|Next:)/m)));
-      assert.ok(steps.some((step) => step.includes('promote')), printed);
+      assert.ok(
+        steps.some((step) => step.includes('promote')),
+        printed,
+      );
       for (const step of steps)
         if (step.startsWith('lockholm serve')) assert.equal(await start(step), undefined);
         else await follow(step, '', terminal);

@@ -5,11 +5,11 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, globSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { tableRows } from '../support/documents.ts';
-import { follow, printedCommand, printedCommands, runPrinted } from '../support/printed-commands.ts';
+import { follow, printedCommand } from '../support/printed-commands.ts';
 import { buildSite, copyFiles } from './lost-files-site.ts';
 import { until } from './site.ts';
 
@@ -28,7 +28,8 @@ const damages = {
   },
   older(pattern: string): void {
     damages.deleted(pattern);
-    for (const name of globSync(pattern, { cwd: olderData })) copyFiles(join(olderData, name), join(data, name));
+    for (const name of globSync(pattern, { cwd: olderData }))
+      copyFiles(join(olderData, name), join(data, name));
   },
   /** Files that the older copy lacks stay. */
   overwritten: (name: string): void => copyFiles(join(olderData, name), data),
@@ -59,8 +60,20 @@ async function statusOfLostVolumes(): Promise<string> {
   const [status, scrub] = [await site.run('status'), await site.run('admin scrub')];
   assert.deepEqual([status.code, scrub.code], [1, 1], status.output + scrub.output);
   assert.doesNotMatch(status.output, /KMS key/);
-  assert.equal(printedCommand(scrub.output, 'backup restore'), printedCommand(status.output, 'backup restore'));
+  assert.equal(
+    printedCommand(scrub.output, 'backup restore'),
+    printedCommand(status.output, 'backup restore'),
+  );
   return status.output;
+}
+
+async function rollsForward(): Promise<void> {
+  assert.match(await refusal(), /is in recovery mode/);
+  const shown = await follow((await site.run('status')).output, 'recover', terminal, 1);
+  assert.match(shown, /repeat this command with --yes/);
+  const { code, output } = await site.run('recover --yes');
+  assert.equal(code, 0, output);
+  assert.match(output, new RegExp(`${volumes.attached} is detached, and has its content of 2`));
 }
 
 /** What the operator does after the damage. */
@@ -69,20 +82,22 @@ const responses = {
   'the scrub repairs it': scrubs,
   'the start prints backup restore': async () => restoresBackup(await refusal()),
   'status prints backup restore': async () => restoresBackup(await statusOfLostVolumes()),
-  async 'recover rolls forward'() {
-    await refusal();
-    const shown = await follow((await site.run('status')).output, 'recover', terminal, 1);
-    assert.match(shown, /repeat this command with --yes/);
-    const { code, output } = await site.run('recover --yes');
-    assert.equal(code, 0, output);
-    assert.match(output, new RegExp(`${volumes.attached} is detached, and has its content of 2`));
-  },
+  'recover rolls forward': rollsForward,
   async 'the start prints admin ca restore'() {
     await follow(await refusal(), 'ca restore', terminal);
     await starts();
   },
-  async 'the start prints init --restore'() {
-    await site.takeOver(await follow(await refusal(), 'init --restore', terminal));
+  async 'recover repairs the rows, and rolls forward'() {
+    await starts();
+    const status = await site.run('status');
+    assert.doesNotMatch(status.output, /VolumeDataLost/);
+    await follow(await follow(status.output, 'recover', terminal, 1), 'recover --rows', terminal);
+    await rollsForward();
+  },
+  async 'the start says to put the file back'() {
+    assert.match(await refusal(), /There is no seal .* Put the file back/);
+    copyFiles(join(site.cwd, 'safe/seal'), join(data, '../seal'));
+    await starts();
   },
 };
 
@@ -90,12 +105,10 @@ type Row = readonly [pattern: string, damage: keyof typeof damages, response: ke
 
 const TABLE: readonly Row[] = [
   ['lockholm.db*', 'deleted', 'the start prints backup restore'],
-  ['lockholm.db*', 'older', 'the start prints backup restore'],
+  ['lockholm.db*', 'older', 'recover repairs the rows, and rolls forward'],
   ['journal', 'deleted', 'the start prints backup restore'],
-  ['journal', 'older', 'the start prints backup restore'],
+  ['journal', 'older', 'recover rolls forward'],
   ['node', 'deleted', 'the start prints backup restore'],
-  ['tiles', 'deleted', 'the scrub repairs it'],
-  ['tiles', 'older', 'the scrub repairs it'],
   ['objects', 'deleted', 'the scrub repairs it'],
   ['objects', 'older', 'the scrub repairs it'],
   ['volumes', 'deleted', 'status prints backup restore'],
@@ -104,7 +117,6 @@ const TABLE: readonly Row[] = [
   ['volumes/*/slots-0', 'deleted', 'status prints backup restore'],
   ['volumes/*/slots-0', 'older', 'status prints backup restore'],
   [`volumes/*/${volumes.detached}.map`, 'deleted', 'status prints backup restore'],
-  [`volumes/*/${volumes.attached}.map`, 'older', 'status prints backup restore'],
   [`volumes/*/${site.snapshot}.map`, 'deleted', 'status prints backup restore'],
   ['volume-captures', 'deleted', 'nothing to do'],
   ['volume-captures', 'older', 'nothing to do'],
@@ -113,14 +125,15 @@ const TABLE: readonly Row[] = [
   ['tls/ca.key', 'deleted', 'the start prints admin ca restore'],
   ['tls/ca.pem', 'deleted', 'nothing to do'],
   ['tls/ca.pem', 'older', 'nothing to do'],
-  ['../seal', 'deleted', 'the start prints init --restore'],
+  ['../seal/seal', 'deleted', 'the start says to put the file back'],
   ['*', 'older', 'recover rolls forward'],
 ];
 
 /** Loses the whole server, replaces it from its backup, and reads all data. */
 async function requireGoodBackup(inVolumes?: string): Promise<void> {
   await site.stop();
-  for (const name of globSync('server/data*', { cwd: site.cwd })) rmSync(join(site.cwd, name), { recursive: true });
+  for (const name of globSync('server/data*', { cwd: site.cwd }))
+    rmSync(join(site.cwd, name), { recursive: true });
   const { code, output } = await site.run('init --restore safe --folder server');
   assert.equal(code, 0, output);
   await site.takeOver(output);
@@ -140,7 +153,7 @@ for (const [pattern, damage, response] of TABLE)
 
 test('the table has every file of the reference, except those that this server lacks', () => {
   const absent = ['hsm-backups', 'hsm', 'hsm-marks', 'spare-images', 'seal.generation-N', 'credentials'];
-  const covered = TABLE.map(([pattern]) => pattern.replace(/^\.\.\/|\*$/, ''));
+  const covered = TABLE.map(([pattern]) => pattern.replace(/^\.\.\/seal\/|\*$/, ''));
   for (const [paths = ''] of tableRows('docs/reference/server-files.md', 'Path'))
     for (const [, name = ''] of paths.matchAll(/`([^`/]+)\/?`/g))
       assert.ok([...covered, ...absent].includes(name), name);
@@ -162,7 +175,7 @@ test('writes to an older volume do not end the problem, or reach the backup', as
   await starts();
   await site.writeVolume(volumes.attached, 'late');
   await site.call('ec2:DetachVolume', { VolumeId: volumes.attached });
-  assert.match(await statusOfLostVolumes(), new RegExp(`${volumes.attached} is older`));
+  assert.match(await statusOfLostVolumes(), new RegExp(`${volumes.attached} lacks writes`));
   await requireGoodBackup();
 });
 
@@ -196,9 +209,9 @@ test('a rotation of the seal does not discard the last copy of the CA', async ()
   await site.reset();
   await starts();
   damages.deleted('tls');
-  await site.run('seal rotate --yes');
-  await follow(await refusal(), 'ca restore', terminal);
-  await starts();
+  await follow((await site.run('seal rotate --yes')).output, 'ca restore', terminal);
+  const rotated = await site.run('seal rotate --yes');
+  assert.equal(rotated.code, 0, rotated.output);
   await site.readAll();
 });
 

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { quoteForShell } from '../../src/base/text/printable.ts';
 import { restoreCommand } from '../../src/backup/restore/restore-command.ts';
+import { quoteForShell } from '../../src/base/text/printable.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
 
 test('the restore command names the settings file, if the server has one', async (t) => {

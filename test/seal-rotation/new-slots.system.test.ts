@@ -13,6 +13,7 @@ const operator = await startOperator({
       sealChanges,
       seal: server.seal,
       checkRows: async () => undefined,
+      findAuthorityProblem: async () => undefined,
       isRestoredCopy: async () => false,
     }),
 });
@@ -59,6 +60,7 @@ async function effectsOf(
     sealChanges,
     seal: describedSeal('seal', { Slots }),
     checkRows: async () => undefined,
+    findAuthorityProblem: async () => undefined,
     isRestoredCopy: async () => isCopy,
   };
   const { approval } = sealOperations(parts).find(({ name }) => name === operation) ?? assert.fail();

@@ -75,6 +75,7 @@ export const acceptVolume = (parts: Parts) =>
 
 async function requireOutdated({ captures }: Parts, id: string): Promise<VolumeLoss> {
   const loss = (await captures.check.listLosses()).find(({ disk }) => disk.id === id);
-  if (loss?.kind !== 'outdated') throw validationError('This volume is not known to be older than its backup.');
+  if (loss?.kind !== 'outdated')
+    throw validationError('This volume is not known to be older than its backup.');
   return loss;
 }

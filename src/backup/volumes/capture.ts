@@ -39,6 +39,11 @@ export interface Capture {
    * content cannot have changed.
    */
   readonly detachedVersion?: number;
+  /**
+   * One of the blocks that changed last before this capture, which older files of the host would lack. Absent
+   * if no such block is known.
+   */
+  readonly sample?: ManifestEntry;
 }
 
 export interface CaptureResult {

@@ -364,7 +364,7 @@ export class Captures {
       const time = Math.max(clock.now(), (own.at(-1)?.time ?? 0) + 1);
       await host.call('clone', { id, source: disk.id, frozen: true, size: undefined });
       const { pool, size, encrypted } = await host.call('describe', { id });
-      const manifest = await writeManifest(host, { id, size }, sources, signal);
+      const { manifest, sample } = await writeManifest(host, { id, size }, sources, signal);
       const capture = {
         id,
         disk: disk.id,
@@ -373,6 +373,7 @@ export class Captures {
         size,
         encrypted,
         sha256: hash('sha256', manifest.bytes, 'hex'),
+        ...(sample && { sample }),
         ...(disk.kind === 'volume' && !disk.attachment && { detachedVersion: disk.version }),
       };
       // The host may have restarted with other files meanwhile.

@@ -8,7 +8,7 @@ import type { VolumeLoss } from './volume-check.ts';
 const MAX_NAMED = 20;
 
 function describeLoss({ disk, kind, saved }: VolumeLoss): string {
-  const state = kind === 'missing' ? 'is missing or damaged' : 'is older than its backup';
+  const state = kind === 'missing' ? 'is missing or damaged' : 'lacks writes that its backup has';
   const copy = saved === undefined ? 'no copy in the backup' : `backed up as of ${isoTime(saved)}`;
   return `${disk.id} ${state} (${copy})`;
 }

@@ -5,6 +5,8 @@
  * copy, a capture would therefore erase the only copy of the newer writes. The evidence against that is a
  * volume's newest capture. Its image is durable before its row is written, and is removed only after its row
  * is deleted. So a host that lacks the image while the row exists has lost data, whatever crashes happened.
+ * An older slot file leaves the image's block map in place, so one of the last blocks that were written
+ * before the capture is also compared with its hash.
  *
  * Files are replaced while the host is stopped, so all disks are checked once for each connection to it. A
  * loss is not stored: it is found again for as long as the capture's row remains.
@@ -15,9 +17,8 @@ import type { Log } from '@lockholm/base/log';
 import { type Disk, findDisk, listDisks } from '@lockholm/ebs';
 import type { VolumeCalls } from '@lockholm/keys/volume-host/client';
 import { VolumeError } from '@lockholm/keys/volume-host/errors';
-import { MAX_PAGE } from '@lockholm/keys/volume-host/messages';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
-import { type Capture, captureTable, ignoreLostOnHost, listCaptures, Manifest, savedTime } from './capture.ts';
+import { type Capture, captureTable, ignoreLostOnHost, listCaptures, savedTime } from './capture.ts';
 import { IntactRows } from './intact-rows.ts';
 
 export interface VolumeLoss {
@@ -116,40 +117,22 @@ export class VolumeCheck {
   async #findLoss(disk: Disk, captures: readonly Capture[]): Promise<VolumeLoss['kind'] | undefined> {
     const image = await this.#describe(disk.id);
     if (image === undefined) return 'missing';
-    // A snapshot never changes once it is frozen. Before that, it lacks blocks.
-    if (disk.kind === 'snapshot') return image.frozen ? undefined : 'missing';
     const newest = captures.at(-1);
+    // A snapshot lacks blocks until it is frozen, and never changes afterwards.
+    if (disk.kind === 'snapshot')
+      return image.frozen && (await this.#hasSample(disk.id, newest)) ? undefined : 'missing';
     if (newest === undefined) return undefined;
-    const isIntact = (await this.#describe(newest.id)) && (await this.#hasOverwrittenBlocks(newest, captures));
-    return isIntact ? undefined : 'outdated';
+    return (await this.#describe(newest.id)) && (await this.#hasSample(newest.id, newest))
+      ? undefined
+      : 'outdated';
   }
 
-  /**
-   * Returns whether the capture still has the blocks that its volume has overwritten since, which the next
-   * capture would replace in the backup. It lacks them if older files were copied over the present ones: the
-   * capture's block map is then left, but names slots with other content.
-   */
-  async #hasOverwrittenBlocks(capture: Capture, captures: readonly Capture[]): Promise<boolean> {
-    const { host } = this.#parts;
-    const chain = [capture, ...captures.filter(({ id }) => id === capture.base)];
-    let manifests: readonly (Manifest | undefined)[] | undefined;
-    for (let from: number | undefined = 0; from !== undefined; ) {
-      const range: { from: number; limit: number } = { from, limit: MAX_PAGE };
-      const request = { first: capture.id, second: capture.disk, ...range };
-      const page = await host.call('listChanges', request).catch(ignoreLostOnHost);
-      if (page === undefined) return false;
-      for (const { index } of page.blocks.filter(({ inFirst }) => inFirst)) {
-        manifests ??= await Promise.all(chain.map((each) => Manifest.readFromHost(host, each)));
-        const [own, base] = manifests;
-        const expected = own && (own.get(index) ?? base?.get(index));
-        // A lost manifest is no evidence about the blocks.
-        if (expected === undefined) continue;
-        const found = await host.call('hashStored', { id: capture.id, index }).catch(ignoreLostOnHost);
-        if (found === undefined || Buffer.from(found.sha256).toString('hex') !== expected) return false;
-      }
-      from = page.next;
-    }
-    return true;
+  /** Returns whether a frozen image has the capture's sample block, if the capture names one. */
+  async #hasSample(id: string, capture: Capture | undefined): Promise<boolean> {
+    if (capture?.sample === undefined) return true;
+    const [index, sha256] = capture.sample;
+    const found = await this.#parts.host.call('hashStored', { id, index }).catch(ignoreLostOnHost);
+    return found !== undefined && Buffer.from(found.sha256).toString('hex') === sha256;
   }
 
   /** Forgets a loss if its disk was deleted or its captures were dropped. Returns whether it did. */

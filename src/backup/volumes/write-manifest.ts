@@ -6,7 +6,14 @@
 import type { VolumeCalls } from '@lockholm/keys/volume-host/client';
 import { BLOCK_SIZE } from '@lockholm/keys/volume-host/layout';
 import { MAX_PAGE } from '@lockholm/keys/volume-host/messages';
-import { type Capture, encodeEntry, ignoreLostOnHost, Manifest, UNMAPPED } from './capture.ts';
+import {
+  type Capture,
+  encodeEntry,
+  ignoreLostOnHost,
+  Manifest,
+  type ManifestEntry,
+  UNMAPPED,
+} from './capture.ts';
 
 export interface ManifestSources {
   /**
@@ -20,16 +27,24 @@ export interface ManifestSources {
 
 type FrozenImage = Pick<Capture, 'id' | 'size'>;
 
+/** Writes the manifest to the host. Returns it, with the `sample` for the capture's row. */
 export async function writeManifest(
   host: VolumeCalls,
   image: FrozenImage,
   { known, base }: ManifestSources,
   signal: AbortSignal,
-): Promise<Manifest> {
+): Promise<{ readonly manifest: Manifest; readonly sample: ManifestEntry | undefined }> {
   const { id } = image;
   const knownHash = await loadKnownHashes(host, image, known).catch(ignoreLostOnHost);
-  const hashOf = async (index: number): Promise<string> =>
-    knownHash?.(index) ?? Buffer.from((await host.call('hashStored', { id, index })).sha256).toString('hex');
+  // The earlier sample stays if its block is unchanged, and no other block is new.
+  let sample = known[0]?.sample;
+  if (sample && knownHash?.(sample[0]) !== sample[1]) sample = undefined;
+  async function hashOnHost(index: number): Promise<string> {
+    const sha256 = Buffer.from((await host.call('hashStored', { id, index })).sha256).toString('hex');
+    sample = [index, sha256];
+    return sha256;
+  }
+  const hashOf = async (index: number): Promise<string> => knownHash?.(index) ?? hashOnHost(index);
   const pages: Buffer[] = [];
   for await (const blocks of listPages(host, id, base?.id)) {
     const entries = await Array.fromAsync(blocks, async ({ index, inSecond: isMapped = true }) => {
@@ -40,7 +55,7 @@ export async function writeManifest(
   }
   const manifest = new Manifest(Buffer.concat(pages));
   await manifest.writeToHost(host, id);
-  return manifest;
+  return { manifest, sample };
 }
 
 /** Returns a function that finds the hash of a block which has not changed since the known capture. */

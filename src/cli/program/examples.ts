@@ -162,6 +162,8 @@ admin storage limit payroll 500GiB
 admin storage erase
 admin storage allow-incomplete-listings AKIAIOSFODNN7EXAMPLE
 admin scrub
+admin ca restore
+admin ca replace
 admin clock acknowledge --yes
 admin completion > ~/.local/share/bash-completion/completions/lockholm
 

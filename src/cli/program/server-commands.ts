@@ -22,6 +22,7 @@ const SERVER_COMMANDS = [
   'machine revoke-access',
   'hsm pkcs11',
   'volume connect',
+  'admin ca',
   'admin set',
   'admin upgrade',
 ];

@@ -123,7 +123,8 @@ export async function restoreServer(
     print(
       `An earlier run has restored the state of ${isoTime(earlier.time)} into ${place}, and that is kept.`,
     );
-  if (source === 'survived') print(`${place} still has its data, so the backup is not restored.\n${howToReplaceData(plan)}`);
+  if (source === 'survived')
+    print(`${place} still has its data, so the backup is not restored.\n${howToReplaceData(plan)}`);
   // The service's user must be able to enter new folders. This exposes no secret, because each is written
   // with an explicit mode.
   process.umask(0o022);

@@ -8,10 +8,9 @@
  */
 
 import { createPublicKey } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
 import { readFileIfExists, replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
-import { ignoreMissing } from '@lockholm/base/files/missing-files';
 import { TlsError } from '@lockholm/base/files/trust/material';
 import { quoteForShell } from '@lockholm/base/text/printable';
 import {
@@ -27,7 +26,8 @@ import {
   authorityKeyPath,
   authorityPath,
 } from './authority-files.ts';
-import { dropStoredAuthority, restoreAuthority } from './stored-authority.ts';
+import { openLocalAuthority } from './local-authority.ts';
+import { dropStoredAuthority, restoreAuthority, storeAuthority } from './stored-authority.ts';
 
 /**
  * Carries out the operator's choice, if there is one, and restores a lost certificate. Afterwards the data
@@ -40,27 +40,49 @@ export async function settleAuthority(
   authenticator: RowAuthenticator,
 ): Promise<void> {
   await applyChoice(data, rows, authenticator);
+  const problem = await findAuthorityProblem(data, rows);
+  if (problem !== undefined) throw new TlsError(problem);
   const stored = (await rows.get(authorityTable, AUTHORITY_ROW))?.value.certificate;
-  const certificate = await readFileIfExists(authorityPath(data));
-  const trusted = stored ?? certificate;
-  if (trusted === undefined) return;
-  const key = await readFileIfExists(authorityKeyPath(data));
-  if (!haveSameKey(key, trusted)) {
-    const problem = key === undefined ? 'is missing' : 'is not the key of the CA that this server last used';
-    throw new TlsError(`${authorityKeyPath(data)} ${problem}.\n${await describeChoices(data, rows)}`);
-  }
-  if (!haveSameKey(certificate, trusted)) await replaceFileDurably(authorityPath(data), trusted, 0o644);
+  if (stored !== undefined && !haveSameKey(await readFileIfExists(authorityPath(data)), stored))
+    await replaceFileDurably(authorityPath(data), stored, 0o644);
 }
+
+/** Returns why the next start would be refused, with the commands to choose from. It changes nothing. */
+export async function findAuthorityProblem(data: string, rows: Rows): Promise<string | undefined> {
+  if (existsSync(authorityChoicePath(data))) return undefined;
+  const stored = await rows.get(authorityTable, AUTHORITY_ROW);
+  const trusted = stored?.value.certificate ?? (await readFileIfExists(authorityPath(data)));
+  const key = await readFileIfExists(authorityKeyPath(data));
+  if (trusted === undefined || haveSameKey(key, trusted)) return undefined;
+  const problem = key === undefined ? 'is missing' : 'is not the key of the CA that this server last used';
+  return `${authorityKeyPath(data)} ${problem}.\n${await describeChoices(data, rows)}`;
+}
+
+/**
+ * Deletes the stored CA for a rotation of the seal, which changes its wrapping key. The data folder must have
+ * the CA first, unless it is about to be replaced. Rejects like `settleAuthority`.
+ */
+export async function releaseStoredAuthority(
+  data: string,
+  rows: Rows,
+  authenticator: RowAuthenticator,
+): Promise<void> {
+  if ((await readChoice(data)) !== 'replace') await settleAuthority(data, rows, authenticator);
+  await dropStoredAuthority(rows);
+}
+
+const readChoice = async (data: string) => (await readFileIfExists(authorityChoicePath(data)))?.trim();
 
 /** The choice's file is removed last, so the next start repeats the steps after a crash. */
 async function applyChoice(data: string, rows: Rows, authenticator: RowAuthenticator): Promise<void> {
-  const choice = (await readFileIfExists(authorityChoicePath(data)))?.trim();
+  const choice = await readChoice(data);
   if (choice === undefined) return;
   if (choice === 'restore') await restoreAuthority(data, rows, authenticator);
   if (choice === 'replace') {
-    await dropStoredAuthority(rows);
-    for (const path of [authorityPath(data), authorityKeyPath(data)]) await rm(path, { force: true });
-    await syncFolder(dirname(authorityPath(data))).catch(ignoreMissing);
+    await rm(authorityKeyPath(data), { force: true });
+    await openLocalAuthority(data);
+    // While a stolen seal is in use, the new CA is not stored. The former one must not stay in its place.
+    if (!(await storeAuthority(data, rows, authenticator))) await dropStoredAuthority(rows);
   }
   await rm(authorityChoicePath(data));
   await syncFolder(data);

@@ -29,18 +29,19 @@ async function wrappingKey(salt: string, authenticator: RowAuthenticator): Promi
 /**
  * Stores the data folder's authority, unless the row has it. Each wrapping key is used once, so the nonce is
  * fixed. While a stolen seal is in use, nothing is stored, because that seal would open the new key in every
- * backup of that time. The CA is then stored at the first start after the seal is rotated.
+ * backup of that time. The CA is then stored at the first start after the seal is rotated. Returns whether
+ * the row has the authority.
  */
 export async function storeAuthority(
   data: string,
   rows: Rows,
   authenticator: RowAuthenticator,
-): Promise<void> {
+): Promise<boolean> {
   const certificate = await readFile(authorityPath(data), 'utf8');
   const stored = await rows.get(authorityTable, AUTHORITY_ROW);
-  if (stored?.value.certificate === certificate) return;
+  if (stored?.value.certificate === certificate) return true;
   const theft = await getTheft(rows);
-  if (theft !== undefined && theft.rotated === undefined) return;
+  if (theft !== undefined && theft.rotated === undefined) return false;
   const salt = randomUUID();
   const key = await wrappingKey(salt, authenticator);
   const { ciphertext, tag } = gcmEncrypt(
@@ -56,6 +57,7 @@ export async function storeAuthority(
       sealed: Buffer.concat([ciphertext, tag]).toString('base64'),
     }),
   );
+  return true;
 }
 
 /**

@@ -45,11 +45,14 @@ export interface SealParts {
   isRestoredCopy(): Promise<boolean>;
   /** Rejects if a database row is damaged, because a rotation would make its repair impossible. */
   checkRows(): Promise<void>;
+  /** Returns what to do first if the local CA's key is lost, because a rotation deletes its stored copy. */
+  findAuthorityProblem(): Promise<string | undefined>;
 }
 
 const MAX_SLOTS = 8;
 
-export function sealOperations({ seal, rows, sealChanges, isRestoredCopy, checkRows }: SealParts) {
+export function sealOperations(parts: SealParts) {
+  const { seal, rows, sealChanges, isRestoredCopy, checkRows } = parts;
   const changes = new TaskQueue();
   const describe = async (change: SealChange): Promise<Description> => {
     // Refuse the change on a restored server that is not promoted. It may share its seal with the real
@@ -135,6 +138,8 @@ export function sealOperations({ seal, rows, sealChanges, isRestoredCopy, checkR
         // Skip the check for damaged rows after a theft. An attacker who can write to the database must not
         // be able to keep the stolen seal in use.
         if (!Stolen) await checkRows();
+        const problem = await parts.findAuthorityProblem();
+        if (problem !== undefined) throw validationError(`The seal was not rotated. ${problem}`);
         return run({ change: 'rotate' }, call, Stolen ? await announceTheft(call, rows) : {});
       },
     }),

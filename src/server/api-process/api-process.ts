@@ -25,7 +25,7 @@ import type { Log } from '@lockholm/base/log';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
 import type { CallSeal } from '@lockholm/keys/seal/state';
 import type { VolumeClient } from '@lockholm/keys/volume-host/client';
-import { settleAuthority } from '@lockholm/operator/tls/settle-authority';
+import { releaseStoredAuthority } from '@lockholm/operator/tls/settle-authority';
 import { dropStoredAuthority } from '@lockholm/operator/tls/stored-authority';
 import type { HttpListener } from '@lockholm/platform/api/http/listener';
 import { requireStateOfJournal } from '@lockholm/seal-rotation/domain-keys/state-row';
@@ -118,12 +118,10 @@ export class ApiProcess {
           ...storage,
           ...unsealed,
           rotation: database.rotation,
-          async dropSealedRows(rows) {
-            // The row may be the last copy of the CA.
-            const { tls, data } = opening.settings;
-            if (tls === 'auto') await settleAuthority(data, rows, unsealed.authenticator);
-            await dropStoredAuthority(rows);
-          },
+          dropSealedRows: (rows) =>
+            opening.settings.tls === 'auto'
+              ? releaseStoredAuthority(opening.settings.data, rows, unsealed.authenticator)
+              : dropStoredAuthority(rows),
         });
         await closing.disposeAsync();
         await seal({ call: 'finish-rotation', families });

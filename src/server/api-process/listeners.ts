@@ -72,7 +72,8 @@ export async function startListening(apiProcess: ServingApiProcess): Promise<Lis
   const tls = trust.api;
   if (settings.tls === 'auto' && !isInRecoveryMode)
     await storeAuthority(data, rows, apiProcess.authenticator);
-  await apiProcess.backups.watchVolumes();
+  // A database that was rolled back names captures that the host has rightly dropped since.
+  if (!isInRecoveryMode) await apiProcess.backups.watchVolumes();
   const monitoring = startMonitoring({ ...apiProcess, trust, isStarting: () => isStarting });
   const { unready, degraded } = monitoring.monitor;
   const adminEndpoint = await listenForAdmin(monitoring);

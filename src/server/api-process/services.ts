@@ -30,6 +30,7 @@ import type { VolumeClient } from '@lockholm/keys/volume-host/client';
 import { kmsService } from '@lockholm/kms';
 import { startOrders } from '@lockholm/operator/orders';
 import { withDefinitions } from '@lockholm/operator/subsystems';
+import { findAuthorityProblem } from '@lockholm/operator/tls/settle-authority';
 import type { RetentionRules } from '@lockholm/platform/audit/retention';
 import { DeletionGuard } from '@lockholm/platform/database/deletion-guard';
 import { createEraser } from '@lockholm/platform/database/eraser';
@@ -86,6 +87,8 @@ export async function startServices(
         sealChanges: membership.sealChanges,
         isRestoredCopy: () => isRestoredCopy(rows),
         checkRows: () => requireNoDamagedRows(base),
+        findAuthorityProblem: async () =>
+          base.settings.tls === 'auto' ? findAuthorityProblem(base.settings.data, rows) : undefined,
       },
       activation.whileLeading,
     ),

@@ -23,13 +23,13 @@ import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from 
  * Returns what is wrong, as advice for the operator. It contacts no database, bucket or host, and tries no
  * port.
  */
-export async function findStartProblems(settings: Settings): Promise<readonly string[]> {
+export async function findStartProblems(settings: Settings, config?: string): Promise<readonly string[]> {
   const { data, store } = settings;
   const files = [...namedFiles(settings), ...remoteHsmHosts(settings).map(({ key }) => key)];
   if (settings.keyHost !== null) files.push(settings.keyHostKey);
   const checks: readonly (() => unknown)[] = [
     () => checkEveryStart(settings),
-    () => store === null && requireWholeFolder(data),
+    () => store === null && requireWholeFolder(settings, config),
     () => store === null && requireSpaceForCopy(databasePath(data)),
     () => checkSeal(settings),
     () => checkServerFiles(settings),

@@ -6,8 +6,8 @@
 
 import { accessSync, constants, existsSync, readdirSync, realpathSync } from 'node:fs';
 import { type AddressInfo, createServer, type ListenOptions } from 'node:net';
-import { basename, dirname } from 'node:path';
-import { isReplacing, readFolderIdentity } from '@lockholm/backup/inspect';
+import { basename, dirname, resolve } from 'node:path';
+import { isReplacing, readFolderIdentity, restoreCommand } from '@lockholm/backup/inspect';
 import { messageOf } from '@lockholm/base/errors';
 import { databasePath, journalPath, nodePath } from '@lockholm/base/files/data-files';
 import { checkFolderAccess, DataFolderError, hasMarkerFile } from '@lockholm/base/files/data-folder';
@@ -169,25 +169,28 @@ export function listenOnce(where: ListenOptions): Promise<number> {
   });
 }
 
-const RESTORE =
-  'or restore a backup into a new folder with `lockholm backup restore BACKUP --data NEW-FOLDER`';
-
 /**
  * Throws DataFolderError `foreign` if the database, the audit log or the file with the node's name has been
  * lost. A first start creates them in that order, so each proves that those before it existed.
+ * `config` is the configuration file, for the advice.
  */
-export function requireWholeFolder(data: string): void {
+export function requireWholeFolder(
+  settings: Pick<Settings, 'data' | 'backup'>,
+  config: string | undefined,
+): void {
+  const { data } = settings;
+  const restore = `or restore a backup into a new folder with \`${restoreCommand(settings, { config: config && resolve(config) })}\``;
   const store = databasePath(data);
   const journal = journalPath(data);
   const node = nodePath(data);
   const hasJournal = holdsEvents(journal);
-  if (!existsSync(store) && (existsSync(node) || hasJournal)) throw missing(store, `Put it back, ${RESTORE}`);
+  if (!existsSync(store) && (existsSync(node) || hasJournal)) throw missing(store, `Put it back, ${restore}`);
   if (!existsSync(node) && hasJournal)
-    throw missing(node, `Put it back: ${journal} begins with the name that it holds`);
+    throw missing(node, `Put it back (${journal} begins with the name that it holds), ${restore}`);
   if (!existsSync(journal) && existsSync(node))
     throw missing(
       journal,
-      `Put it back, ${RESTORE}. If it is permanently lost, create an empty folder in its place: the new audit log records that ` +
+      `Put it back, ${restore}. If it is permanently lost, create an empty folder in its place: the new audit log records that ` +
         'the older one is missing',
     );
 }

@@ -96,7 +96,9 @@ export async function serve(
   const { initFiles } = await checkEveryStart(settings);
   requireTlsFiles(settings);
   await checkFirstStart(settings);
-  const { data, unlock } = await withDiskSpace(settings.data, () => claimDataFolder(settings));
+  const { data, unlock } = await withDiskSpace(settings.data, () =>
+    claimDataFolder(settings, settingsFile()),
+  );
   await removeAbandonedScratch(data).catch((error: unknown) =>
     createLog('supervisor')('drill-copy-not-removed', { reason: messageOf(error) }),
   );
@@ -191,10 +193,13 @@ async function unseal(keys: KeyBackend, settings: Settings): Promise<boolean> {
 }
 
 /** Opens and locks the data folder, and checks that it is complete and belongs to a server. */
-async function claimDataFolder(settings: Settings): Promise<{ data: string; unlock: () => void }> {
+async function claimDataFolder(
+  settings: Settings,
+  config: string | undefined,
+): Promise<{ data: string; unlock: () => void }> {
   const { path: data } = await openDataFolder(settings.data);
   if (!isReplacing(data)) {
-    if (settings.store === null) requireWholeFolder(data);
+    if (settings.store === null) requireWholeFolder({ ...settings, data }, config);
     requireOwnFolder(data, 'server');
   }
   return { data, unlock: await lockDataFolder(data, 'lock') };

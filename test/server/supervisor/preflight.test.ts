@@ -63,11 +63,11 @@ test('a first start needs the folder of its seal, its repository and its certifi
 
 test('a data folder that has lost a part is refused, and the part is named', () => {
   const parts = { 'lockholm.db': 'data/lockholm.db', node: 'data/node', journal: 'data/journal/0.blocks' };
-  requireWholeFolder(settingsWith(Object.values(parts)).data);
+  requireWholeFolder(settingsWith(Object.values(parts)), undefined);
   for (const [name, lost] of Object.entries(parts)) {
     const { data } = settingsWith(Object.values(parts).filter((file) => file !== lost));
     assert.throws(
-      () => requireWholeFolder(data),
+      () => requireWholeFolder({ data, backup: null }, undefined),
       ({ message }: Error) => message.startsWith(`${join(data, name)} is missing`),
     );
   }

@@ -158,10 +158,10 @@ async function findProblems(found: ScrubDescription, { data, report }: Options):
   if (Corruption !== undefined) return [`The database is corrupt: ${Corruption}`];
   // The server refuses to use database rows that contradict the audit log, or that it could not check.
   const isRefused = Incomplete || Rows.some(({ Kind }) => Kind !== 'damaged');
-  const volumes = await callOperator(data, 'CheckVolumes', {});
+  const volumes = isRefused || RecoveryMode ? undefined : await callOperator(data, 'CheckVolumes', {});
   return [
-    ...(volumes.Losses === undefined ? [] : [volumes.Losses]),
-    ...(volumes.Failure === undefined ? [] : [`The check of volumes ended early: ${volumes.Failure}`]),
+    ...(volumes?.Losses === undefined ? [] : [volumes.Losses]),
+    ...(volumes?.Failure === undefined ? [] : [`The check of volumes ended early: ${volumes.Failure}`]),
     ...failed.map(({ Name, Failure: failure }) => `The check of ${Name} ended early: ${failure}`),
     // Only with `--report`, because a scrub that has just ended has also checked the waiting items.
     ...(report && found.Waiting > 0

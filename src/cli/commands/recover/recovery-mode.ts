@@ -11,7 +11,14 @@ import { existsSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { findUnmovableEntries, isInRecoveryMode, isReplacing, readyPath, recoveringPath, restoreCommand } from '@lockholm/backup/inspect';
+import {
+  findUnmovableEntries,
+  isInRecoveryMode,
+  isReplacing,
+  readyPath,
+  recoveringPath,
+  restoreCommand,
+} from '@lockholm/backup/inspect';
 import { bucketRepository } from '@lockholm/backup/repositories';
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { randomUUID } from '@lockholm/base/crypto/random';
@@ -95,7 +102,11 @@ export async function findRecoveryModeStep(
   if (!isNode) requireMovableData(data, finding, forward.repository);
   const prepare = () =>
     isNode ? choose(data, 'forward') : restoreBeside(data, recoveryMode, forward, command, settings);
-  return { finding, remedy: isNode ? FORWARD : `${FORWARD}\n${VOLUMES_GO_BACK}`, run: () => prepare().then(() => waitForServer(data)) };
+  return {
+    finding,
+    remedy: isNode ? FORWARD : `${FORWARD}\n${VOLUMES_GO_BACK}`,
+    run: () => prepare().then(() => waitForServer(data)),
+  };
 }
 
 /** Throws Failure, with the command that works instead, if a single server could not replace its data. */
@@ -171,7 +182,11 @@ async function restoreBeside(
   const line = progressLine();
   const restored = join(folder, 'restored');
   try {
-    const { pendingRestore, losses, volumeTimes = {} } = await restoreBackup({
+    const {
+      pendingRestore,
+      losses,
+      volumeTimes = {},
+    } = await restoreBackup({
       backup,
       repository,
       tables,

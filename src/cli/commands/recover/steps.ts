@@ -63,7 +63,9 @@ export async function findSteps(data: string, decided: Decisions): Promise<reado
     ...(isIdRefused ? [...accept, ...newLog] : [...newLog, ...accept]),
     ...(Pending ? [promote(data, Pending)] : []),
     ...(dispute ? [claimBucket(data, dispute.Detail, decided)] : []),
-    ...(all.some(({ Kind }) => Kind === 'VolumeDataLost') ? await findVolumeStep(data, decided.acceptVolume) : []),
+    ...(all.some(({ Kind }) => Kind === 'VolumeDataLost')
+      ? await findVolumeStep(data, decided.acceptVolume)
+      : []),
   ];
 }
 
