@@ -235,8 +235,9 @@ groups:
         annotations:
           summary: The volume host does not answer, or cannot read or write volumes.
           description: "`lockholm status` shows the cause. If the disk is full, enlarge it or have tenants delete snapshots;
-            writes then resume. After an I/O error, repair the disk and restart the server. If a separate host is
-            permanently lost, run `lockholm machine mark-lost volume-host`."
+            writes then resume. If a file is damaged, `lockholm admin scrub` shows the next step. After an I/O error,
+            repair the disk and restart the server. If a separate host is permanently lost, run `lockholm machine
+            mark-lost volume-host`."
       - alert: LockholmVolumeNotServed
         expr: lockholm_problem{kind="VolumeNotServed"} == 1
         for: 5m
@@ -338,6 +339,17 @@ groups:
           description: "Either the log was rolled back or rewritten, or the witness is wrong. Run `lockholm audit verify` with a
             checkpoint that you saved, and ask the other witnesses. If it was rolled back, revoked access works again:
             restore a backup, or accept the loss with `lockholm recover`."
+      - alert: LockholmVolumeDataLost
+        expr: lockholm_problem{kind="VolumeDataLost"} == 1
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: The data of a volume or snapshot is missing, or older than its backup. The backup keeps its copy, and saves no
+            new writes to that volume.
+          description: If the disk of the volumes is not mounted, mount it and restart. Otherwise restore the backup with the
+            command that `lockholm status` shows. To give up the data instead, see the choices that `lockholm recover`
+            lists.
       - alert: LockholmVolumeBackupStale
         expr: lockholm_problem{kind="VolumeBackupStale"} == 1
         for: 60m

@@ -35,7 +35,7 @@ import type { Settings } from '@lockholm/settings/settings';
 import type { StartContext } from '@lockholm/settings/start-context';
 import type { BackupCopies, Finding } from './copies/contract.ts';
 import { inOwnProcess, openBackupCopies } from './copies/open.ts';
-import { BackupError, isUnprovenSuccessor, OutdatedError, ReplacedError } from './errors.ts';
+import { BackupError, isUnprovenSuccessor, OutdatedError, ReplacedError, RolledBackError } from './errors.ts';
 import { imageRepository } from './image-repository.ts';
 import type { WatchedBackup } from './problems.ts';
 import { accessThrough, type RepositoryPlace, repositoryProcess } from './repository/access.ts';
@@ -97,6 +97,12 @@ export interface BoundBackup extends Omit<WatchedBackup, 'goLive'> {
   readonly fillReplacementHosts: LeaderWork;
   /** Starts the continuous backup. Rejects with BackupError if the server is behind its repository. */
   start(): Promise<void>;
+  /**
+   * Rejects with RolledBackError if a single server is behind its repository, and writes nothing there. A
+   * server that starts on refused rows calls this instead of `start`. Repairing those rows would advance an
+   * older database until it passes for current, although it lacks objects that the backup has.
+   */
+  refuseRollback(): Promise<void>;
   /** Begins to check the volume host's data, now and whenever the host reconnects. It never rejects. */
   watchVolumes(): Promise<void>;
   /** Whether content may be removed, because no backup still has to copy it. */
@@ -206,6 +212,15 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
       standing.isStarted = true;
       await requireUpToDate(apiProcess, standing);
       await warnWithoutRepository(apiProcess);
+    },
+    async refuseRollback() {
+      if (path === null || settings.store !== null) return;
+      await compare({ ...parts, path }, closing, stopping.signal).catch((error: unknown) => {
+        // Rows must be repairable while the repository cannot be read.
+        if (!(error instanceof RolledBackError)) return;
+        parts.behind(error);
+        throw error;
+      });
     },
     mayRemove,
     isCompared: async () => (await continuous?.isCompared()) ?? true,

@@ -87,13 +87,6 @@ const responses = {
     await follow(await refusal(), 'ca restore', terminal);
     await starts();
   },
-  async 'recover repairs the rows, and rolls forward'() {
-    await starts();
-    const status = await site.run('status');
-    assert.doesNotMatch(status.output, /VolumeDataLost/);
-    await follow(await follow(status.output, 'recover', terminal, 1), 'recover --rows', terminal);
-    await rollsForward();
-  },
   async 'the start says to put the file back'() {
     assert.match(await refusal(), /There is no seal .* Put the file back/);
     copyFiles(join(site.cwd, 'safe/seal'), join(data, '../seal'));
@@ -105,7 +98,7 @@ type Row = readonly [pattern: string, damage: keyof typeof damages, response: ke
 
 const TABLE: readonly Row[] = [
   ['lockholm.db*', 'deleted', 'the start prints backup restore'],
-  ['lockholm.db*', 'older', 'recover repairs the rows, and rolls forward'],
+  ['lockholm.db*', 'older', 'recover rolls forward'],
   ['journal', 'deleted', 'the start prints backup restore'],
   ['journal', 'older', 'recover rolls forward'],
   ['node', 'deleted', 'the start prints backup restore'],

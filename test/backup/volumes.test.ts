@@ -41,7 +41,8 @@ function memoryHost() {
   const blocksOf = (id: string) => Array.from(images.get(id) ?? '', (_, index) => ({ index }));
   const answers = {
     clone: async ({ id, source }: Request) => void images.set(id, images.get(source) ?? ''),
-    describe: async () => ({ pool: A, size: GIB, encrypted: false }),
+    describe: async ({ id }: Request) =>
+      images.has(id) ? { pool: A, size: GIB, encrypted: false } : Promise.reject(gone),
     remove: async ({ id }: Request) => manifests.delete(id),
     listBlocks: async ({ id }: Request) => ({ blocks: blocksOf(id) }),
     listChanges: async ({ first, second }: Request) => ({
@@ -150,6 +151,46 @@ test('a differential capture copies only its new blocks, and replaces the previo
   images.set(A, 'XYc');
   assert.equal(await count('readStored', drain), 1);
   assert.deepEqual([(await differences()).length, files.has(manifestCopy(first))], [1, false]);
+});
+
+test('a volume gets no capture of any kind while the host lacks its newest one', async () => {
+  const { images, captures, drain, differences } = await setUp([A, B]);
+  images.set(A, 'Xbc');
+  await drain();
+  const [newest = assert.fail()] = await differences();
+  images.set(A, 'abc').delete(newest.id);
+  assert.deepEqual([await drain(), (await captures.take(true)).failed], [[A], [A]]);
+  assert.deepEqual((await captures.list()).filter(({ disk }) => disk === A).at(-1), newest);
+  const [loss = assert.fail(), ...others] = await captures.check.listLosses();
+  assert.deepEqual([loss.disk.id, loss.kind, others], [A, 'outdated', []]);
+
+  await captures.drop(loss.captures);
+  assert.deepEqual([await drain(), await captures.check.listLosses()], [[], []]);
+});
+
+test('a capture whose sample block has other content counts as lost', async () => {
+  const { images, captures, drain, differences } = await setUp();
+  images.set(A, 'aXc');
+  await drain();
+  await captures.take(true);
+  const newest = (await captures.list()).at(-1) ?? assert.fail();
+  assert.deepEqual(newest.sample, (await differences())[0]?.sample, 'an unchanged volume keeps its sample');
+  images.set(newest.id, 'abc');
+  await captures.check.checkAll();
+  assert.deepEqual(await drain(), [A]);
+});
+
+test('a capture or volume that is deleted during the check does not count as lost', async () => {
+  const { images, captures, answers, rows } = await setUp([A, B]);
+  const { describe } = answers;
+  answers.describe = async (request) => {
+    if (request.id === B) await deleteRow(rows, volumeTable.name, rowIdOf(B));
+    if (request.id.startsWith('backup-')) await deleteRow(rows, captureTable.name, request.id);
+    if (request.id !== A) images.delete(request.id);
+    return describe(request);
+  };
+  await captures.check.checkAll();
+  assert.deepEqual(await captures.check.listLosses(), []);
 });
 
 test('a promoted server removes no differential capture before its first snapshot', async () => {

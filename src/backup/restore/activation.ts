@@ -27,7 +27,7 @@ interface ActivationParts extends Pick<StartContext, 'log' | 'closing'> {
 
 /** The parts that reach outside the data folder. They are started before the work of the services. */
 interface ExternalParts {
-  readonly backup: Pick<Backup, 'start' | 'mayRemove' | 'isCompared'>;
+  readonly backup: Pick<Backup, 'start' | 'mayRemove' | 'isCompared'> & { refuseRollback(): Promise<void> };
   openHosts(): void;
 }
 
@@ -94,7 +94,7 @@ export class Activation {
    * with BackupError if the server is behind its repository.
    */
   async activate({ backup, openHosts }: ExternalParts): Promise<void> {
-    if (this.#parts.freshRows.mode === 'recovery') return;
+    if (this.#parts.freshRows.mode === 'recovery') return backup.refuseRollback();
     await backup.start();
     if (this.#isActive) return;
     this.#isActive = true;
