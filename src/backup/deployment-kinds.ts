@@ -26,6 +26,7 @@ export const singleServerBackup: BackupDeployment = {
   enterRecoveryMode: storeRecoveryMode,
   isRecordedLoss: async () => false,
   leaderProgress: async () => undefined,
+  hasOwnRollbackCheck: false,
   othersMayPromote: false,
   isDiskNearlyFull(data) {
     const { bytes, total } = freeSpace(data);
@@ -56,6 +57,7 @@ export const nodeBackup: BackupDeployment = {
   enterRecoveryMode: () => undefined,
   isRecordedLoss: async (rows, hash) => (await listGaps(rows)).some(({ leaves }) => leaves === hash),
   leaderProgress: async (rows) => (await rows.get(progressTable, PROGRESS_ROW))?.value,
+  hasOwnRollbackCheck: true,
   othersMayPromote: true,
   // A node keeps nothing on its disk.
   isDiskNearlyFull: () => false,

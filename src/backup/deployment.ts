@@ -33,6 +33,8 @@ export interface BackupDeployment {
    * (stored-recovery-mode.ts). Nodes store that state in their database instead.
    */
   enterRecoveryMode(data: string, time: number, backup: string | null): void;
+  /** Whether a rollback of the database is detected before the services start, as nodes do (`recovery`). */
+  readonly hasOwnRollbackCheck: boolean;
   /** Whether a failover has lost the recovery point with this hash, and that loss was recorded. */
   isRecordedLoss(rows: Rows, hash: string): Promise<boolean>;
   /** Returns the repository that the leader last reported, and when, in milliseconds since the epoch. */

@@ -11,9 +11,9 @@ import type { StartContext } from '@lockholm/settings/start-context';
 import { listBackups } from './record.ts';
 import { skippedContentText } from './repository/recovery-point.ts';
 import type { BackupParts } from './status.ts';
+import { describeLosses } from './volume-advice.ts';
 import type { CapturedDisk, Captures } from './volumes/captures.ts';
 import { capturedTimes } from './volumes/captures.ts';
-import { describeLosses } from './volumes/loss-advice.ts';
 import type { VolumeLoss } from './volumes/volume-check.ts';
 
 export type WatchedBackup = BackupParts &
@@ -84,7 +84,7 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       advice:
         'If the disk of the volumes is not mounted, mount it and restart. Otherwise restore the backup with the command that `lockholm status` shows. ' +
         'To give up the data instead, see the choices that `lockholm recover` lists.',
-      detect: ({ settings }, state) => describeLosses(state?.losses ?? [], settings),
+      detect: (backup, state) => describeLosses(state?.losses ?? [], backup),
     },
     VolumeBackupStale: {
       level: 'critical',

@@ -214,7 +214,7 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
       await warnWithoutRepository(apiProcess);
     },
     async refuseRollback() {
-      if (path === null || settings.store !== null) return;
+      if (path === null || deployment.hasOwnRollbackCheck) return;
       await compare({ ...parts, path }, closing, stopping.signal).catch((error: unknown) => {
         // Rows must be repairable while the repository cannot be read.
         if (!(error instanceof RolledBackError)) return;
@@ -229,11 +229,11 @@ export async function bindBackup(apiProcess: BackupStart): Promise<BoundBackup> 
   };
 }
 
-async function watchVolumes({ settings, volumeHost, log }: BackupStart, { check }: Captures): Promise<void> {
+async function watchVolumes({ volumeHost, log }: BackupStart, { check }: Captures): Promise<void> {
   const warn = (error: unknown) => log.warn('the data of the volumes was not checked', { error });
   volumeHost.onConnected(() => void check.checkAll().catch(warn));
   // Do not connect to a separate host, which a restored server must leave alone until it is promoted.
-  if (settings.store !== null && volumeHost.state !== 'connected') return;
+  if (volumeHost.machine !== undefined && volumeHost.state !== 'connected') return;
   await Promise.race([check.checkAll().catch(warn), delay(VOLUME_CHECK_WAIT_MS, undefined, { ref: false })]);
 }
 

@@ -134,7 +134,7 @@ export async function buildSite() {
     await call('ec2:DetachVolume', { VolumeId: volumes.detached });
   }
 
-  /** Each stop captures the volumes. After a few captures, the host reuses slots, and its files stop growing. */
+  // Each stop captures the volumes. After a few captures, the host reuses slots, and its files stop growing.
   for (const text of ['1st.', '2nd.', 'old.']) {
     await addData(text);
     assert.equal(await start(), undefined);

@@ -292,7 +292,7 @@ test('an API process starts its work once, and not at all if it is in recovery m
   ] as const) {
     const started: string[] = [];
     const outside = {
-      backup: { start: async () => undefined } as never,
+      backup: { start: async () => undefined, refuseRollback: async () => undefined } as never,
       openHosts: () => started.push('hosts'),
     };
     using activation = new Activation({ rows, suspension, freshRows: { mode } } as never);

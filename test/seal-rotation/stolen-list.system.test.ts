@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { rm } from 'node:fs/promises';
 import { test } from 'node:test';
+import { messageOf } from '../../src/base/errors.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import type { Report } from '../../src/custody-report/evaluate/model/report.ts';
 import { startSite } from '../backup/site.ts';
@@ -10,6 +11,7 @@ import { keyInStore } from '../custody-report/key-in-store.ts';
 import { HsmUser, ZONES } from '../support/cloudhsm.ts';
 import { lockholm } from '../support/command-line.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
+import { follow } from '../support/printed-commands.ts';
 import { kmsClient } from '../system/clients/environment.ts';
 import { awaitRotation } from './commands.ts';
 
@@ -42,6 +44,9 @@ test('an auto-unlock cluster with its key and password is listed, and the author
 
   await site.server().stop();
   await rm(site.path('data/tls'), { recursive: true });
+  const refusal = await site.start('data', 'repo', withTls).then(() => assert.fail('it started'), messageOf);
+  assert.doesNotMatch(refusal, /ca restore/);
+  await follow(refusal.replace(/^\{.*\n/gm, ''), 'ca replace', { cwd: data });
   await site.use('data', 'repo', withTls);
   assert.deepEqual(
     (await remainingIn(data)).map(({ name }) => name),

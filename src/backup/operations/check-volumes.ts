@@ -4,7 +4,7 @@ import { isoTime, listOf, structure, text } from '@lockholm/base/aws/operator-sh
 import { messageOf, validationError } from '@lockholm/base/errors';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import type { WatchedBackup } from '../problems.ts';
-import { describeLosses } from '../volumes/loss-advice.ts';
+import { describeLosses } from '../volume-advice.ts';
 import type { VolumeLoss } from '../volumes/volume-check.ts';
 
 type Parts = Pick<WatchedBackup, 'captures' | 'settings' | 'volumeHost'>;
@@ -29,13 +29,13 @@ export const checkVolumes = ({ captures, settings, volumeHost }: Parts) =>
     audit: [],
     async run() {
       // A restored server must not connect to a separate host before it is promoted.
-      const mayConnect = settings.store === null || volumeHost.state !== 'unused';
+      const mayConnect = volumeHost.machine === undefined || volumeHost.state !== 'unused';
       const failure = await (mayConnect ? captures.check.checkAll() : Promise.resolve()).then(
         () => undefined,
         messageOf,
       );
       const losses = await captures.check.listLosses();
-      const described = describeLosses(losses, settings);
+      const described = describeLosses(losses, { settings, volumeHost });
       return {
         ...(described !== undefined && { Losses: described }),
         Outdated: losses.filter(({ kind }) => kind === 'outdated').map(({ disk }) => disk.id),

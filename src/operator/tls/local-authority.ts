@@ -11,6 +11,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { DAY_MS } from '@lockholm/base/clock';
 import { distinguishedName, issueCertificate } from '@lockholm/base/crypto/certificates';
+import { spkiOfPem } from '@lockholm/base/crypto/public-key';
 import { readFileIfExists, replaceFileDurably } from '@lockholm/base/files/durable-file';
 import { type TlsCertificate, Validity } from '@lockholm/base/files/trust/validity';
 import { AsnConvert, OctetString } from '@peculiar/asn1-schema';
@@ -68,6 +69,15 @@ export async function renewLocalAuthority(data: string): Promise<boolean> {
     return false;
   await writeAuthority(data, found.key);
   return true;
+}
+
+/** Whether a certificate is that of a private key. Both are in PEM. False if either is missing or damaged. */
+export function certifiesKey(certificate = '', key = ''): boolean {
+  try {
+    return spkiOfPem(Buffer.from(certificate)).equals(spkiOf(createPrivateKey(key)));
+  } catch {
+    return false;
+  }
 }
 
 async function readAuthority(data: string) {

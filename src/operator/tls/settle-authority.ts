@@ -7,7 +7,6 @@
  * stolen CA in use. So the server refuses to start until the operator has chosen with `lockholm admin ca`.
  */
 
-import { createPublicKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { readFileIfExists, replaceFileDurably, syncFolder } from '@lockholm/base/files/durable-file';
@@ -26,7 +25,7 @@ import {
   authorityKeyPath,
   authorityPath,
 } from './authority-files.ts';
-import { openLocalAuthority } from './local-authority.ts';
+import { certifiesKey, openLocalAuthority } from './local-authority.ts';
 import { dropStoredAuthority, restoreAuthority, storeAuthority } from './stored-authority.ts';
 
 /**
@@ -43,7 +42,8 @@ export async function settleAuthority(
   const problem = await findAuthorityProblem(data, rows);
   if (problem !== undefined) throw new TlsError(problem);
   const stored = (await rows.get(authorityTable, AUTHORITY_ROW))?.value.certificate;
-  if (stored !== undefined && !haveSameKey(await readFileIfExists(authorityPath(data)), stored))
+  const key = await readFileIfExists(authorityKeyPath(data));
+  if (stored !== undefined && !certifiesKey(await readFileIfExists(authorityPath(data)), key))
     await replaceFileDurably(authorityPath(data), stored, 0o644);
 }
 
@@ -53,7 +53,7 @@ export async function findAuthorityProblem(data: string, rows: Rows): Promise<st
   const stored = await rows.get(authorityTable, AUTHORITY_ROW);
   const trusted = stored?.value.certificate ?? (await readFileIfExists(authorityPath(data)));
   const key = await readFileIfExists(authorityKeyPath(data));
-  if (trusted === undefined || haveSameKey(key, trusted)) return undefined;
+  if (trusted === undefined || certifiesKey(trusted, key)) return undefined;
   const problem = key === undefined ? 'is missing' : 'is not the key of the CA that this server last used';
   return `${authorityKeyPath(data)} ${problem}.\n${await describeChoices(data, rows)}`;
 }
@@ -86,15 +86,6 @@ async function applyChoice(data: string, rows: Rows, authenticator: RowAuthentic
   }
   await rm(authorityChoicePath(data));
   await syncFolder(data);
-}
-
-/** Whether two private keys or certificates in PEM have the same public key. A damaged one has none. */
-function haveSameKey(one: string | undefined, other: string): boolean {
-  try {
-    return one !== undefined && createPublicKey(one).equals(createPublicKey(other));
-  } catch {
-    return false;
-  }
 }
 
 async function describeChoices(data: string, rows: Rows): Promise<string> {

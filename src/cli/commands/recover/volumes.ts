@@ -1,4 +1,4 @@
-/** The step of `lockholm recover` for volumes and snapshots whose data is missing or older than the backup. */
+/** The step of `lockholm recover` for volumes and snapshots whose data is missing or outdated. */
 
 import { writeRequest } from '../../client/approval-request.ts';
 import { commandLine } from '../../client/command-line.ts';

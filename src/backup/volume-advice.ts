@@ -1,9 +1,15 @@
 /** Describes lost volume data, for `lockholm status`, `lockholm admin scrub` and `lockholm recover`. */
 
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
+import type { VolumeClient } from '@lockholm/keys/volume-host/client';
 import type { Settings } from '@lockholm/settings/settings';
-import { restoreCommand } from '../restore/restore-command.ts';
-import type { VolumeLoss } from './volume-check.ts';
+import { restoreCommand } from './restore/restore-command.ts';
+import type { VolumeLoss } from './volumes/volume-check.ts';
+
+interface AdviceParts {
+  readonly settings: Pick<Settings, 'data' | 'backup'>;
+  readonly volumeHost: Pick<VolumeClient, 'machine'>;
+}
 
 const MAX_NAMED = 20;
 
@@ -16,7 +22,7 @@ function describeLoss({ disk, kind, saved }: VolumeLoss): string {
 /** Names the losses, and the command that brings their data back. Returns undefined if there are none. */
 export function describeLosses(
   losses: readonly VolumeLoss[],
-  settings: Pick<Settings, 'data' | 'backup' | 'store'>,
+  { settings, volumeHost }: AdviceParts,
 ): string | undefined {
   if (losses.length === 0) return undefined;
   const more = losses.length > MAX_NAMED ? [`${losses.length - MAX_NAMED} more are in the server log`] : [];
@@ -24,7 +30,7 @@ export function describeLosses(
   if (settings.backup === null)
     return `${named}. This server has no backup repository. To restore an on-demand backup: ${restoreCommand(settings)}`;
   if (losses.every(({ saved }) => saved === undefined)) return `${named}.`;
-  return settings.store === null
+  return volumeHost.machine === undefined
     ? `${named}. To restore the data, stop the server, keep its data folder, and run: ${restoreCommand(settings)}`
     : `${named}. To restore all volumes onto a new host, stop the volume host, keep its data folder, and run: lockholm machine mark-lost volume-host`;
 }
