@@ -1,18 +1,21 @@
 /** Captures that are taken or removed at the same time. */
 
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { captureTable } from '../../src/backup/volumes/capture.ts';
 import { Captures, type CapturesParts } from '../../src/backup/volumes/captures.ts';
+import { writeManifest } from '../../src/backup/volumes/write-manifest.ts';
 import { JsonLog } from '../../src/base/log.ts';
 import { volumeTable } from '../../src/ebs/tables.ts';
 import { BLOCK_SIZE } from '../../src/keys/volume-host/layout.ts';
 import { openLocalVolumes } from '../../src/keys/volume-host/local.ts';
 import { manifestIds } from '../../src/keys/volume-host/manifests.ts';
 import { untypedTable } from '../../src/platform/database/table.ts';
+import { temporaryFolder } from '../platform/audit/sample.ts';
 import { startKms } from '../support/kms.ts';
 import { setUp } from './fixture.ts';
 import { until } from './site.ts';
@@ -45,6 +48,22 @@ test('a capture is not removed if another node completes it while the removal wa
   // The manifest is gone before the host answers, and closing the host would fail that call.
   await Promise.all(call.mock.calls.map(({ result }) => result));
   assert.deepEqual(await manifestIds(data), [completed]);
+});
+
+test('a capture does not take its sample from beyond its end, where a related volume has one', async (t) => {
+  await using local = await openLocalVolumes(await temporaryFolder(t));
+  const host = local.client;
+  const [small, large] = [
+    { id: 'small', size: BLOCK_SIZE },
+    { id: 'large', size: 2 * BLOCK_SIZE },
+  ];
+  await host.call('create', { ...small, pool: 'pool', encrypted: false });
+  await host.call('clone', { ...large, source: small.id, frozen: false });
+  await host.call('writeStored', { id: large.id, index: 1, data: Buffer.alloc(BLOCK_SIZE, 1) });
+  const { manifest, sample = assert.fail() } = await writeManifest(host, large, { known: [] }, t.signal);
+  const sha256 = hash('sha256', manifest.bytes, 'hex');
+  const related = { ...large, disk: 'vol', time: 0, pool: 'pool', encrypted: false, sha256, sample };
+  assert.equal((await writeManifest(host, small, { known: [related] }, t.signal)).sample, undefined);
 });
 
 test('the first capture of a new volume does not wait for the daily capture of another', async (t) => {

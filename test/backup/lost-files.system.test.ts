@@ -5,9 +5,9 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, globSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { after, test } from 'node:test';
+import { after, type TestContext, test } from 'node:test';
 import { tableRows } from '../support/documents.ts';
 import { follow, printedCommand } from '../support/printed-commands.ts';
 import { buildSite, copyFiles } from './lost-files-site.ts';
@@ -208,15 +208,29 @@ test('a rotation of the seal does not discard the last copy of the CA', async ()
   await site.readAll();
 });
 
+/** Makes `objects` a mount point until the test ends. Returns false if this user cannot mount. */
+function mountObjects(t: TestContext): boolean {
+  const objects = join(data, 'objects');
+  if (spawnSync('mount', ['--bind', objects, objects]).status !== 0) return false;
+  t.after(() => execFileSync('umount', ['--lazy', objects]));
+  return true;
+}
+
 test('with a mount point, recover changes nothing, and prints a command that works', async (t) => {
   await site.reset();
   damages.older('*');
-  const objects = join(data, 'objects');
-  if (spawnSync('mount', ['--bind', objects, objects]).status !== 0) return t.skip('this user cannot mount');
-  using _mounted = { [Symbol.dispose]: () => void execFileSync('umount', ['--lazy', objects]) };
+  if (!mountObjects(t)) return t.skip('this user cannot mount');
   await refusal();
   const { code, output } = await site.run('recover --yes');
   assert.deepEqual([code, existsSync(join(data, 'replaced'))], [1, false], output);
   await restoresBackup(output);
+  await site.readAll();
+});
+
+test('if a mount point has stopped the exchange of the data, the start prints a command that works', async (t) => {
+  await site.reset();
+  if (!mountObjects(t)) return t.skip('this user cannot mount');
+  mkdirSync(join(data, 'recovering/ready'), { recursive: true });
+  await restoresBackup(await refusal());
   await site.readAll();
 });

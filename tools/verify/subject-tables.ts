@@ -106,6 +106,12 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/backup/bucket': ['src/platform/bucket/'],
   'test/backup/continuous': [service('s3/content')],
   'test/backup/damaged-content': [service('s3/content')],
+  'test/backup/lost-files': [
+    'src/keys/volume-host/',
+    'src/operator/tls/',
+    'src/cli/commands/recover/',
+    'src/cli/commands/admin/ca',
+  ],
   'test/backup/volume-host': ['src/keys/volume-host/'],
   'test/custody-report/': ['src/custody-rules/', 'src/policy/', 'src/operator/custody/'],
   'test/custody-report/tenant': [service('lockholm-api')],

@@ -67,7 +67,7 @@ async function loadKnownHashes(host: VolumeCalls, { id, size }: FrozenImage, kno
   const isChanged = new Uint8Array(size / BLOCK_SIZE);
   for await (const blocks of listPages(host, id, earlier.id))
     for (const { index } of blocks) isChanged[index] = 1;
-  return (index: number) => (isChanged[index] ? undefined : (own.get(index) ?? inherited?.get(index)));
+  return (index: number) => (isChanged[index] === 0 ? (own.get(index) ?? inherited?.get(index)) : undefined);
 }
 
 /** Yields the mapped blocks of an image, or those in which it differs from the image `since`. */

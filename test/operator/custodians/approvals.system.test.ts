@@ -78,6 +78,7 @@ test('one operator is refused every covered operation', async () => {
     DeleteBackup: { BackupId: randomUUID() },
     AcknowledgeClock: {},
     AcceptRows: { Digest: 'any' },
+    AcceptVolume: { VolumeId: 'vol-0123456789abcdef0' },
     ClaimStorage: {},
     ApproveSettings: {},
     PutRules: { Rules: '{}', First: false },
