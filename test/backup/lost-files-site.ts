@@ -3,7 +3,7 @@
  * older one, and the newest. Each test begins with the newest copy, and damages it.
  */
 import assert from 'node:assert/strict';
-import { execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -30,7 +30,7 @@ export async function buildSite() {
   const config = join(cwd, 'server/lockholm.yaml');
   const terminal = { cwd, env: { LOCKHOLM_CONFIG: config } };
   const run = (line: string) => runPrinted(`lockholm ${line}`, terminal);
-  let running: { stop(): Promise<unknown> } | undefined;
+  let running: { child: ChildProcess; closed: Promise<unknown> } | undefined;
   let endpoint = '';
 
   /** Starts the server. Resolves with undefined when it serves, and otherwise with what it has printed. */
@@ -42,7 +42,7 @@ export async function buildSite() {
     const env = { ...programEnvironment, HOME: cwd, ...terminal.env };
     const child = spawn('bash', ['-c', line], { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] });
     const closed = once(child, 'close');
-    running = { stop: () => (child.kill(), closed) };
+    running = { child, closed };
     const { promise, resolve } = Promise.withResolvers<string | undefined>();
     let output = '';
     for (const stream of [child.stdout, child.stderr])
@@ -59,7 +59,8 @@ export async function buildSite() {
   }
 
   async function stop(): Promise<void> {
-    await running?.stop();
+    running?.child.kill();
+    await running?.closed;
     running = undefined;
   }
 
