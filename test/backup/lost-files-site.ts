@@ -197,5 +197,3 @@ export async function buildSite() {
     },
   };
 }
-
-export type LostFilesSite = Awaited<ReturnType<typeof buildSite>>;
