@@ -32,6 +32,7 @@ export async function buildSite() {
   const run = (line: string) => runPrinted(`lockholm ${line}`, terminal);
   let running: { child: ChildProcess; closed: Promise<unknown> } | undefined;
   let endpoint = '';
+  process.once('exit', () => running?.child.kill());
 
   /** Starts the server. Resolves with undefined when it serves, and otherwise with what it has printed. */
   async function start(command = 'lockholm serve'): Promise<string | undefined> {
@@ -70,7 +71,8 @@ export async function buildSite() {
     { cwd },
   );
   assert.equal(init.code, 0, init.output);
-  await run('admin set backup-volume-interval=5');
+  const set = await run('admin set backup-volume-interval=5 volume-listen=127.0.0.1:0');
+  assert.equal(set.code, 0, set.output);
   assert.equal(await start(), undefined);
 
   /** The client trusts only this file, so every call also checks that the server has kept its CA. */
