@@ -17,6 +17,7 @@
 import { hash } from 'node:crypto';
 import { ACCEPTED_ROW, acceptedTable } from '@lockholm/audit-tree/operations/refused-rows';
 import { INDEX_JOB } from '@lockholm/audit-tree/rebuild-indexes';
+import { restoreCommand } from '@lockholm/backup/inspect';
 import { count, flag, listOf, oneOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { ServiceError } from '@lockholm/base/errors';
 import type { FreshRows, RefusedRow } from '@lockholm/platform/audit/fresh-rows/fresh-rows';
@@ -34,7 +35,6 @@ import {
   reportAsCorruption,
   requireIntactStructure,
   requireNoCorruption,
-  restoreCommand,
 } from './corruption.ts';
 import type { Finding, ScrubRecords } from './records.ts';
 import type { Repairer } from './repairer.ts';
@@ -129,7 +129,7 @@ const checkRows = (parts: RecoveryParts) =>
         Digest: digest,
         ...(corruption !== undefined && { Corruption: corruption }),
         ...(settings.backup !== null &&
-          parts.database === undefined && { RestoreCommand: restoreCommand(settings, 'TIME') }),
+          parts.database === undefined && { RestoreCommand: restoreCommand(settings, { at: 'TIME' }) }),
       };
     },
   });

@@ -25,6 +25,7 @@ import type { Log } from '@lockholm/base/log';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
 import type { CallSeal } from '@lockholm/keys/seal/state';
 import type { VolumeClient } from '@lockholm/keys/volume-host/client';
+import { releaseStoredAuthority } from '@lockholm/operator/tls/settle-authority';
 import { dropStoredAuthority } from '@lockholm/operator/tls/stored-authority';
 import type { HttpListener } from '@lockholm/platform/api/http/listener';
 import { requireStateOfJournal } from '@lockholm/seal-rotation/domain-keys/state-row';
@@ -117,7 +118,10 @@ export class ApiProcess {
           ...storage,
           ...unsealed,
           rotation: database.rotation,
-          dropSealedRows: dropStoredAuthority,
+          dropSealedRows: (rows) =>
+            opening.settings.tls === 'auto'
+              ? releaseStoredAuthority(opening.settings.data, rows, unsealed.authenticator)
+              : dropStoredAuthority(rows),
         });
         await closing.disposeAsync();
         await seal({ call: 'finish-rotation', families });
