@@ -247,6 +247,16 @@ function readResources(statement: Fields, where: string, attachment: Attachment)
   return { not, values };
 }
 
+/**
+ * Whether a Principal or NotPrincipal element is `"*"`, or `{"*": ["*"]}` with or without the list. AWS
+ * accepts the second form, and returns it as the first (gruntwork-io/terragrunt#5009).
+ */
+export function isWildcardPrincipal(value: unknown): boolean {
+  if (!isObject(value)) return value === '*';
+  const names = listOf(value['*']);
+  return Object.keys(value).length === 1 && names.length === 1 && names[0] === '*';
+}
+
 function readPrincipal(statement: Fields, where: string, attachment: Attachment): Principals | undefined {
   const [value, not] = eitherOf(statement, 'Principal', where);
   if (isIdentity(attachment)) {
@@ -255,7 +265,7 @@ function readPrincipal(statement: Fields, where: string, attachment: Attachment)
   }
   if (value === undefined)
     throw missingElement('Principal', `${where} must have a Principal or NotPrincipal.`);
-  if (value === '*') return { not, values: [{ kind: 'AWS', name: '*' }] };
+  if (isWildcardPrincipal(value)) return { not, values: [{ kind: 'AWS', name: '*' }] };
   if (!isObject(value)) throw new PolicyError(`Principal of ${where} must be "*" or an object.`);
   return { not, values: Object.entries(value).flatMap(([kind, names]) => readNames(kind, names, where)) };
 }

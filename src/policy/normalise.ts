@@ -4,6 +4,7 @@
  */
 import { parseAccountId, rootArn } from '@lockholm/base/ids';
 import { isObject } from '@lockholm/base/text/json';
+import { isWildcardPrincipal } from './document.ts';
 
 /**
  * Returns an equivalent policy in which Statement is a list, other lists of one are strings, account ids are
@@ -17,7 +18,9 @@ export const normalisePolicy = (policy: unknown): unknown =>
 
 function normaliseElement(value: unknown, name: string): unknown {
   if (name === 'Principal' || name === 'NotPrincipal')
-    return mapMembers(value, (names, kind) => mapValues(names, kind === 'AWS' ? expandAccount : String));
+    return isWildcardPrincipal(value)
+      ? '*'
+      : mapMembers(value, (names, kind) => mapValues(names, kind === 'AWS' ? expandAccount : String));
   if (name === 'Condition')
     return mapMembers(value, (keys) => mapMembers(keys, (values) => mapValues(values, String)));
   return mapValues(value, String);

@@ -366,6 +366,7 @@ signed by their SHA-256, unsigned (\`UNSIGNED-PAYLOAD\`), or in chunks
 - Replication, access logging, notifications, websites, inventories and Requester Pays are not supported, because accepting their settings would suggest protection or data that does not exist. Their
   operations are refused (\`PutBucketLogging\` and so on). A request that only switches one off succeeds, except for inventories.
 - Annotations, metadata tables and a default storage class cannot be set. Reading them reports that none is set.
+- \`CreateBucket\` needs no \`LocationConstraint\` outside us-east-1, and then creates the bucket in the Region of the request. AWS refuses such a request.
 - A request may be signed for one of the placeholder Regions ${asCode(PLACEHOLDER_REGIONS)}. It then runs in the Region of its bucket,
   which is also the value of \`aws:RequestedRegion\`. Without an existing bucket, it runs in the first Region of the setting \`regions\`, or else in us-east-1.
 - A deletion with a version ID and the empty ETag (\`If-Match: ""\`) succeeds only if that version is a delete marker. This Lockholm extension

@@ -188,6 +188,11 @@ export const testedTools: readonly TestedTool[] = [
     ran: 'apply and destroy of its `complete` example, after creating the service-linked role of Auto Scaling',
   },
   {
+    name: 'Terragrunt',
+    version: '1.0.6',
+    ran: '`backend bootstrap` with S3 locking, twice; its bucket policy requires HTTPS',
+  },
+  {
     name: 'Vault',
     version: '2.0.1',
     ran: '`login -method=aws` as an IAM user, with `sts_endpoint`, `sts_region` and `iam_endpoint`',
