@@ -5,9 +5,12 @@ const SHOWN_SUBJECTS = 5;
 
 /** Formats the problems of a migration or a retrieval. Subjects come from the source, and are escaped. */
 export const problemLines = (groups: readonly ProblemGroup[]): readonly string[] =>
-  groups.flatMap(({ advice, count, subjects, isIncomplete }) => [
-    '',
-    `${isIncomplete ? 'Incomplete' : 'Note'}: ${printable(advice)}`,
-    ...subjects.slice(0, SHOWN_SUBJECTS).map((subject) => `  ${unpadded(subject)}`),
-    ...(count > SHOWN_SUBJECTS ? [`  and ${count - SHOWN_SUBJECTS} more; --json lists more of them`] : []),
-  ]);
+  groups.flatMap(({ advice, count, subjects, isIncomplete, namesAll }) => {
+    const shown = namesAll ? subjects : subjects.slice(0, SHOWN_SUBJECTS);
+    return [
+      '',
+      `${isIncomplete ? 'Incomplete' : 'Note'}: ${printable(advice)}`,
+      ...shown.map((subject) => `  ${unpadded(subject)}`),
+      ...(count > shown.length ? [`  and ${count - shown.length} more; --json lists more of them`] : []),
+    ];
+  });

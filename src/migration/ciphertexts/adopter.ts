@@ -24,6 +24,7 @@ const MAX_BLOBS = 100;
 const MAX_BLOB_BYTES = 6144;
 const MAX_KEY_NAME_LENGTH = 2048;
 const PARALLEL = 16;
+const PARSERS = [parseSdkMessage, parseExampleFile, parseInstructionFile, parseSopsFile];
 
 /** The numbers of ciphertexts that decrypt at the destination. One that occurs twice is counted twice. */
 export type Counts = Record<'adopted' | 'alreadyOpen', number>;
@@ -92,22 +93,20 @@ export class Adopter {
 
   /** Adopts the blobs of all known formats in a file. Resolves to false if it has no blob and no problem. */
   async #readFile(path: string, flags: number): Promise<boolean> {
-    const content = await readStart(path, flags, MAX_READ_BYTES).catch(() => undefined);
+    const content = await readStart(path, flags, MAX_READ_BYTES + 1).catch(() => undefined);
     if (content === undefined) {
       this.#report(path, problems.unreadable);
       return true;
     }
-    const sops = hasSopsValue(content) ? parseSopsFile(content) : [];
-    if (sops === undefined) this.#report(path, problems.sopsWithoutKeys);
-    const blobs = [
-      ...parseSdkMessage(content),
-      ...parseExampleFile(content),
-      ...parseInstructionFile(content),
-      ...(sops ?? []),
-    ];
+    const findings = PARSERS.map((parse) => parse(content));
+    const blobs = findings.flatMap((each) => each.blobs);
+    const isCut = content.length > MAX_READ_BYTES;
+    const isPartial = findings.some((each) => each.isPartial) || (isCut && hasSopsValue(content));
+    if (isPartial) this.#report(path, problems.partlyUnderstood);
+    else if (isCut && blobs.length > 0) this.#report(path, problems.partlyRead);
     if (blobs.length > MAX_BLOBS) this.#report(path, problems.tooMany);
     else await this.#adoptAll(path, blobs);
-    return blobs.length > 0 || sops === undefined;
+    return blobs.length > 0 || isPartial;
   }
 
   async #adoptAll(subject: string, blobs: readonly FoundBlob[]): Promise<void> {

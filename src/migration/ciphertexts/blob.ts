@@ -15,6 +15,25 @@ export interface FoundBlob {
   readonly keyName: string | undefined;
 }
 
+/** What a parser has found in a file. */
+export interface Findings {
+  readonly blobs: readonly FoundBlob[];
+  /**
+   * Whether the file shows signs of more blobs in the parser's format. A parser counts those signs with a
+   * plain search, so that the count does not share the parser's blind spots.
+   */
+  readonly isPartial: boolean;
+}
+
+export const NOTHING: Findings = { blobs: [], isPartial: false };
+
+/** Returns how often a text occurs in the content. */
+export function countOf(content: Buffer | string, text: string): number {
+  let count = 0;
+  for (let at = content.indexOf(text); at >= 0; at = content.indexOf(text, at + text.length)) count++;
+  return count;
+}
+
 /** Returns the value if it is an object whose members are all strings. */
 export const asContext = (value: unknown): EncryptionContext | undefined =>
   isObject(value) && Object.values(value).every((each) => typeof each === 'string')

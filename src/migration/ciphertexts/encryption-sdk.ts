@@ -6,7 +6,7 @@
  * `02`, the suite's id and 32 bytes of message id. The encryption context and the wrapped keys follow. Each
  * count and each length is two bytes, big-endian.
  */
-import type { FoundBlob } from './blob.ts';
+import { countOf, type Findings, type FoundBlob } from './blob.ts';
 
 /**
  * The offset of the encryption context's length field, by the first two bytes of the message in hexadecimal.
@@ -20,11 +20,35 @@ const CONTEXT_AT: ReadonlyMap<string, number> = new Map([
 const IN_BASE64 = /^(?:AYA[A-P]|Ag[RV]4)/;
 const MAX_BASE64_HEADER = 256 * 1024;
 
+/** The provider field, with its length, of each keyring that depends on KMS. Only the first is supported. */
+const KMS_PROVIDERS = ['aws-kms', 'aws-kms-hierarchy', 'aws-kms-rsa', 'aws-kms-ecdh'].map(
+  (name) => `\0${String.fromCharCode(name.length)}${name}`,
+);
+/** The characters that each provider field always has in base64, at each of its three possible alignments. */
+const KMS_PROVIDERS_IN_BASE64 = KMS_PROVIDERS.flatMap((field) =>
+  [0, 1, 2].map((offset) =>
+    btoa('\0'.repeat(offset) + field).slice(
+      Math.ceil((offset * 4) / 3),
+      Math.floor(((offset + field.length) * 4) / 3),
+    ),
+  ),
+);
+
 /**
- * Returns the keys that KMS has wrapped. The result is empty unless the content begins with a complete
- * header.
+ * Returns the keys that KMS has wrapped, from a complete header at the start of the content. The result is
+ * partial if the content has other keys that depend on KMS, such as those of a second message.
  */
-export function parseSdkMessage(content: Buffer): readonly FoundBlob[] {
+export function parseSdkMessage(content: Buffer): Findings {
+  const blobs = readHeader(content);
+  const unwrapped = content.toString('latin1').replaceAll(/[\r\n]/g, '');
+  const counts = [
+    ...KMS_PROVIDERS.map((field) => countOf(content, field)),
+    ...KMS_PROVIDERS_IN_BASE64.map((field) => countOf(unwrapped, field)),
+  ];
+  return { blobs, isPartial: counts.reduce((sum, count) => sum + count) > blobs.length };
+}
+
+function readHeader(content: Buffer): readonly FoundBlob[] {
   const message = IN_BASE64.test(content.toString('latin1', 0, 4))
     ? Buffer.from(content.toString('latin1', 0, MAX_BASE64_HEADER), 'base64')
     : content;

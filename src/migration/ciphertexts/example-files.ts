@@ -1,5 +1,5 @@
 /** Extracts the KMS-wrapped data key from a file that Lockholm's examples wrote. See examples/formats.md. */
-import { type FoundBlob, startsWith } from './blob.ts';
+import { countOf, type Findings, NOTHING, startsWith } from './blob.ts';
 
 const BINARY = 'LKFILE1\n';
 const SHELL = 'LKSHELL1\n';
@@ -7,9 +7,11 @@ const SHELL = 'LKSHELL1\n';
 /**
  * Returns the file's wrapped key, if any. Neither format stores the KMS key's name or the encryption context.
  */
-export function parseExampleFile(content: Buffer): readonly FoundBlob[] {
+export function parseExampleFile(content: Buffer): Findings {
+  if (!startsWith(content, BINARY) && !startsWith(content, SHELL)) return NOTHING;
   const ciphertext = wrappedKeyOf(content);
-  return ciphertext === undefined ? [] : [{ ciphertext, context: {}, keyName: undefined }];
+  const blobs = ciphertext === undefined ? [] : [{ ciphertext, context: {}, keyName: undefined }];
+  return { blobs, isPartial: countOf(content, BINARY) + countOf(content, SHELL) > blobs.length };
 }
 
 function wrappedKeyOf(content: Buffer): Buffer | undefined {
@@ -18,7 +20,7 @@ function wrappedKeyOf(content: Buffer): Buffer | undefined {
     return end < 0 ? undefined : Buffer.from(content.toString('latin1', SHELL.length, end), 'base64');
   }
   const start = BINARY.length + 2;
-  if (!startsWith(content, BINARY) || content.length < start) return undefined;
+  if (content.length < start) return undefined;
   const end = start + content.readUInt16BE(BINARY.length);
   return end > content.length ? undefined : content.subarray(start, end);
 }

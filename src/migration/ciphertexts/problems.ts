@@ -21,6 +21,13 @@ export const skipped = listed(
   'skipped',
   `These files have no KMS ciphertext of a known format. ${USE_STDIN}`,
 );
+export const partlyRead: Outcome = {
+  ...listed(
+    'partly-read',
+    'Only the first 8 MiB of these files were searched. If one has further messages, pass their ciphertexts with --stdin.',
+  ),
+  namesAll: true,
+};
 export const link = listed('symbolic-link', 'These symbolic links were not followed. Name their targets.');
 
 export const nothingFound = incomplete(
@@ -31,10 +38,15 @@ export const serviceContext = incomplete(
   'service-context',
   'These have a ciphertext whose encryption context belongs to an AWS service. It is not adopted.',
 );
-export const sopsWithoutKeys = incomplete(
-  'sops-unread',
-  'These have values of SOPS, but are over 8 MiB or lack its metadata. Pass their ciphertexts with --stdin.',
-);
+export const partlyUnderstood: Outcome = {
+  ...incomplete(
+    'partly-understood',
+    'These files were only partly understood, and may have ciphertexts that were not adopted. The usual causes ' +
+      'are several messages in one file, an unsupported keyring, damaged metadata, or a SOPS file over 8 MiB. ' +
+      'Pass their ciphertexts with --stdin, and leave the files out.',
+  ),
+  namesAll: true,
+};
 export const unreadable = incomplete(
   'unreadable',
   `These files or folders could not be read. Check them. ${AGAIN}`,

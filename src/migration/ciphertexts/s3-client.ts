@@ -2,15 +2,23 @@
  * Finds the wrapped key in an instruction file of the Amazon S3 Encryption Client (its specification,
  * "Content Metadata").
  */
-import { asContext, type FoundBlob, readJson, startsWith } from './blob.ts';
+import { asContext, type Findings, type FoundBlob, NOTHING, readJson, startsWith } from './blob.ts';
 
 /** The client adds this name to the encryption context, with the algorithm of the content. */
 export const CONTENT_ALGORITHM = 'aws:x-amz-cek-alg';
 const MAX_INSTRUCTION_BYTES = 64 * 1024;
 
-export function parseInstructionFile(content: Buffer): readonly FoundBlob[] {
-  if (content.length > MAX_INSTRUCTION_BYTES || !startsWith(content, '{') || !content.includes('"x-amz-'))
-    return [];
+/** Matches the JSON member which says that KMS has wrapped the key. */
+const WRAPPED_BY_KMS = /"x-amz-(?:wrap-alg" ?: ?"kms|w" ?: ?"12")/g;
+
+export function parseInstructionFile(content: Buffer): Findings {
+  if (!content.includes('"x-amz-')) return NOTHING;
+  const blobs = readInstruction(content);
+  return { blobs, isPartial: (content.toString('latin1').match(WRAPPED_BY_KMS)?.length ?? 0) > blobs.length };
+}
+
+function readInstruction(content: Buffer): readonly FoundBlob[] {
+  if (content.length > MAX_INSTRUCTION_BYTES || !startsWith(content, '{')) return [];
   const members = asContext(readJson(content.toString())) ?? {};
   // Version 3 of the format uses short member names, and the wrapping algorithm `12` means `kms+context`.
   const isShort = members['x-amz-w'] === '12';

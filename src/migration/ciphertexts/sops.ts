@@ -9,7 +9,7 @@
 
 import { isObject } from '@lockholm/base/text/json';
 import { parse as parseYaml } from 'yaml';
-import { asContext, type FoundBlob, readJson } from './blob.ts';
+import { asContext, type Findings, type FoundBlob, NOTHING, readJson } from './blob.ts';
 
 const MAX_YAML_BLOCK = 256 * 1024;
 const MAX_YAML_BLOCKS = 1000;
@@ -20,15 +20,31 @@ const MAX_YAML_BLOCKS = 1000;
  */
 export const hasSopsValue = (content: Buffer): boolean => content.includes('ENC[AES256_GCM,data:');
 
-/** Returns the keys that KMS has wrapped, or undefined if the content has no metadata of SOPS. */
-export function parseSopsFile(content: Buffer): readonly FoundBlob[] | undefined {
+/** Matches the date that each document's metadata has once, in any format, even inside a JSON string. */
+const METADATA_DATE = /lastmodified[\\"' ]{0,40}[:=][\\"' ]{0,4}\d{4}-/g;
+
+/**
+ * Returns the keys that KMS has wrapped. The result is partial if the metadata of a document, or the entry of
+ * a key, is missing or cannot be parsed.
+ */
+export function parseSopsFile(content: Buffer): Findings {
+  if (!hasSopsValue(content)) return NOTHING;
   const text = content.toString();
+  const { entries, documents } = readMetadata(text);
+  const blobs = entries.flatMap(blobOf);
+  const expected = text.match(METADATA_DATE)?.length ?? 1;
+  return { blobs, isPartial: documents < expected || blobs.length < entries.length };
+}
+
+/** Returns the entries of the KMS keys, and the number of documents whose metadata was parsed. */
+function readMetadata(text: string): { readonly entries: readonly unknown[]; readonly documents: number } {
   const json = readJson(text);
   const lines = json === undefined ? text.split('\n') : [];
   const trees = (isObject(json) ? [json.sops] : yamlBlocks(lines)).filter(isObject);
-  return trees.length > 0
-    ? trees.flatMap(entriesOfTree).flatMap(blobOf)
-    : flatEntries(lines)?.flatMap(blobOf);
+  if (trees.length > 0)
+    return { entries: [...new Set(trees)].flatMap(entriesOfTree), documents: trees.length };
+  const entries = flatEntries(lines);
+  return { entries: entries ?? [], documents: entries === undefined ? 0 : 1 };
 }
 
 /** Parses only the `sops` member of each document, because the rest can be large and is of no interest. */
@@ -43,22 +59,28 @@ function yamlBlocks(lines: readonly string[]): readonly unknown[] {
     else block = undefined;
   }
   // Parse each distinct block once. All documents in a file normally have the same block.
-  const texts = new Set(blocks.map((each) => each.join('\n').trimEnd()));
-  return [...texts].slice(0, MAX_YAML_BLOCKS).map((text) => {
-    if (text.length > MAX_YAML_BLOCK) return undefined;
-    try {
-      return parseYaml(text, { schema: 'failsafe', maxAliasCount: 0, uniqueKeys: false, logLevel: 'error' });
-    } catch {
-      return undefined;
-    }
-  });
+  const parsed = new Map<string, unknown>();
+  return blocks.map((each) =>
+    parsed.getOrInsertComputed(each.join('\n').trimEnd(), (text) =>
+      parsed.size < MAX_YAML_BLOCKS ? parseYamlBlock(text) : undefined,
+    ),
+  );
 }
 
-const listOf = (value: unknown): readonly Record<string, unknown>[] =>
-  Array.isArray(value) ? value.filter(isObject) : [];
+function parseYamlBlock(text: string): unknown {
+  if (text.length > MAX_YAML_BLOCK) return undefined;
+  try {
+    return parseYaml(text, { schema: 'failsafe', maxAliasCount: 0, uniqueKeys: false, logLevel: 'error' });
+  } catch {
+    return undefined;
+  }
+}
 
-const entriesOfTree = (sops: Record<string, unknown>) =>
-  [sops, ...listOf(sops.key_groups)].flatMap(({ kms }) => listOf(kms));
+/** Returns a list as it is, and another value as a list of one. YAML's `null` is read as a string. */
+const listOf = (value: unknown): readonly unknown[] => (value && value !== 'null' ? [value].flat() : []);
+
+const entriesOfTree = (sops: Record<string, unknown>): readonly unknown[] =>
+  [sops, ...listOf(sops.key_groups)].flatMap((group) => (isObject(group) ? listOf(group.kms) : [group]));
 
 /** Matches the path of a key's entry, and the name of a member of that entry. */
 const FLAT_NAME = /^(?:sops_)?((?:key_groups__list_\d+__map_)?kms__list_\d+)__map_(.+)$/;
@@ -83,7 +105,9 @@ function flatEntries(lines: readonly string[]): readonly Record<string, unknown>
   }));
 }
 
-function blobOf({ enc, arn, context }: Record<string, unknown>): readonly FoundBlob[] {
+function blobOf(entry: unknown): readonly FoundBlob[] {
+  if (!isObject(entry)) return [];
+  const { enc, arn, context } = entry;
   if (typeof enc !== 'string') return [];
   const keyName = typeof arn === 'string' ? arn : undefined;
   return [{ ciphertext: Buffer.from(enc, 'base64'), context: asContext(context) ?? {}, keyName }];

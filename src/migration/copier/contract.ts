@@ -14,6 +14,8 @@ export interface Problem {
   readonly advice: string;
   /** Whether the problem leaves the migration incomplete. Other problems are only notes. */
   readonly isIncomplete: boolean;
+  /** Whether the report must name every subject, because a repeated run would report the same ones. */
+  readonly namesAll?: true;
 }
 
 export type Report = (problem: Problem) => void;

@@ -4,8 +4,8 @@ import type { Problem, Report } from './contract.ts';
 export interface ProblemGroup extends Omit<Problem, 'subject'> {
   count: number;
   /**
-   * The first MAX_SUBJECTS subjects. The rest are only counted, because a bucket can have millions of
-   * objects.
+   * The first MAX_SUBJECTS subjects, unless `namesAll` is set. The rest are only counted, because a bucket
+   * can have millions of objects.
    */
   readonly subjects: string[];
 }
@@ -20,7 +20,7 @@ export class Problems {
     const group = this.#groups.getOrInsert(problem.cause, { ...problem, count: 0, subjects: [] });
     if (group.subjects.includes(subject)) return;
     group.count++;
-    if (group.subjects.length < MAX_SUBJECTS) group.subjects.push(subject);
+    if (group.namesAll || group.subjects.length < MAX_SUBJECTS) group.subjects.push(subject);
   };
 
   /**
@@ -28,6 +28,11 @@ export class Problems {
    */
   get groups(): readonly ProblemGroup[] {
     return [...this.#groups.values()].sort((a, b) => Number(a.isIncomplete) - Number(b.isIncomplete));
+  }
+
+  /** Whether a subject is among those that are kept for a cause which leaves the migration incomplete. */
+  isIncompleteFor(subject: string): boolean {
+    return this.groups.some(({ isIncomplete, subjects }) => isIncomplete && subjects.includes(subject));
   }
 
   get isIncomplete(): boolean {

@@ -2,8 +2,9 @@
  * The copier's operations for `lockholm migrate objects`, which brings a bucket up to date with a bucket of
  * another store. See docs/internals/decisions/migration.md.
  *
- * Call `createSyncJob`, show the result of `surveyBucket` to the user, and pass it to `syncBucket`. The last
- * two report the problems of single objects to the job, and reject with Failure if the run cannot continue.
+ * Call `createSyncJob`, show the result of `surveyBucket` to the user, pass it to `syncBucket`, and end with
+ * `checkBucket`. The last three report the problems of single objects to the job, and reject with Failure if
+ * the run cannot continue.
  */
 
 import type { Clients } from '@lockholm/aws-clients/clients';
@@ -17,6 +18,7 @@ import { type OnPair, transfer, verify } from './sync/apply.ts';
 import { findRegion, readKeyMap } from './sync/buckets.ts';
 import { readExpiryRules } from './sync/expiry.ts';
 import type { OpenSyncJob, SyncJob } from './sync/job.ts';
+import { reportMissingObjects } from './sync/missing.ts';
 import { type Survey, survey, type Totals } from './sync/survey.ts';
 
 export type { Risk } from './sync/encryption.ts';
@@ -69,6 +71,8 @@ export interface SyncResult {
   readonly deleted: number;
   /** The number of copies whose tags or locks were updated. */
   readonly updated: number;
+  /** The number of objects with a copy whose content no digest from the source covers. */
+  readonly withoutDigest: number;
 }
 
 /** Copies and deletes what the survey has shown, and then compares all selected objects. */
@@ -79,8 +83,11 @@ export const syncBucket = (
 ): Promise<SyncResult> =>
   withOpenJob(job, async (open) => ({
     ...(await transfer(open, planned, sizes)),
-    updated: await verify(open, onPair),
+    ...(await verify(open, onPair)),
   }));
+
+/** Reports each current object of the source's ordinary listing that was not copied. Nothing is written. */
+export const checkBucket = (job: SyncJob): Promise<void> => withOpenJob(job, reportMissingObjects);
 
 function withOpenJob<T>(job: SyncJob, work: (job: OpenSyncJob) => Promise<T>): Promise<T> {
   return withConnections(job, async (open) => {

@@ -133,6 +133,51 @@ test('the files of a folder open under any mapped key, and a second run changes 
   assert.equal(await openedWith(binary), undefined);
 });
 
+test('every file that is only partly understood is named, and its other ciphertexts are adopted', async () => {
+  const field = (value: string | Buffer) =>
+    Buffer.concat([Buffer.of(value.length >> 8, value.length), Buffer.from(value)]);
+  const message = async (...providers: readonly string[]) => {
+    const blob = Buffer.from(await encrypt(), 'base64');
+    const keys = providers.flatMap((provider) => [provider, keyHere, blob].map(field));
+    const start = Buffer.from(`\x02\x05\x78${'i'.repeat(32)}\0\0`, 'latin1');
+    return Buffer.concat([start, Buffer.of(0, providers.length), ...keys, Buffer.from('body')]);
+  };
+  const metadata = async () =>
+    `    kms:\n        - enc: ${await encrypt()}\n    lastmodified: "2027-01-01T00:00:00Z"\n    mac: ENC[AES256_GCM,data:AAAA]\n`;
+  const document = async (firstLine = 'sops:') => `a: b\n${firstLine}\n${await metadata()}`;
+  const dotenv = async () =>
+    `A=ENC[AES256_GCM,data:AAAA]\nsops_kms__list_0__map_enc=${await encrypt()}\nsops_lastmodified=2027-01-01T00:00:00Z\nsops_mac=\n`;
+  const whole = {
+    'one.yaml': await document(),
+    'two.yaml': `${await document()}---\n${await document()}`,
+    'one.env': await dotenv(),
+    message: await message('aws-kms', 'raw'),
+    'message.b64': (await message('aws-kms')).toString('base64').replaceAll(/.{20}/g, '$&\n'),
+  };
+  const partial = {
+    'comment.yaml': `${await document()}---\n${await document('sops: # keys')}`,
+    'malformed.yaml': `${await document()}---\n${await document()}    [: "\n`,
+    'large.yaml': `${await document()}---\n# ${'x'.repeat(8 * 1024 ** 2)}\n${await document()}`,
+    'no-enc.yaml': (await document()).replace('    last', '        - arn: other\n    last'),
+    'joined.env': (await dotenv()) + (await dotenv()),
+    messages: Buffer.concat([await message('aws-kms'), await message('aws-kms')]),
+    'messages.b64': (
+      await Array.fromAsync([1, 2], async () => (await message('aws-kms')).toString('base64'))
+    ).join('\n'),
+    hierarchy: await message('aws-kms', 'aws-kms-hierarchy'),
+    'cut-message': (await message('aws-kms')).subarray(0, 80),
+    shells: `LKSHELL1\n${await encrypt()}\nSalted__LKSHELL1\n${await encrypt()}\nSalted__`,
+    'no-key.instruction': JSON.stringify({ 'x-amz-wrap-alg': 'kms+context' }),
+  };
+  mkdirSync(join(folder, 'mixed'));
+  for (const [name, content] of Object.entries({ ...whole, ...partial })) write(`mixed/${name}`, content);
+
+  const output = await run(3, ['mixed', ...mapping]);
+  const named = output.match(/(?<=^ {2}mixed\/).*/gm) ?? [];
+  assert.deepEqual(named.sort(), Object.keys(partial).sort(), output);
+  assert.match(output, /^15 ciphertexts decrypt here/m);
+});
+
 test('a file that its client could not open is not adopted, so that the advice can be followed', async () => {
   const named = await createKey(old);
   const alias = named.replace(/key\/.*/, 'alias/app');
@@ -177,7 +222,7 @@ test("the source decides which key a ciphertext is under, and a service's data k
     'service-context': ['line 2 of the standard input'],
     'bad-line': ['line 3 of the standard input'],
     malformed: ['line 4 of the standard input'],
-    'sops-unread': ['cut'],
+    'partly-understood': ['cut'],
   });
   assert.deepEqual([await openedWith(foreign), await openedWith(reserved, service)], [undefined, undefined]);
 });

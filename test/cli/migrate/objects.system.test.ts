@@ -68,7 +68,10 @@ test('a bucket that cannot hold versions or locks is refused, and the printed co
   assert.match((await migrate(0, `${line} --dryrun`)).text, /To copy: versions: 2, delete markers: 1/);
   assert.equal(await keysIn(to.s3, Bucket), '');
 
-  assert.match((await migrate(0, `${line} --version-ids ids.csv`)).text, /equal to their originals/);
+  assert.match(
+    (await migrate(0, `${line} --version-ids ids.csv`)).text,
+    /that the source lists are in s3:\/\/records/,
+  );
   assert.deepEqual(await describeBucket(to.s3, Bucket), await describeBucket(from.s3, Bucket));
   const copy = await to.s3.headObject({ Bucket, Key: 'z' });
   assert.ok(

@@ -1,6 +1,6 @@
 /** What a migration reads: the listings of another store, and files that may hold KMS ciphertexts. */
 
-import type { FoundBlob } from '../../../src/migration/ciphertexts/blob.ts';
+import type { Findings } from '../../../src/migration/ciphertexts/blob.ts';
 import { parseSdkMessage } from '../../../src/migration/ciphertexts/encryption-sdk.ts';
 import { parseExampleFile } from '../../../src/migration/ciphertexts/example-files.ts';
 import { parseInstructionFile } from '../../../src/migration/ciphertexts/s3-client.ts';
@@ -8,10 +8,8 @@ import { parseSopsFile } from '../../../src/migration/ciphertexts/sops.ts';
 import { parseVersionPage } from '../../../src/migration/copier/objects/page.ts';
 import { errorNamed, neverThrows, ofBytes, type Targets } from '../target.ts';
 
-const finder = (
-  find: (input: Buffer) => readonly FoundBlob[] | undefined,
-  ...seeds: readonly (string | Buffer)[]
-) => ofBytes((input) => find(input)?.[0], neverThrows, ...seeds);
+const finder = (find: (input: Buffer) => Findings, ...seeds: readonly (string | Buffer)[]) =>
+  ofBytes((input) => find(input).blobs[0], neverThrows, ...seeds);
 
 const field = (text: string) => `\0${String.fromCharCode(text.length)}${text}`;
 const sdkFields = `${field(`\0\x01${field('a')}${field('b')}`)}\0\x01${['aws-kms', 'arn', 'blob'].map(field).join('')}`;
@@ -49,9 +47,12 @@ export const migrationTargets: Targets = {
   ),
   'SOPS file': finder(
     parseSopsFile,
-    'a: b\nsops:\n    key_groups:\n        - kms:\n            - arn: arn\n              context: &c {a: b}\n              enc: YmxvYg==\n',
-    JSON.stringify({ sops: { kms: [{ arn: 'arn', context: { a: 'b' }, enc: 'YmxvYg==' }] } }),
-    'sops_kms__list_0__map_context__map_a=b\nsops_kms__list_0__map_enc=YmxvYg==\nsops_mac=\n',
-    '[sops]\nkey_groups__list_0__map_kms__list_0__map_enc = YmxvYg==\n',
+    'a: ENC[AES256_GCM,data:]\nsops:\n    key_groups:\n        - kms:\n            - arn: arn\n              context: &c {a: b}\n              enc: YmxvYg==\n',
+    JSON.stringify({
+      a: 'ENC[AES256_GCM,data:]',
+      sops: { kms: [{ arn: 'arn', context: { a: 'b' }, enc: 'YmxvYg==' }] },
+    }),
+    'sops_kms__list_0__map_context__map_a=b\nsops_kms__list_0__map_enc=YmxvYg==\nsops_mac=ENC[AES256_GCM,data:]\n',
+    '[sops]\nmac = ENC[AES256_GCM,data:]\nkey_groups__list_0__map_kms__list_0__map_enc = YmxvYg==\n',
   ),
 };

@@ -7,7 +7,7 @@ import { startServer } from '../../support/server.ts';
 import { ACCOUNT, createAccount } from './sides.ts';
 import { runStory } from './story.ts';
 
-await requirePrograms('python-clients', 'sops');
+await requirePrograms('python-clients', 'sops', 'rclone');
 
 test('unchanged clients read all their data after the other Lockholm is gone', async (t) => {
   const source = await startServer();

@@ -22,7 +22,7 @@ import { runStory } from './story.ts';
 
 // Subjects: src/cli/commands/migrate src/kms/migration/
 // Subjects: src/s3/model/migration/
-await requirePrograms('moto', 'python-clients', 'sops');
+await requirePrograms('moto', 'python-clients', 'sops', 'rclone');
 
 const credentials = { accessKeyId: 'testing', secretAccessKey: 'testing' };
 

@@ -61,6 +61,18 @@ export async function runStory({ name, stop, ...source }: StorySource, options =
   await run(`${APPLICATION} write`, atSource);
   reader.useProfiles(...leastPrivileged);
   await follow(withArguments(blockOf('9.', '--delete'), '--yes'));
+  reader.names
+    .set('https://s3.us-east-1.amazonaws.com', source.endpoint)
+    .set('https://keys.example.com:4566', administrator.endpoint);
+  const compare = blockOf('9.', 'rclone check');
+  await follow(compare);
+  // The comparison must notice other content of the same size.
+  const probe = { Bucket, Key: 'probe' };
+  const sides = [old, s3Of(administrator)];
+  const written = await Array.fromAsync(sides, (s3, i) => s3.putObject({ ...probe, Body: String(i) }));
+  assert.match(await follow({ ...compare, sample: '' }, {}, 1), /probe: contents differ/);
+  for (const [i, s3] of sides.entries())
+    await s3.deleteObject({ ...probe, VersionId: written[i]?.VersionId });
   for (const { script } of blocksOf('7.')) await follow({ script, sample: '' });
   const expected = await describeBucket(old, Bucket);
   await stop();

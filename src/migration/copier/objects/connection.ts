@@ -45,9 +45,11 @@ export interface ReadRequest {
   readonly key?: string;
   readonly query?: S3Query;
   readonly headers?: Headers;
+  /** The ETag that the reply must have. It acts like If-Match, but the client evaluates it. */
+  readonly etag?: string;
 }
 
-export interface WriteRequest extends Omit<ReadRequest, 'method'> {
+export interface WriteRequest extends Omit<ReadRequest, 'method' | 'etag'> {
   readonly method: 'PUT' | 'POST' | 'DELETE';
   /** The body. A streamed body needs the headers `content-length` and `x-amz-content-sha256`. */
   readonly body?: Buffer | AsyncIterable<Buffer>;
@@ -134,9 +136,10 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
    */
   async open(request: ReadRequest): Promise<IncomingMessage> {
     const { reply } = await this.#send(request);
-    if (isRequestedObject(request, reply.headers)) return reply;
+    const isObject = isRequestedObject(request, reply.headers);
+    if (isObject && (request.etag === undefined || hasEtag(reply.headers, request.etag))) return reply;
     reply.destroy();
-    throw this.#unexpected(reply);
+    throw isObject ? new RequestError(this.side, 412, 'PreconditionFailed') : this.#unexpected(reply);
   }
 
   /** Makes one attempt, and returns a successful exchange that has not been checked for evidence yet. */
@@ -247,8 +250,11 @@ function isRequestedObject({ query, headers }: ReadRequest, reply: IncomingHttpH
   const version = query?.versionId === NULL_VERSION ? undefined : query?.versionId;
   if (etag === undefined && version === undefined) return describesObject(reply);
   if (version !== undefined && reply['x-amz-version-id'] === version) return true;
-  return etag !== undefined && reply.etag?.replaceAll('"', '') === etag.replaceAll('"', '');
+  return etag !== undefined && hasEtag(reply, etag);
 }
+
+const hasEtag = (reply: IncomingHttpHeaders, etag: string): boolean =>
+  reply.etag?.replaceAll('"', '') === etag.replaceAll('"', '');
 
 /** Whether a reply has the result of an upload: an ETag for content, or the document of a multipart step. */
 function hasResult(

@@ -6,7 +6,14 @@ import type { Headers, OpenJob } from './connection.ts';
 import { type VersionAddress, VersionDetails, type VersionLock } from './details.ts';
 import { Download } from './download.ts';
 import { Obstacle, RequestError } from './errors.ts';
-import { digestHeaderOf, lockHeadersOf, objectHeadersOf, requireCopyable } from './headers.ts';
+import {
+  crcOf,
+  digestHeaderOf,
+  lockHeadersOf,
+  objectHeadersOf,
+  requireCopyable,
+  WITH_CHECKSUM,
+} from './headers.ts';
 import { type ListedVersion, NULL_VERSION } from './page.ts';
 import { payloadOf, SMALL_BYTES, uploadInParts, write } from './upload.ts';
 
@@ -23,6 +30,13 @@ export interface UploadSizes {
 const UPLOAD_SIZES: UploadSizes = { maxPutBytes: 5 * 1024 ** 3, partBytes: 128 * 1024 ** 2 };
 /** How many large versions are copied at once. */
 const PARALLEL_LARGE_VERSIONS = 8;
+
+/**
+ * Whether the copy of a version is verified with a digest from the source. `reply` has the headers of a
+ * request with WITH_CHECKSUM. Any other copy is verified only with a checksum of the bytes that arrived here.
+ */
+export const hasSourceDigest = (reply: IncomingHttpHeaders, size = 0): boolean =>
+  (size > UPLOAD_SIZES.maxPutBytes ? crcOf(reply) : digestHeaderOf(reply)) !== undefined;
 
 /** The settings of the source and destination buckets, which a run reads once. */
 export interface BucketSettings {
@@ -88,7 +102,7 @@ export class VersionCopier {
   async #copyContent(address: VersionAddress, size: number, { stated, describe }: CopyHeaders) {
     const job = this.#job;
     const { maxPutBytes, partBytes } = this.#sizes;
-    const download = await Download.open(job.source, address, size, { 'x-amz-checksum-mode': 'ENABLED' });
+    const download = await Download.open(job.source, address, size, WITH_CHECKSUM);
     try {
       const reply = download.headers;
       const described = await this.#describe(address, reply, describe);

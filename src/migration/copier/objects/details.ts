@@ -23,16 +23,20 @@ export interface VersionLock {
 type Reader = Pick<BucketConnection, 'side' | 'retry' | 'open' | 'fetch' | 'fetchSubresource'>;
 
 /** The part of a request that selects one version. */
-export type VersionAddress = Required<Omit<ReadRequest, 'method'>>;
+export type VersionAddress = Required<Omit<ReadRequest, 'method' | 'etag'>> & Pick<ReadRequest, 'etag'>;
 
 /**
  * Returns the request fields that select a version. If the current version has the ID `null`, the request
- * omits the ID, because stores without versioning reject version IDs. If-Match ensures that it is still the
- * version that was listed.
+ * omits the ID, because stores without versioning reject version IDs.
+ *
+ * An overwrite reuses the ID `null`, so the ETag must show that such a version is still the one that was
+ * listed. Only the current version gets If-Match, because SeaweedFS evaluates that header against the current
+ * version even if the request names another.
  */
 export function addressOf(key: string, { id, etag }: ListedVersion, isCurrent: boolean): VersionAddress {
   const query = id === NULL_VERSION && isCurrent ? {} : { versionId: id };
-  return { key, query, headers: etag === undefined ? {} : { 'if-match': etag } };
+  if (etag === undefined) return { key, query, headers: {} };
+  return isCurrent ? { key, query, headers: { 'if-match': etag } } : { key, query, headers: {}, etag };
 }
 
 /** Returns the headers of a version. Rejects with RequestError. */

@@ -77,6 +77,9 @@ const incomplete = {
   'not-copied':
     'These objects have versions that are not here yet. If no other line gives a cause, they were written during ' +
     'the run: run the command again.',
+  missing:
+    'The source lists these objects, but they were not copied. If no other line gives a cause, run the command again. ' +
+    "If they remain, the source's listing of versions skips them. Then run the command with a longer prefix, such as their folder or their full names.",
   'bad-listing': 'The listing of the bucket is malformed, out of order or endless. Copy it with rclone.',
   corrupt: `These objects have versions whose content does not match the source's size or checksum. Check them there. ${AGAIN}`,
   refused: `The source refuses to show these objects, or their tags or locks. Check the permissions of its profile. ${AGAIN}`,

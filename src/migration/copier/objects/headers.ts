@@ -16,6 +16,8 @@ const MAX_METADATA_BYTES = 2048;
 export const SSE = 'x-amz-server-side-encryption';
 export const KEY_ID = `${SSE}-aws-kms-key-id`;
 export const BUCKET_KEY = `${SSE}-bucket-key-enabled`;
+/** Asks a store to return an object's checksum with its other headers. */
+export const WITH_CHECKSUM: Headers = { 'x-amz-checksum-mode': 'ENABLED' };
 const STORAGE_CLASS = 'x-amz-storage-class';
 const CONTENT_HEADERS = [
   'cache-control',
@@ -121,7 +123,7 @@ const metadataOf = (reply: IncomingHttpHeaders): Headers =>
   );
 
 /** Returns the source's full-object checksum, or undefined if it has none or only a composite checksum. */
-export function checksumOf(reply: IncomingHttpHeaders) {
+function checksumOf(reply: IncomingHttpHeaders) {
   const type = reply['x-amz-checksum-type'] ?? (reply.etag?.includes('-') ? 'COMPOSITE' : 'FULL_OBJECT');
   const algorithm = algorithms.find((name) => reply[`x-amz-checksum-${name}`] !== undefined);
   if (algorithm === undefined || type !== 'FULL_OBJECT') return undefined;
@@ -129,6 +131,15 @@ export function checksumOf(reply: IncomingHttpHeaders) {
   // Ignore a checksum that ends in `-<parts>`. MinIO keeps such a checksum on the copy of a multipart object,
   // although it gives the copy a plain ETag.
   return value.includes('-') ? undefined : { algorithm, value };
+}
+
+/**
+ * Returns the source's checksum if an upload in parts can be verified with it. That requires a CRC, because
+ * only the CRCs of parts can be combined into a full-object checksum.
+ */
+export function crcOf(reply: IncomingHttpHeaders) {
+  const checksum = checksumOf(reply);
+  return checksum?.algorithm.startsWith('crc') ? checksum : undefined;
 }
 
 /**

@@ -66,19 +66,37 @@ export async function* listPairs(job: OpenJob): AsyncGenerator<KeyPair> {
     const first = isDestinationFirst ? destination : (source ?? destination);
     if (first === undefined) return;
     const { key } = first;
-    yield await inTrueOrder(job, {
-      key,
-      sourceVersions: versionsOf(key, source),
-      destinationVersions: versionsOf(key, destination),
-    });
+    const destinationVersions = versionsOf(key, destination);
+    // Before a key with copies counts as deleted, list it alone. SeaweedFS skips keys between two pages.
+    const mayBeSkipped =
+      source?.key !== key && mayMisorder(job) && destinationVersions.some(({ sourceName }) => sourceName);
+    const history = mayBeSkipped ? await nextOf(listSource(job, key, KEY_PAGE_SIZE)) : source;
+    yield await inTrueOrder(job, { key, sourceVersions: versionsOf(key, history), destinationVersions });
     if (source?.key === key) source = await nextOf(sourceKeys);
     if (destination?.key === key) destination = await nextOf(destinationKeys);
   }
 }
 
+/** Returns the versions of one key at the destination, newest first. */
+export const listDestinationKey = async (job: OpenJob, key: string): Promise<readonly ListedVersion[]> =>
+  versionsOf(key, await nextOf(listDestination(job, key, KEY_PAGE_SIZE)));
+
+/**
+ * Yields the entries of the source's ListObjectsV2, in the source's own order. SeaweedFS does not sort them.
+ * Throws RequestError or Obstacle.
+ */
+export async function* listCurrentObjects({ source, prefix }: OpenJob) {
+  const listing = { connection: source, isLockholm: false, prefix, pageSize: PAGE_SIZE };
+  for await (const { entries } of listPages(listing, fetchCurrentPage))
+    for (const [key, version] of entries) {
+      if (!key.startsWith(prefix)) throw new Obstacle('bad-listing');
+      yield { key, version };
+    }
+}
+
 /** Lists one key on both sides. */
 export async function listPair(job: OpenJob, key: string): Promise<KeyPair> {
-  const destinationVersions = versionsOf(key, await nextOf(listDestination(job, key, KEY_PAGE_SIZE)));
+  const destinationVersions = await listDestinationKey(job, key);
   const sourceVersions = versionsOf(key, await nextOf(listSource(job, key, KEY_PAGE_SIZE)));
   return inTrueOrder(job, { key, sourceVersions, destinationVersions });
 }
@@ -118,7 +136,7 @@ const compareKeys = (a: string, b: string): number =>
 
 async function* listKeys(listing: Listing): AsyncGenerator<KeyHistory> {
   let current: KeyHistory | undefined;
-  for await (const { entries } of listPages(listing)) {
+  for await (const { entries } of listPages(listing, fetchVersionPage)) {
     // Sort by key, to bring each key's versions and delete markers together if the store separates them. The
     // sort is stable, so it keeps their order.
     for (const [key, version] of entries.toSorted(([a], [b]) => compareKeys(a, b))) {
@@ -134,7 +152,7 @@ async function* listKeys(listing: Listing): AsyncGenerator<KeyHistory> {
   if (current) yield current;
 }
 
-async function* listPages(listing: Listing): AsyncGenerator<VersionPage> {
+async function* listPages(listing: Listing, fetchPage: typeof fetchVersionPage): AsyncGenerator<VersionPage> {
   let emptyPages = 0;
   for (let position: S3Query | undefined = {}; position !== undefined; ) {
     const page: VersionPage = await fetchPage(listing, position);
@@ -146,21 +164,24 @@ async function* listPages(listing: Listing): AsyncGenerator<VersionPage> {
   }
 }
 
-async function fetchPage(listing: Listing, position: S3Query): Promise<VersionPage> {
-  const { connection, isLockholm, prefix, pageSize } = listing;
-  const get = (query: S3Query) =>
-    connection.fetch({
-      method: 'GET',
-      query: { ...query, ...position, prefix, 'encoding-type': 'url', 'max-keys': String(pageSize) },
-    });
+/** Returns a page of ListObjectVersions, or of ListObjectsV2 if the store does not implement the former. */
+async function fetchVersionPage(listing: Listing, position: S3Query): Promise<VersionPage> {
   if (position['continuation-token'] === undefined) {
     try {
-      const body = await get({ versions: '', ...(isLockholm && { [SOURCE_PARAMETER]: '' }) });
-      return await parseVersionPage(body, 'ListVersionsResult');
+      const query = { versions: '', ...(listing.isLockholm && { [SOURCE_PARAMETER]: '' }), ...position };
+      return await parseVersionPage(await fetchListing(listing, query), 'ListVersionsResult');
     } catch (error) {
       if (!(error instanceof RequestError && error.status === 501)) throw error;
     }
   }
-  // The store does not implement ListObjectVersions, so use ListObjectsV2.
-  return parseVersionPage(await get({ 'list-type': '2' }), 'ListBucketResult');
+  return fetchCurrentPage(listing, position);
 }
+
+const fetchCurrentPage = async (listing: Listing, position: S3Query): Promise<VersionPage> =>
+  parseVersionPage(await fetchListing(listing, { 'list-type': '2', ...position }), 'ListBucketResult');
+
+const fetchListing = ({ connection, prefix, pageSize }: Listing, query: S3Query): Promise<Buffer> =>
+  connection.fetch({
+    method: 'GET',
+    query: { ...query, prefix, 'encoding-type': 'url', 'max-keys': String(pageSize) },
+  });

@@ -10,7 +10,7 @@ import { parseXml, writeXml, type XmlElement } from '@lockholm/platform/api/rest
 import type { Headers, OpenJob, WriteRequest } from './connection.ts';
 import type { VersionAddress } from './details.ts';
 import { Download } from './download.ts';
-import { checksumOf } from './headers.ts';
+import { crcOf } from './headers.ts';
 
 const MAX_PARTS = 10_000;
 const PARALLEL_PARTS = 4;
@@ -80,10 +80,7 @@ export interface MultipartCopy {
 /** Copies a version in parts, and returns the headers of the last reply. A failed upload is aborted. */
 export async function uploadInParts(job: OpenJob, copy: MultipartCopy): Promise<IncomingHttpHeaders> {
   const { key } = copy.address;
-  // Use the source's checksum only if it is a CRC, because only the CRCs of parts can be combined into a
-  // full-object checksum.
-  const known = checksumOf(copy.reply);
-  const checksum = known?.algorithm.startsWith('crc') ? known : undefined;
+  const checksum = crcOf(copy.reply);
   const algorithm = checksum?.algorithm ?? 'crc32';
   const type = { 'x-amz-checksum-type': 'FULL_OBJECT' };
   const headers = { ...copy.described, ...type, 'x-amz-checksum-algorithm': algorithm.toUpperCase() };

@@ -92,9 +92,9 @@ export async function transfer(job: OpenSyncJob, survey: Survey, sizes?: UploadS
 /** Receives a version's ID at the source, and the ID of its copy. */
 export type OnPair = (key: string, sourceVersion: string, version: string) => void;
 
-/** Reports each object that differs. Returns the number of copies whose tags or locks it has updated. */
-export async function verify(job: OpenSyncJob, onPair?: OnPair): Promise<number> {
-  let updated = 0;
+/** Reports each object that differs, and updates tags and locks. See `SyncResult` for the counts. */
+export async function verify(job: OpenSyncJob, onPair?: OnPair) {
+  let [updated, withoutDigest] = [0, 0];
   await forEachPlan(job, planKeys(job), async (plan) => {
     const { key } = plan;
     job.onExamined();
@@ -104,13 +104,16 @@ export async function verify(job: OpenSyncJob, onPair?: OnPair): Promise<number>
     if (plan.pending.length > 0) reportCause(job, 'not-copied', key);
     if (job.deletes && plan.obsolete.length > 0) reportCause(job, 'not-deleted', key);
     await compareListings(job, plan);
+    let hasDigests = true;
     for (const pair of pairs.filter(({ original }) => !isMarker(original))) {
-      const { updates } = await compareVersion(job, plan, pair);
+      const { updates, hasDigest } = await compareVersion(job, plan, pair);
       for (const update of updates) await updateCopy(job, plan, pair, update);
       if (updates.length > 0) updated++;
+      hasDigests &&= hasDigest;
     }
+    if (!hasDigests) withoutDigest++;
   });
-  return updated;
+  return { updated, withoutDigest };
 }
 
 async function updateCopy(job: OpenSyncJob, plan: KeyPlan, { original, copy }: VersionPair, update: Update) {

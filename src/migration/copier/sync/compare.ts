@@ -1,14 +1,16 @@
 /**
  * Compares the copies of an object with their originals. Nothing is written.
  *
- * Content is not read again: the server has verified its digest before it committed the copy, and the content
- * of a version never changes. Tags and locks can change, so they are read on both sides in every run.
+ * Content is not read again. If the source has a digest of it, the server has verified that digest before it
+ * committed the copy. If not, the content has not been compared, and the result says so.
+ * Tags and locks can change, so they are read on both sides in every run.
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import type { XmlElement } from '@lockholm/platform/api/rest-xml/xml';
+import { hasSourceDigest } from '../objects/copy.ts';
 import { addressOf, countTags, head, type VersionAddress, type VersionLock } from '../objects/details.ts';
 import { type Cause, Obstacle, RequestError, reportCause } from '../objects/errors.ts';
-import { hasSameMetadata, lossesOf } from '../objects/headers.ts';
+import { hasSameMetadata, lossesOf, WITH_CHECKSUM } from '../objects/headers.ts';
 import { mayMisorder } from '../objects/listing.ts';
 import { isMarker, type ListedVersion, nameOf } from '../objects/page.ts';
 import { encryptionOf, mapEncryption } from './encryption.ts';
@@ -84,16 +86,17 @@ async function isReadableOnlyHere(job: OpenSyncJob, plan: KeyPlan): Promise<bool
 
 /**
  * Compares a version that is not a delete marker with its copy. Reports the differences that no update can
- * remove, and returns the updates for the others, with the encryption of both.
+ * remove, and returns the updates for the others, with the encryption of both. `hasDigest` is whether a
+ * digest from the source covers the copy's content.
  */
 export async function compareVersion(job: OpenSyncJob, plan: KeyPlan, pair: VersionPair) {
   const { key, sourceVersions, destinationVersions } = plan;
   const report = (cause: Cause) => reportCause(job, cause, key);
-  const original = await readVersion(
-    job,
-    'source',
-    addressOf(key, pair.original, pair.original === sourceVersions[0]),
-  );
+  const address = addressOf(key, pair.original, pair.original === sourceVersions[0]);
+  const original = await readVersion(job, 'source', {
+    ...address,
+    headers: { ...address.headers, ...WITH_CHECKSUM },
+  });
   const copy = await readVersion(
     job,
     'destination',
@@ -108,7 +111,7 @@ export async function compareVersion(job: OpenSyncJob, plan: KeyPlan, pair: Vers
   const encryption = { source: encryptionOf(original.headers), destination: encryptionOf(copy.headers) };
   if (encryption.destination !== mapEncryption(job.keyMap, encryption.source)) report('other-key');
   const updates = [...tagUpdates(original.tags, copy.tags), ...lockUpdates(original.lock, copy.lock)];
-  return { encryption, updates };
+  return { encryption, hasDigest: hasSourceDigest(original.headers, pair.original.size), updates };
 }
 
 /** Throws Obstacle if a version has a lock, and the destination's bucket has no Object Lock. */

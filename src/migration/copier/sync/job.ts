@@ -19,7 +19,7 @@ export interface SyncJob extends CopyJob {
   isSelected(key: string): boolean;
   /** Calls the destination, with retries. */
   readonly lockholm: CallLockholm;
-  /** Called for each selected object that the survey or the comparison has examined. */
+  /** Called for each selected object that the survey, the comparison or the final check has examined. */
   onExamined(): void;
 }
 

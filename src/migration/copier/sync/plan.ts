@@ -15,7 +15,7 @@ import { type ListedVersion, NULL_VERSION, nameOf } from '../objects/page.ts';
 import type { OpenSyncJob } from './job.ts';
 
 /** The maximum number of keys in one call of ListCopyMarks. */
-const BATCH_KEYS = 100;
+export const BATCH_KEYS = 100;
 const BATCH_VERSIONS = 10_000;
 
 /** The versions to copy and to delete for one object key. */
@@ -81,10 +81,10 @@ async function planBatch(job: OpenSyncJob, batch: readonly KeyPair[]): Promise<r
 }
 
 /** Returns the copy marks of up to 100 keys, by key. */
-async function readMarks(
+export async function readMarks(
   job: OpenSyncJob,
-  batch: readonly KeyPair[],
-): Promise<ReadonlyMap<string, MarkState>> {
+  batch: readonly Pick<KeyPair, 'key'>[],
+): Promise<ReadonlyMap<string, CopyMark>> {
   const Keys = batch.map(({ key }) => key);
   const { Marks } = await job.lockholm('ListCopyMarks', { Bucket: job.destinationBucket, Keys });
   return new Map(Marks.map((mark) => [mark.Key, mark]));

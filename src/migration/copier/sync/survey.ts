@@ -40,6 +40,8 @@ interface Counts extends Totals {
   deletions: number;
   /** The number of earlier copies whose tags or locks are to be updated. */
   updates: number;
+  /** The number of objects with an earlier copy whose content no digest from the source covers. */
+  withoutDigest: number;
 }
 
 export interface Survey extends Readonly<Counts> {
@@ -55,17 +57,29 @@ export interface Survey extends Readonly<Counts> {
  * with Failure if the destination's bucket cannot hold the source's versions or locks.
  */
 export async function survey(job: OpenSyncJob): Promise<Survey> {
-  const counts = { objects: 0, versions: 0, markers: 0, bytes: 0, replacements: 0, deletions: 0, updates: 0 };
+  const counts = {
+    objects: 0,
+    versions: 0,
+    markers: 0,
+    bytes: 0,
+    replacements: 0,
+    deletions: 0,
+    updates: 0,
+    withoutDigest: 0,
+  };
   const changes = new Map<string, EncryptionChange>();
   const changeOf = (source: string, destination: string) =>
     changes.getOrInsert(`${source}\n${destination}`, { source, destination, versions: 0 });
 
   async function surveyKey(plan: KeyPlan): Promise<void> {
+    let hasDigests = true;
     for (const pair of pairsOf(plan).filter(({ original }) => !isMarker(original))) {
-      const { encryption, updates } = await compareVersion(job, plan, pair);
+      const { encryption, updates, hasDigest } = await compareVersion(job, plan, pair);
       changeOf(encryption.source, encryption.destination);
       if (updates.length > 0) counts.updates++;
+      hasDigests &&= hasDigest;
     }
+    if (!hasDigests) counts.withoutDigest++;
     for (const version of plan.pending) {
       if (!isMarker(version)) {
         const encryption = await inspectPending(job, plan, version);

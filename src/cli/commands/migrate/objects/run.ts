@@ -1,8 +1,9 @@
-/** The flow of `lockholm migrate objects`: show the plan, ask if it has risks, copy, and compare. */
+/** The flow of `lockholm migrate objects`: show the plan, ask if it has risks, copy, compare and check. */
 
 import { closeSync, openSync, writeFileSync } from 'node:fs';
 import { Problems } from '@lockholm/migration/copier/problems';
 import {
+  checkBucket,
   createSyncJob,
   type Survey,
   type SyncResult,
@@ -23,7 +24,7 @@ import { conclusionOf, planLines, resultLine, warningLines } from './text.ts';
 
 type Job = Awaited<ReturnType<typeof createSyncJob>>;
 
-const NOTHING_DONE: SyncResult = { copied: { versions: 0, markers: 0, bytes: 0 }, deleted: 0, updated: 0 };
+const NOTHING_DONE = { copied: { versions: 0, markers: 0, bytes: 0 }, deleted: 0, updated: 0 };
 
 export async function migrateObjects(
   source: Location,
@@ -62,7 +63,7 @@ async function run(job: Job, options: ObjectOptions): Promise<void> {
 
   function finish(result: SyncResult, { groups: problems, isIncomplete }: Problems): void {
     if (json) printJson({ plan, ...result, problems });
-    show([...problemLines(problems), '', conclusionOf(job, plan, { dryrun, isIncomplete })]);
+    show([...problemLines(problems), '', conclusionOf(job, plan, result, { dryrun, isIncomplete })]);
     if (isIncomplete) process.exitCode = EXIT_INCOMPLETE;
   }
 
@@ -70,7 +71,8 @@ async function run(job: Job, options: ObjectOptions): Promise<void> {
   const hasWork = plan.versions + plan.markers + plan.deletions + plan.updates > 0;
   if (dryrun || (!hasWork && versionIds === undefined)) {
     show(warnings);
-    return finish(NOTHING_DONE, found);
+    if (!dryrun) await check(job, found);
+    return finish({ ...NOTHING_DONE, withoutDigest: plan.withoutDigest }, found);
   }
   if (warnings.length > 0) {
     show(problemLines(found.groups));
@@ -79,6 +81,7 @@ async function run(job: Job, options: ObjectOptions): Promise<void> {
   const problems = new Problems();
   const result = await carryOut(job, plan, problems, versionIds);
   show([resultLine(result)]);
+  await check(job, problems);
   finish(result, problems);
 }
 
@@ -102,6 +105,18 @@ async function carryOut(job: Job, plan: Survey, { report }: Problems, versionIds
   const onExamined = () => line.show(`Comparing: ${++objects} of ${plan.objects} objects`);
   const listener = { report, onCopied, onExamined, onPause: announcePause };
   return await syncBucket({ ...job, ...listener }, plan, { onPair: table?.addRow }).finally(line.end);
+}
+
+/** Adds the objects that the source lists but that were not copied, unless the run has reported them. */
+function check(job: Job, problems: Problems): Promise<void> {
+  const line = progressLine();
+  let objects = 0;
+  return checkBucket({
+    ...job,
+    report: (problem) => problems.isIncompleteFor(problem.subject) || problems.report(problem),
+    onExamined: () => line.show(`Checking: ${++objects} objects`),
+    onCopied: () => {},
+  }).finally(line.end);
 }
 
 /** Creates the CSV file of `--version-ids`. */

@@ -63,11 +63,16 @@ export const resultLine = ({ copied, deleted, updated }: SyncResult): string =>
 export function conclusionOf(
   { destinationBucket }: Buckets,
   { objects }: Survey,
+  { withoutDigest }: SyncResult,
   { dryrun, isIncomplete }: { readonly dryrun: boolean; readonly isIncomplete: boolean },
 ): string {
   if (dryrun) return 'This was a dry run. Nothing was changed.';
   if (isIncomplete) return 'The copy is not complete. Follow the advice above, and run the command again.';
   if (objects === 0)
-    return 'The source has no selected objects. Check the bucket, the prefix and the patterns.';
-  return `The selected objects are in s3://${destinationBucket}, and equal to their originals.`;
+    return 'The source lists no selected objects. Check the bucket, the prefix and the patterns.';
+  return [
+    `The selected objects that the source lists are in s3://${destinationBucket}.`,
+    `Objects whose content could not be compared with a digest from the source: ${withoutDigest}.`,
+    'Before you retire the source, compare the content with an independent tool, such as rclone check --download.',
+  ].join('\n');
 }
