@@ -18,9 +18,9 @@ export class Backups {
     return this.#rows.get(hsmBackupTable, backupRowId(accountRegion, id));
   }
 
-  /** Returns all backups of the account and Region, including destroyed ones, sorted by id. */
-  all(accountRegion: AccountRegion): Promise<readonly StoredBackup[]> {
-    return Array.fromAsync(scanAll(this.#rows, hsmBackupTable, accountRegionPrefix(accountRegion)));
+  /** Yields all backups of the account and Region, including destroyed ones, sorted by id. */
+  all(accountRegion: AccountRegion): AsyncIterable<StoredBackup> {
+    return scanAll(this.#rows, hsmBackupTable, accountRegionPrefix(accountRegion));
   }
 
   /**
@@ -41,10 +41,10 @@ export class Backups {
 
   /** Returns the cluster's backups, newest first. Copies from other Regions are excluded. */
   async ofCluster(accountRegion: AccountRegion, clusterId: string): Promise<readonly StoredBackup[]> {
-    const all = await this.all(accountRegion);
-    return all
-      .filter(({ value }) => value.clusterId === clusterId && value.source === undefined)
-      .sort((a, b) => b.value.created - a.value.created);
+    const found = [];
+    for await (const each of this.all(accountRegion))
+      if (each.value.clusterId === clusterId && each.value.source === undefined) found.push(each);
+    return found.sort((a, b) => b.value.created - a.value.created);
   }
 
   /** Returns the records of the cluster's backups in no order, like `ofCluster`, but skips damaged rows. */

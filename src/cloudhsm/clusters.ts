@@ -39,9 +39,16 @@ export class Clusters {
     return this.#rows.get(clusterTable, clusterRowId(accountRegion, id));
   }
 
-  /** Returns all clusters of the account and Region, including deleted ones, sorted by id. */
-  all(accountRegion: AccountRegion): Promise<readonly StoredCluster[]> {
-    return Array.fromAsync(scanAll(this.#rows, clusterTable, accountRegionPrefix(accountRegion)));
+  /** Yields all clusters of the account and Region, including deleted ones, sorted by id. */
+  all(accountRegion: AccountRegion): AsyncIterable<StoredCluster> {
+    return scanAll(this.#rows, clusterTable, accountRegionPrefix(accountRegion));
+  }
+
+  /** Returns the clusters of the account and Region that are not deleted. A quota limits their number. */
+  async present(accountRegion: AccountRegion): Promise<readonly StoredCluster[]> {
+    const found = [];
+    for await (const each of this.all(accountRegion)) if (each.value.state !== 'DELETED') found.push(each);
+    return found;
   }
 
   /**
@@ -72,7 +79,7 @@ export class Clusters {
     const id = `${account}/${region}`;
     // Read this row before the clusters, so that a commit between the two reads causes a conflict.
     const limit = await this.#rows.get(hsmLimitTable, id);
-    const present = (await this.all({ account, region })).filter(({ value }) => value.state !== 'DELETED');
+    const present = await this.present({ account, region });
     return {
       clusters: present.length,
       hsms: present.reduce((sum, { value }) => sum + value.hsms.length, 0),

@@ -107,8 +107,7 @@ export class ClusterDirectory {
   }
 
   async all(accountRegion: AccountRegion): Promise<readonly ClusterEntry[]> {
-    const found = (await this.#parts.clusters.all(accountRegion)).map(({ value }) => value);
-    return found.filter(({ state }) => state !== 'DELETED').map((cluster) => this.#entry(cluster));
+    return (await this.#parts.clusters.present(accountRegion)).map(({ value }) => this.#entry(value));
   }
 
   /**

@@ -118,13 +118,30 @@ export async function showInstanceProfile(
   profile: InstanceProfile,
 ): Promise<ShownInstanceProfile> {
   const role = profile.role === null ? undefined : await directory.byId('role', profile.role);
+  return showProfileWith(profile, role === undefined ? [] : [await showRole(directory, role.value)]);
+}
+
+/** Yields the API's `InstanceProfile` for each instance profile of a role. */
+export async function* showProfilesOf(
+  directory: Directory,
+  role: Role,
+): AsyncGenerator<ShownInstanceProfile> {
+  if (role.instanceProfiles.length === 0) return;
+  const roles = [await showRole(directory, role)];
+  for (const id of role.instanceProfiles) {
+    const profile = await directory.byId('instance-profile', id);
+    if (profile !== undefined) yield showProfileWith(profile.value, roles);
+  }
+}
+
+function showProfileWith(profile: InstanceProfile, roles: readonly ShownRole[]): ShownInstanceProfile {
   return {
     Path: profile.path,
     InstanceProfileName: profile.name,
     InstanceProfileId: profile.id,
     Arn: entityArn('instance-profile', profile),
     CreateDate: profile.created,
-    Roles: role === undefined ? [] : [await showRole(directory, role.value)],
+    Roles: roles,
     Tags: profile.tags.length === 0 ? undefined : profile.tags,
   };
 }

@@ -19,6 +19,8 @@ export const limits = {
   attachedPolicies: 20,
   policyVersions: 5,
   clientIds: 100,
+  /** AWS has no such quota. GetAccountAuthorizationDetails cannot split a role's profiles across pages. */
+  instanceProfilesPerRole: 100,
   /** This and the following limits are in characters, not counting white space. */
   managedPolicy: 6144,
   trustPolicy: 4096,

@@ -21,11 +21,15 @@ import {
 } from '@lockholm/base/ids';
 import type { MaybePromise } from '@lockholm/base/scheduling/maybe-promise';
 import type { Rows, Stored } from '@lockholm/platform/database/rows-contract';
+import { scanPages } from '@lockholm/platform/database/scan-all';
 import type { Aliases } from './aliases.ts';
 import { invalidArn, notFound } from './errors.ts';
 import { type KeyRecord, keyRowId, keyTable, storeIdOf } from './key.ts';
 import type { AnyKeyStore } from './key-store.ts';
 import type { KeyStores } from './key-stores.ts';
+
+/** Keys are listed this many at a time, because a key's policy and tags can have tens of kilobytes. */
+const LIST_BATCH = 50;
 
 /** The forms of KeyId that an operation accepts. `any` includes alias names and alias ARNs. */
 export type KeyForms = 'any' | 'id-or-arn';
@@ -130,16 +134,13 @@ export class Keys {
     return alias.then((found) => found && this.get(name.accountRegion, found.value.target));
   }
 
-  /** Lists keys in byte order of their ids, starting after `after`. */
-  list(
-    accountRegion: AccountRegion,
-    after: string | undefined,
-    limit: number,
-  ): Promise<readonly StoredKey[]> {
+  /** Yields keys in byte order of their ids, starting after `after`. It reads at most `batch` at a time. */
+  list(accountRegion: AccountRegion, after: string | undefined, batch: number): AsyncGenerator<StoredKey> {
     const prefix = accountRegionPrefix(accountRegion);
-    return this.#rows.scan(keyTable, prefix, {
-      ...(after === undefined ? {} : { after: prefix + after }),
-      limit,
-    });
+    const start = after === undefined ? {} : { after: prefix + after };
+    return scanPages(
+      (options) => this.#rows.scan(keyTable, prefix, { ...start, ...options }),
+      Math.min(batch, LIST_BATCH),
+    );
   }
 }

@@ -15,8 +15,8 @@ export interface Step {
   readonly position: Position;
 }
 
-/** The number of database rows that are read at once. */
-const BATCH = 500;
+/** The number of database rows that are read at once. A bucket's row can have hundreds of kilobytes. */
+const BATCH = 50;
 
 /**
  * Yields each tagged resource after `start`, one resource type after another, and a step without a resource

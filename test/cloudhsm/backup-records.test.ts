@@ -42,6 +42,6 @@ test('the record of a destroyed backup is removed after 30 days, unless a copy m
     await parts.rows.commit(hsmBackupTable.insert(backupRowId(PLACE, id), { ...destroyed, ...fields }));
   }
   await expireBackups({ ...PLACE, clusterId }, day(100), parts);
-  const left = (await parts.backups.all(PLACE)).map(({ value }) => value.id);
+  const left = await Array.fromAsync(parts.backups.all(PLACE), ({ value }) => value.id);
   assert.deepEqual(left.sort(), Object.keys(KEPT).sort());
 });

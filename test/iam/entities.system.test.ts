@@ -148,6 +148,40 @@ test('an instance profile has one role, which prevents both deletions', async ()
   await call('DeleteInstanceProfile', profile);
 });
 
+test('a role can be in 100 instance profiles', async () => {
+  const role = await create('Role', 'shared');
+  const profiles = await Array.fromAsync({ length: 101 }, (_, i) => create('InstanceProfile', `shared-${i}`));
+  for (const profile of profiles.slice(1)) await call('AddRoleToInstanceProfile', { ...role, ...profile });
+  await refuses('LimitExceeded', 'AddRoleToInstanceProfile', { ...role, ...profiles[0] });
+});
+
+test('listings of several kinds have the same entities in pages of one as in one page', async () => {
+  const PolicyArn = await createPolicy('Paged');
+  for (const kind of ['Group', 'Role', 'User'])
+    for (const name of ['paged-b', 'Paged-C', 'paged-a']) {
+      const named = await create(kind, name);
+      for (const each of [PolicyArn, AWS_POLICY])
+        await call(`Attach${kind}Policy`, { ...named, PolicyArn: each });
+    }
+  const idsIn = (text: string): readonly string[] => text.match(/(?<=Id>)A[A-Z0-9]{16,}/g) ?? [];
+  const listings = {
+    GetAccountAuthorizationDetails: {},
+    ListEntitiesForPolicy: { PolicyArn },
+    ListPolicies: {},
+  };
+  for (const [operation, input] of Object.entries(listings)) {
+    const paged: string[] = [];
+    let Marker: string | undefined;
+    do {
+      const page = await call(operation, { ...input, MaxItems: 1, Marker });
+      paged.push(...idsIn(page));
+      Marker = element(page, 'Marker') || undefined;
+    } while (Marker !== undefined);
+    assert.ok(paged.length >= 9, operation);
+    assert.deepEqual(paged.sort(), idsIn(await call(operation, { ...input, MaxItems: 1000 })).toSorted());
+  }
+});
+
 test('a managed policy has up to five valid versions, and keeps its default one', async () => {
   const PolicyArn = await createPolicy('versioned');
   const version = (VersionId: string) => ({ PolicyArn, VersionId });

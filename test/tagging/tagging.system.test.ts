@@ -104,11 +104,11 @@ test('paging through a long list does not rescan it for every page', async () =>
     { length: 5_300 },
     (_, i) => `value-${String((i * 7919) % 5_300).padStart(5, '0')}`,
   );
-  let listed = 0;
+  let scans = 0;
   const source: ResourceSource = {
     type: 'test:thing',
     async list(_, after = '-1', limit) {
-      listed += 1;
+      if (after === '-1') scans += 1;
       const from = Number(after) + 1;
       return tags
         .slice(from, from + limit)
@@ -132,7 +132,7 @@ test('paging through a long list does not rescan it for every page', async () =>
     PaginationToken = page.PaginationToken ?? '';
   } while (PaginationToken !== '');
   assert.deepEqual(seen, tags.toSorted());
-  assert.equal(listed, 2 * Math.ceil(tags.length / 500));
+  assert.equal(scans, 2);
 });
 
 test('tagging requires permission on the resource itself', async () => {

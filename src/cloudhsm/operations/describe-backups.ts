@@ -9,7 +9,7 @@ const MAX_RESULTS = 50;
 
 /**
  * CloudHSM API reference, "DescribeBackups". The default order is newest first. Destroyed backups are listed
- * only when filtering by id or state.
+ * only when filtering by id or state. Only the owner sees a backup's tags.
  */
 export const describeBackups = operation('DescribeBackups', {
   on: noResource,
@@ -26,13 +26,19 @@ export const describeBackups = operation('DescribeBackups', {
     });
     const destroyedToo = input.Filters?.backupIds !== undefined || input.Filters?.states !== undefined;
     const direction = input.SortAscending === true ? 1 : -1;
-    const all = input.Shared
-      ? await sharedBackups(call, parts)
-      : (await parts.backups.all(call)).map(({ value }) => value);
-    const found = all
-      .filter((backup) => (destroyedToo || backup.state !== 'DELETED') && passes(backup))
-      .sort((a, b) => direction * (a.created - b.created));
+    // Keep only what sorts and identifies each backup until the page is known.
+    const found = [];
+    for await (const { value } of input.Shared ? sharedBackups(call, parts) : parts.backups.all(call)) {
+      const { account, region, id, created, state } = value;
+      if ((destroyedToo || state !== 'DELETED') && passes(value))
+        found.push({ account, region, id, created });
+    }
+    found.sort((a, b) => direction * (a.created - b.created));
     const { items, next } = pageOf(found, 'DescribeBackups', input, MAX_RESULTS, ({ id }) => id);
-    return { Backups: items.map(describeBackup), ...next };
+    const stored = await Array.fromAsync(items, (each) => parts.backups.get(each, each.id));
+    const Backups = stored
+      .filter((each) => each !== undefined)
+      .map(({ value }) => describeBackup(input.Shared ? { ...value, tags: [] } : value));
+    return { Backups, ...next };
   },
 });

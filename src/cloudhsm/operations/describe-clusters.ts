@@ -22,10 +22,12 @@ export const describeClusters = operation('DescribeClusters', {
       states: (cluster) => clusterState(cluster, host).State,
     });
     const deletedToo = input.Filters?.clusterIds !== undefined || input.Filters?.states !== undefined;
-    const found = (await clusters.all(call))
-      .map(({ value }) => value)
-      .filter((cluster) => (deletedToo || cluster.state !== 'DELETED') && passes(cluster));
-    const { items, next } = pageOf(found, 'DescribeClusters', input, MAX_RESULTS, ({ id }) => id);
-    return { Clusters: items.map((cluster) => describeCluster(cluster, host)), ...next };
+    // No quota limits the deleted clusters, so keep only the ids until the page is known.
+    const ids = [];
+    for await (const { value } of clusters.all(call))
+      if ((deletedToo || value.state !== 'DELETED') && passes(value)) ids.push(value.id);
+    const { items, next } = pageOf(ids, 'DescribeClusters', input, MAX_RESULTS, (id) => id);
+    const found = await Array.fromAsync(items, (id) => clusters.get(call, id));
+    return { Clusters: found.flatMap((each) => (each ? [describeCluster(each.value, host)] : [])), ...next };
   },
 });

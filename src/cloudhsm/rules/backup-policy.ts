@@ -63,18 +63,14 @@ function allowedAccounts({ effect, principal }: Statement): readonly string[] {
 export const shownPolicy = async ({ policy }: BackupRecord, { rows }: CloudHsm) =>
   policy === undefined ? {} : { Policy: await toPrincipalArns(new Directory(rows), policy.document) };
 
-/**
- * Returns the backups of other accounts in the call's Region that the caller may describe, without their
- * tags.
- */
-export async function sharedBackups(call: CloudHsmCall, parts: CloudHsm): Promise<readonly BackupRecord[]> {
-  const shared: BackupRecord[] = [];
-  for await (const { value } of parts.backups.intact()) {
+/** Yields the backups of other accounts in the call's Region that the caller may describe. */
+export async function* sharedBackups(call: CloudHsmCall, parts: CloudHsm) {
+  for await (const stored of parts.backups.intact()) {
+    const { value } = stored;
     const isNamed = value.policy?.accounts.some((each) => each === call.account || each === ANY_ACCOUNT);
     const isForeign = value.account !== call.account && value.region === call.region;
-    if (isNamed && isForeign && (await mayDescribe(value, call, parts))) shared.push({ ...value, tags: [] });
+    if (isNamed && isForeign && (await mayDescribe(value, call, parts))) yield stored;
   }
-  return shared;
 }
 
 async function mayDescribe(backup: BackupRecord, call: CloudHsmCall, parts: CloudHsm): Promise<boolean> {

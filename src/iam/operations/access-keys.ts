@@ -43,8 +43,9 @@ export const keysOf = async (
     const keys = await Promise.all(user.value.accessKeys.map((id) => rows.get(accessKeyTable, id)));
     return keys.filter((key) => key !== undefined);
   }
-  const all = await Array.fromAsync(accessKeysOf(rows, account));
-  return all.filter(({ value }) => value.type === 'Root');
+  const rootKeys = [];
+  for await (const key of accessKeysOf(rows, account)) if (key.value.type === 'Root') rootKeys.push(key);
+  return rootKeys;
 };
 
 /**

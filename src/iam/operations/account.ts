@@ -6,22 +6,22 @@
 import type { AccountId } from '@lockholm/base/ids';
 import { accountTable } from '@lockholm/platform/auth/accounts';
 import { type Directory, nameTable } from '@lockholm/platform/auth/directory/directory';
-import type { EntityKind, Role, User } from '@lockholm/platform/auth/directory/entity';
+import type { Entities, EntityKind, User } from '@lockholm/platform/auth/directory/entity';
 import { alreadyExists, noSuchEntity } from '@lockholm/platform/auth/directory/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
 import {
   encodeDocument,
   showAttached,
   showGroup,
-  showInstanceProfile,
   showPolicy,
+  showProfilesOf,
   showUsedRole,
   showUser,
   showVersion,
 } from '../entity-responses.ts';
 import type { Iam } from '../iam.ts';
 import { operation } from '../operation.ts';
-import { pageOf } from '../paging.ts';
+import { pageOfSections, type Section } from '../paging.ts';
 import { wholeAccount } from '../resolvers.ts';
 import { limits } from '../rules.ts';
 import { keysOf } from './access-keys.ts';
@@ -124,73 +124,58 @@ export const getAccountSummary = operation('GetAccountSummary', {
   },
 });
 
-/** One entity of GetAccountAuthorizationDetails: its kind, its name, and a function that describes it. */
-type Detail = readonly [
-  'Group' | 'Role' | 'User' | 'LocalManagedPolicy' | 'AWSManagedPolicy',
-  string,
-  () => Promise<object>,
-];
-
 const inlineOf = (inline: Readonly<Record<string, string>>) =>
   Object.entries(inline).map(([PolicyName, document]) => ({
     PolicyName,
     PolicyDocument: encodeDocument(document),
   }));
 
-async function* details(iam: Iam, account: AccountId): AsyncGenerator<Detail> {
+/** Returns the sections of GetAccountAuthorizationDetails. Each describes one entity at a time. */
+function detailSections(iam: Iam, account: AccountId): readonly Section<{ name: string; shown: object }>[] {
   const { directory } = iam;
   const attached = async (references: readonly string[]) =>
     (await showAttached(directory, references)).map(({ path, ...shown }) => shown);
-  for await (const { value } of directory.list(account, 'group'))
-    yield [
-      'Group',
-      value.name,
-      async () => ({
-        ...showGroup(value),
-        GroupPolicyList: inlineOf(value.inline),
-        AttachedManagedPolicies: await attached(value.attached),
-      }),
-    ];
-  for await (const { value } of directory.list(account, 'role'))
-    yield [
-      'Role',
-      value.name,
-      async () => ({
-        ...(await showUsedRole(iam, value)),
-        RolePolicyList: inlineOf(value.inline),
-        AttachedManagedPolicies: await attached(value.attached),
-        InstanceProfileList: await profilesOf(directory, value),
-      }),
-    ];
-  for await (const { value } of directory.list(account, 'user'))
-    yield [
-      'User',
-      value.name,
-      async () => ({
-        ...(await showUser(directory, value)),
-        GroupList: await groupNames(directory, value),
-        UserPolicyList: inlineOf(value.inline),
-        AttachedManagedPolicies: await attached(value.attached),
-      }),
-    ];
-  for await (const { value } of directory.list(account, 'policy'))
-    yield [
-      'LocalManagedPolicy',
-      value.name,
-      async () => ({
-        ...showPolicy(value),
-        PolicyVersionList: value.versions.map((version) => showVersion(value, version, true)),
-      }),
-    ];
-  for (const shown of await usedAwsPolicies(directory, account))
-    yield ['AWSManagedPolicy', shown.PolicyName, async () => shown];
-}
-
-async function profilesOf(directory: Directory, role: Role) {
-  const found = await Promise.all(role.instanceProfiles.map((id) => directory.byId('instance-profile', id)));
-  return Promise.all(
-    found.flatMap((each) => (each === undefined ? [] : [showInstanceProfile(directory, each.value)])),
-  );
+  const describing = <Kind extends EntityKind>(
+    kind: Kind,
+    show: (entity: Entities[Kind]) => Promise<object>,
+  ) =>
+    async function* (after: string | undefined) {
+      for await (const { value } of directory.list(account, kind, { after }))
+        yield { name: value.name, shown: await show(value) };
+    };
+  async function* describeAwsPolicies(after = '') {
+    const used = await usedAwsPolicies(directory, account);
+    for (const shown of used.sort((a, b) => (a.PolicyName < b.PolicyName ? -1 : 1)))
+      if (shown.PolicyName > after) yield { name: shown.PolicyName, shown };
+  }
+  const describeGroups = describing('group', async (group) => ({
+    ...showGroup(group),
+    GroupPolicyList: inlineOf(group.inline),
+    AttachedManagedPolicies: await attached(group.attached),
+  }));
+  const describePolicies = describing('policy', async (policy) => ({
+    ...showPolicy(policy),
+    PolicyVersionList: policy.versions.map((version) => showVersion(policy, version, true)),
+  }));
+  const describeRoles = describing('role', async (role) => ({
+    ...(await showUsedRole(iam, role)),
+    RolePolicyList: inlineOf(role.inline),
+    AttachedManagedPolicies: await attached(role.attached),
+    InstanceProfileList: await Array.fromAsync(showProfilesOf(directory, role)),
+  }));
+  const describeUsers = describing('user', async (user) => ({
+    ...(await showUser(directory, user)),
+    GroupList: await groupNames(directory, user),
+    UserPolicyList: inlineOf(user.inline),
+    AttachedManagedPolicies: await attached(user.attached),
+  }));
+  return [
+    ['AWSManagedPolicy', describeAwsPolicies],
+    ['Group', describeGroups],
+    ['LocalManagedPolicy', describePolicies],
+    ['Role', describeRoles],
+    ['User', describeUsers],
+  ];
 }
 
 async function groupNames(directory: Directory, user: User): Promise<readonly string[]> {
@@ -206,18 +191,11 @@ export const getAccountAuthorizationDetails = operation('GetAccountAuthorization
   on: wholeAccount,
   readOnly: true,
   async run(input, { account }, _found, iam) {
-    const all = await Array.fromAsync(details(iam, account));
-    const wanted = all.filter(([kind]) => input.Filter === undefined || input.Filter.includes(kind));
-    const sorted = wanted
-      .map(([kind, name, show]) => ({ key: `${kind}/${name}`, kind, show }))
-      .sort((a, b) => (a.key < b.key ? -1 : 1));
-    // Describe the entities one by one, because a page is also limited in bytes, and one role can take
-    // hundreds of kilobytes.
-    async function* shownAfter(after = '') {
-      for (const { key, kind, show } of sorted) if (key > after) yield { key, kind, shown: await show() };
-    }
-    const { items, ...page } = await pageOf(input, shownAfter, ({ key }) => key);
-    const showAll = (kind: Detail[0]) => items.filter((item) => item.kind === kind).map(({ shown }) => shown);
+    const sections = detailSections(iam, account).filter(
+      ([kind]) => input.Filter?.some((wanted) => wanted === kind) ?? true,
+    );
+    const { items, ...page } = await pageOfSections(input, sections);
+    const showAll = (kind: string) => items.filter((item) => item.kind === kind).map(({ shown }) => shown);
     return {
       GroupDetailList: showAll('Group'),
       RoleDetailList: showAll('Role'),

@@ -6,7 +6,7 @@ import { deleteConflict, limitExceeded } from '@lockholm/platform/auth/directory
 import { joinChanges } from '@lockholm/platform/database/table';
 import { showGroup, showUser } from '../entity-responses.ts';
 import { operation } from '../operation.ts';
-import { pageOf, pageOfList } from '../paging.ts';
+import { pageOfEntities, pageOfList } from '../paging.ts';
 import { namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
 import { limits } from '../rules.ts';
 import { renaming } from './renaming.ts';
@@ -35,13 +35,12 @@ export const getGroup = operation('GetGroup', {
   on: namedEntity('group', 'GroupName'),
   readOnly: true,
   async run(input, { account }, group, { directory }) {
-    const { items, ...page } = await pageOf(
+    const { items, ...page } = await pageOfEntities(
       input,
       (after) => usersOf(directory, account, group.value.id, after),
-      ({ value }) => value.name,
+      (user) => showUser(directory, user),
     );
-    const users = await Promise.all(items.map(({ value }) => showUser(directory, value)));
-    return { Group: showGroup(group.value), Users: users, ...page };
+    return { Group: showGroup(group.value), Users: items, ...page };
   },
 });
 
@@ -81,12 +80,12 @@ export const listGroups = operation('ListGroups', {
   on: wholeAccount,
   readOnly: true,
   async run(input, { account }, _found, { directory }) {
-    const { items, ...page } = await pageOf(
+    const { items, ...page } = await pageOfEntities(
       input,
       (after) => directory.list(account, 'group', { path: input.PathPrefix, after }),
-      ({ value }) => value.name,
+      showGroup,
     );
-    return { Groups: items.map(({ value }) => showGroup(value)), ...page };
+    return { Groups: items, ...page };
   },
 });
 

@@ -3,12 +3,12 @@
 import type { AddRoleToInstanceProfileRequest } from '@lockholm/base/aws/shapes/iam';
 import { deleteConflict, limitExceeded, noSuchEntity } from '@lockholm/platform/auth/directory/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { showInstanceProfile } from '../entity-responses.ts';
+import { showInstanceProfile, showProfilesOf } from '../entity-responses.ts';
 import type { Iam, IamCall } from '../iam.ts';
 import { operation } from '../operation.ts';
-import { pageOf, pageOfList } from '../paging.ts';
+import { pageOfEntities, pageOfList } from '../paging.ts';
 import { arnOfNamed, namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
-import { requireValidTags } from '../rules.ts';
+import { limits, requireValidTags } from '../rules.ts';
 
 export const createInstanceProfile = operation('CreateInstanceProfile', {
   on: newEntity('instance-profile', 'InstanceProfileName'),
@@ -51,13 +51,12 @@ export const listInstanceProfiles = operation('ListInstanceProfiles', {
   on: wholeAccount,
   readOnly: true,
   async run(input, { account }, _found, { directory }) {
-    const { items, ...page } = await pageOf(
+    const { items, ...page } = await pageOfEntities(
       input,
       (after) => directory.list(account, 'instance-profile', { path: input.PathPrefix, after }),
-      ({ value }) => value.name,
+      (profile) => showInstanceProfile(directory, profile),
     );
-    const shown = await Promise.all(items.map(({ value }) => showInstanceProfile(directory, value)));
-    return { InstanceProfiles: shown, ...page };
+    return { InstanceProfiles: items, ...page };
   },
 });
 
@@ -65,15 +64,9 @@ export const listInstanceProfilesForRole = operation('ListInstanceProfilesForRol
   on: namedEntity('role', 'RoleName'),
   readOnly: true,
   async run(input, _call, role, { directory }) {
-    const profiles = await Promise.all(
-      role.value.instanceProfiles.map((id) => directory.byId('instance-profile', id)),
-    );
-    const shown = await Promise.all(
-      profiles.flatMap((each) => (each === undefined ? [] : [showInstanceProfile(directory, each.value)])),
-    );
     const { items, ...page } = await pageOfList(
       input,
-      shown,
+      showProfilesOf(directory, role.value),
       ({ InstanceProfileName }) => InstanceProfileName,
     );
     return { InstanceProfiles: items, ...page };
@@ -98,6 +91,10 @@ export const addRoleToInstanceProfile = operation('AddRoleToInstanceProfile', {
     if (profile.value.role !== null)
       throw limitExceeded('Cannot exceed quota for InstanceSessionsPerInstanceProfile: 1');
     const role = await directory.require(call.account, 'role', RoleName);
+    if (role.value.instanceProfiles.length >= limits.instanceProfilesPerRole)
+      throw limitExceeded(
+        `Cannot exceed quota for InstanceProfilesPerRole: ${limits.instanceProfilesPerRole}`,
+      );
     await call.commit(
       joinChanges(
         await directory.change('instance-profile', profile, { role: role.value.id }),

@@ -10,14 +10,20 @@ import { hash } from 'node:crypto';
 import { ServiceError } from '@lockholm/base/errors';
 import { type AccountId, assertDefined } from '@lockholm/base/ids';
 import type { Directory } from '@lockholm/platform/auth/directory/directory';
-import type { ManagedPolicy, StoredEntity } from '@lockholm/platform/auth/directory/entity';
+import type {
+  Group,
+  ManagedPolicy,
+  Role,
+  StoredEntity,
+  User,
+} from '@lockholm/platform/auth/directory/entity';
 import { deleteConflict, limitExceeded, noSuchEntity } from '@lockholm/platform/auth/directory/errors';
 import { type AwsPolicy, awsPolicies } from '@lockholm/platform/auth/directory/managed-policies';
 import { type FoundPolicy, requirePolicy } from '@lockholm/platform/auth/directory/policy-reference';
 import { encodeDocument, showPolicy, showVersion } from '../entity-responses.ts';
 import { requireIdentityPolicy } from '../identity-policy.ts';
 import { operation } from '../operation.ts';
-import { pageOfList, policyKey } from '../paging.ts';
+import { pageOfList, pageOfSections, policyKey } from '../paging.ts';
 import { type EntityResolver, newEntity, wholeAccount } from '../resolvers.ts';
 import { limits, requireValidTags } from '../rules.ts';
 
@@ -104,12 +110,14 @@ export const getPolicy = operation('GetPolicy', {
 async function countUses(directory: Directory, account: AccountId) {
   const attachments = new Map<string, number>();
   const boundaries = new Map<string, number>();
-  const count = (uses: Map<string, number>, reference: string) =>
-    uses.set(reference, (uses.get(reference) ?? 0) + 1);
-  for await (const { attached, boundary } of holders(directory, account, '/')) {
-    for (const reference of attached) count(attachments, reference);
-    if (boundary !== null) count(boundaries, boundary);
+  function count(uses: Map<string, number>, reference: string | null): void {
+    if (reference !== null && awsPolicies.has(reference)) uses.set(reference, (uses.get(reference) ?? 0) + 1);
   }
+  for (const [, kind] of HOLDERS)
+    for await (const { value } of directory.list(account, kind)) {
+      for (const reference of value.attached) count(attachments, reference);
+      count(boundaries, boundaryOf(value));
+    }
   return (arn: string) => ({
     AttachmentCount: attachments.get(arn) ?? 0,
     PermissionsBoundaryUsageCount: boundaries.get(arn) ?? 0,
@@ -130,40 +138,36 @@ export async function usedAwsPolicies(directory: Directory, account: AccountId) 
     .filter((shown) => shown.AttachmentCount + shown.PermissionsBoundaryUsageCount > 0);
 }
 
-interface PolicyHolder {
-  readonly kind: 'Group' | 'Role' | 'User';
-  readonly id: string;
-  readonly name: string;
-  readonly attached: readonly string[];
-  readonly boundary: string | null;
-}
+/** The kinds of entities that can have managed policies, with their names in the API, in paging order. */
+const HOLDERS = [
+  ['Group', 'group'],
+  ['Role', 'role'],
+  ['User', 'user'],
+] as const;
 
-/** Returns the entities that can have managed policies, in the order in which ListEntitiesForPolicy pages. */
-async function* holders(
-  directory: Directory,
-  account: AccountId,
-  path: string,
-): AsyncGenerator<PolicyHolder> {
-  for await (const { value } of directory.list(account, 'group', { path }))
-    yield { kind: 'Group', boundary: null, ...value };
-  for await (const { value } of directory.list(account, 'role', { path })) yield { kind: 'Role', ...value };
-  for await (const { value } of directory.list(account, 'user', { path })) yield { kind: 'User', ...value };
-}
+const boundaryOf = (holder: Group | Role | User): string | null =>
+  'boundary' in holder ? holder.boundary : null;
 
 export const listEntitiesForPolicy = operation('ListEntitiesForPolicy', {
   on: anyPolicy,
   readOnly: true,
   async run(input, { account }, { reference }, { directory }) {
-    const { PathPrefix = '/', EntityFilter, PolicyUsageFilter } = input;
-    const found: PolicyHolder[] = [];
-    for await (const each of holders(directory, account, PathPrefix)) {
-      const attached = PolicyUsageFilter !== 'PermissionsBoundary' && each.attached.includes(reference);
-      const limited = PolicyUsageFilter !== 'PermissionsPolicy' && each.boundary === reference;
-      if ((attached || limited) && (EntityFilter === undefined || EntityFilter === each.kind))
-        found.push(each);
+    const { PathPrefix: path, EntityFilter, PolicyUsageFilter } = input;
+    async function* listHolders(kind: 'group' | 'role' | 'user', after: string | undefined) {
+      for await (const { value } of directory.list(account, kind, { path, after })) {
+        const attached = PolicyUsageFilter !== 'PermissionsBoundary' && value.attached.includes(reference);
+        const limited = PolicyUsageFilter !== 'PermissionsPolicy' && boundaryOf(value) === reference;
+        if (attached || limited) yield { name: value.name, id: value.id };
+      }
     }
-    const { items, ...page } = await pageOfList(input, found, ({ kind, name }) => `${kind}/${name}`);
-    const entitiesOf = (wanted: PolicyHolder['kind']) =>
+    const { items, ...page } = await pageOfSections(
+      input,
+      HOLDERS.filter(([shown]) => shown === (EntityFilter ?? shown)).map(([shown, kind]) => [
+        shown,
+        (after) => listHolders(kind, after),
+      ]),
+    );
+    const entitiesOf = (wanted: (typeof HOLDERS)[number][0]) =>
       items
         .filter(({ kind }) => kind === wanted)
         .map(({ name, id }) => ({ [`${wanted}Name`]: name, [`${wanted}Id`]: id }));
@@ -185,20 +189,20 @@ export const listPolicies = operation('ListPolicies', {
       if (PolicyUsageFilter === 'PermissionsBoundary') return PermissionsBoundaryUsageCount > 0;
       return (!OnlyAttached && PolicyUsageFilter === undefined) || AttachmentCount > 0;
     };
-    const policies = [];
-    if (Scope !== 'AWS')
-      for await (const { value } of directory.list(account, 'policy', { path: PathPrefix }))
-        policies.push(showPolicy(value));
-    if (Scope !== 'Local') {
+    async function* showPolicies() {
+      if (Scope !== 'AWS')
+        for await (const { value } of directory.list(account, 'policy', { path: PathPrefix })) {
+          // Lists leave out tags and descriptions (IAM API reference, "ListPolicies").
+          const shown = showPolicy({ ...value, tags: [], description: '' });
+          if (isUsed(shown)) yield shown;
+        }
+      if (Scope === 'Local') return;
       const uses = await countUses(directory, account);
       for (const aws of awsPolicies.values())
-        if (aws.path.startsWith(PathPrefix)) policies.push({ ...showAwsPolicy(aws), ...uses(aws.arn) });
+        if (aws.path.startsWith(PathPrefix) && isUsed(uses(aws.arn)))
+          yield { ...showAwsPolicy(aws), ...uses(aws.arn) };
     }
-    // Lists leave out tags and descriptions (IAM API reference, "ListPolicies").
-    const shown = policies
-      .filter(isUsed)
-      .map((policy) => ({ ...policy, Tags: undefined, Description: undefined }));
-    const { items, ...page } = await pageOfList(input, shown, ({ PolicyName, Arn }) =>
+    const { items, ...page } = await pageOfList(input, showPolicies(), ({ PolicyName, Arn }) =>
       policyKey(PolicyName, Arn),
     );
     return { Policies: items, ...page };

@@ -101,10 +101,10 @@ export const listOpenIDConnectProviders = operation('ListOpenIDConnectProviders'
   on: wholeAccount,
   readOnly: true,
   async run(_input, { account }, _found, { directory }) {
-    const providers = await Array.fromAsync(directory.list(account, 'oidc-provider'));
-    return {
-      OpenIDConnectProviderList: providers.map(({ value }) => ({ Arn: providerArn(account, value.name) })),
-    };
+    const providers = await Array.fromAsync(directory.list(account, 'oidc-provider'), ({ value }) => ({
+      Arn: providerArn(account, value.name),
+    }));
+    return { OpenIDConnectProviderList: providers };
   },
 });
 

@@ -7,7 +7,7 @@ import { joinChanges } from '@lockholm/platform/database/table';
 import { encodeDocument, showRole, showUsedRole } from '../entity-responses.ts';
 import type { Iam } from '../iam.ts';
 import { operation } from '../operation.ts';
-import { pageOf } from '../paging.ts';
+import { pageOfEntities } from '../paging.ts';
 import { namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
 import { boundaryFrom, releasePolicy, requireTrustPolicy, requireValidTags } from '../rules.ts';
 import { refuseReservedPath } from '../service-links.ts';
@@ -121,14 +121,12 @@ export const listRoles = operation('ListRoles', {
   on: wholeAccount,
   readOnly: true,
   async run(input, { account }, _found, { directory }) {
-    const { items, ...page } = await pageOf(
+    const { items, ...page } = await pageOfEntities(
       input,
       (after) => directory.list(account, 'role', { path: input.PathPrefix, after }),
-      ({ value }) => value.name,
+      // Lists leave out the boundary and the tags (IAM API reference, "ListRoles").
+      (role) => showRole(directory, { ...role, boundary: null, tags: [] }),
     );
-    const roles = await Promise.all(items.map(({ value }) => showRole(directory, value)));
-    // Lists leave these out (IAM API reference, "ListRoles").
-    const shown = roles.map(({ PermissionsBoundary, Tags, ...role }) => role);
-    return { Roles: shown, ...page };
+    return { Roles: items, ...page };
   },
 });

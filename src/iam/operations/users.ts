@@ -8,7 +8,7 @@ import { deleteConflict } from '@lockholm/platform/auth/directory/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { showUser } from '../entity-responses.ts';
 import { operation } from '../operation.ts';
-import { pageOf } from '../paging.ts';
+import { pageOfEntities } from '../paging.ts';
 import { namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
 import { boundaryFrom, releasePolicy, requireValidTags } from '../rules.ts';
 import { renaming } from './renaming.ts';
@@ -75,12 +75,12 @@ export const listUsers = operation('ListUsers', {
   on: wholeAccount,
   readOnly: true,
   async run(input, { account }, _found, { directory }) {
-    const { items, ...page } = await pageOf(
+    const { items, ...page } = await pageOfEntities(
       input,
       (after) => directory.list(account, 'user', { path: input.PathPrefix, after }),
-      ({ value }) => value.name,
+      // Lists leave out the boundary and the tags (IAM API reference, "ListUsers").
+      (user) => showUser(directory, { ...user, boundary: null, tags: [] }),
     );
-    const users = await Promise.all(items.map(({ value }) => showUser(directory, value)));
-    return { Users: users.map(({ PermissionsBoundary, Tags, ...listed }) => listed), ...page };
+    return { Users: items, ...page };
   },
 });

@@ -15,7 +15,9 @@ export const listKeys = onAccount('ListKeys', {
       listingIn(call, 'keys'),
       input,
       { default: 100, max: 1000 },
-      async (after, limit) => (await kms.keys.list(call, after, limit)).map(({ value }) => value.id),
+      async function* (after, limit) {
+        for await (const { value } of kms.keys.list(call, after, limit)) yield value.id;
+      },
       (id) => id,
     );
     return { Keys: items.map((id) => ({ KeyId: id, KeyArn: keyArn(call, id) })), ...rest };

@@ -4,7 +4,7 @@
  * InvalidMarkerException.
  */
 
-import { isPageKey, makePageToken, parsePageToken, takePage } from '@lockholm/base/aws/paging';
+import { isPageKey, makePageToken, PageItems, parsePageToken } from '@lockholm/base/aws/paging';
 import type { AccountRegion } from '@lockholm/base/ids';
 import { invalidMarker } from '../errors.ts';
 
@@ -23,21 +23,24 @@ export const listingIn = ({ account, region }: AccountRegion, what: string): str
   `${what} of ${account} in ${region}`;
 
 /**
- * Returns one page. It fetches one extra item to detect whether more follow. `keyOf` returns an item's sort
- * key.
+ * Returns one page. It fetches one extra item to detect whether more follow, and stops iterating when the
+ * page is full. `keyOf` returns an item's sort key.
  */
 export async function page<T>(
   listing: string,
   request: PageRequest,
   limits: { readonly default: number; readonly max: number },
-  load: (after: string | undefined, limit: number) => Promise<readonly T[]> | readonly T[],
+  load: (after: string | undefined, limit: number) => Promise<readonly T[]> | readonly T[] | AsyncIterable<T>,
   keyOf: (item: T) => string,
 ): Promise<Page<T>> {
   const limit = Math.min(request.Limit ?? limits.default, limits.max);
   const after = request.Marker === undefined ? undefined : parseMarker(listing, request.Marker);
-  const found = await load(after, limit + 1);
-  const { items, next } = takePage(found, limit, (last) => makePageToken(listing, keyOf(last)));
-  return { items, Truncated: next !== undefined, ...(next !== undefined && { NextMarker: next }) };
+  const collected = new PageItems<T>(limit);
+  const { items } = collected;
+  for await (const item of await load(after, limit + 1))
+    if (!collected.add(item))
+      return { items, Truncated: true, NextMarker: makePageToken(listing, keyOf(items.at(-1) as T)) };
+  return { items, Truncated: false };
 }
 
 /**

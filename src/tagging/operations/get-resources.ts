@@ -18,7 +18,7 @@ import { operation } from '../tagging.ts';
 const RESOURCES = { default: 50, min: 1, max: 100 } as const;
 const TAGS = { min: 100, max: 500 } as const;
 /** The number of batches after which a call returns a partial page and a token. */
-const MAX_BATCHES = 10;
+const MAX_BATCHES = 100;
 
 /**
  * Resource Groups Tagging API reference, "GetResources". It needs no permission on the resources themselves.
