@@ -16,6 +16,7 @@ import type { HsmState, Mode } from '@lockholm/keys/hsm/protocol/values';
 import type { CloudHsm } from './cloudhsm.ts';
 import { certificationOf, firstKeyOf, hasExpired } from './cluster/certificates.ts';
 import { clusterState, isServing } from './cluster/describe.ts';
+import { isDead } from './cluster/hsm-problem.ts';
 import { compareHsms, hasRecoverableKeys, recoverableKeysAdvice } from './cluster/missing-keys.ts';
 import type { ClusterRecord, HsmRecord } from './cluster.ts';
 import { isAllowedAddress, isTenantMachine, notAllowed } from './machines/machine.ts';
@@ -32,6 +33,8 @@ export interface HsmEntry {
   readonly state: HsmState | undefined;
   /** Whether the HSM is ACTIVE and can be used now. */
   readonly serves: boolean;
+  /** Whether its files are altered, missing or erased. */
+  readonly isDead: boolean;
   /** SHA-256 of the public key, hexadecimal; empty while it is not known. */
   readonly identity: string;
   /**
@@ -156,6 +159,7 @@ export class ClusterDirectory {
       ...(isForbidden && { refusal: notAllowed(address.host) }),
       state: host.state(hsm.id),
       serves: isServing(cluster, hsm, host),
+      isDead: isDead(cluster, hsm, host),
       certification: cluster.initialization && certificationOf(cluster.initialization),
       isExpired: hasExpired(cluster),
       identity: identity.length === 0 ? '' : identityFingerprint(identity),

@@ -14,6 +14,8 @@ export interface HsmMember {
   readonly refusal?: string;
   /** Whether its CloudHSM state is ACTIVE and it currently responds. */
   readonly serves: boolean;
+  /** Whether its files are altered, missing or erased. */
+  readonly isDead?: boolean;
   /** The state that the HSM reports, or undefined if unknown. */
   readonly state?: HsmState | undefined;
   /**

@@ -130,14 +130,12 @@ const decrypts = async ({ KeyId, CiphertextBlob }: Sealed): Promise<void> => {
 };
 
 const keys: Sealed[] = [];
+let backupOfNewCode = '';
 
-test('status lists keys that have no backup, and the command to create one', async () => {
+test('a new key is in the backup at once, and a CloudHSM backup can be made on demand', async () => {
   keys.push(await makeKey());
-  const [before] = (await status()).HsmClusters;
-  assert.deepEqual([before?.Changed, before?.FirstMissingKeys], [true, [keys[0]?.KeyId]]);
-  const shown = await run('status');
-  const command = /lockholm (hsm backup --cluster-id \S+)/.exec(shown)?.[1] ?? '';
-  assert.match(await run(...command.split(' ')), new RegExp(`^${cluster}: backup-`));
+  assert.match(await run('status'), /its KMS keys \(1\) are in its backup/);
+  assert.match(await run('hsm', 'backup', '--cluster-id', cluster), new RegExp(`^${cluster}: backup-`));
   const [after] = (await status()).HsmClusters;
   assert.deepEqual([after?.Changed, after?.MissingKeys, after?.State], [false, 0, 'ACTIVE']);
   assert.equal(await health(), 'ok');
@@ -168,14 +166,13 @@ test('a new unlock code triggers a backup that opens with that code', async () =
   const { data } = JSON.parse(
     await run('hsm', 'unlock-code', 'replace', '--cluster-id', cluster, ...login, '--json'),
   ) as { readonly data: Readonly<Record<string, string>> };
-  assert.equal((await status()).HsmClusters[0]?.HsmBackupId, data['hsm-backup-id']);
+  backupOfNewCode = data['hsm-backup-id'] ?? assert.fail('no backup');
   assert.notEqual(data['unlock-code'], user.unlockCode);
   user.unlockCode = data['unlock-code'] ?? '';
 });
 
 test('a cluster with locked HSMs appears in the status and in errors, but raises no alert for the operator', async () => {
   keys.push(await makeKey());
-  const missing = new RegExp(`KMS keys whose material is in no backup .*${keys[1]?.KeyId}`);
   await server.kill();
   await restart();
   const said = await waitFor('locked HSMs', async () => {
@@ -207,14 +204,17 @@ test('a cluster with locked HSMs appears in the status and in errors, but raises
   for (const text of [created, verified, restored]) {
     assert.match(text, new RegExp(`${cluster} may not be in the backup: .*lockholm hsm unlock`));
   }
-  assert.match((await lockholm(['status', '--data', server.data])).stdout, missing);
+  assert.match(
+    (await lockholm(['status', '--data', server.data])).stdout,
+    /its KMS keys \(2\) are in its backup .*\n.*other keys and users are not checked/,
+  );
   const { code, stderr } = await lockholm(['hsm', 'backup', '--data', server.data]);
   assert.equal(code, 1);
   assert.match(stderr, new RegExp(`${cluster} made NO backup: .*lockholm hsm unlock`));
 });
 
 test('a damaged cluster backup does not affect other keys', async () => {
-  const newest = (await status()).HsmClusters[0]?.HsmBackupId ?? '';
+  const newest = backupOfNewCode;
   await rename(path(`data/hsm-backups/${newest}`), path('newest'));
   const older = await lockholm(['backup', 'create', path('older'), '--data', server.data]);
   assert.equal(older.code, 3);

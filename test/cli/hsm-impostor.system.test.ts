@@ -62,6 +62,7 @@ async function everywhere(): Promise<readonly ClusterEntry[]> {
           serves: true,
           identity: '',
           isExpired: false,
+          isDead: false,
           created: 0,
         },
       ],

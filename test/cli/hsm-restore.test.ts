@@ -107,6 +107,15 @@ test('a restore needs the secrets of the cluster, with its CA', async (t) => {
   assertRefused(await restore(), /does not have the secrets of/, 2);
 });
 
+test('the secrets of another cluster are not used for a cluster that the server has named', async (t) => {
+  const { run, answers, writeSecrets } = setUp(t, { Hsms: [survivor] });
+  writeSecrets({ clusterId: 'cluster-33333333333' });
+  const store = { CustomKeyStoreId: 'cks-1', CustomKeyStoreName: 'vault', CloudHsmClusterId: ClusterId };
+  answers.DescribeCustomKeyStores = { CustomKeyStores: [store] };
+  const outcome = await run('key-store', 'restore', 'vault', '--secrets', `secrets/${SECRETS_FILE}`);
+  assertRefused(outcome, /does not have the secrets of/, 2);
+});
+
 test('the folder of secrets of a development version is refused', async (t) => {
   const { restore, replaceMachine, write, removeSecret } = setUp(t, {}, [machine]);
   removeSecret(SECRETS_FILE);

@@ -45,6 +45,7 @@ test('a cluster is zeroized although one HSM has erased itself, and again', asyn
   const api = new ApiClient(await loadProfile({ data }, {}));
   const { CloudHsmClusterId: id } = await requireStore(api, 'first');
   const [altered] = (await awaitCluster(api, id, () => true)).Hsms ?? [];
+  await run('lockholm hsm tamper-answer zeroize-always --key-store first');
   const log = join(server.hsms, altered?.HsmId ?? '', 'log');
   const bytes = readFileSync(log);
   bytes[bytes.length - 1] = (bytes.at(-1) ?? 0) ^ 1;

@@ -25,6 +25,8 @@ const { id, connect } = await activeCluster(hsm, makeCustomerCa(), {
 const prefix = `${PLACE.account}/${PLACE.region}`;
 await overwriteRow(hsm.rows, 'key-store', `${prefix}/cks-1`, { ...PLACE, id: 'cks-1', clusterId: id });
 
+await hsm.runJobs();
+
 const user = { user: 'alice', password: 'a-password-of-alice' };
 async function connectAs(credentials: typeof user) {
   const connection = await connect();

@@ -70,7 +70,7 @@ describe('on one server', () => {
     killProcesses(server.pid, 'hsm-host/main');
     await user.hsmReaches(id, hsm, 'DEGRADED', /^Locked/);
     const remove = () => user.client.send(new DeleteHsmCommand({ ClusterId: id, HsmId: hsm }));
-    await assert.rejects(remove(), /unlock it first/);
+    await assert.rejects(remove(), /Unlock it first/);
     await user.unlock(id, hsm);
     await user.hsmReaches(id, hsm, 'ACTIVE');
     await hasKey(id, hsm, handle);

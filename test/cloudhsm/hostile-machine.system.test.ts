@@ -168,7 +168,8 @@ test('the slow expiry of backups continues in a new job', async (t) => {
   const { mock } = t.mock.method(parts.host, 'callAt', async () => advance(100_000));
   for (const letter of 'abc') await putBackup(`backup-${letter.repeat(11)}`, 'READY');
   await expireBackups({ ...PLACE, clusterId }, Date.now(), parts);
-  assert.deepEqual([mock.callCount(), await parts.rows.count(jobTable, 'hsm-expire-backups/')], [1, 1]);
+  const removals = mock.calls.filter(({ arguments: [, name] }) => name === 'removeBackup');
+  assert.deepEqual([removals.length, await parts.rows.count(jobTable, 'hsm-expire-backups/')], [1, 1]);
 });
 
 test("the erasure of an account's deleted backups does not wait for that of another", async (t) => {

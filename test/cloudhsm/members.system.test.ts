@@ -62,12 +62,18 @@ test('the other HSMs are healthy after one is deleted, despite concurrent status
   assert.equal((await findRepairs(hsm.parts.rows, hsmsByAddress)).size, 0);
 });
 
-test('a host problem is cleared once its cause is gone', async () => {
+test('a host problem is cleared once its cause is gone', async (t) => {
   await hsm.call('DeleteHsm', { ClusterId: id, HsmId: (await cluster()).Hsms[0].HsmId });
   await hsm.runJobs();
   const { Backups } = await hsm.call('DescribeBackups', { SortAscending: false });
   const file = join(hsm.data, 'hsm-backups', Backups[0].BackupId);
-  renameSync(file, `${file}-away`);
+  // The file disappears after CreateHsm has chosen the backup, and before the HSM starts.
+  const { reconcile } = hsm.parts;
+  const removeFile = (row: string) => {
+    renameSync(file, `${file}-away`);
+    reconcile(row);
+  };
+  t.mock.method(hsm.parts, 'reconcile', removeFile, { times: 1 });
   const restored = await create();
   await waitFor(
     'the trouble',

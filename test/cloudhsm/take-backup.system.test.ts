@@ -49,7 +49,8 @@ async function backUp(serving: readonly string[], leaving?: string) {
     clusters: { get: async () => ({ version: 1, value: cluster }) },
     host: {
       state: (id: string) => (serving.includes(id) ? 'active' : 'locked'),
-      status: () => ({ changes: 7 }),
+      status: (hsmId: string) => ({ hsmId, changes: 7 }),
+      listsKeys: () => false,
       call: async (name: 'backup' | 'describe', { hsmId }: { hsmId: string }) => {
         if (name === 'describe') return { changes: 8 };
         asked.push(hsmId);

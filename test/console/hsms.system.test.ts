@@ -213,7 +213,7 @@ test('an auditor with only LockholmAuditAccess is denied nothing on any page, ex
   await sees(row(page, 'salaries'), 'Not shown: needs permission to read the object');
 });
 
-test('a key store is unusable once its HSMs are zeroized or deleted, and a key that the backup lacks stays so', async (t) => {
+test('a key store is unusable once its HSMs are zeroized, and a key that the backup lacks stays so', async (t) => {
   const { CustomKeyStoreId } = await describeKey('alias/in-hsms');
   const page = await open(t, `/keys/stores/${CustomKeyStoreId}`);
   const claim = page.getByText("KMS can use the store's keys");
@@ -229,19 +229,12 @@ test('a key store is unusable once its HSMs are zeroized or deleted, and a key t
   await button(page, 'Refresh key stores').click();
   await sees(row(page, 'treasury'), 'Unusable: HSMs zeroized');
   await link(page, 'treasury').click();
-  await sees(page, 'The keys in these HSMs were erased');
+  await sees(page, 'The files of these HSMs were altered, lost or erased');
   assert.equal(await claim.count(), 0);
   await checkPage(page, 'key-store-zeroized');
-  await run(await commandIn(page));
-  await waitForHsms();
-  await button(page, 'Check again').click();
-  await sees(page, 'Unusable: no HSMs');
-
-  const cloudhsm = new CloudHSMV2(settings);
-  const ClusterId = (await cloudhsm.describeClusters()).Clusters?.[0]?.ClusterId;
-  await cloudhsm.createHsm({ ClusterId, AvailabilityZone: `${REGION}a` });
-  await run('lockholm key-store unlock treasury');
-  await assert.rejects(kms.encrypt({ KeyId, Plaintext: Buffer.from('text') }), /no key with this handle/);
+  // The server has no backup, and the cluster's newest one is older than the key.
+  await run(`${(await commandIn(page)).trim()} --yes || true`);
+  await assert.rejects(kms.encrypt({ KeyId, Plaintext: Buffer.from('text') }), /its HSMs lack the key/);
   assert.match(await run('lockholm key-store list'), /keys missing from the HSMs: 1/);
   await button(page, 'Check again').click();
   await sees(page, 'Degraded: keys missing');

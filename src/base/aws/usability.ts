@@ -86,10 +86,13 @@ function hsmFault({ ClusterId = '', Hsms = [] }: Cluster, around: Surroundings):
   const faulty = Hsms.filter(({ StateCode }) => StateCode !== undefined);
   const hsm = faulty.find(({ StateCode }) => !isDeadHsm(StateCode)) ?? faulty[0];
   if (hsm?.StateCode === undefined) return undefined;
-  const command = isDeadHsm(hsm.StateCode)
-    ? commandIn(around.region, 'key-store restore', ClusterId)
-    : undefined;
-  return unusable(hsmCauses[hsm.StateCode], `${hsm.HsmId}: ${hsm.StateMessage}`, command);
+  const cause = hsmCauses[hsm.StateCode];
+  if (!isDeadHsm(hsm.StateCode)) return unusable(cause, `${hsm.HsmId}: ${hsm.StateMessage}`);
+  return unusable(
+    cause,
+    `The files of these HSMs were altered, lost or erased: ${namesOf(faulty)}. If you still need their keys, the command below replaces the HSMs. It first names any keys that would be lost.`,
+    commandIn(around.region, 'key-store restore', ClusterId),
+  );
 }
 
 export function clusterFault(cluster: Cluster, around: Surroundings): Fault | undefined {

@@ -61,7 +61,7 @@ export function describeLockedKeyStores({
   );
   if (waiting.length === 0) return [];
   return [
-    'The owner of each key store opens its HSMs on this machine, and adds its --profile:',
+    'The owner of each key store runs this on this machine, with its own --profile and its secrets:',
     ...waiting.map(
       ({ ClusterId, AccountId, Region }) =>
         `  ${restoreCommand(ClusterId, Region)} --secrets FOLDER  # account ${AccountId}`,

@@ -13,7 +13,7 @@ import { expiryOfCluster, hasExpired } from './certificates.ts';
 /** The maximum length of a StateMessage, in characters. */
 const MAX_LENGTH = 300;
 /** The longest cause that leaves room for the advice after it. */
-const MAX_CAUSE = 160;
+const MAX_CAUSE = 140;
 
 /** `restore` is the command that replaces the HSM. */
 type ProblemInState = (
@@ -46,7 +46,7 @@ const problemsByState: Readonly<Record<HsmState, ProblemInState>> = {
     if (advice === undefined) return problem('PROCESS_FAILED', `Halted: ${reason}`);
     return problem(
       'HALTED',
-      `Halted: ${cause.slice(0, MAX_CAUSE)} Put back its files as they were, or run: ${restore}`,
+      `Halted: ${cause.slice(0, MAX_CAUSE)} Put back its files and restart Lockholm on its machine, or run: ${restore}`,
     );
   },
   zeroized: (_hsm, _reason, _address, restore) =>

@@ -10,7 +10,7 @@ import { backUpNow, backupProblem } from '../cluster/back-up-now.ts';
 import { chooseBackup, listBackups } from '../cluster/hsm-backups.ts';
 import { compareHsms, findKeySource } from '../cluster/missing-keys.ts';
 import type { ClusterRecord } from '../cluster.ts';
-import { type ChangeCounts, changesOf, hasSameChanges } from '../images/changes.ts';
+import { type ChangeCounts, changesOf, hasSameChanges, wentBack } from '../images/changes.ts';
 import { withinDeadline } from '../key-lists/compare.ts';
 
 /** The state of one cluster's keys and of its backup. */
@@ -123,7 +123,10 @@ function compareWithBackup(
   content: BackupContent | undefined,
 ): ClusterBackupStatus['comparison'] {
   if (state !== 'ACTIVE' || hsms.length === 0) return 'not-checked';
-  if (content === undefined || !hasSameChanges(content, changes)) return 'different';
+  if (content === undefined) return 'different';
+  // An HSM whose files are gone reports no changes at all.
+  if (list === undefined && wentBack(content, changes)) return 'not-checked';
+  if (!hasSameChanges(content, changes)) return 'different';
   if (list === undefined || content.keyList === undefined) return 'not-checked';
   if (list.id !== content.keyList) return 'different';
   // Each HSM counts only its own changes to users, so the others cannot answer for one that is unreachable.

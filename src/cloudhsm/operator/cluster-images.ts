@@ -179,19 +179,17 @@ export class ClusterImages {
       return { image: undefined, problem: 'An HSM does not respond.' };
     const active = hsms.filter(({ id }) => host.state(id) === 'active').map(({ id }) => id);
     const next = await planNextImage({ cluster, previous, sources: active, changes, renew }, this.#parts);
-    const unchanged = (problem: string) => ({
-      image: undefined,
-      list: next.list,
-      ...(!next.isCurrent && { problem }),
-    });
+    const unchanged = { image: undefined, list: next.list };
     const [hsmId] = next.sources;
     if (hsmId === undefined)
-      return unchanged(next.refusal ?? backupProblem(cluster, host) ?? 'No HSM is active.');
+      return next.isCurrent
+        ? unchanged
+        : { ...unchanged, problem: next.refusal ?? backupProblem(cluster, host) ?? 'No HSM is active.' };
     try {
       return await this.#queue.run(() => this.#make(cluster, hsmId, changes, save));
     } catch (error) {
       if (!(error instanceof HsmError)) throw error;
-      return unchanged(error.message);
+      return next.isCurrent ? unchanged : { ...unchanged, problem: error.message };
     }
   }
 

@@ -60,7 +60,7 @@ export interface HsmStateMachineOptions extends HostHooks {
 }
 
 const howToRecover = ({ clusterId }: HsmIds): string =>
-  `${lostFilesPhrases.damaged} as they were, or run: lockholm key-store restore ${clusterId}`;
+  `${lostFilesPhrases.damaged} as they were and restart Lockholm on its machine, or run: lockholm key-store restore ${clusterId}`;
 const WAITS_FOR_SPACE = `${DISK_FULL}. The HSM starts automatically once there is free space.`;
 const DISK_RETRY_MS = 1_000;
 

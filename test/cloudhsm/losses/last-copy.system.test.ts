@@ -8,7 +8,7 @@ import * as cloudhsm from '../../../src/base/aws/shapes/cloudhsmv2.ts';
 import * as kms from '../../../src/base/aws/shapes/kms.ts';
 import * as own from '../../../src/base/aws/shapes/lockholm.ts';
 import { callUnchecked } from '../../../src/cli/client/operator-client.ts';
-import { formatSecrets, readSecretsFile } from '../../../src/cli/terminal/secrets-file.ts';
+import { describeCluster } from '../../../src/cli/hsm-client/cluster.ts';
 import { awaitRotation } from '../../seal-rotation/commands.ts';
 import { waitFor } from '../../support/cloudhsm.ts';
 import { printedCommand, printedCommands } from '../../support/printed-commands.ts';
@@ -170,21 +170,20 @@ for (const isReverted of [false, true])
       (await api.call(cloudhsm, 'DescribeClusters', {})).Clusters ?? [];
     const request = { HsmType, SubnetIds: Object.values(SubnetMapping), SourceBackupId };
     const clone = (await api.call(cloudhsm, 'CreateCluster', request)).Cluster?.ClusterId ?? '';
-    const secrets =
-      readSecretsFile(site.path('home', 'lockholm-secrets', `${original}.txt`)) ?? assert.fail();
-    writeFileSync(site.path('clone.txt'), formatSecrets({ ...secrets, clusterId: clone }));
-    await waitFor('the clone', () => createHsm(site, clone).catch(() => undefined));
-    await site.succeed(`lockholm key-store unlock ${clone} --secrets clone.txt`);
+    const secrets = `home/lockholm-secrets/${original}.txt`;
+    const restoreClone = `lockholm key-store restore ${clone} --secrets ${secrets}`;
+    await waitFor('the clone', async () => (await describeCluster(api, clone)).State === 'ACTIVE');
+    await site.succeed(restoreClone);
     const { CustomKeyStoreId = '' } = await site.store();
     const pointTo = (CloudHsmClusterId: string) =>
       api.call(kms, 'UpdateCustomKeyStore', { CustomKeyStoreId, CloudHsmClusterId });
     await site.succeed('lockholm key-store disconnect vault');
     await pointTo(clone);
-    await site.succeed('lockholm key-store connect vault --password-file clone.txt');
+    await site.succeed(`lockholm key-store connect vault --password-file ${secrets}`);
 
     await prune(site);
     assert.match(await site.succeed('lockholm key list'), /missing from the HSMs/);
-    assert.equal((await site.run('lockholm key-store drill vault --secrets clone.txt')).code, 1);
+    assert.equal((await site.run('lockholm key-store drill vault')).code, 1);
     await waitFor('the problem', async () =>
       /HsmKeysMissing/.test((await site.operate('status --check')).output),
     );

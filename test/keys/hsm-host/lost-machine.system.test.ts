@@ -291,17 +291,13 @@ async function killRestoreAt(step: string): Promise<void> {
   assert.equal((await once(child, 'exit'))[1], 'SIGKILL', output);
 }
 
-test('erased HSMs are not replaced from an earlier backup, and their restore can be killed and run again', async () => {
+test('the restore of erased HSMs can be killed and run again', async () => {
   await shell('bank', 'lockholm key-store create vault --profile bank');
   await rename(path('bank', 'lockholm-secrets'), path('bank-safe'));
   const bankDecrypts = await useNewKey(bank);
   const { ClusterId = '', Hsms = [] } = await clusterOf(bank);
   for (const { HsmId = '' } of Hsms) await bank.call(own, 'MarkHsmLost', { ClusterId, HsmId, Erase: true });
   await waitFor('the erasure', async () => (await clusterOf(bank)).Hsms?.length === 0 || undefined);
-  await assert.rejects(
-    bank.call(cloudhsm, 'CreateHsm', { ClusterId, AvailabilityZone: 'us-east-1a' }),
-    /has newer keys .* lockholm key-store restore/,
-  );
   for (const step of ['Unlocking', 'Connecting the key store', 'Approving']) await killRestoreAt(step);
   await shell('bank', 'lockholm key-store restore vault --secrets bank-safe --profile bank');
   await bankDecrypts();
@@ -320,7 +316,7 @@ test("after the operator's host is lost, one command of the operator and one of 
   ]);
   assert.match(
     await shell('bank', 'lockholm key-store drill vault --secrets bank-safe --profile bank'),
-    /No KMS key .* is newer .* only the header/s,
+    /has every KMS key.* only the header/s,
   );
   const { Image } = await bank.call(own, 'GetHsmImage', { ClusterId });
   const [copy = ''] = (await readdir(path('repository', 'clusters'))).filter((name) =>
@@ -343,7 +339,7 @@ test("after the operator's host is lost, one command of the operator and one of 
   );
   assert.match(
     await shell('server-home', 'lockholm machine mark-lost 127.0.0.1 --yes --data server'),
-    /keeps the keys in the server's backup/,
+    /keeps its KMS keys in the server's backup/,
   );
   // With the unlock code, the whole image would yield keys that are not extractable.
   const greedy = await startMachine('bank-machine', { profile: 'bank', ...TO_SERVER });

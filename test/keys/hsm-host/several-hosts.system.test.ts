@@ -166,7 +166,7 @@ test('status does not claim a complete backup while the host of the last changes
   const shown = await status();
   await restart(a);
   await user.hsmReaches(id, a.hsm, 'ACTIVE');
-  assert.match(shown, /MAY HAVE CHANGED since its newest backup/);
+  assert.match(shown, /other keys and users are not checked/);
 });
 
 test('no acknowledged key is lost when either host is killed', async () => {

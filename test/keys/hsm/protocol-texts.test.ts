@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { KEY_STAYS } from '../../../src/keys/hsm/protocol/error-details.ts';
 import { HsmError, type HsmErrorCode, unconfirmed } from '../../../src/keys/hsm/protocol/errors.ts';
 import { needsApprovalMessage } from '../../../src/keys/hsm/protocol/quorum.ts';
-import { tamperPhrases } from '../../../src/keys/hsm/protocol/tampering.ts';
+import { lostFilesPhrases, tamperPhrases } from '../../../src/keys/hsm/protocol/tampering.ts';
 import { readVectors } from '../../support/vectors.ts';
 
 interface Vectors {
@@ -13,6 +13,7 @@ interface Vectors {
     readonly detail?: object;
   }[];
   readonly tamperPhrases: object;
+  readonly lostFilesPhrases: object;
 }
 
 const vectors = readVectors<Vectors>('hsm-texts');
@@ -35,4 +36,5 @@ test('an HSM sends the texts that clients and servers recognize', () => {
       message,
     );
   assert.deepEqual(tamperPhrases, vectors.tamperPhrases);
+  assert.deepEqual(lostFilesPhrases, vectors.lostFilesPhrases);
 });

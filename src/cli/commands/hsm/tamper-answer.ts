@@ -29,7 +29,10 @@ export function registerTamperAnswer(hsm: Command): void {
     });
     return {
       data: { 'tamper-answer': answer },
-      text: `The response to an altered store is now ${answer}.`,
+      text:
+        answer === 'halt'
+          ? 'An HSM whose files are altered now halts, and keeps its files.'
+          : 'An HSM whose files are altered now erases them, even if they are the only copy of its keys.',
       unreached: { members, effect: 'The former response may still apply there.' },
     };
   });

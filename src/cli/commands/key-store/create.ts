@@ -120,7 +120,7 @@ Its secrets are in ${[...files].join(' and ')}.
 They unlock the HSMs after every restart, and decrypt their backups. If you lose them, you lose all keys of the store.
 Keep two copies away from the server, for example in a password manager and in a safe. Then delete them here:
 commands ask for a secret that they cannot find. The server's backups do not contain these secrets.
-To check a copy against the server's backup (without one, add --from and the data folder's hsm-backups):
+To check that a copy opens the store's backup:
   ${commandLine(target, 'key-store', 'drill', profile.keyStore ?? profile.clusterId, '--secrets', 'COPY')}
 Once they are deleted here, record that for the custody report:
   ${withTarget(secretsTagCommand(profile.clusterId, 'elsewhere', region), { ...target, region: undefined })}

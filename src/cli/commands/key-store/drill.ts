@@ -44,7 +44,7 @@ async function drill(name: string, options: OptionsOf<typeof defineDrill>): Prom
   const clusterId = await clusterNamed(api, name);
   const report = await api.call(model, 'GetHsmImage', { ClusterId: clusterId });
   await requireNoRelatedKeys(api, clusterId, report);
-  const secrets = await findClusterSecrets(options.secrets, clusterId, options.user);
+  const secrets = await findClusterSecrets(clusterId, name, options);
   const backup = await openBackup(api, clusterId, report, secrets, options.from);
   const { id, source, keys, missingKeys, isUnopened } = backup;
   const { HsmMissingKeyIds, Problem } = report;

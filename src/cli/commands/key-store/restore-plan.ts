@@ -168,5 +168,5 @@ function removalText(hsm: cloudhsm.Hsm): string {
     return `${HsmId} is unreachable, and will be marked as LOST. If its machine is only switched off, start it instead.`;
   if (StateCode === 'FILES_MISSING')
     return `The files of ${HsmId} are missing, and it will be DELETED. If they are only misplaced, put them back instead.`;
-  return `${HsmId} is ${StateCode === 'HALTED' ? 'halted' : 'not usable'}, and will be ERASED without a backup. If you can put back its files as they were, do that instead.`;
+  return `${HsmId} is ${StateCode === 'HALTED' ? 'halted' : 'not usable'}, and will be ERASED without a backup. If you can put back its files as they were, do that instead, and restart Lockholm on its machine.`;
 }

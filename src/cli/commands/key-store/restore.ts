@@ -87,7 +87,7 @@ export function registerRestore(keyStore: Command): void {
 
 async function unlock(name: string, options: UnlockOptions): Promise<void> {
   const api = await ApiClient.open(options);
-  const { request, hsmsOn } = await unlockCluster(api, await clusterNamed(api, name), options);
+  const { request, hsmsOn } = await unlockCluster(api, await clusterNamed(api, name), name, options);
   const cluster = await describeCluster(api, request.clusterId);
   const { Hsms = [] } = cluster;
   if (Hsms.every((hsm) => isDeadHsm(hsm.StateCode) || isUnreachable(hsm) || hsm.StateCode === 'JOINING'))
@@ -109,7 +109,7 @@ async function restore(name: string, options: Options): Promise<void> {
   // them.
   const report = options.backup === undefined ? await readReport(api, clusterId) : undefined;
   if (!(report instanceof ApiFailure)) await requireNoRelatedKeys(api, clusterId, report);
-  const { request, hsmsOn } = await unlockCluster(api, clusterId, options);
+  const { request, hsmsOn } = await unlockCluster(api, clusterId, name, options);
   const diagnosis = await diagnose({ ...request, backupId: options.backup });
   if (diagnosis.needsBackup) {
     if (options.backup === undefined) requireNoChoice(diagnosis, name, options);
@@ -127,11 +127,15 @@ async function restore(name: string, options: Options): Promise<void> {
 }
 
 /** Reads and checks the secrets, and unlocks the HSMs that are locked. Rejects with a Failure. */
-async function unlockCluster(api: ApiClient, clusterId: string, options: UnlockOptions) {
+async function unlockCluster(api: ApiClient, clusterId: string, name: string, options: UnlockOptions) {
   const cluster = await describeCluster(api, clusterId);
+  if (cluster.State === 'DELETED')
+    throw new Failure(
+      `The cluster ${clusterId} is deleted. To recover its keys, create a cluster from one of its backups: see "Restore lost HSMs" in docs/kms/custom-key-stores.md.`,
+    );
   if (!isActivated(cluster))
     throw new Failure(`The cluster ${clusterId} is ${cluster.State}, so it has no keys.`);
-  const secrets = await findClusterSecrets(options.secrets, clusterId, options.user);
+  const secrets = await findClusterSecrets(clusterId, name, options);
   const request: RestoreRequest = { api, clusterId, secrets };
   const hsmsOn = options.hsmsOn ?? (await readClusterProfile(clusterId))?.host;
   if (cluster.Hsms?.length) {

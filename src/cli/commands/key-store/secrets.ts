@@ -68,33 +68,45 @@ export const hasSecretsOf = (given: string, clusterId: string): boolean =>
 /**
  * Like `readClusterSecrets`, but by default looks where `key-store create` wrote the secrets. If they are not
  * there, and this machine has saved the cluster's CA, the user is prompted for them.
+ *
+ * A cluster that was created from a backup has the secrets of its source. So if the user has named both the
+ * cluster and a file, the file may be that of another cluster. If the cluster's id came from the server, that
+ * is refused, because a hostile server could name a related cluster in order to have it connected to KMS.
  */
 export async function findClusterSecrets(
-  given: string | undefined,
   clusterId: string,
-  user?: string,
+  name: string,
+  { secrets: given, user }: { readonly secrets?: string | undefined; readonly user?: string | undefined },
 ): Promise<ClusterSecrets> {
-  if (given !== undefined) return readClusterSecrets(given, clusterId, user);
   const saved = existingFile((await readClusterProfile(clusterId))?.unlockCodeFile);
   const usual = saved && (readSecretsFile(saved) === undefined ? dirname(saved) : saved);
-  return readClusterSecrets(usual ?? defaultSecretsFolder(), clusterId, user, true);
+  const place = given ?? usual ?? defaultSecretsFolder();
+  const isChosen = (given === undefined || name === clusterId) && isFile(place);
+  const file = isChosen && readSecretsFile(place) !== undefined ? place : findFile(place, clusterId);
+  return readSecretsIn(place, file, clusterId, { user, mayPrompt: given === undefined });
 }
 
 /**
  * Reads a cluster's secrets from the file or folder `given`. The stored password is used only for `admin`.
- * Rejects with a Failure if the secrets are not found, unless `mayPrompt` is set.
+ * Rejects with a Failure if the secrets are not found.
  */
-export async function readClusterSecrets(
+export const readClusterSecrets = async (
   given: string,
   clusterId: string,
-  user: string = ADMIN,
-  mayPrompt = false,
+  user?: string,
+): Promise<ClusterSecrets> =>
+  readSecretsIn(given, findFile(given, clusterId), clusterId, { user, mayPrompt: false });
+
+async function readSecretsIn(
+  given: string,
+  file: string | undefined,
+  clusterId: string,
+  { user = ADMIN, mayPrompt }: { readonly user: string | undefined; readonly mayPrompt: boolean },
 ): Promise<ClusterSecrets> {
   const missing = new Failure(
-    `${given} does not have the secrets of ${clusterId}: name the file ${secretsFileName(clusterId)}, or its folder.`,
+    `${given} does not have the secrets of ${clusterId}: pass the file ${secretsFileName(clusterId)}, or its folder, with --secrets.`,
     EXIT_USAGE,
   );
-  const file = findFile(given, clusterId);
   const kept = file === undefined ? undefined : readSecretsFile(file);
   if (kept === undefined && !mayPrompt) throw missing;
   const trustAnchor = (await readFileIfExists(anchorPath(clusterId))) ?? kept?.trustAnchor;

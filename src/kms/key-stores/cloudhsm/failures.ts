@@ -92,5 +92,7 @@ export function keyUseError(error: unknown, keyArn: string): unknown {
   if (error instanceof NotConnected) return keyUnavailable(keyArn);
   if (error.code === 'refused') return error;
   if (error.code === 'busy') return storeBusy(error);
-  return invalidState(`${keyArn} cannot be used, because of its custom key store: ${error.message}.`);
+  const cause =
+    error.code === 'not-found' ? 'its HSMs lack the key. For advice, run lockholm key list' : error.message;
+  return invalidState(`${keyArn} cannot be used, because of its custom key store: ${cause}.`);
 }

@@ -9,7 +9,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { AdaptiveQueue } from '@lockholm/base/scheduling/adaptive-queue';
 import { currentParty } from '@lockholm/base/scheduling/party';
 import { repeat } from '@lockholm/base/scheduling/repeat';
-import { openStoreCommand } from '@lockholm/base/text/hsm-commands';
+import { openStoreCommand, restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { HsmError, type HsmErrorCode } from '@lockholm/keys/hsm/protocol/errors';
 import type { HsmClusters, HsmMember } from '../../hsm-clusters.ts';
 import type { KeyStoreRecord } from '../../key-store.ts';
@@ -61,7 +61,8 @@ export class StorePool {
   /** The logins that are currently usable. */
   #open: readonly Login[] = [];
   #changed = Promise.withResolvers<void>();
-  #hasLockedHsm = false;
+  /** Creates the error that says what the owner must do, if the HSMs' states explain an outage. */
+  #outage: ((store: KeyStoreRecord) => HsmError) | undefined;
   #refreshing = false;
   #closed = false;
   /** The refusal that ended the pool, if there was one. */
@@ -161,10 +162,9 @@ export class StorePool {
   #failure(): HsmError {
     if (this.#closed) return this.#refused ?? new NotConnected();
     const failures = [...this.#members.values()].flatMap(({ failure }) => failure ?? []);
-    const locked = this.#hasLockedHsm ? allLocked(this.store) : undefined;
     return (
       failures.find(isRefusal) ??
-      locked ??
+      this.#outage?.(this.store) ??
       failures[0] ??
       new HsmError('unavailable', 'no HSM of the cluster answers')
     );
@@ -193,7 +193,8 @@ export class StorePool {
 
   #syncMembers(hsms: readonly HsmMember[]): void {
     if (this.#closed) return;
-    this.#hasLockedHsm = hsms.some(({ state }) => state === 'locked');
+    const areDead = hsms.every(({ isDead }) => isDead);
+    this.#outage = hsms.some(({ state }) => state === 'locked') ? allLocked : areDead ? allDead : undefined;
     const present = new Map(hsms.map((hsm) => [hsm.id, hsm]));
     for (const [id, member] of this.#members) {
       if (isUnchanged(member.hsm, present.get(id))) continue;
@@ -251,4 +252,10 @@ const allLocked = ({ clusterId, region }: KeyStoreRecord): HsmError =>
   new HsmError(
     'state',
     `its HSMs are locked, as after every restart. To unlock them: ${openStoreCommand(clusterId, region)}`,
+  );
+
+const allDead = ({ clusterId, region }: KeyStoreRecord): HsmError =>
+  new HsmError(
+    'state',
+    `its HSMs are halted, erased or deleted, or their files are missing. To restore them: ${restoreCommand(clusterId, region)}`,
   );
