@@ -145,10 +145,15 @@ const contains = (whole: Jurisdiction, part: Jurisdiction): boolean =>
 export const jurisdictionsOverlap = (one: Jurisdiction, other: Jurisdiction): boolean =>
   contains(one, other) || contains(other, one);
 
+/** The name that an operator gives as a machine's hosting provider if it stands on their own premises. */
+export const OWN_PREMISES = 'nobody';
+
 /**
- * The name that an operator gives as a machine's hosting provider to state that the machine is not rented.
+ * Returns what every question about a hosting provider asks for. Who owns the machine does not matter, because
+ * a data centre can take the disks of a machine that it only houses.
  */
-export const OWN_HARDWARE = 'nobody';
+export const hostingQuestion = (machine: string): string =>
+  `the company that rents out or houses ${machine}, such as a cloud provider or a data centre, or "${OWN_PREMISES}" if it is your own and stands on your own premises`;
 
 /**
  * The countries to list for a company, and for the user. Every question about jurisdictions names all three,

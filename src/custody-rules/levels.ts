@@ -186,11 +186,18 @@ export function answerParagraphs(
   return [`${answer}. ${because} ${noticed}`.trim(), after ? step : next].filter((text) => text !== '');
 }
 
+const SEAL_MEANING =
+  'file that protects the server’s root key, under which the server encrypts the keys that it stores. To start, the server must unseal (open) it, which by default needs nothing but the server’s own disk.';
+
+/** Returns the definition of "seal" and "unseal" as a paragraph, if one of the texts uses these words. */
+export const sealDefinition = (texts: readonly string[]): readonly string[] =>
+  texts.some((text) => /\b(?:un)?seal/i.test(text)) ? [`The seal is the ${SEAL_MEANING}`] : [];
+
 /** Defines the terms of a report for a reader who does not know Lockholm. */
 export const terms: readonly (readonly [term: string, meaning: string])[] = [
   [
     'Provider',
-    'The company that operates the server for you, if there is one, and the suppliers of the server, such as its hosting provider.',
+    'The company that operates the server for you, if there is one, and the suppliers of the server, such as its hosting provider, its data centre or your identity provider.',
   ],
   [
     'Government',
@@ -203,10 +210,7 @@ export const terms: readonly (readonly [term: string, meaning: string])[] = [
     'HSM',
     'A hardware security module, which stores keys and uses them on request. Lockholm’s own HSMs are software.',
   ],
-  [
-    'Seal',
-    'The mechanism that protects the server’s root key, under which the server encrypts the keys that it stores.',
-  ],
+  ['Seal', `The ${SEAL_MEANING}`],
 ];
 
 /** A heading in the comparison, which groups the encryption options by where the key is. */
@@ -223,7 +227,7 @@ export const optionGroups: Readonly<Partial<Record<OptionId, OptionGroup>>> = {
   },
   'custom-key-store': {
     title: 'The key stays in a custom key store',
-    note: 'AWS states that it cannot see keys in CloudHSM. Lockholm matches that with a hardware HSM that only you can back up, or HSMs on your own machine.',
+    note: 'AWS states that it cannot see keys in CloudHSM. Lockholm matches that with a hardware HSM that only you can back up, or HSMs on your own premises.',
   },
   'own-server': {
     title: 'The provider has no key',

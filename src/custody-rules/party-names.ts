@@ -156,7 +156,8 @@ export function joinWords(items: readonly string[], last = 'and'): string {
   return before.length === 0 ? end : `${before.toReversed().join(', ')} ${last} ${end}`;
 }
 
-const MAX_NAMES = 3;
+/** The most names that a list shows before it is abbreviated. */
+export const MAX_NAMES = 3;
 
 /** Joins names and abbreviates a long list: `a, b, c and 77 more`. */
 export function namesOf(names: readonly string[], max = MAX_NAMES): string {

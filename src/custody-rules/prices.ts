@@ -3,6 +3,8 @@
  * date and a source. Check them before relying on them; an actual bill may differ.
  */
 
+import type { EncryptionOption } from '@lockholm/base/aws/shapes/lockholm';
+
 export interface Price {
   readonly what: string;
   readonly usd: number;
@@ -40,3 +42,12 @@ export const prices = {
 
 /** Converts the hourly price of an HSM to a yearly one. */
 export const HOURS_PER_YEAR = 8_760;
+
+/**
+ * Returns what an encryption option costs on AWS, such as `$1 a month on AWS`. Returns an empty string for
+ * running your own server, which has no equivalent on AWS.
+ */
+export function optionPrice({ Id, MonthlyCents }: EncryptionOption): string {
+  const dollars = { style: 'currency', currency: 'USD', trailingZeroDisplay: 'stripIfInteger' } as const;
+  return Id === 'own-server' ? '' : `${(MonthlyCents / 100).toLocaleString('en', dollars)} a month on AWS`;
+}

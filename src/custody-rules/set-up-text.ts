@@ -51,8 +51,8 @@ export function setUpText(setUp: SetUp): string {
       : `${who} assumed to be subject to every jurisdiction.`;
   const runner = RunBy === 'you' ? 'You run this server' : 'A provider runs this server';
   const machine = {
-    own: RunBy === 'you' ? ' on your own machine' : ' on its own machine',
-    rented: Host ? ` on a machine rented from ${Host}` : ' on a rented machine',
+    own: RunBy === 'you' ? ' on your own premises' : ' on its own premises',
+    rented: Host ? ` on a machine hosted by ${Host}` : ' on a machine that another company hosts',
     undeclared: ', on a machine that is assumed to be rented',
   }[Machine];
   if (isUndeclared(setUp))
@@ -69,6 +69,6 @@ export function setUpAssumption(setUp: SetUp): string | undefined {
   if (isUndeclared(setUp))
     return 'This assumes that a provider runs the server. If you run it yourself, declare that with lockholm custody declare.';
   return setUp.RunBy === 'you' && setUp.Machine === 'undeclared'
-    ? 'This assumes that the machine is rented. If you own it, declare that with lockholm custody declare.'
+    ? 'This assumes that the machine is rented. If it is your own, and stands on your own premises, declare that with lockholm custody declare.'
     : undefined;
 }

@@ -134,7 +134,7 @@ export {
 } from './export-receipts.ts';
 export { type ExternalStoreRecord, externalStoreTable } from './external-store.ts';
 export { type GrantRecord, Grants, grantTable } from './grants.ts';
-export { findKeyToDescribe, inventoryPage, targetOnKey } from './inventory.ts';
+export { exportingCluster, findKeyToDescribe, inventoryPage, targetOnKey } from './inventory.ts';
 export {
   arnOf,
   currentMaterialIfAny,

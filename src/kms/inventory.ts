@@ -12,6 +12,7 @@ import { findImportSource } from './export-receipts.ts';
 import { arnOf, currentMaterialIfAny, type KeyRecord, storeIdOf } from './key.ts';
 import { parseKeyName, type StoredKey } from './keys.ts';
 import type { Kms, KmsCall } from './kms.ts';
+import { findLastUse } from './last-use.ts';
 import { lineagePrefix, lineageTable } from './lineage.ts';
 import { listingIn, type Page, type PageRequest, page } from './responses/paging.ts';
 import { conditionValues } from './rules/condition-values.ts';
@@ -131,7 +132,7 @@ async function detailsOf(
 }
 
 /** Returns the id of the cluster that exported the key's current material. */
-async function exportingCluster(key: KeyRecord, { rows }: Kms): Promise<string | undefined> {
+export async function exportingCluster(key: KeyRecord, { rows }: Kms): Promise<string | undefined> {
   const current = currentMaterialIfAny(key);
   if (current?.imported === undefined) return undefined;
   for await (const { value } of scanAll(rows, lineageTable, lineagePrefix(key, current.id))) {
@@ -142,9 +143,8 @@ async function exportingCluster(key: KeyRecord, { rows }: Kms): Promise<string |
 }
 
 async function lastUseOf(key: KeyRecord, kms: Kms): Promise<InventoryEntry['LastUse']> {
-  const { last, trackingStart } = await kms.lastUsage(arnOf(key));
-  // A use from before the key's creation belongs to an earlier replica, which had the same ARN.
-  const known = Math.max(key.created, last?.time ?? 0);
+  const { last, trackingStart } = await findLastUse(key, kms);
+  const known = last?.time ?? key.created;
   if (trackingStart > known) return { Status: 'unknown', UnusedSince: trackingStart };
-  return { Status: last?.time === known ? 'used' : 'never', UnusedSince: known };
+  return { Status: last ? 'used' : 'never', UnusedSince: known };
 }

@@ -20,16 +20,6 @@ export interface DecidingStatement {
   readonly statement: string;
 }
 
-/** The name of each kind of policy in AWS's messages. */
-export const policyKindNames: Readonly<Record<string, string>> = {
-  identity: 'identity-based policy',
-  resource: 'resource-based policy',
-  boundary: 'permissions boundary',
-  session: 'session policy',
-  scp: 'service control policy',
-  rcp: 'resource control policy',
-};
-
 /** Returns the policies of each kind, in display order. */
 const policiesOf = (policies: Policies): readonly (readonly [PolicyKind, readonly CompiledPolicy[]])[] => [
   ['identity', policies.identity ?? []],

@@ -7,7 +7,7 @@ import { createIdentity, encryptToRecipient, recipientOf } from '../../src/base/
 import { ApiFailure } from '../../src/cli/client/api-client.ts';
 import { registerAccount } from '../../src/cli/commands/account/index.ts';
 import { registerCustody } from '../../src/cli/commands/custody/index.ts';
-import { OWN_HARDWARE } from '../../src/custody-rules/jurisdictions.ts';
+import { OWN_PREMISES } from '../../src/custody-rules/jurisdictions.ts';
 import { assertRefused, hsmMachine, scriptServer } from './scripted-server.ts';
 
 const SECURE = ['account', 'secure', '--yes'];
@@ -79,7 +79,7 @@ test('account secure names who needs a new credential, even if a later step fail
 
 test('a tenant cannot declare the jurisdiction of a provider without naming one', async (t) => {
   const { run } = scriptServer(t, registerCustody);
-  for (const provider of [[], ['--provider', OWN_HARDWARE]])
+  for (const provider of [[], ['--provider', OWN_PREMISES]])
     assertRefused(
       await run(...DECLARE, '--provider-jurisdiction', 'US', ...provider),
       /needs --provider with a name/,

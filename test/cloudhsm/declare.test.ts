@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
 import { declareHsmMachine } from '../../src/cloudhsm/machine-operations/declare.ts';
 import { tenantMachineTable } from '../../src/cloudhsm/machines/machine.ts';
-import { OWN_HARDWARE } from '../../src/custody-rules/jurisdictions.ts';
+import { OWN_PREMISES } from '../../src/custody-rules/jurisdictions.ts';
 import { temporaryRows } from '../platform/database/temporary.ts';
 import { newCall } from '../support/calls.ts';
 import { overwriteRow } from '../support/rows.ts';
@@ -22,11 +22,11 @@ const declare = async (Provider: string, Jurisdictions: string[] = []) =>
 test('a provider has no control characters, and own hardware has no jurisdictions of its own', async () => {
   const code = 'ValidationException';
   await assert.rejects(declare('two\nlines'), { code, message: /control character/ });
-  await assert.rejects(declare(OWN_HARDWARE, ['US']), { code, message: /Leave out Jurisdictions/ });
+  await assert.rejects(declare(OWN_PREMISES, ['US']), { code, message: /Leave out Jurisdictions/ });
 });
 
 test('a ninth provider is refused, but own hardware does not count as one', async () => {
   for (let i = 1; i <= 8; i += 1) await declare(`provider ${i}`);
   await assert.rejects(declare('provider 9'), { code: 'LimitExceededException' });
-  await declare(OWN_HARDWARE);
+  await declare(OWN_PREMISES);
 });

@@ -32,7 +32,7 @@ test('the comparison page asks, and only the command on the server keeps the ans
 
   const before = await declared();
   await choose('Who runs this server?', 'We do');
-  await choose('On whose machine?', 'Our own');
+  await choose('Where does the machine stand?', 'On our premises');
   await choose('Your jurisdictions', 'German law');
   await choose('Your jurisdictions', 'Swiss law');
   await page.getByRole('columnheader', { name: 'Swiss government' }).waitFor();

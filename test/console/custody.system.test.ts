@@ -95,7 +95,7 @@ test('the comparison says what to choose and why, and marks a "what if"', async 
   await page.getByRole('img', { name: /^Yes, until revoked: Example Cloud/ }).waitFor();
   await checkPage(page, 'comparison-path');
 
-  await choose(page, 'On whose machine?', 'Our own');
+  await choose(page, 'Where does the machine stand?', 'On our premises');
   await page.getByText('This is a preview').waitFor();
   await page
     .getByText('The German government can seize a server on your premises and read the data')
@@ -146,7 +146,7 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
   ]);
   assert.match(
     await page.locator('main').innerText(),
-    /Findings.*Before you start: Everyone whom.*Answers.*All limits/s,
+    /Findings.*Before you start: Everyone whom.*Answers.*More limits/s,
   );
   const row = page.getByRole('row', { name: /alias\/payroll.*s3:\/\/invoices/ });
   await row.getByText('Obtain the key: Yes').first().waitFor();
@@ -172,7 +172,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   await page.getByRole('option', { name: 'Switzerland' }).click();
   await answer(page, /^No\. The Swiss government can order no one/);
   await answer(page, /^Not considered: .*requests to other governments/);
-  await page.locator('.panel').getByRole('button', { name: 'All limits' }).click();
+  await page.locator('.panel').getByRole('button', { name: 'More limits' }).click();
   await page.getByRole('dialog').getByText('Users’ computers are not considered').waitFor();
   await page.keyboard.press('Escape');
   await checkLayout(page);

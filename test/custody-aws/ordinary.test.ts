@@ -60,6 +60,7 @@ test('a replicated secret is a gap only if a copy is in a Region that was left o
 });
 
 test('CloudHSM has nothing in a Region where AWS does not offer it, unless it answers', async () => {
+  const NO_HOST = ['ENOTFOUND', 'EAI_AGAIN', 'EPROXY'];
   const gapsIn = async (partition: string, home: string, error: string) => {
     const answers = {
       'ec2:DescribeRegions': { Regions: [{ RegionName: home }] },
@@ -71,14 +72,13 @@ test('CloudHSM has nothing in a Region where AWS does not offer it, unless it an
     ['aws-cn', 'cn-north-1'],
     ['aws-eusc', 'eusc-de-east-1'],
     ['aws', 'ap-east-2'],
+    ['aws', 'ap-southeast-4'],
   ] as const) {
-    assert.deepEqual(await gapsIn(partition, region, 'ENOTFOUND'), [], region);
-    // A resolver's outage or a proxy's refusal does not show that a Region still lacks the service.
-    for (const error of ['EAI_AGAIN', 'EPROXY'])
-      assert.equal((await gapsIn(partition, region, error)).length, partition === 'aws' ? 1 : 0, region);
+    // Behind a proxy or a filtering resolver, a host that does not exist gives the other two errors.
+    for (const error of NO_HOST) assert.deepEqual(await gapsIn(partition, region, error), [], region);
     for (const error of FAILURES) assert.equal((await gapsIn(partition, region, error)).length, 1, error);
   }
-  assert.equal((await gapsIn('aws', REGION, 'ENOTFOUND')).length, 1);
+  for (const error of NO_HOST) assert.equal((await gapsIn('aws', REGION, error)).length, 1, error);
   assert.equal((await gapsIn('aws-us-gov', 'us-gov-west-1', 'ENOTFOUND')).length, 1);
   const otherService = await examine(
     { 'eks:ListClusters': () => refuse('ENOTFOUND') },

@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { Answers } from '../../src/cli/declarations/answers.ts';
-import { supplierNotes } from '../../src/custody-report/present/report/overview.ts';
 import { compareEncryption } from '../../src/custody-report/reporter/compare.ts';
 import { ISSUED } from '../../src/platform/audit/views/deliveries.ts';
 import { recordStolenSealEnded, reportTheft } from '../../src/platform/auth/theft.ts';
@@ -92,13 +91,15 @@ test('the comparison names an identity provider that no encryption option keeps 
   assert.match(Conclusion, /no encryption option .* Acme ID can sign in .* run your own identity provider/);
 });
 
-test('the report names the identity provider and the keeper of the seal as parts of the provider', async () => {
-  const notesAfter = async (answers: Answers) =>
-    supplierNotes((await reporterOf(kms, company(answers).given()).about(arn)).subjects).join();
-  assert.equal(await notesAfter({ issuer: [`${URL}=us`] }), '');
-  const notes = await notesAfter({ issuer: [`${URL}=Acme ID`], seal: 'Vault', jurisdiction: ['Vault=US'] });
-  assert.match(notes, /Acme ID \(identity provider\)/);
-  assert.match(notes, /Vault \(keeps the seal\)/);
+test('a table names the identity provider if that company causes the provider’s "Yes"', async () => {
+  const providerAfter = async (...answers: readonly Answers[]) => {
+    const [subject] = (await reporterOf(kms, company(...answers).given()).about(arn)).subjects;
+    const { level, by } = subject?.answers.find(({ actor }) => actor === 'provider') ?? {};
+    return [level, by];
+  };
+  const suppliers = { issuer: [`${URL}=Acme ID`], role: ['Store=backup-provider'] };
+  assert.deepEqual(await providerAfter(suppliers), ['until-revoked', 'Acme ID']);
+  assert.deepEqual(await providerAfter(suppliers, { provider: 'Nimbus' }), ['permanently', undefined]);
 });
 
 test('a safe answer about a government names the declared countries of the hosting provider', async () => {

@@ -109,7 +109,7 @@ export async function startPartners() {
 
 /**
  * Returns the first words of an answer, such as `Yes` or `Not known`, or `Possibly` for a path with a
- * condition.
+ * condition or a change of permissions.
  */
 export const verdictOf = ({ Answer, Because }: AskCustodyResponse): string =>
-  /, if the (?:conditions|permissions) /.test(Because) ? 'Possibly' : Answer.replace(/,.*/, '');
+  /, (?:if|unless) |give itself access/.test(Because) ? 'Possibly' : Answer.replace(/,.*/, '');

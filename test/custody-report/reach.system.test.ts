@@ -41,7 +41,7 @@ test('a chain of roles counts as access, and after its removal so do its session
   assert.match(Answer, /^Yes/);
   assert.match(
     Because,
-    /^The US government can order partner to act as role\/second in account \d+, and read it through/,
+    /^The US government can order partner to act as role\/second in account \d+, and read it\.$/,
   );
   assert.match(
     JSON.stringify(Proof),
@@ -168,6 +168,45 @@ const pathsTo = async (action: string, subject: string) =>
   new Map((await firm.whoCan(action, subject)).map(({ Principal, ...path }) => [Principal, path]));
 const NOBODY = trust(`${IAM}:root`, { Effect: 'Deny' });
 const when = (key: string, value: string) => ({ Condition: { StringEquals: { [key]: value } } });
+
+test('who-can lists a user who reads a ciphertext by re-encrypting it to another key', async () => {
+  const [source, own] = [await firm.key(), await firm.key()];
+  const grantEncrypt = allow(['kms:Encrypt', 'kms:ReEncrypt*', 'kms:GenerateDataKey*'], source.arn);
+  const role = await firm.role(
+    'writer',
+    trust(firm.partner),
+    grantEncrypt,
+    allow(['kms:ReEncryptTo', 'kms:Decrypt'], own.arn),
+  );
+  const writer = await firm.assume(role, firm.eve);
+  assert.equal(await source.decrypts(writer), false);
+  const ciphertextOf = (reply: string) => ({ CiphertextBlob: JSON.parse(reply).CiphertextBlob });
+  const stored = ciphertextOf(
+    await firm.must('kms:Encrypt', { KeyId: source.arn, Plaintext: btoa('secret') }),
+  );
+  const moved = ciphertextOf(
+    await firm.must('kms:ReEncrypt', { ...stored, DestinationKeyId: own.arn }, writer),
+  );
+  assert.equal(atob(JSON.parse(await firm.must('kms:Decrypt', moved, writer)).Plaintext), 'secret');
+  assert.deepEqual((await pathsTo('kms:Decrypt', source.arn)).get(role)?.Through, ['kms:ReEncryptFrom']);
+  assert.equal((await pathsTo('kms:DisableKey', source.arn)).get(role), undefined);
+});
+
+test('who-can lists those who decrypt with a replica, or read an object by its version', async () => {
+  const { arn } = await firm.key({ MultiRegion: true });
+  const { CiphertextBlob } = JSON.parse(await firm.must('kms:Encrypt', { KeyId: arn, Plaintext: 'eA==' }));
+  const replicated = await firm.must('kms:ReplicateKey', { KeyId: arn, ReplicaRegion: 'eu-west-1' });
+  const replica = JSON.parse(replicated).ReplicaKeyMetadata.Arn;
+  const bucket = await bucketWith('versions', 'a');
+  const byVersion = allow('s3:GetObjectVersion', 'arn:aws:s3:::versions/*');
+  const role = await firm.role('elsewhere', trust(firm.partner), allow('kms:Decrypt', replica), byVersion);
+  const session = await firm.assume(role, firm.eve);
+  await firm.must('kms:Decrypt', { CiphertextBlob }, { ...session, region: 'eu-west-1' });
+  assert.equal(succeeded(await firm.s3('GET', '/versions/a?versionId=null', session)), 'secret');
+  assert.deepEqual((await pathsTo('kms:Decrypt', arn)).get(role)?.Through, [`kms:Decrypt on ${replica}`]);
+  for (const subject of [bucket, `${bucket}/a`])
+    assert.deepEqual((await pathsTo('s3:GetObject', subject)).get(role)?.Through, ['s3:GetObjectVersion']);
+});
 
 test('who-can names the action that works for an administrator, and lists unconditional paths first', async () => {
   const { arn } = await firm.key();

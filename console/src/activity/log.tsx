@@ -14,6 +14,7 @@ import { CodeBlock } from '../components/code.tsx';
 import { Page } from '../components/page.tsx';
 import { type Column, ResourceTable } from '../components/resource-table.tsx';
 import { Time } from '../components/time.tsx';
+import { Denial, isDenial } from './denial.tsx';
 import { Filters, useFilters } from './filters.tsx';
 
 /** The number of events that are loaded at a time. */
@@ -121,6 +122,7 @@ export function LogPage() {
           closeAriaLabel="Close"
           onDismiss={() => open(undefined)}
         >
+          {isDenial(opened) && <Denial eventId={opened.EventId} />}
           <EventRecord event={opened} />
         </Modal>
       )}
@@ -134,13 +136,14 @@ export function LogPage() {
  */
 function EventRecord({ event }: { readonly event: LogEvent }) {
   const record = <CodeBlock name="record">{JSON.stringify(JSON.parse(event.Record), null, 2)}</CodeBlock>;
-  if (event.SourceIPAddress !== INTERNAL_ADDRESS) return record;
+  const folded = <ExpandableSection headerText="Record in CloudTrail's format">{record}</ExpandableSection>;
+  if (event.SourceIPAddress !== INTERNAL_ADDRESS) return isDenial(event) ? folded : record;
   return (
     <>
       <Box variant="p">
         The server performed this action itself. The record names AWS because CloudTrail tools expect that.
       </Box>
-      <ExpandableSection headerText="Record in CloudTrail's format">{record}</ExpandableSection>
+      {folded}
     </>
   );
 }

@@ -97,7 +97,7 @@ const BucketAccess = ({ bucket }: { readonly bucket: string }) => (
   <WhoCan
     subject={`s3://${bucket}`}
     actions={['s3:GetObject', 's3:GetObjectVersion', 's3:PutObject', 's3:DeleteObject', 's3:ListBucket']}
-    note="An object under a KMS key also needs permission to use that key."
+    note="An object under a KMS key also needs permission to use that key, so those who can use the key are listed too."
   />
 );
 

@@ -4,7 +4,7 @@ import Select from '@cloudscape-design/components/select';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
-import { conditionsOf, howOf, TRUNCATED_ACCESS } from '../../../src/base/aws/access-entries.ts';
+import { conditionsOf, howOf, truncationText } from '../../../src/base/aws/access-entries.ts';
 import { lockholm } from '../api/lockholm.ts';
 import { asList } from '../api/queries.ts';
 import { ResourceTable } from './resource-table.tsx';
@@ -26,10 +26,10 @@ export function WhoCan({ subject: Subject, actions, note = '' }: WhoCanProps) {
   });
   return (
     <SpaceBetween size="s">
-      {query.data?.IsTruncated && <Alert type="warning">{TRUNCATED_ACCESS}</Alert>}
+      {query.data?.IsTruncated && <Alert type="warning">{truncationText(query.data)}</Alert>}
       <ResourceTable
         title="Principals with access"
-        description={`These principals can perform the action, or could give themselves the permission. A root user stands for its whole account, and for anyone to whom that account gives access. ${note}`}
+        description={`These principals can perform the action, could give themselves the permission, or can read the same data in another way. A root user stands for its whole account, and for anyone to whom that account gives access. ${note}`}
         list={asList(query, ({ Access }) => Access)}
         idOf={({ Principal }) => Principal}
         actions={() => (

@@ -11,6 +11,7 @@ import SegmentedControl from '@cloudscape-design/components/segmented-control';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
 import { parseStep } from '../../../src/base/text/next-step.ts';
+import { sealDefinition } from '../../../src/custody-rules/levels.ts';
 import { ALL_LIMITS } from '../../../src/custody-rules/limits.ts';
 import type { AskCustodyResponse, Question } from '../api/lockholm.ts';
 import { server } from '../api/server.ts';
@@ -68,6 +69,11 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
             <Prose>{Assumed}</Prose>
           </p>
         )}
+        {sealDefinition([Because, ...answer.Caveats, Next, ...Impact]).map((text) => (
+          <p key={text} className="small">
+            {text}
+          </p>
+        ))}
         {action}
       </div>
       {Next !== '' && (
@@ -83,9 +89,18 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
           </p>
           {hasSteps && After?.Limit && !answer.Limit && <Limit text={After.Limit.replace(ALL_LIMITS, '')} />}
           {Impact.length > 0 && (
-            <p>
-              <strong>Before you start:</strong> <Prose>{Impact.join(' ')}</Prose>
-            </p>
+            <>
+              <p>
+                <strong>Before you start:</strong>
+              </p>
+              <ul>
+                {Impact.map((each) => (
+                  <li key={each}>
+                    <Prose>{each}</Prose>
+                  </li>
+                ))}
+              </ul>
+            </>
           )}
           {Steps.length > 0 && (
             <Button variant="primary" ariaExpanded={hasSteps} onClick={() => showSteps(!hasSteps)}>

@@ -6,26 +6,14 @@
 import Popover from '@cloudscape-design/components/popover';
 import { Fragment } from 'react';
 import { optionGroups, rowSpanOf } from '../../../src/custody-rules/levels.ts';
+import { optionPrice } from '../../../src/custody-rules/prices.ts';
 import type { CompareEncryptionResponse, EncryptionOption, OptionId } from '../api/lockholm.ts';
 import { Link } from '../components/link.tsx';
 import { StepList } from './answer.tsx';
 import { Abilities, Verdict } from './verdict.tsx';
 import './encryption-options.css';
 
-const dollars = new Intl.NumberFormat('en', {
-  style: 'currency',
-  currency: 'USD',
-  trailingZeroDisplay: 'stripIfInteger',
-});
-
-export const PRICES = 'Lockholm charges nothing. The prices are what AWS would charge each month.';
-
-/**
- * Returns the option's monthly price on AWS. Returns an empty string for running your own server, which has
- * no equivalent on AWS.
- */
-const priceOf = ({ Id, MonthlyCents }: EncryptionOption): string =>
-  Id === 'own-server' ? '' : `${dollars.format(MonthlyCents / 100)} on AWS`;
+export const PRICES = 'Lockholm charges nothing. The prices are what AWS would charge.';
 
 /** The page on which each option is set up. Options without a page show commands instead. */
 const starts: Readonly<Partial<Record<OptionId, string>>> = {
@@ -75,7 +63,7 @@ export function OptionTable({ comparison: { Parties, Options }, chosen, choose }
                 <strong>
                   <OptionSetupLink option={option} />
                 </strong>
-                <Line text={option.About} price={priceOf(option)} />
+                <Line text={option.About} price={optionPrice(option)} />
               </th>
               {option.Ratings.map((rating, column) => {
                 const span = rowSpanOf(Options, row, column);

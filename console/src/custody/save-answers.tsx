@@ -44,11 +44,11 @@ export function SaveAnswers({ declared, answers, reload }: SaveAnswersProps) {
         <div>
           <strong>This is a preview.</strong>{' '}
           {command === undefined
-            ? 'To get the command that saves these settings, choose whose machine the server runs on.'
+            ? 'To get the command that saves these settings, choose where the machine stands.'
             : 'To save these settings, run the command below on the server. Without access to the server, you can save only your account’s jurisdiction.'}
         </div>
         {answers.Machine === 'rented' && answers.Host === undefined && (
-          <FormField label="Hosting provider">
+          <FormField label="Hosting provider" description="The company that rents out or houses the machine.">
             <Input value={host} onChange={({ detail }) => setHost(detail.value)} />
           </FormField>
         )}

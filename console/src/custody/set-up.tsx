@@ -57,8 +57,11 @@ export function SetUpQuestions({ setUp, onChange }: QuestionsProps) {
         }}
       />
       <Choice
-        label="On whose machine?"
-        words={{ own: isProviders ? 'The provider’s own' : 'Our own', rented: Host ?? 'A rented one' }}
+        label="Where does the machine stand?"
+        words={{
+          own: isProviders ? 'On the provider’s premises' : 'On our premises',
+          rented: Host ?? 'In a cloud or data centre',
+        }}
         value={Machine === 'undeclared' ? undefined : Machine}
         onChange={(next) => change({ Machine: next })}
       />

@@ -59,6 +59,12 @@ export function Abilities({ rating }: { readonly rating: Rating }) {
   const [obtain, use] = abilityTexts(rating);
   return (
     <span className="small abilities">
+      {rating.By && (
+        <>
+          Because of <strong>{rating.By}</strong>
+          <br />
+        </>
+      )}
       Obtain the key: <strong>{obtain}</strong>
       <br />
       Use the key: <strong>{use}</strong>
@@ -76,7 +82,7 @@ export const Limit = ({ text = TABLE_OMISSIONS }: { readonly text?: string }) =>
       dismissAriaLabel="Close"
       content={<Sentences all={limits} />}
     >
-      All limits
+      More limits
     </Popover>
   </div>
 );

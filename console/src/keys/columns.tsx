@@ -8,7 +8,7 @@ import { Link } from '../components/link.tsx';
 import type { Column } from '../components/resource-table.tsx';
 import { type Backends, keyProblem } from '../usability/problems.ts';
 import { usabilityColumn } from '../usability/usability.tsx';
-import { keyPath, type ListedKey, origins } from './key.tsx';
+import { EXPORTED, keyPath, type ListedKey, origins } from './key.tsx';
 
 const UNKNOWN = 'Unknown';
 const { format: dayOf } = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium' });
@@ -34,7 +34,7 @@ function endOf({ Details }: ListedKey): string | undefined {
 
 function originOf({ Details }: ListedKey, { stores }: Backends): string {
   if (Details === undefined) return UNKNOWN;
-  if (Details.ExportedFrom !== undefined) return 'Exported from CloudHSM';
+  if (Details.ExportedFrom !== undefined) return EXPORTED;
   const origin = origins[Details.Origin as OriginType];
   const store = stores.data?.find((each) => each.CustomKeyStoreId === Details.CustomKeyStoreId);
   return store ? `${origin}: ${store.CustomKeyStoreName}` : origin;

@@ -13,9 +13,12 @@ import { TextField } from '../components/fields.tsx';
 import { ActionModal } from '../components/form.tsx';
 import { notify } from '../components/notifications.tsx';
 import type { KeyProps } from './key.tsx';
+import { toPkcs8 } from './pem.ts';
 import { type Wrapping, wrapMaterial, wrappingFor } from './wrap.ts';
 
 const DAY_MS = 86_400_000;
+/** The most that RSA-OAEP with SHA-256 can encrypt under a 4096-bit wrapping key. */
+const MAX_OAEP_BYTES = 446;
 
 /**
  * Returns the valid size range in bytes, and a description of the expected file. The server checks the
@@ -23,13 +26,9 @@ const DAY_MS = 86_400_000;
  */
 function formatOf(spec: KeySpec): { readonly min: number; readonly max: number; readonly text: string } {
   const { family, size } = keySpecs[spec];
+  // A file in PEM may also have certificates.
   if (isKeyPair(spec))
-    // 446 bytes is the most that RSA-OAEP with SHA-256 can encrypt under a 4096-bit wrapping key.
-    return {
-      min: 32,
-      max: family === 'rsa' ? 4096 : 446,
-      text: 'an unencrypted private key in PKCS #8 and DER',
-    };
+    return { min: 32, max: 32_768, text: 'an unencrypted private key, in PEM or as PKCS #8 in DER' };
   if (family === 'hmac') return { min: size / 8, max: 128, text: `${size / 8} to 128 random bytes` };
   return { min: 32, max: 32, text: 'exactly 32 random bytes' };
 }
@@ -67,12 +66,18 @@ export function ImportDialog({
   async function submit(): Promise<void> {
     const { PublicKey, ImportToken } = await kms.call('GetParametersForImport', parameters);
     if (!file || !PublicKey || !ImportToken) throw new Error('The server returned no wrapping key.');
-    const material = new Uint8Array(await file.arrayBuffer());
+    const content = new Uint8Array(await file.arrayBuffer());
+    const material = isKeyPair(KeySpec) ? toPkcs8(content, KeySpec) : content;
+    if (parameters.WrappingAlgorithm === 'RSAES_OAEP_SHA_256' && material.length > MAX_OAEP_BYTES)
+      throw new Error(`The file is too large for a key of ${KeySpec}. It must contain ${text}.`);
     const EncryptedKeyMaterial = await wrapMaterial(
       parameters.WrappingAlgorithm,
       PublicKey,
       material,
-    ).finally(() => material.fill(0));
+    ).finally(() => {
+      material.fill(0);
+      content.fill(0);
+    });
     await kms.call('ImportKeyMaterial', { ...request, ImportToken, EncryptedKeyMaterial });
     notify('The key material was imported. Keep your own copy of it.');
   }
@@ -100,7 +105,7 @@ export function ImportDialog({
       </div>
       <FormField
         label="Key material"
-        description={`The file must contain ${text}. The equivalent command reads it from key-material.bin.`}
+        description={`The file must contain ${text}. The equivalent command reads it from key-material.bin${isKeyPair(KeySpec) ? ', in DER' : ''}.`}
       >
         <FileUpload
           value={file ? [file] : []}

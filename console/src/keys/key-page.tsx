@@ -5,7 +5,8 @@ import { useState } from 'react';
 import { useParams } from 'react-router';
 import { isKeyPair, keySpecs } from '../../../src/base/aws/key-specs.ts';
 import { type KeyMetadata, kms } from '../api/kms.ts';
-import { wasDenied } from '../api/queries.ts';
+import { lockholm } from '../api/lockholm.ts';
+import { useCall, wasDenied } from '../api/queries.ts';
 import { Copyable } from '../components/code.tsx';
 import { CustodyButton } from '../components/custody-link.tsx';
 import { Actions, Details, PageTabs, type Tab } from '../components/details.tsx';
@@ -22,7 +23,7 @@ import { stateDetails, UsabilityAlert } from '../usability/usability.tsx';
 import { Aliases } from './aliases.tsx';
 import { DependentsTab } from './dependents.tsx';
 import { Grants } from './grants.tsx';
-import { type KeyProps, origins, shortAlias, useAliases, useKey, useKeyProblem } from './key.tsx';
+import { EXPORTED, type KeyProps, origins, shortAlias, useAliases, useKey, useKeyProblem } from './key.tsx';
 import { LifecycleButtons } from './lifecycle.tsx';
 import { ImportedMaterial } from './material.tsx';
 import { KeyMembers } from './members.tsx';
@@ -130,6 +131,7 @@ function tabsOf(metadata: KeyMetadata): readonly Tab[] {
 
 function Summary({ metadata, problem }: KeyProps & { readonly problem: Problem | undefined }) {
   const { Arn = '', Origin, CustomKeyStoreId, DeletionDate, MultiRegionConfiguration: related } = metadata;
+  const cluster = useCall(lockholm, 'DescribeKeyUsability', { KeyId: Arn }).data?.ExportedFrom;
   return (
     <Details
       title="Summary"
@@ -147,7 +149,7 @@ function Summary({ metadata, problem }: KeyProps & { readonly problem: Problem |
         Created: <Time value={metadata.CreationDate} />,
         'Key spec': metadata.KeySpec,
         Usage: metadata.KeyUsage,
-        Origin: Origin && origins[Origin],
+        Origin: cluster ? `${EXPORTED}: ${cluster}` : Origin && origins[Origin],
         'External key': metadata.XksKeyConfiguration?.Id,
         'Key store': CustomKeyStoreId && (
           <Link to={`/keys/stores/${CustomKeyStoreId}`}>{CustomKeyStoreId}</Link>

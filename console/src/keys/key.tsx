@@ -27,6 +27,9 @@ export const origins: Readonly<Record<OriginType, string>> = {
   EXTERNAL_KEY_STORE: 'External key store',
 };
 
+/** The origin of an imported key whose material came from a CloudHSM cluster of this server. */
+export const EXPORTED = 'Exported from CloudHSM';
+
 export const shortAlias = (name = ''): string => name.replace(/^alias\//, '');
 export const fullAlias = (name: string): string => `alias/${shortAlias(name.trim())}`;
 

@@ -15,7 +15,7 @@ import { listOf } from '@lockholm/base/text/comma-list';
 import { isAttacker, OPERATOR, partyKinds, TENANT } from '@lockholm/custody-rules/facts';
 import {
   type Jurisdiction,
-  OWN_HARDWARE,
+  OWN_PREMISES,
   parseJurisdiction,
   unknownJurisdiction,
 } from '@lockholm/custody-rules/jurisdictions';
@@ -148,7 +148,7 @@ export const defaultSelfHosted = (allowsOrders: boolean): 'yes' | 'no' => (allow
 
 /** Declares which accounts belong to the operator itself. */
 const selfHosted: Topic = (answer, { known }) => {
-  const isNobodys = answer === 'no' || answer === OWN_HARDWARE;
+  const isNobodys = answer === 'no' || answer === OWN_PREMISES;
   const accounts = answer === 'yes' ? [FIRST_ACCOUNT] : listOf(answer);
   return {
     instead: [{ fact: 'selfhosted' }, { fact: 'hosted' }],
@@ -203,7 +203,7 @@ const provider: Topic = (name, context) => {
   return {
     instead: [...onHost('provider', host), ...leftOver.map((company) => ({ party: company }))],
     facts:
-      name === OWN_HARDWARE
+      name === OWN_PREMISES
         ? administrators(context).map((owner) => ({ fact: 'provider', party: owner, host }))
         : [party(name, 'host-provider', name), { fact: 'provider', party: name, host }],
   };
@@ -223,7 +223,7 @@ const providerJurisdiction: Topic = (answer, context) => {
 const issuer: Topic = (answer, { known, facts }) => {
   const [url, given] = pairOf(answer, 'URL=NAME');
   const name = issuerNamed(url) ?? issuerNamed(`https://${url}`) ?? url;
-  if (given !== OURSELVES && [OURSELVES, OPERATOR, OWN_HARDWARE].includes(given.toLowerCase()))
+  if (given !== OURSELVES && [OURSELVES, OPERATOR, OWN_PREMISES].includes(given.toLowerCase()))
     throw usage(
       `--issuer takes who runs it: a company, or ${OURSELVES}. For its jurisdiction, add --jurisdiction ${url}=COUNTRY.`,
     );
@@ -322,7 +322,7 @@ const holder: Topic = (answer) => {
 /** Declares the staff who can run only the `lockholm` command. */
 const confined: Topic = (answer, { known, facts }) => ({
   instead: [{ fact: 'confined' }],
-  facts: listOf(answer === OWN_HARDWARE ? '' : answer).map((name) => ({
+  facts: listOf(answer === OWN_PREMISES ? '' : answer).map((name) => ({
     fact: 'confined',
     party: known.party(name, facts),
   })),
@@ -355,7 +355,7 @@ const strong: Topic = (secret) => ({ instead: [], facts: [{ fact: 'strong', secr
 /** Declares that a PKCS#11 token is a hardware HSM, and who holds or can create its backups. */
 const hardware: Topic = (answer, { host, known, facts }) => {
   const [device, names] = pairOf(answer, 'DEVICE=NAMES');
-  if (names === OWN_HARDWARE)
+  if (names === OWN_PREMISES)
     throw usage('--hardware needs whoever could make a backup of the device, such as its security officer.');
   const place = deviceName(device);
   return {

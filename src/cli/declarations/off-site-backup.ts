@@ -6,7 +6,7 @@
 
 import { joinList, listOf } from '@lockholm/base/text/comma-list';
 import { OPERATOR, TENANT } from '@lockholm/custody-rules/facts';
-import { OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { OWN_PREMISES } from '@lockholm/custody-rules/jurisdictions';
 import { backupName, OFF_SITE_BACKUP } from '@lockholm/custody-rules/names';
 import type { DeclaredItem, Replacement } from '../installation/declarations-file.ts';
 import { EXIT_USAGE, Failure } from '../terminal/failure.ts';
@@ -30,13 +30,13 @@ interface Context {
 }
 
 /**
- * Declares who holds the off-site backup. If the answer is OWN_HARDWARE, which here means "no holder", it
+ * Declares who holds the off-site backup. If the answer is OWN_PREMISES, which here means "no holder", it
  * declares that the off-site backup has been erased.
  */
 export function offSiteBackup(answer: string, { known, facts, at }: Context): Replacement {
   const reader = { fact: 'reader', place };
   const instead = [reader, { fact: 'place', place }];
-  if (answer === OWN_HARDWARE)
+  if (answer === OWN_PREMISES)
     return { instead, facts: [{ fact: 'place', place, kind: 'backup', until: at }] };
   const partyOf = (name: string) => {
     if (name === OURSELVES) return { party: OWN_HOLDER, kind: KIND, owner: OPERATOR };

@@ -12,7 +12,7 @@ import { messageOf } from '@lockholm/base/errors';
 import { assertDefined, parseAccountId } from '@lockholm/base/ids';
 import { addressText } from '@lockholm/base/net/address';
 import { splitList } from '@lockholm/base/text/comma-list';
-import { OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { OWN_PREMISES } from '@lockholm/custody-rules/jurisdictions';
 import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
 import { tenantMachineId } from '@lockholm/keys/hsm-host/tenant-machine-id';
 import { machineKinds } from '@lockholm/platform/machines/kinds';
@@ -210,7 +210,7 @@ export function nextCommands(
 
 /** Returns the command that declares a machine to be the tenant's own. */
 export const declareOwnMachine = (id: string, profile: string | undefined): string =>
-  commandLine({ profile }, 'custody', 'declare', '--machine', id, '--provider', OWN_HARDWARE);
+  commandLine({ profile }, 'custody', 'declare', '--machine', id, '--provider', OWN_PREMISES);
 
 /** Returns a warning if the custody report does not count the machine as the tenant's own. */
 export function custodyNotes(
@@ -221,7 +221,7 @@ export function custodyNotes(
     return ["This is one of the server's machines, so the custody report counts it as the operator's."];
   if (Provider !== undefined) return [];
   return [
-    `The custody report treats this machine as rented, and as subject to every jurisdiction. If it is your own:\n  ${declareOwnMachine(MachineId, profile)}`,
+    `The custody report treats this machine as rented, and as subject to every jurisdiction. If it is your own, and stands on your own premises:\n  ${declareOwnMachine(MachineId, profile)}`,
   ];
 }
 

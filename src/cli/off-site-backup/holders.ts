@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { messageOf } from '@lockholm/base/errors';
 import { processUser } from '@lockholm/base/processes/process-user';
 import { joinList, listOf } from '@lockholm/base/text/comma-list';
-import { COMPANY_COUNTRIES, OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { COMPANY_COUNTRIES, hostingQuestion, OWN_PREMISES } from '@lockholm/custody-rules/jurisdictions';
 import { backupName, OFF_SITE_BACKUP } from '@lockholm/custody-rules/names';
 import type { Settings } from '@lockholm/settings/settings';
 import { callOperator, OperatorFailure } from '../client/operator-client.ts';
@@ -28,11 +28,11 @@ import { recordChange } from '../terminal/partial-changes.ts';
 import { refusal } from '../terminal/refusal.ts';
 
 const companiesIn = (answer: string | undefined): readonly string[] =>
-  listOf(answer).filter((name) => name !== OURSELVES && name !== OWN_HARDWARE);
+  listOf(answer).filter((name) => name !== OURSELVES && name !== OWN_PREMISES);
 
 function namesIn(answer: string): string {
   const names = listOf(answer);
-  if (names.length === 0 || names.includes(OWN_HARDWARE)) throw new Error(`give "${OURSELVES}" or a name`);
+  if (names.length === 0 || names.includes(OWN_PREMISES)) throw new Error(`give "${OURSELVES}" or a name`);
   return joinList(names);
 }
 
@@ -62,8 +62,8 @@ export const holderQuestions: readonly Question[] = [
   {
     key: 'provider',
     takes: '<name>',
-    text: `the hosting provider of the backup machine, or "${OWN_HARDWARE}" if it is your own hardware`,
-    parse: (answer) => (answer === OWN_HARDWARE ? answer : namesIn(answer)),
+    text: hostingQuestion('the backup machine'),
+    parse: (answer) => (answer === OWN_PREMISES ? answer : namesIn(answer)),
   },
   jurisdictionQuestion('provider'),
 ];
@@ -95,8 +95,8 @@ function legalFacts(answers: Answers, key: 'holder' | 'provider'): Replacement['
 export async function declareHolders(config: string, settings: Settings, answers: Answers): Promise<void> {
   const file = await DeclarationsFile.open(config);
   const about = { by: processUser(), at: new Date().toISOString().slice(0, 10) };
-  // The owner of the hardware can read its disks, even if another company administers the machine.
-  const hosts = answers.provider === OWN_HARDWARE ? [OURSELVES] : listOf(answers.provider);
+  // Whoever houses the machine can read its disks, even if another company administers the machine.
+  const hosts = answers.provider === OWN_PREMISES ? [OURSELVES] : listOf(answers.provider);
   const names = [...new Set([...listOf(answers.holder), ...hosts])];
   const copy = addedCopy(names, {
     known: await DeclaredNames.open(settings.data),

@@ -10,7 +10,12 @@ import { parseSshKey } from '@lockholm/base/crypto/ssh-signature';
 import { OPERATOR_ACCOUNT, parseAccountId } from '@lockholm/base/ids';
 import { processUser } from '@lockholm/base/processes/process-user';
 import { joinList, listOf } from '@lockholm/base/text/comma-list';
-import { COMPANY_COUNTRIES, OWN_HARDWARE, YOUR_COUNTRIES } from '@lockholm/custody-rules/jurisdictions';
+import {
+  COMPANY_COUNTRIES,
+  hostingQuestion,
+  OWN_PREMISES,
+  YOUR_COUNTRIES,
+} from '@lockholm/custody-rules/jurisdictions';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { parsePostgresUrl } from '@lockholm/platform/database/postgres/address';
 import { isIdentifying } from '@lockholm/policy/sso-trust';
@@ -233,7 +238,7 @@ export const signInQuestions: readonly Question[] = [
   {
     key: 'sign-in-operator',
     takes: '<name>',
-    text: `who operates the identity provider and could therefore sign in as any user, such as Microsoft, or "${OURSELVES}"`,
+    text: `who operates the identity provider and could therefore sign in as any user, such as Microsoft, or "${OURSELVES}" if you run it on your own premises`,
     parse: String,
     check: (name, earlier) => tryDeclaring({ issuer: `${earlier['sign-in']}=${name}` }),
     applies: hasSignIn,
@@ -334,14 +339,14 @@ export const questions: readonly Question[] = [
   {
     key: 'provider',
     takes: '<name>',
-    text: `the hosting provider of this machine, or "${OWN_HARDWARE}" if you own it`,
+    text: hostingQuestion('this machine'),
     parse: String,
   },
   {
     key: 'provider-jurisdiction',
     ...jurisdictions,
     text: `the hosting provider’s jurisdictions, such as LU,US,DE; list all three: ${COMPANY_COUNTRIES}`,
-    applies: ({ provider = OWN_HARDWARE }) => provider !== OWN_HARDWARE,
+    applies: ({ provider = OWN_PREMISES }) => provider !== OWN_PREMISES,
   },
   {
     key: 'self-hosted',

@@ -6,7 +6,7 @@ import { REQUEST_DAYS } from '@lockholm/audit-verifier/approvals/actions';
 import { shareDisk } from '@lockholm/base/files/disks';
 import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { parseStep } from '@lockholm/base/text/next-step';
-import { COMPANY_COUNTRIES, OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { COMPANY_COUNTRIES, OWN_PREMISES } from '@lockholm/custody-rules/jurisdictions';
 import { SLOT_HOLDERS } from '@lockholm/custody-rules/names';
 import { ADD_QUORUM, COST_OF_QUORUM, ROTATE_SEAL } from '@lockholm/custody-rules/seal-steps';
 import { COMPANY } from '@lockholm/platform/auth/accounts';
@@ -130,9 +130,9 @@ export function selectCommands(layout: Layout): readonly string[] {
  * administrator is assumed to have kept the host's secrets.
  */
 export const declareMachine = (host: string): string =>
-  '# If other people administer that machine, add --root NAMES. If it is rented: --provider NAME --provider-jurisdiction COUNTRIES\n' +
+  '# If other people administer that machine, add --root NAMES. If it is rented, or stands in a data centre: --provider NAME --provider-jurisdiction COUNTRIES\n' +
   `  # For COUNTRIES, list ${COMPANY_COUNTRIES}.\n` +
-  `  lockholm custody declare --machine ${quoteForShell(host)} --provider ${OWN_HARDWARE}`;
+  `  lockholm custody declare --machine ${quoteForShell(host)} --provider ${OWN_PREMISES}`;
 
 /** Prints the commands that complete the setup of a server. */
 export function showNextSteps(plan: Plan): void {

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
 import { accessDenied, ServiceError, validationError } from '@lockholm/base/errors';
-import { OWN_HARDWARE, parseJurisdiction, unknownJurisdiction } from '@lockholm/custody-rules/jurisdictions';
+import { OWN_PREMISES, parseJurisdiction, unknownJurisdiction } from '@lockholm/custody-rules/jurisdictions';
 import { operationsOf } from '@lockholm/platform/service/operation';
 import { noResource } from '@lockholm/platform/service/resolvers';
 import { type MachineProvider, tenantMachineTable } from '../machines/machine.ts';
@@ -32,7 +32,7 @@ export const declareHsmMachine = operation('DeclareHsmMachine', {
         'Only a user of the account, or its root, can declare whose an HSM machine is. A role session, such as an SSO profile, cannot: use a profile with the access key of an IAM user.',
       );
     if (/\p{Cc}/u.test(name)) throw validationError('Provider has a control character.');
-    if (name === OWN_HARDWARE && Jurisdictions.length > 0)
+    if (name === OWN_PREMISES && Jurisdictions.length > 0)
       throw validationError(
         'A machine of your own has the jurisdictions of your account. Leave out Jurisdictions.',
       );
@@ -68,7 +68,7 @@ function jurisdictionOf(text: string) {
   return jurisdiction;
 }
 
-const isOwn = ({ name }: MachineProvider): boolean => name === OWN_HARDWARE;
+const isOwn = ({ name }: MachineProvider): boolean => name === OWN_PREMISES;
 
 /**
  * Returns the earlier declarations that stay on record after a new one, each with the time at which it ended.

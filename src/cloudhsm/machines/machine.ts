@@ -54,7 +54,7 @@ export const LOST_HOSTS = 'hsm-host-marked-lost/';
 export const lostHostTable = settingTable.as<{ readonly time: number }>();
 
 export interface MachineProvider {
-  /** A company's name, or `OWN_HARDWARE` (custody-rules/jurisdictions.ts) if the account owns the machine. */
+  /** The company that rents out or houses the machine, or `OWN_PREMISES` (custody-rules/jurisdictions.ts). */
   readonly name: string;
   /** The jurisdictions that the provider is subject to. */
   readonly jurisdictions: readonly Jurisdiction[];

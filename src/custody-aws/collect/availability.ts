@@ -3,13 +3,10 @@
  * the failed call is not a gap.
  *
  * AWS may have added the service since the table below was written. So the call is always made, and any
- * answer from the service counts as usual. A failed call counts as empty in two cases:
- *
- * - The table lists the Region, and the resolver says that the service's host does not exist.
- * - The table lists the whole partition, and the host cannot be looked up or the proxy does not connect to
- *   it. Behind a proxy, a host that does not exist looks the same as an outage, so this case rests on the
- *   table alone, and the report says so (../evaluate/sources.ts). It does not apply to single Regions, to
- *   which AWS adds services much more often.
+ * answer from the service counts as usual. A failed call counts as empty only if the table lists the Region or
+ * its partition, and the service's host cannot be looked up or the proxy does not connect to it. Behind a
+ * proxy, a host that does not exist looks the same as an outage, so that case rests on the table alone. A
+ * Region that does not answer at all is a gap of its own (scope.ts).
  */
 
 /** The partitions and Regions that lack a service. Source: `endpoints.json` in botocore 1.45.11. */
@@ -28,6 +25,6 @@ export function meansNotOffered(
   region: string,
 ): boolean {
   const places = notOfferedIn[service] ?? [];
-  if (places.includes(partition)) return ['ENOTFOUND', 'EAI_AGAIN', 'EPROXY'].includes(error);
-  return places.includes(region) && error === 'ENOTFOUND';
+  const isListed = places.includes(partition) || places.includes(region);
+  return isListed && ['ENOTFOUND', 'EAI_AGAIN', 'EPROXY'].includes(error);
 }

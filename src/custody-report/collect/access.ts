@@ -2,6 +2,7 @@
 
 // These find the principals that can perform an action, and the caller that a name refers to.
 
+export { type Attachment, listAttachments } from './callers/attachments.ts';
 export { findNamedCaller } from './callers/named-caller.ts';
 export type { NamedCaller } from './shared/question.ts';
 export { whoCan } from './who-can.ts';
@@ -14,6 +15,7 @@ export {
   isRemoved,
   type Permit,
   type RemovedPermits,
+  UNKNOWN_ACCESS_KEY,
 } from './callers/access-path.ts';
 export { Reach, type TenantSearch } from './callers/reach.ts';
 

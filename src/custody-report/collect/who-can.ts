@@ -2,22 +2,34 @@
  * Implements `lockholm policy who-can`: lists the principals that can perform one action on a key, bucket,
  * volume or snapshot, directly or by assuming roles. It searches the graph of IAM principals in
  * ../collect/callers/reach.ts, in which a "gate" is a resource with its policies.
+ *
+ * Whoever asks about an action that reads wants to know who can get the data. The search then covers the same
+ * gates as `custody ask`: every action that reads, and every key and bucket that leads to the same data.
  */
 import type { AccessEntry, ListAccessRequest, ListAccessResponse } from '@lockholm/base/aws/shapes/lockholm';
 import { ServiceError, validationError } from '@lockholm/base/errors';
-import { accountInArn, parseKeyId } from '@lockholm/base/ids';
+import { accountInArn, parseKeyId, rootArn } from '@lockholm/base/ids';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
-import { abbreviatedKeyId } from '@lockholm/custody-rules/subject-name';
+import { ANYBODY, bucketName, objectName } from '@lockholm/custody-rules/names';
+import { People } from '@lockholm/custody-rules/people';
+import { abbreviatedKeyId, SubjectError } from '@lockholm/custody-rules/subject-name';
 import { findNamedKey } from '@lockholm/kms';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
+import { getRules } from '@lockholm/platform/service/custodians/rules';
 import { effectsByAction } from '@lockholm/platform/service/effects';
 import { getBucket, isBucketName } from '@lockholm/s3';
 import { services } from '@lockholm/service-registry';
-import type { Sources } from '../sources/index.ts';
-import { bucketGate, diskGate, type Gate, keyGate } from './callers/gates.ts';
+import { declaredFacts, type Sources } from '../sources/index.ts';
+import { bucketGate, diskGate, type Gate, isReading, keyGate } from './callers/gates.ts';
+import { gatesOfKey } from './callers/key-gates.ts';
 import { type Path, Reach, rankOf, type TenantSearch } from './callers/reach.ts';
 import { XksProxies } from './callers/xks-proxies.ts';
-import { findSubject } from './subjects/subjects.ts';
+import { Disks } from './shared/disks.ts';
+import type { FoundSubject } from './shared/found-subject.ts';
+import { databaseHistory } from './shared/nodes.ts';
+import { findRelated } from './shared/related.ts';
+import { UnknownContentError } from './shared/tallied-rows.ts';
+import { findSubject, findWithHistory } from './subjects/subjects.ts';
 
 /** The limits of a tenant's question: the time of its search, and the length of its answer as JSON. */
 const TENANT_MS = 20_000;
@@ -43,7 +55,8 @@ export async function whoCan(
   // Only wildcards would match a misspelled action, so its list would understate access.
   if (action === undefined)
     throw validationError(`There is no action ${Action}${didYouMean(Action, [...actionNames.values()])}.`);
-  const gate = await findGate(sources.rows, action, Subject);
+  const { gate, subject } = await findResource(sources, action, Subject);
+  const indirect = isReading(action) ? await findIndirectAccess(sources, gate, subject) : NO_INDIRECT_ACCESS;
   const reach = await Reach.open(sources);
   const deadline = performance.now() + TENANT_MS;
   let isStopped = false;
@@ -51,63 +64,149 @@ export async function whoCan(
     isStopped = performance.now() > deadline;
     return isStopped;
   };
-  const paths = new Map(await reach.whoCan(gate, ownerOf && { ownerOf, shouldStop }));
-  if (action === 'kms:Decrypt') {
-    const { value } = await findNamedKey(gate.arn, sources);
-    for (const step of (await XksProxies.open(sources.rows)).steps(value, [])) paths.set(step.from, [step]);
-  }
-  const kept = ownerOf ? withinLimit(paths, gate.account) : [...paths];
+  const found = await reach.whoCan([gate, ...indirect.gates], ownerOf && { ownerOf, shouldStop });
+  const paths = [...new Map([...indirect.paths, ...found])].sort(([, a], [, b]) => rankOf(a) - rankOf(b));
+  const entries = paths.map(([principal, path]) => entryOf(principal, path, action, gate));
+  const Access = ownerOf ? withinLimit(entries, gate.account) : entries;
+  const unexamined = new Set(paths.flatMap(([, path]) => path.flatMap((step) => step.unexamined ?? [])));
   return {
     Arn: gate.arn,
     Account: gate.account,
-    Access: kept.sort(([, a], [, b]) => rankOf(a) - rankOf(b)).map(entryOf),
-    IsTruncated: isStopped || kept.length < paths.size,
+    Access,
+    IsTruncated: isStopped || Access.length < entries.length || unexamined.size > 0,
+    ...(unexamined.size > 0 && { UnexaminedAccounts: [...unexamined] }),
   };
 }
 
-type Found = readonly [principal: string, path: Path];
-
-/** Returns as many paths as fit into a tenant's answer. The account's own principals are dropped first. */
-function withinLimit(paths: ReadonlyMap<string, Path>, account: string): Found[] {
-  const isOwn = ([principal]: Found) => Number(accountInArn(principal) === account);
-  const kept: Found[] = [];
+/** Returns as many entries as fit into a tenant's answer. The account's own principals are dropped first. */
+function withinLimit(entries: readonly AccessEntry[], account: string): readonly AccessEntry[] {
+  const isOwn = ({ Principal }: AccessEntry) => Number(accountInArn(Principal) === account);
+  const kept = new Set<AccessEntry>();
   let size = 0;
-  for (const found of [...paths].sort((a, b) => isOwn(a) - isOwn(b))) {
-    size += JSON.stringify(entryOf(found)).length;
+  for (const entry of entries.toSorted((a, b) => isOwn(a) - isOwn(b))) {
+    size += JSON.stringify(entry).length;
     if (size > TENANT_CHARACTERS) break;
-    kept.push(found);
+    kept.add(entry);
   }
-  return kept;
+  return entries.filter((entry) => kept.has(entry));
 }
 
-function entryOf([Principal, steps]: Found): AccessEntry {
+/** Describes a path. It names every call other than the action `asked` on the resource of `gate`. */
+function entryOf(Principal: string, steps: Path, asked: string, gate: Gate): AccessEntry {
   const grant = steps.find(({ effect }) => effect === 'reads')?.permits.find(({ kind }) => kind === 'grant');
   return {
     Principal,
     ...(grant && { Grant: grant.id }),
     Through: steps.flatMap(({ effect, action, to }) => {
-      if (effect === 'reads') return [];
-      return effect === 'becomes' ? `as ${to}` : action;
+      if (effect === 'becomes') return `as ${to}`;
+      if (effect === 'account') return action;
+      if (to !== gate.arn) return `${action || 'access'} on ${to}`;
+      return effect === 'reads' && [asked, ''].includes(action) ? [] : action;
     }),
     Conditions: [...new Set(steps.flatMap(({ conditions }) => conditions))],
   };
 }
 
-async function findGate(rows: Rows, action: string, name: string): Promise<Gate> {
+/** The ways to a resource's data that do not lead through its own gate. */
+interface IndirectAccess {
+  /** The keys that can decrypt the data, and the buckets and disks that have a copy of it. */
+  readonly gates: readonly Gate[];
+  /** The paths of callers that are not in the graph of principals, by the caller's name. */
+  readonly paths: readonly (readonly [string, Path])[];
+}
+
+const NO_INDIRECT_ACCESS: IndirectAccess = { gates: [], paths: [] };
+
+const HAS_CIPHERTEXT = 'if it has a copy of the encrypted data';
+
+/** `names` are the resource's names for `findWithHistory`, of which the first that exists is used. */
+async function findIndirectAccess(
+  sources: Sources,
+  own: Gate,
+  names: readonly string[],
+): Promise<IndirectAccess> {
+  const { rows, viewer } = sources;
+  const assume = (from: string, to: string, condition: string): readonly [string, Path] => [
+    from,
+    [{ from, to, action: '', effect: 'reads', permits: [], conditions: [condition], isCertain: false }],
+  ];
+  const underDev = sources.checksNoSignatures()
+    ? [assume(ANYBODY, own.arn, 'if it can connect, because the server runs with --dev')]
+    : [];
+  const subject = await findFirst(sources, names);
+  if (subject === undefined) return { gates: [], paths: underDev };
+  const { question, keys } = await findKeys(sources, subject);
+  const gates = (await Array.fromAsync(keys, (key) => gatesOfKey(rows, key, question)))
+    .flat()
+    .filter(({ arn, conditions }) => arn !== own.arn || conditions !== undefined)
+    .map((gate) =>
+      gate.kind === 'key' && own.kind !== 'key' ? { ...gate, conditions: [HAS_CIPHERTEXT] } : gate,
+    );
+  const proxies = own.kind === 'key' ? await XksProxies.open(rows) : undefined;
+  const byProxy = keys.flatMap(({ record }) => (record && proxies?.steps(record, [])) ?? []);
+  // A tenant cannot see who may use another account's key, so that account is listed as a whole.
+  const keyOwners = subject.under.flatMap(({ key }) =>
+    viewer && key && key.account !== viewer
+      ? [assume(rootArn(key.account), own.arn, `${HAS_CIPHERTEXT}, which is under one of its keys`)]
+      : [],
+  );
+  return {
+    gates,
+    paths: [...underDev, ...keyOwners, ...byProxy.map((step) => [step.from, [step]] as const)],
+  };
+}
+
+/** Returns undefined if no name stands for any data. Rejects if the keys of that data are not known. */
+async function findFirst(sources: Sources, names: readonly string[]): Promise<FoundSubject | undefined> {
+  for (const name of names)
+    try {
+      return await findWithHistory(sources, name);
+    } catch (error) {
+      if (!(error instanceof SubjectError) || error instanceof UnknownContentError) throw error;
+    }
+  return undefined;
+}
+
+/** Returns every key that can decrypt the subject's data: earlier keys and replicas too. */
+async function findKeys(sources: Sources, subject: FoundSubject) {
+  const people = new People(declaredFacts(sources.declared));
+  const inDatabase = databaseHistory(await sources.machine(), people, [], sources.now());
+  const stores = {
+    disks: await Disks.open(sources.rows),
+    backups: [...(await sources.backups()), ...inDatabase],
+  };
+  const { question, ownKeys, interchangeable } = await findRelated(sources, stores, subject);
+  return { question, keys: [...ownKeys, ...interchangeable] };
+}
+
+/** Returns the gate of the resource that `name` stands for, and its names as a subject of the custody report. */
+async function findResource(
+  { rows, viewer }: Sources,
+  action: string,
+  name: string,
+): Promise<{ readonly gate: Gate; readonly subject: readonly string[] }> {
   if (action.startsWith('kms:')) {
     const { value } = await findNamedKey(await fullKeyName(rows, name), { rows });
-    return keyGate(rows, value, action);
+    const gate = await keyGate(rows, value, action);
+    return { gate, subject: [gate.arn] };
   }
   if (!action.startsWith('s3:')) {
     const { disk } = await findSubject(rows, name);
     if (disk === undefined)
       throw new ServiceError('NotFoundException', `${name} is not a volume or snapshot.`);
-    return diskGate(disk, action);
+    return { gate: diskGate(disk, action), subject: [name] };
   }
   const [bucket = '', ...key] = name.replace(/^(?:s3:\/\/|arn:aws:s3:::)/, '').split('/');
   const found = isBucketName(bucket) ? await getBucket(rows, bucket) : undefined;
   if (found === undefined) throw new ServiceError('NotFoundException', `There is no bucket ${bucket}.`);
-  return bucketGate(rows, found, key.join('/') || undefined, action);
+  const object = key.join('/') || undefined;
+  // With multi-party approval, the operator must not learn whether an object exists. All keys of the bucket
+  // then count, as they do for an object that does not exist.
+  const mayLookUp = viewer !== undefined || (await getRules(rows)) === undefined;
+  return {
+    gate: await bucketGate(rows, found, object, action),
+    subject: [...(object && mayLookUp ? [objectName(bucket, object)] : []), bucketName(bucket)],
+  };
 }
 
 /** Completes an abbreviated id, or an alias without `alias/`. */

@@ -55,6 +55,7 @@ const answer = object({
   limit: Type.Optional(text),
   obtain: Type.Optional(Type.Enum(abilityValues)),
   use: Type.Optional(Type.Enum(abilityValues)),
+  by: Type.Optional(text),
 });
 /** The history of one key material. */
 const lineage = object({

@@ -62,7 +62,7 @@ export interface FullAnswer extends Rating, AnswerText {
   readonly subject: string;
   /** The id of the actor that the answer is about. */
   readonly actor: string;
-  /** The answer after the next step. Absent if no step was found that improves the answer. */
+  /** The answer after the next step. Absent if no step is known to improve the answer. */
   readonly after?: Rating;
   /** The encryption option that the next step leads to. */
   readonly option: OptionId | undefined;
@@ -235,7 +235,7 @@ export class Reporter {
       actor: answer.actor.id,
       ...describeAnswer(answer, parts, { now, log, safeguards }),
       ...outcome.rating,
-      ...(nextStep.kind === 'change' && { after: nextStep.after }),
+      ...(nextStep.kind === 'change' && nextStep.after && { after: nextStep.after }),
       option: answer.option,
       warnings: [...this.#warnings(collector), ...log.warnings],
       diagrams: async () => (await findProofs()).map((proof) => diagramOf(proof, found)),

@@ -1,5 +1,5 @@
 import { onKey } from '../handler.ts';
-import { arnOf } from '../key.ts';
+import { findLastUse } from '../last-use.ts';
 
 /**
  * Returns the key's last successful cryptographic operation, according to the audit log. Source: KMS API
@@ -12,15 +12,13 @@ export const getKeyLastUsage = onKey('GetKeyLastUsage', {
   readOnly: true,
   audit: ['KeyId'],
   async run(_input, _call, { value: key }, kms) {
-    const { last, trackingStart } = await kms.lastUsage(arnOf(key));
+    const { last, trackingStart } = await findLastUse(key, kms);
     return {
       KeyId: key.id,
       KeyCreationDate: key.created,
       TrackingStartDate: trackingStart,
       KeyLastUsage:
-        // Ignore uses from before the key was created. They belong to an earlier replica in this Region,
-        // which had the same ARN.
-        last === undefined || last.time < key.created
+        last === undefined
           ? {}
           : {
               Operation: last.operation,

@@ -3,9 +3,18 @@
 import { isoTime } from '@lockholm/base/aws/operator-shapes';
 import { validationError } from '@lockholm/base/errors';
 import { type AccountRegion, assertDefined, keyArn, parseKeyId } from '@lockholm/base/ids';
-import { arnOf, findKeyToDescribe, inventoryPage, putKey, type StoredKey, targetOnKey } from '@lockholm/kms';
+import {
+  arnOf,
+  exportingCluster,
+  findKeyToDescribe,
+  inventoryPage,
+  putKey,
+  type StoredKey,
+  targetOnKey,
+} from '@lockholm/kms';
 import { accountTable } from '@lockholm/platform/auth/accounts';
 import { isAllowed } from '@lockholm/platform/auth/authorizer';
+import { ignoreDamage } from '@lockholm/platform/database/damage';
 import type { ServiceCall } from '@lockholm/platform/service/operation';
 import { noResource } from '@lockholm/platform/service/resolvers';
 import { operation, type Parts } from '../operation.ts';
@@ -28,8 +37,12 @@ export const describeKeyUsability = operation('DescribeKeyUsability', {
   readOnly: true,
   audit: ['KeyId'],
   async run(_input, call, key, parts) {
-    const mayInspect = async () => key.value.account === call.account && mayInspectStores(call, parts);
-    return { Usability: await usabilityCheck(parts, mayInspect)(key) };
+    const isOwn = key.value.account === call.account;
+    const mayInspect = async () => isOwn && mayInspectStores(call, parts);
+    return {
+      Usability: await usabilityCheck(parts, mayInspect)(key),
+      ExportedFrom: isOwn ? await exportingCluster(key.value, parts.kms).catch(ignoreDamage) : undefined,
+    };
   },
 });
 

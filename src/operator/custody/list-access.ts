@@ -6,7 +6,7 @@ import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { refuseObjectSubject } from './object-subjects.ts';
 
-/** Unlike a tenant, the operator sees the users and roles of all accounts, and the answer has no limit. */
+/** Unlike a tenant, the operator sees the users and roles of all accounts, and the answer's length has no limit. */
 export const listAccess = (whoCan: CustodyApi['ListAccess'], rows: Rows) =>
   operatorOperation({
     name: 'ListAccess',
@@ -14,7 +14,7 @@ export const listAccess = (whoCan: CustodyApi['ListAccess'], rows: Rows) =>
     readOnly: true,
     audit: ['Action', 'Subject'],
     async run({ Action, Subject }, call) {
-      // An action of S3 is evaluated against the policies alone, whether or not the object exists.
+      // With multi-party approval, the answer about an S3 object does not depend on whether it exists.
       if (!Action.startsWith('s3:')) await refuseObjectSubject(rows, Subject);
       const listed = await whoCan({ Action, Subject });
       call.record.resources.push(listed.Arn);

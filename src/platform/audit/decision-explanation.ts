@@ -1,32 +1,8 @@
 /** Explains why policies allowed or refused a request, based on its audit event. */
 
 import type { ParsedEvent } from '@lockholm/audit-verifier/log/entry';
-import type { DecidingStatement } from '@lockholm/base/aws/call';
+import type { DecisionExplanation } from '@lockholm/base/aws/decision-text';
 import { isPerson, parsePerson } from '@lockholm/custody-rules/person-name';
-
-export interface DecisionExplanation {
-  readonly RequestId: string;
-  readonly EventId: string;
-  readonly Time: string;
-  /** The account of the caller. */
-  readonly Account: string;
-  /**
-   * The caller's ARN. Like the other details, it is absent if the event's body, which has the personal data,
-   * was erased.
-   */
-  readonly Principal?: string;
-  readonly PrincipalId?: string;
-  readonly Event: string;
-  /** `fixed`: no decision is recorded, for example because a fixed rule applied. */
-  readonly Outcome: 'allowed' | 'refused' | 'fixed';
-  readonly Action?: string;
-  readonly Resource?: string;
-  /** The kind of policy that had to allow a refused request. Absent if a statement denied it. */
-  readonly Missing?: string;
-  readonly Statements: readonly DecidingStatement[];
-  /** The error that was returned, if the request failed. */
-  readonly Error?: string;
-}
 
 /** Returns the decision recorded in an event. Policies are not evaluated again. */
 export function explainDecision({ envelope, body }: ParsedEvent): DecisionExplanation {

@@ -174,9 +174,7 @@ export class CallerPermissions {
     if (known !== undefined) return known;
     const policies =
       'inline' in row
-        ? Object.entries(row.inline).map(([name, text]) =>
-            compile(text, `${name} of ${kindOf(row)}/${row.name}`),
-          )
+        ? Object.entries(row.inline).map(([name, text]) => compile(text, inlinePolicyName(row, name)))
         : [compile(defaultDocument(row), entityArn('policy', row))];
     this.#compiled.set(cacheKeyOf(row), policies);
     this.#uncollected.set(row, new WeakRef(policies));
@@ -220,6 +218,10 @@ const sourceOf = ({ session, principalId }: Caller): string => session?.source ?
 
 const kindOf = (entity: Entity): EntityKind =>
   'trust' in entity ? 'role' : 'members' in entity ? 'group' : 'user';
+
+/** Returns the name by which explanations refer to an inline policy, such as `read of user/ana`. */
+export const inlinePolicyName = (holder: Entity, name: string): string =>
+  `${name} of ${kindOf(holder)}/${holder.name}`;
 
 const tagMap = (
   tags: readonly { readonly Key: string; readonly Value: string }[],

@@ -4,18 +4,14 @@
  */
 
 import type { Call, Caller, CallRecord, ConditionValues, GrantMatch, Target } from '@lockholm/base/aws/call';
+import { policyKindNames } from '@lockholm/base/aws/decision-text';
 import { accessDenied, deniedOrMissing } from '@lockholm/base/errors';
 import { LruCache, MIB, memoize } from '@lockholm/base/lru-cache';
 import { BudgetExceeded } from '@lockholm/base/scheduling/step-budget';
 import type { AccessRequest, CompiledPolicy } from '@lockholm/policy/compile';
 import { compiledSize } from '@lockholm/policy/compiled-size';
 import { type Allowance, type Decision, decide, type Policies } from '@lockholm/policy/decide';
-import {
-  decidingStatements,
-  policyKindNames,
-  recordedAllowance,
-  recordedRefusal,
-} from '@lockholm/policy/explain';
+import { decidingStatements, recordedAllowance, recordedRefusal } from '@lockholm/policy/explain';
 import { AUDIT_POLICY_NAME, isOwnAction } from '@lockholm/policy/own-actions';
 import { lowerCase } from '@lockholm/policy/pattern';
 import type { PolicyPrincipal } from '@lockholm/policy/principal';

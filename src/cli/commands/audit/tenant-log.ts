@@ -5,7 +5,7 @@ import * as kms from '@lockholm/base/aws/shapes/kms';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { parseKeyId } from '@lockholm/base/ids';
 import { didYouMean } from '@lockholm/base/text/did-you-mean';
-import { isPerson, parsePerson } from '@lockholm/custody-rules/person-name';
+import { isPerson, type Person, parsePerson } from '@lockholm/custody-rules/person-name';
 import { abbreviatedKeyId } from '@lockholm/custody-rules/subject-name';
 import { ApiClient, ApiFailure } from '../../client/api-client.ts';
 import { loadProfile, type ProfileOptions } from '../../client/api-profile.ts';
@@ -26,12 +26,12 @@ export class TenantLog {
   readonly #client: ApiClient;
   readonly #search: Search;
   readonly #accessKeyId: string;
-  readonly #who: string | undefined;
+  readonly #principal: Person | undefined;
   /** The pagination token that continues after the newest event read so far. */
   #position: string | undefined;
 
   private constructor(client: ApiClient, search: Search, accessKeyId: string, who: string | undefined) {
-    this.#who = who;
+    this.#principal = who === undefined ? undefined : parsePerson(who);
     this.#client = client;
     this.#search = search;
     this.#accessKeyId = accessKeyId;
@@ -63,8 +63,11 @@ export class TenantLog {
     const events: model.LogEvent[] = [];
     let token: string | undefined;
     do {
-      const page = await this.#page({ MaxResults: Math.min(PAGE, limit - events.length) }, token);
-      events.push(...page.Events);
+      const missing = limit - events.length;
+      // If `#page` filters by principal, any number of events may have to be skipped.
+      const MaxResults = this.#principal === undefined ? Math.min(PAGE, missing) : PAGE;
+      const page = await this.#page({ MaxResults }, token);
+      events.push(...page.Events.slice(0, missing));
       this.#position ??= page.FollowToken;
       token = page.NextToken;
     } while (token !== undefined && events.length < enough);
@@ -111,7 +114,7 @@ export class TenantLog {
     });
     // Filter by principal here, because the server cannot select all sessions of a role, or all callers of an
     // account.
-    const principal = this.#who === undefined ? undefined : parsePerson(this.#who);
+    const principal = this.#principal;
     return principal === undefined
       ? page
       : { ...page, Events: page.Events.filter((event) => isPerson(principal, event.Principal)) };

@@ -12,7 +12,7 @@ import { parseStep } from '@lockholm/base/text/next-step';
 import { printable } from '@lockholm/base/text/printable';
 import { paragraph } from '@lockholm/base/text/text-layout';
 import { pathBlocks, questionLine, stepLines } from '@lockholm/custody-report/present/terminal';
-import { answerParagraphs, levelStyles } from '@lockholm/custody-rules/levels';
+import { answerParagraphs, levelStyles, sealDefinition } from '@lockholm/custody-rules/levels';
 import { type Command, Option } from 'commander';
 import { withTarget } from '../../client/command-line.ts';
 import { addCustodyOptions, callCustody } from '../../client/custody-connection.ts';
@@ -32,7 +32,7 @@ const defineCommand = (custody: Command) =>
       .command('ask')
       .argument(
         '<who>',
-        'who to ask about: provider (the hosting provider), root-attacker, stolen-server, external-principals, a government such as "US government", a declared name, an account, user/NAME or role/NAME',
+        'who to ask about: provider (the operator and its suppliers), root-attacker, stolen-server, external-principals, a government such as "US government", a declared name, an account, user/NAME or role/NAME',
       )
       .argument(
         '<what>',
@@ -93,11 +93,15 @@ function linesOf(
   options: AskOptions,
 ): readonly string[] {
   const { Steps, Proof, Notes } = found;
+  const paragraphs = paragraphsOf(found, options);
+  const impact = options.whatIf && !options.steps ? [] : found.Impact;
   // A pipe gets each paragraph on one line, so that scripts can search it.
   const { columns } = process.stdout;
   const wrap = (text: string) => (columns ? paragraph(text, Math.min(columns, MAX_WIDTH)) : [text]);
   const blocks = [
-    ...paragraphsOf(found, options).map(wrap),
+    ...paragraphs.map(wrap),
+    impact.length > 0 ? ['Before you start:', ...impact.flatMap((each) => wrap(`- ${each}`))] : [],
+    ...sealDefinition([...paragraphs, ...impact, ...(options.steps ? Steps : [])]).map(wrap),
     options.steps ? Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`) : [],
     paths && options.question ? wrap(questionLine(paths, `${who}, ${options.question}`)) : [],
     ...(paths ? pathBlocks(paths) : [options.why ? stepLines(Proof) : []]),
@@ -113,15 +117,14 @@ function linesOf(
  * `--steps`.
  */
 function paragraphsOf(found: AskCustodyResponse, { steps, whatIf }: AskOptions): readonly string[] {
-  const { Answer, Because, Noticed, Supposed, Caveats, Limit, After, Impact } = found;
+  const { Answer, Because, Noticed, Supposed, Caveats, Limit, After } = found;
   const supposed = Supposed.length > 0 ? [`What if: ${Supposed.join(' ')}`] : [];
-  const warning = Impact.length > 0 ? [`Before you start: ${Impact.join(' ')}`] : [];
   // The promised answer has a limit too, which matters to someone who is about to follow the steps.
   const limitAfter = steps && After?.Limit && !Limit ? [After.Limit] : [];
   const next =
     whatIf && !steps
       ? []
-      : [...nextParagraphs(found, steps ? '' : 'For the commands, add --steps.'), ...limitAfter, ...warning];
+      : [...nextParagraphs(found, steps ? '' : 'For the commands, add --steps.'), ...limitAfter];
   return [
     `${Answer}. ${Because} ${Noticed}`.trim(),
     ...supposed,

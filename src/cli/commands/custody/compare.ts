@@ -9,7 +9,13 @@ import type { CompareEncryptionResponse } from '@lockholm/base/aws/shapes/lockho
 import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { paragraph } from '@lockholm/base/text/text-layout';
 import { limitLines, mergedAnswerTable } from '@lockholm/custody-report/present/terminal';
-import { firstConcern, groupByAnswers, WHY_HSMS_DO_NOT_HELP } from '@lockholm/custody-rules/levels';
+import {
+  firstConcern,
+  groupByAnswers,
+  sealDefinition,
+  WHY_HSMS_DO_NOT_HELP,
+} from '@lockholm/custody-rules/levels';
+import { optionPrice } from '@lockholm/custody-rules/prices';
 import { isUndeclared, setUpText } from '@lockholm/custody-rules/set-up-text';
 import type { Command } from 'commander';
 import { addProfileOptions } from '../../client/api-profile.ts';
@@ -33,6 +39,7 @@ export function registerCompare(custody: Command): void {
     const found = await callCustody(options, 'CompareEncryption', {});
     if (options.json) return printJson(found);
     const width = process.stdout.columns ?? PIPE_WIDTH;
+    const next = await nextStepLines(found, options, width);
     const lines = [
       ...found.Warnings.flatMap((warning) => [...paragraph(`WARNING: ${warning}`, width), '']),
       `Who can read the data of account ${found.Account} without your cooperation?`,
@@ -46,7 +53,8 @@ export function registerCompare(custody: Command): void {
       ...comparisonLines(found, width),
       ...paragraph(found.Conclusion, width),
       '',
-      ...(await nextStepLines(found, options, width)),
+      ...next,
+      ...sealDefinition([found.Conclusion, ...next]).flatMap((text) => [...paragraph(text, width), '']),
       ...paragraph(WHY_HSMS_DO_NOT_HELP, width),
       '',
       ...paragraph(found.Supposed.join(' '), width),
@@ -64,7 +72,7 @@ async function nextStepLines(found: CompareEncryptionResponse, options: CustodyO
   const { Actor: Who = '', Name = '' } = found.Parties[firstConcern(found)] ?? {};
   const Subject = found.Options[0]?.Subject ?? '';
   const answer = await callCustody(options, 'AskCustody', { Who, Subject });
-  if (answer.After === undefined) return [];
+  if (answer.After === undefined && answer.Impact.length === 0) return [];
   const who = quoteForShell(Who.startsWith('authority:') ? Name : Who);
   return [
     `About “${Name}”:`,
@@ -82,7 +90,10 @@ function comparisonLines({ Parties, Options }: CompareEncryptionResponse, width:
       Name: Parties[i]?.Name ?? '',
     }));
     return [
-      ...same.map(({ Name, Subject }) => `${Name} [${Subject}]`),
+      ...same.map((option) => {
+        const price = optionPrice(option);
+        return `${option.Name} [${option.Subject}]${price && `, ${price}`}`;
+      }),
       ...mergedAnswerTable(parties, width),
       '',
     ];

@@ -5,7 +5,7 @@
  */
 
 import * as model from '@lockholm/base/aws/shapes/lockholm';
-import { OWN_HARDWARE, YOUR_COUNTRIES } from '@lockholm/custody-rules/jurisdictions';
+import { OWN_PREMISES, YOUR_COUNTRIES } from '@lockholm/custody-rules/jurisdictions';
 import { ApiClient } from '../../client/api-client.ts';
 import type { TaskOptions } from '../../client/task.ts';
 import { type Answers, answered, jurisdictionsIn } from '../../declarations/answers.ts';
@@ -52,7 +52,7 @@ export async function declareAsTenant(options: Options, on: Terminal): Promise<v
     );
   if (provider && machine)
     print(
-      `The HSM machine ${machine.Address} is ${provider.Provider === OWN_HARDWARE ? 'your own' : `rented from ${provider.Provider}`}.`,
+      `The HSM machine ${machine.Address} is ${provider.Provider === OWN_PREMISES ? 'on your own premises' : `hosted by ${provider.Provider}`}.`,
     );
 }
 

@@ -10,7 +10,12 @@ import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { processUser } from '@lockholm/base/processes/process-user';
 import { listOf } from '@lockholm/base/text/comma-list';
 import { OPERATOR, TENANT } from '@lockholm/custody-rules/facts';
-import { COMPANY_COUNTRIES, OWN_HARDWARE, YOUR_COUNTRIES } from '@lockholm/custody-rules/jurisdictions';
+import {
+  COMPANY_COUNTRIES,
+  hostingQuestion,
+  OWN_PREMISES,
+  YOUR_COUNTRIES,
+} from '@lockholm/custody-rules/jurisdictions';
 import { OWNER } from '@lockholm/custody-rules/names';
 import { machineKinds } from '@lockholm/platform/machines/kinds';
 import { loadSettings } from '@lockholm/settings/settings';
@@ -67,7 +72,7 @@ const defineCommand = (custody: Command) =>
           `your jurisdictions, such as DE or DE,US: ${YOUR_COUNTRIES}; or NAME=COUNTRY,... for another person or company`,
           repeated,
         )
-        .option('--provider <name>', `the hosting provider of the machine, or ${OWN_HARDWARE} if you own it`)
+        .option('--provider <name>', hostingQuestion('the machine'))
         .option(
           '--provider-jurisdiction <jurisdictions>',
           `the hosting provider’s jurisdictions, such as LU,US,DE; list all three: ${COMPANY_COUNTRIES}`,
@@ -83,7 +88,7 @@ const defineCommand = (custody: Command) =>
         )
         .option(
           '--issuer <url=name>',
-          `who operates an identity provider: a company, an account, or ${OURSELVES}`,
+          `who operates an identity provider: a company, an account, or ${OURSELVES} if it runs on your own premises`,
           repeated,
         )
         .option('--root <names>', 'who has root access to the machine: names of your staff, or accounts')
@@ -97,10 +102,10 @@ const defineCommand = (custody: Command) =>
         )
         .option(
           '--role <name=role>',
-          `assign a role to a person or company, such as Ann=staff; for who runs a proxy that terminates TLS, NAME=tls-endpoint or ${OURSELVES}=tls-endpoint`,
+          `assign a role to a person or company, such as Ann=staff; for who runs a proxy that terminates TLS, NAME=tls-endpoint or, on your own premises, ${OURSELVES}=tls-endpoint`,
           repeated,
         )
-        .option('--confined <names>', `the staff who can run only the lockholm command, or ${OWN_HARDWARE}`)
+        .option('--confined <names>', `the staff who can run only the lockholm command, or ${OWN_PREMISES}`)
         .option('--holder <secret=names>', 'who holds a secret, such as seal=Ann', repeated)
         .option('--releases <names>', 'who chooses the releases that you install')
         .option(
@@ -117,7 +122,7 @@ const defineCommand = (custody: Command) =>
         .option('--database-days <days>', 'how many days PostgreSQL and its backups keep a deleted row')
         .option(
           '--off-site-backup <names>',
-          `who holds the pull-based off-site backup, such as ${OURSELVES}; or ${OWN_HARDWARE} after all its runs are erased`,
+          `who holds the pull-based off-site backup, such as ${OURSELVES}; or ${OWN_PREMISES} after all its runs are erased`,
         )
         .option(
           '--off-site-since <time>',
@@ -320,11 +325,11 @@ async function promptForAnswers(
   const isOwn = companies.length === 0 && partiesOn('provider', { facts, host }).length > 0;
   await question(
     'provider',
-    `Who is the hosting provider of this machine, ${host}? A name, or ${OWN_HARDWARE} if it is your own`,
-    isOwn ? [OWN_HARDWARE] : companies,
+    `Who is the hosting provider of ${host}? Name ${hostingQuestion('this machine')}`,
+    isOwn ? [OWN_PREMISES] : companies,
   );
-  const company = answers.provider || companies[0] || OWN_HARDWARE;
-  if (company !== OWN_HARDWARE)
+  const company = answers.provider || companies[0] || OWN_PREMISES;
+  if (company !== OWN_PREMISES)
     await question(
       'providerJurisdiction',
       `Which jurisdictions apply to ${company}? List all three: ${COMPANY_COUNTRIES}, such as LU,US,DE`,

@@ -14,7 +14,7 @@ import { refuseDevelopmentFolder } from '@lockholm/base/files/data-folder';
 import { findOtherOwner } from '@lockholm/base/files/folder-owner';
 import { addressText } from '@lockholm/base/net/address';
 import { splitList } from '@lockholm/base/text/comma-list';
-import { COMPANY_COUNTRIES, OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { COMPANY_COUNTRIES, hostingQuestion } from '@lockholm/custody-rules/jurisdictions';
 import { machineKinds } from '@lockholm/platform/machines/kinds';
 import { hostsIn } from '@lockholm/settings/machine-entries';
 import { expandMachines } from '@lockholm/settings/machines';
@@ -64,7 +64,7 @@ export function registerAdd(machine: Command): void {
       '--holder-jurisdiction <jurisdictions>',
       `the jurisdictions of that holder, unless it is your own staff: ${COMPANY_COUNTRIES}`,
     )
-    .option('--provider <name>', `for an off-site backup: its hosting provider, or ${OWN_HARDWARE}`)
+    .option('--provider <name>', `for an off-site backup: ${hostingQuestion('its machine')}`)
     .option(
       '--provider-jurisdiction <jurisdictions>',
       `the jurisdictions of that provider: ${COMPANY_COUNTRIES}`,

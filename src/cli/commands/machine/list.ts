@@ -4,7 +4,7 @@
 
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { addressText } from '@lockholm/base/net/address';
-import { OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { OWN_PREMISES } from '@lockholm/custody-rules/jurisdictions';
 import type { ListedMachine } from '@lockholm/operator/machines/list-machines';
 import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
@@ -57,9 +57,9 @@ async function listOwn(options: TaskOptions): Promise<void> {
       `${addressText({ host: Address, port: Port })}, for ${Zones.join(', ') || 'any zone'}`,
       (State === 'not-connected' && Problem) || State.replace('-', ' '),
       `added by ${AddedBy} at ${new Date(Added).toISOString()}`,
-      Provider === OWN_HARDWARE
-        ? 'your own'
-        : `rented from ${Provider ?? 'an unknown company, until you declare it'}`,
+      Provider === OWN_PREMISES
+        ? 'on your own premises'
+        : `hosted by ${Provider ?? 'an unknown company, until you declare it'}`,
     ]),
   );
 }

@@ -4,16 +4,10 @@
  */
 
 import { parseEnvelope, parseEvent } from '@lockholm/audit-verifier/log/entry';
-import type { DecidingStatement } from '@lockholm/base/aws/call';
+import { type DecisionExplanation, reasonsOf } from '@lockholm/base/aws/decision-text';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { isOwnerCopy, type JournalEntry } from '@lockholm/platform/audit/contract';
-import {
-  type DecisionExplanation,
-  explainDecision,
-  matchPrinted,
-  requestIdIn,
-} from '@lockholm/platform/audit/decision-explanation';
-import { policyKindNames } from '@lockholm/policy/explain';
+import { explainDecision, matchPrinted, requestIdIn } from '@lockholm/platform/audit/decision-explanation';
 import type { Command } from 'commander';
 import { ApiClient } from '../../client/api-client.ts';
 import { addProfileOptions } from '../../client/api-profile.ts';
@@ -100,41 +94,3 @@ const headOf = ({ Time, Event, Principal, RequestId, Outcome, Error: error }: De
   ...(error === undefined || Outcome === 'refused' ? [] : [error]),
   '',
 ];
-
-function reasonsOf({
-  Outcome,
-  Action,
-  Resource,
-  Missing,
-  Statements,
-}: DecisionExplanation): readonly string[] {
-  if (Outcome === 'fixed') return ['A fixed rule decided this request, not a policy.'];
-  if (Outcome === 'allowed') return ['These statements allowed it:', ...Statements.map(nameOf)];
-  const what = `${Action} on ${Resource}`;
-  if (Missing === undefined)
-    return Statements.length === 0
-      ? [`A policy of another account denies ${what}. Only that account can see the statement.`]
-      : [`${what} is denied by:`, ...Statements.flatMap(detailsOf)];
-  return [
-    `No ${policyKindNames[Missing]} allows ${what}.`,
-    ...(Statements.length === 0 ? [] : ['It would be allowed under other conditions by:']),
-    ...Statements.flatMap(detailsOf),
-  ];
-}
-
-const nameOf = ({ kind, policy, statement }: DecidingStatement): string =>
-  kind === 'grant'
-    ? '  a grant of the key'
-    : `  statement ${statement} of ${policy === undefined ? "the resource's policy" : `the policy ${policy}`}`;
-
-const detailsOf = (statement: DecidingStatement): readonly string[] => [
-  '',
-  nameOf(statement),
-  ...(statement.unmet ?? []).map((condition) => `  not fulfilled: ${condition}`),
-  ...(statement.text === undefined ? [] : indented(statement.text)),
-];
-
-const indented = (text: string): readonly string[] =>
-  JSON.stringify(JSON.parse(text), null, 2)
-    .split('\n')
-    .map((line) => `  ${line}`);

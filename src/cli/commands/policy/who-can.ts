@@ -1,6 +1,6 @@
 /** `lockholm policy who-can`: lists the principals that can perform an action on a resource. */
 
-import { conditionsOf, howOf, TRUNCATED_ACCESS } from '@lockholm/base/aws/access-entries';
+import { conditionsOf, howOf, truncationText } from '@lockholm/base/aws/access-entries';
 import * as model from '@lockholm/base/aws/shapes/lockholm';
 import { PERSON_HELP, parsePerson } from '@lockholm/custody-rules/person-name';
 import { SUBJECT_HELP } from '@lockholm/custody-rules/subject-name';
@@ -28,7 +28,7 @@ export function registerWhoCan(policy: Command): void {
     .command('who-can')
     .summary('List who can perform an action on a key or bucket')
     .description(
-      'List who can perform an action on a key or bucket. The list includes principals who could grant themselves the permission. With a profile, you can ask about your own account’s resources, and other accounts appear as whole accounts.',
+      'List who can perform an action on a key or bucket. The list includes principals who could grant themselves the permission. For an action that reads, it also includes those who can read the same data with another action or key. With a profile, you can ask about your own account’s resources, and other accounts appear as whole accounts.',
     )
     .argument('<action>', 'the action, such as kms:Decrypt or s3:GetObject', parseAction)
     .argument('<subject>', `${SUBJECT_HELP}; or a volume or snapshot`)
@@ -53,7 +53,7 @@ export function registerWhoCan(policy: Command): void {
       print(
         `No principal${who === undefined ? '' : ` that matches ${who}`} can perform ${Action} on ${Arn}.`,
       );
-    if (IsTruncated) throw new Failure(TRUNCATED_ACCESS);
+    if (IsTruncated) throw new Failure(truncationText(listed));
   });
 }
 

@@ -159,7 +159,7 @@ const account: Check = async (doctorContext) => {
       !own.OnServer &&
         own.Provider === undefined &&
         problem(
-          'The custody report treats this machine as rented, and as subject to every jurisdiction. If it is your own:',
+          'The custody report treats this machine as rented, and as subject to every jurisdiction. If it is your own, and stands on your own premises:',
           declareOwnMachine(own.MachineId, profile),
         ),
       ...(own.Connected ? await findInactiveHsms(own, { data, profile }) : []),

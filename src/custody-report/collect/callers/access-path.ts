@@ -30,6 +30,9 @@ export interface Permit {
   readonly policy?: string;
 }
 
+/** The `id` of an access key whose event in the audit log has been erased. */
+export const UNKNOWN_ACCESS_KEY = 'of unknown id';
+
 export interface AccessStep {
   /** `anybody`, `any account`, `issuer HOST`, or the ARN of an account's root, a user or a role. */
   readonly from: string;
@@ -54,6 +57,8 @@ export interface AccessStep {
   readonly conditions: readonly string[];
   /** False if the step has a condition, or needs a change of permissions. */
   readonly isCertain: boolean;
+  /** Set if the step is assumed, because the search has reached its limit in this account. */
+  readonly unexamined?: AccountId | undefined;
 }
 
 /** A call that could give access to a resource. */
@@ -90,12 +95,11 @@ export interface AccessPath {
  */
 export type RemovedPermits = readonly Permit[];
 
+/** Whether a cut removes the permit. An identity policy is always removed as a whole. */
 export const isRemoved = (cuts: RemovedPermits, { kind, on, id, position, policy }: Permit): boolean =>
   cuts.some(
     (cut) =>
       cut.kind === kind &&
       cut.on === on &&
-      cut.id === id &&
-      cut.position === position &&
-      cut.policy === policy,
+      (kind === 'identity policy' ? cut.policy === policy : cut.id === id && cut.position === position),
   );

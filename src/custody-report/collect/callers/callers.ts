@@ -21,7 +21,6 @@ import {
   ANY_ACCOUNT,
   ANYBODY,
   accountAliases,
-  bucketName,
   credentialName,
   externalParty,
   HIDDEN_ACCOUNT,
@@ -31,14 +30,14 @@ import {
   XKS_PROVIDER,
 } from '@lockholm/custody-rules/names';
 import { bucketArn } from '@lockholm/s3';
-import { disksUnder } from '../shared/disks.ts';
 import type { AccessPeriod } from '../shared/exposures.ts';
 import type { KeyHistory } from '../shared/key-history.ts';
 import type { Note } from '../shared/notes.ts';
 import type { Question } from '../shared/question.ts';
 import type { RelatedPlaces } from '../shared/related.ts';
 import type { RemovedPermits } from './access-path.ts';
-import { bucketGate, type Gate, keyGate, newKeyGate, relativeGates } from './gates.ts';
+import { bucketGate, keyGate, newKeyGate } from './gates.ts';
+import { gatesOfKey } from './key-gates.ts';
 import type { AccountsWithAccess } from './key-use.ts';
 import { pastReadNotes, type ReadResource } from './past-reads.ts';
 import { isCertain, type Path, type Reach } from './reach.ts';
@@ -154,50 +153,15 @@ export class Callers {
     const { caller } = question;
     const graph = reach.without(cuts);
     const isNew = key.isSupposed && key.record === undefined;
-    const gates = [...(await this.#gates(key, question)), ...(isNew ? [newKeyGate(key)] : [])];
+    const gates = [...(await gatesOfKey(sources.rows, key, question)), ...(isNew ? [newKeyGate(key)] : [])];
     const found = new Map<string, Path>(await graph.originsOf(gates, parseAccountId(caller?.origin ?? '')));
     // A user or role is not an origin, so search backwards from the gates to find its path.
-    for (const gate of caller?.holder ? gates : []) {
-      const path = (await graph.whoCan(gate)).get(caller?.origin ?? '');
-      if (caller && path && (isCertain(path) || !found.has(caller.origin))) found.set(caller.origin, path);
-    }
+    const callersPath = caller?.holder && (await graph.whoCan(gates)).get(caller.origin);
+    if (callersPath) found.set(caller.origin, callersPath);
     const [byProxy] = key.record && 'key' in question.subject ? proxies.steps(key.record, cuts) : [];
     if (byProxy !== undefined) found.set(XKS_PROVIDER, [byProxy]);
     if (sources.checksNoSignatures()) found.set(ANYBODY, []);
     return found;
-  }
-
-  /**
-   * Returns the resources whose policies control access to the key. That is usually the key itself. But an
-   * SSE-S3 root key has no policy, and the policy of an AWS managed key allows the whole account. For those
-   * keys, the bucket or the volume controls access.
-   */
-  async #gates(key: KeyHistory, question: Question): Promise<readonly Gate[]> {
-    const { record, nameInFacts } = key;
-    const { disk, relatives = [] } = question;
-    if (disk && (record === undefined || record.manager === 'AWS'))
-      return relativeGates(disk, disksUnder(key, relatives));
-    const { sources } = this.#parts;
-    const { subject, bucketKeys = [], earlier = [] } = question;
-    const isDefaultEncryption = record?.manager === 'AWS' && bucketKeys[0]?.account === record.account;
-    if (record !== undefined && !isDefaultEncryption) return [await keyGate(sources.rows, record)];
-    const gates = await Array.fromAsync(question.isEmptied ? [] : bucketKeys, ({ bucket }) => {
-      const prefix = `${bucketName(bucket.id)}/`;
-      const isSingleObject = 'object' in subject && subject.object.startsWith(prefix);
-      return bucketGate(
-        sources.rows,
-        bucket,
-        isSingleObject ? subject.object.slice(prefix.length) : undefined,
-      );
-    });
-    // A copied object records only its source bucket, so access to any object of that bucket counts.
-    const conditions = ['if that bucket still has the source of this copy'];
-    for (const { under, servedBy } of earlier)
-      if (servedBy && under?.key.nameInFacts === nameInFacts)
-        gates.push({ ...(await bucketGate(sources.rows, servedBy)), conditions });
-    return gates.map((gate) =>
-      isDefaultEncryption && gate.account === record.account ? { ...gate, isPrivate: true } : gate,
-    );
   }
 
   /**

@@ -64,6 +64,19 @@ const byEffect = Map.groupBy(effectsByAction(services), ([, effect]) => effect);
 const actionsWith = (effect: Effect, prefix = ''): readonly string[] =>
   (byEffect.get(effect) ?? []).map(([action]) => action).filter((action) => action.startsWith(prefix));
 
+/** Whether the action reads data, or uses a key's secret. */
+export const isReading = (action: string): boolean => actionsWith('reads').includes(action);
+
+/**
+ * Returns the actions that a gate checks for a question about `asked`. `reads` are the actions that read the
+ * resource. They stand in for each other, so a question about one of them checks them all, and that one first.
+ * For example, `kms:ReEncryptFrom` moves a ciphertext to a key with which the caller may decrypt.
+ */
+function checkedActions(reads: readonly string[], asked: string | undefined): readonly string[] {
+  if (asked !== undefined && !isReading(asked)) return [asked];
+  return reads.toSorted((a, b) => Number(b === asked) - Number(a === asked));
+}
+
 /** The key usage that each of these actions requires. */
 const usages: Readonly<Record<string, KeyUsageType>> = {
   'kms:Decrypt': 'ENCRYPT_DECRYPT',
@@ -74,14 +87,16 @@ const usages: Readonly<Record<string, KeyUsageType>> = {
   'kms:Decapsulate': 'ENCAPSULATE_DECAPSULATE',
 };
 
-/** Returns the gate of a KMS key. If `action` is given, only that action counts as reading the data. */
+/** Returns the gate of a KMS key. `action` is the action in question: see `checkedActions`. */
 export async function keyGate(rows: Rows, key: KeyRecord, action?: string): Promise<Gate> {
   const resource = arnOf(key);
   const grants = key.grants
     ? await new Grants(rows).list(key, undefined, Number.MAX_SAFE_INTEGER, () => true)
     : [];
   const isGrantable =
-    action === undefined || grantableOperations(key).some((name) => `kms:${name}` === action);
+    action === undefined ||
+    isReading(action) ||
+    grantableOperations(key).some((name) => `kms:${name}` === action);
   return {
     kind: 'key',
     arn: resource,
@@ -107,7 +122,7 @@ function keyAttempts(
   };
   const changes = actionsWith('resource', 'kms:').filter((each) => applies[each] ?? true);
   return [
-    ...(action ? [action] : reads).map((action) => ({ action, effect: 'reads', resource }) as const),
+    ...checkedActions(reads, action).map((action) => ({ action, effect: 'reads', resource }) as const),
     ...indirectAttempts(changes.map((action) => ({ action, effect: 'resource', resource }))),
   ];
 }
@@ -152,8 +167,8 @@ export function newKeyGate({ account, materials, isDefault }: KeyHistory): Gate 
 }
 
 /**
- * Returns the gate of a bucket, or of one `object` in it. If `action` is given, it is checked instead of the
- * actions that read.
+ * Returns the gate of a bucket, or of one `object` in it. `action` is the action in question: see
+ * `checkedActions`.
  */
 export async function bucketGate(
   rows: Rows,
@@ -186,7 +201,7 @@ function bucketAttempts(
     if (/Bucket|Configuration|Resource/.test(name)) return { resource: bucketArn(bucket) };
     return { resource: objectArn(bucket, object ?? ''), isPrefix: object === undefined };
   };
-  const attempts = (effect: Attempt['effect'], actions = actionsWith(effect, 's3:')) =>
+  const attempts = (effect: Attempt['effect'], actions: readonly string[]) =>
     actions.map((action) => ({ action, effect, ...resourceOf(action) }));
   const applies: Readonly<Record<string, boolean>> = {
     's3:DeleteBucketPolicy': hasDeny,
@@ -195,7 +210,7 @@ function bucketAttempts(
   };
   const changes = actionsWith('resource', 's3:').filter((each) => applies[each] ?? true);
   return [
-    ...attempts('reads', action ? [action] : undefined),
+    ...attempts('reads', checkedActions(actionsWith('reads', 's3:'), action)),
     ...indirectAttempts(attempts('resource', changes)),
   ];
 }
@@ -214,14 +229,14 @@ const harmlessOn: Readonly<Record<Disk['kind'], readonly string[]>> = {
 
 /**
  * Returns the gate of a volume or snapshot. Sharing is modelled as a policy with one statement for each
- * account. If `action` is given, it is checked instead of the actions that read.
+ * account. `action` is the action in question: see `checkedActions`.
  */
 export function diskGate({ kind, arn, account, sharedWith, attachment }: Disk, action?: string): Gate {
   const actions = (effect: Effect) =>
     ['ebs:', 'ec2:']
       .flatMap((prefix) => actionsWith(effect, prefix))
       .filter((each) => !harmlessOn[kind].includes(each));
-  const attempts = (effect: Attempt['effect'], all = actions(effect)) =>
+  const attempts = (effect: Attempt['effect'], all: readonly string[] = actions(effect)) =>
     all.map((each) => ({ action: each, effect, resource: arn }));
   const Statement = sharedWith.map((id) => ({
     Sid: id,
@@ -235,11 +250,11 @@ export function diskGate({ kind, arn, account, sharedWith, attachment }: Disk, a
     arn,
     account,
     attempts: [
-      ...attempts('reads', action ? [action] : undefined),
+      ...attempts('reads', checkedActions(actions('reads'), action)),
       ...indirectAttempts(attempts('resource')),
     ],
     policy: Statement.length > 0 ? JSON.stringify({ Version: '2012-10-17', Statement }) : undefined,
-    holders: action === undefined || actions('reads').includes(action) ? holdersOf(attachment) : [],
+    holders: action === undefined || isReading(action) ? holdersOf(attachment) : [],
     admitsOwner: true,
   };
 }

@@ -19,8 +19,9 @@ import { CallerPermissions } from '@lockholm/platform/auth/permissions';
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import type { Sources } from '../../sources/index.ts';
 import { Issued, originOf } from '../../sources/index.ts';
-import type { Permit } from './access-path.ts';
+import { type Permit, UNKNOWN_ACCESS_KEY } from './access-path.ts';
 import { type IssuerSources, Issuers } from './issuers.ts';
+import { PolicyLoader, type SearchLimits } from './search-budget.ts';
 
 export type GraphSources = IssuerSources &
   Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince'>;
@@ -31,6 +32,7 @@ export interface Snapshot {
   /** The account of the tenant who asks, or undefined for the operator. */
   readonly viewer: AccountId | undefined;
   readonly accounts: readonly AccountId[];
+  /** The users and roles by unique ID, without their inline policies and tags, which can be large. */
   readonly entities: ReadonlyMap<string, User | Role>;
   readonly providers: readonly OidcProvider[];
   readonly issuers: Issuers;
@@ -41,19 +43,24 @@ export interface Snapshot {
    * and the inner key is the ID of a principal that holds them.
    */
   readonly held: ReadonlyMap<string, ReadonlyMap<string, readonly Permit[]>>;
-  readonly permissions: CallerPermissions;
+  readonly policies: PolicyLoader;
 }
 
-export async function readSnapshot(sources: GraphSources): Promise<Snapshot> {
+export async function readSnapshot(sources: GraphSources, limits: SearchLimits): Promise<Snapshot> {
   const { rows, now, deliveries, viewer, sessionKeysSince } = sources;
   const openedAt = now();
-  const all = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
-    Array.fromAsync(scanAll(rows, entityTable(kind), idPrefixes[kind]), ({ value }) => value);
+  const scan = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
+    scanAll(rows, entityTable(kind), idPrefixes[kind]);
+  const withoutPolicies = ({ value }: { readonly value: User | Role }) => ({
+    ...value,
+    inline: {},
+    tags: [],
+  });
   const [accounts, users, roles, providers] = await Promise.all([
     listAccounts(rows),
-    all('user'),
-    all('role'),
-    all('oidc-provider'),
+    Array.fromAsync(scan('user'), withoutPolicies),
+    Array.fromAsync(scan('role'), withoutPolicies),
+    Array.fromAsync(scan('oidc-provider'), ({ value }) => value),
   ]);
   const issuers = await Issuers.open(sources);
   // Read the audit log after the roles. If a trust policy changes in between, the sessions that it allowed
@@ -68,8 +75,9 @@ export async function readSnapshot(sources: GraphSources): Promise<Snapshot> {
     // A session is invalid once the key that signed it has been retired.
     if (sessionKeyCreated < oldestSessionKey) continue;
     const key = accessKeyId === undefined ? undefined : await rows.get(accessKeyTable, accessKeyId);
-    // Skip expired sessions and deleted access keys.
-    if (last <= now() || (accessKeyId !== undefined && key === undefined)) continue;
+    // Skip expired sessions, and access keys that are deleted or inactive. A principal that may activate an
+    // access key has a path of its own, because `iam:UpdateAccessKey` counts as a takeover of the account.
+    if (last <= now() || (accessKeyId !== undefined && key?.value.status !== 'Active')) continue;
     // A federated user's session counts as a session of the user that created it.
     const isFederated = delivery.of === federatedHolder(originOf(delivery.of));
     const of = key?.value.user ?? (isFederated ? delivery.holder : delivery.of);
@@ -77,7 +85,7 @@ export async function readSnapshot(sources: GraphSources): Promise<Snapshot> {
     // An access key never expires.
     const permit: Permit =
       last >= Number.MAX_SAFE_INTEGER
-        ? { kind: 'access key', on: of, id: accessKeyId ?? 'of unknown id' }
+        ? { kind: 'access key', on: of, id: accessKeyId ?? UNKNOWN_ACCESS_KEY }
         : { kind: 'session', on: of, id: `valid until ${toIsoTime(last)}` };
     // Credentials count for each caller in the chain that obtained them, and for that caller's account.
     for (const holder of issued.holdersOf(delivery))
@@ -93,6 +101,6 @@ export async function readSnapshot(sources: GraphSources): Promise<Snapshot> {
     issuers,
     issued,
     held,
-    permissions: new CallerPermissions(rows),
+    policies: new PolicyLoader(new CallerPermissions(rows), limits),
   };
 }

@@ -14,8 +14,8 @@
  * `originsOf` searches forwards from each origin, which is a node that has credentials of its own: an
  * account, an issuer or the anonymous caller. The nodes that an origin can act as are computed once, and
  * reused for all resources. `whoCan` searches backwards from one resource. If an account has too many roles
- * to search, the remaining steps count as possible, or a tenant's question is refused. They never count as
- * impossible.
+ * or policies to search, the remaining steps count as possible, or a tenant's question is refused. They never
+ * count as impossible.
  */
 
 import { type AccountId, parseAccountId, rootArn } from '@lockholm/base/ids';
@@ -28,7 +28,6 @@ import {
   callersOutside,
   entityCallers,
   federatedCallers,
-  permissionsOf,
   tokenBearers,
 } from '@lockholm/platform/auth/caller-sets';
 import type { Issued } from '../../sources/index.ts';
@@ -37,7 +36,7 @@ import { entityGate, type Gate, takeovers } from './gates.ts';
 import type { Issuers } from './issuers.ts';
 import { NodeIndex } from './node-index.ts';
 import { type GraphSources, readSnapshot, type Snapshot } from './reach-snapshot.ts';
-import { MAX_STEPS, SearchBudget, unexaminedStep } from './search-budget.ts';
+import { SEARCH_LIMITS, SearchBudget, unexaminedStep } from './search-budget.ts';
 import { type GatePolicy, type PrincipalNode, Steps } from './steps.ts';
 
 export type Path = readonly AccessStep[];
@@ -63,7 +62,8 @@ const outranks = (path: Path, known: Path | undefined): boolean =>
 /** Stands for an account that no policy mentions. */
 const UNNAMED_ACCOUNT = '999999999998' as AccountId;
 
-const LOADS_AT_ONCE = 20;
+/** Kept low, because the memory budget is checked before a load, and one user's policies can be large. */
+const LOADS_AT_ONCE = 4;
 
 /** The nodes that an origin can act as. */
 interface Closure {
@@ -97,6 +97,10 @@ export class Reach {
   readonly #accounts = new Map<string | undefined, PrincipalNode>();
   /** The nodes that another node can act as, each with the gate that leads to it. */
   readonly #gates = new Map<PrincipalNode, Gate>();
+  /** The users and roles of each account. */
+  readonly #members = new Map<string, PrincipalNode[]>();
+  /** The indexes of `#members`, for the accounts whose policies a search has needed. */
+  readonly #indexes = new Map<string, Promise<NodeIndex>>();
   readonly #closures = new Map<PrincipalNode, Promise<Closure>>();
   /** Caches the results of `#narrow`. */
   readonly #narrowed = new WeakMap<Gate, Promise<Gate>>();
@@ -165,14 +169,16 @@ export class Reach {
       const federated =
         'trust' in entity ? {} : { federated: { callers: federatedCallers(entity), hasSession } };
       const callers = entityCallers(entity);
-      this.#gates.set({ kind: 'entity', id, name: gate.arn, account, callers, ...federated }, gate);
+      const node = { kind: 'entity', id, name: gate.arn, account, callers, ...federated } as const;
+      this.#gates.set(node, gate);
+      this.#members.getOrInsert(account, []).push(node);
       this.#addMentioned(gate);
     }
   }
 
   /** Reads all users, roles and issuers. Their policies are read when a search arrives at them. */
-  static async open(sources: GraphSources, maxSteps = MAX_STEPS): Promise<Reach> {
-    return new Reach(await readSnapshot(sources), [], maxSteps);
+  static async open(sources: GraphSources, limits = SEARCH_LIMITS): Promise<Reach> {
+    return new Reach(await readSnapshot(sources, limits), [], limits.steps);
   }
 
   /** Returns the graph as it would be without these permissions. */
@@ -230,18 +236,19 @@ export class Reach {
   }
 
   /**
-   * Searches backwards from a gate. Returns the best path of every node that has one, by the node's name. If
-   * `tenant` ends the search early, the result has the paths that were found until then.
+   * Searches backwards from the gates. Returns the best path of every node that has one, by the node's name.
+   * Of equally good paths, that through the earlier gate is kept. If `tenant` ends the search early, the
+   * result has the paths that were found until then.
    */
-  async whoCan(resource: Gate, tenant?: TenantSearch): Promise<ReadonlyMap<string, Path>> {
-    this.#addMentioned(resource);
-    const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
+  async whoCan(gates: readonly Gate[], tenant?: TenantSearch): Promise<ReadonlyMap<string, Path>> {
+    for (const gate of gates) this.#addMentioned(gate);
+    const origins = [...this.#origins];
     const found = new Map<string, Path>();
     const budget = new SearchBudget(this.#maxSteps);
     // Each entry is a gate to examine, the node behind it (`to`), and that node's path to the resource.
-    const queue: { gate: Gate; rest: Path; to?: PrincipalNode }[] = [{ gate: resource, rest: [] }];
+    const queue: { gate: Gate; rest: Path; to?: PrincipalNode }[] = gates.map((gate) => ({ gate, rest: [] }));
     for (const { gate, rest, to } of queue)
-      for await (const node of this.#callersOf(index, gate, to, tenant)) {
+      for await (const node of this.#callersOf(origins, gate, to, tenant)) {
         const known = found.get(node.name);
         const isOverBudget = to !== undefined && budget.isSpent(node);
         if (!outranks(rest, known) || (isOverBudget && known)) continue;
@@ -260,7 +267,12 @@ export class Reach {
    * Yields the nodes that might pass a gate. A tenant's graph lacks the other accounts, so this first adds
    * each account that the gate names, or whose user or role it names.
    */
-  async *#callersOf(index: NodeIndex, gate: Gate, to?: PrincipalNode, tenant?: TenantSearch) {
+  async *#callersOf(
+    origins: readonly PrincipalNode[],
+    gate: Gate,
+    to?: PrincipalNode,
+    tenant?: TenantSearch,
+  ) {
     if (tenant?.shouldStop()) return;
     const named = new Set<PrincipalNode>();
     for (const id of tenant ? principalIdsIn(gate, this.#steps.policyOf(gate)) : []) {
@@ -270,10 +282,31 @@ export class Reach {
       const account = this.#owners.get(id);
       if (account !== undefined) named.add(this.#addAccount(account));
     }
-    for (const node of named.union(new Set(await this.#candidates(index, gate, to)))) {
+    for (const node of named.union(new Set([...origins, ...(await this.#membersAt(origins, gate, to))]))) {
       if (tenant?.shouldStop()) return;
       yield node;
     }
+  }
+
+  /**
+   * Returns the users and roles that might pass a gate. An account's node stands for all its principals, so
+   * the policies of another account are loaded only if that node passes. One account's policies therefore
+   * cost nothing in a question about a resource to which it has no access.
+   */
+  async #membersAt(origins: readonly PrincipalNode[], gate: Gate, to?: PrincipalNode) {
+    // The gate's own account comes first, so that others cannot use up the memory for its policies.
+    const accounts = new Set<string>([gate.account]);
+    for (const origin of origins.filter(({ id }) => this.#members.has(id))) {
+      await yieldIfDue();
+      if (this.#steps.find(origin, gate) ?? (to && this.#heldStep(origin, to))) accounts.add(origin.id);
+    }
+    const members = await Array.fromAsync(accounts, async (account) => {
+      const index = this.#indexes.getOrInsertComputed(account, () =>
+        this.#indexOf(this.#members.get(account) ?? []),
+      );
+      return [...(await this.#candidates(await index, gate, to))];
+    });
+    return members.flat();
   }
 
   /**
@@ -354,16 +387,15 @@ export class Reach {
    * Returns the gate without the attempts that only change condition keys on which no principal's access
    * depends, such as setting a tag that no policy tests. All principals count, because one could set a tag
    * for another principal. A principal that could add such a condition to a policy has a path of its own.
-   * This loads all policies, so it runs only when needed.
+   * This loads the policies of whole accounts, so it runs only when needed.
    */
   async #narrow(gate: Gate): Promise<Gate> {
-    const index = await this.#indexOf(new Set([...this.#origins, ...this.#gates.keys()]));
     const untested = new Set(
       gate.attempts.map(({ changedKeys }) => changedKeys).filter((keys) => keys !== undefined),
     );
     // The gate's policy can also allow callers that are not nodes, such as XKS proxies.
     for (const keys of untested) if (this.#steps.policyTests(gate, keys)) untested.delete(keys);
-    for (const node of await this.#candidates(index, gate)) {
+    for (const node of [...this.#origins, ...(await this.#membersAt(this.#origins, gate))]) {
       await yieldIfDue();
       for (const keys of untested) if (this.#steps.dependsOn(node, gate, keys)) untested.delete(keys);
     }
@@ -400,7 +432,7 @@ export class Reach {
     const nodes = [...given];
     const load = async (node: PrincipalNode): Promise<void> => {
       const entity = this.#snapshot.entities.get(node.id);
-      if (entity !== undefined) node.own ??= await permissionsOf(entity, this.#snapshot.permissions);
+      if (entity !== undefined) node.own ??= await this.#snapshot.policies.load(entity);
     };
     for (let at = 0; at < nodes.length; at += LOADS_AT_ONCE) {
       await Promise.all(nodes.slice(at, at + LOADS_AT_ONCE).map(load));

@@ -1,13 +1,35 @@
 /**
- * Limits the work that the custody report's search of the graph of IAM principals (reach.ts) spends on each
- * account's users and roles. Each account has its own budget, so that a tenant with many roles cannot degrade
- * the results for other tenants.
+ * Limits the work and the memory that the custody report's search of the graph of IAM principals (reach.ts)
+ * spends on each account's users and roles. Each account has its own budget, so that a tenant with many roles
+ * cannot degrade the results for other tenants. Whatever exceeds a budget counts as possible access.
  */
+import type { AccountId } from '@lockholm/base/ids';
+import { MIB } from '@lockholm/base/lru-cache';
+import { permissionsOf } from '@lockholm/platform/auth/caller-sets';
+import type { Role, User } from '@lockholm/platform/auth/directory/entity';
+import { type CallerPermissions, compile, type Permissions } from '@lockholm/platform/auth/permissions';
+import type { CompiledPolicy } from '@lockholm/policy/compile';
+import { compiledSize } from '@lockholm/policy/compiled-size';
 import type { AccessStep } from './access-path.ts';
-import type { PrincipalNode } from './steps.ts';
 
-/** How many steps may be tried or stored for the users and roles of one account. */
-export const MAX_STEPS = 50_000;
+export interface SearchLimits {
+  /** How many steps may be tried or stored for the users and roles of one account. */
+  readonly steps: number;
+  /**
+   * The size of one account's compiled policies, in bytes as `compiledSize` estimates them. All accounts
+   * together may take twice as much.
+   */
+  readonly policyBytes: number;
+}
+
+export const SEARCH_LIMITS: SearchLimits = { steps: 50_000, policyBytes: 128 * MIB };
+
+/** A node of the graph, as far as the budgets need it. */
+interface Charged {
+  readonly kind: string;
+  readonly name: string;
+  readonly account: AccountId | undefined;
+}
 
 /** Counts the search steps that have been spent on each account. */
 export class SearchBudget {
@@ -22,22 +44,68 @@ export class SearchBudget {
    * Charges the account of a user or role. Accounts and issuers are not charged, because their number is
    * limited.
    */
-  spend({ kind, account }: PrincipalNode, steps: number): void {
+  spend({ kind, account }: Charged, steps: number): void {
     if (kind === 'entity') this.#spent.set(account, (this.#spent.get(account) ?? 0) + steps);
   }
 
-  isSpent({ kind, account }: PrincipalNode): boolean {
+  isSpent({ kind, account }: Charged): boolean {
     return kind === 'entity' && (this.#spent.get(account) ?? 0) >= this.#limit;
   }
 }
 
+export const unexaminedCondition = (account: AccountId | undefined): string =>
+  `if the policies of account ${account}, which are too many to analyse, allow it`;
+
 /** Returns an edge that assumes that `from` may act as `to`. It is used once the budget is spent. */
-export const unexaminedStep = (from: PrincipalNode, to: PrincipalNode): AccessStep => ({
+export const unexaminedStep = (from: Charged, to: Charged): AccessStep => ({
   from: from.name,
   to: to.name,
   action: '',
   effect: 'becomes',
   permits: [],
-  conditions: [`if the roles of account ${from.account}, which are too many to analyse, allow it`],
+  conditions: [unexaminedCondition(from.account)],
   isCertain: false,
+  unexamined: from.account,
 });
+
+/** The identity policies and the permissions boundary of a user or role. */
+export interface EntityPolicies extends Pick<Permissions, 'identity' | 'boundary'> {
+  /** Set if the real policies were not loaded, and are assumed to allow everything. */
+  readonly isAssumed?: true;
+}
+
+const ALLOW_ALL = { Version: '2012-10-17', Statement: [{ Effect: 'Allow', Action: '*', Resource: '*' }] };
+const ASSUMED: EntityPolicies = { identity: [compile(JSON.stringify(ALLOW_ALL), '')], isAssumed: true };
+
+/** Loads the policies of users and roles, each once, until their account has used up its memory. */
+export class PolicyLoader {
+  readonly #permissions: CallerPermissions;
+  readonly #limit: number;
+  readonly #loaded = new Map<string, Promise<EntityPolicies>>();
+  /** The policies that have been charged. Users and roles can share a policy. */
+  readonly #charged = new Set<CompiledPolicy>();
+  readonly #bytes = new Map<AccountId, number>();
+  #totalBytes = 0;
+
+  constructor(permissions: CallerPermissions, { policyBytes }: SearchLimits) {
+    this.#permissions = permissions;
+    this.#limit = policyBytes;
+  }
+
+  load(entity: User | Role): Promise<EntityPolicies> {
+    return this.#loaded.getOrInsertComputed(entity.id, () => this.#load(entity));
+  }
+
+  async #load(entity: User | Role): Promise<EntityPolicies> {
+    const { account } = entity;
+    if ((this.#bytes.get(account) ?? 0) >= this.#limit || this.#totalBytes >= 2 * this.#limit) return ASSUMED;
+    const policies = await permissionsOf(entity, this.#permissions);
+    for (const policy of [...(policies.identity ?? []), ...(policies.boundary ?? [])]) {
+      const bytes = this.#charged.has(policy) ? 0 : compiledSize(policy);
+      this.#charged.add(policy);
+      this.#bytes.set(account, (this.#bytes.get(account) ?? 0) + bytes);
+      this.#totalBytes += bytes;
+    }
+    return policies;
+  }
+}

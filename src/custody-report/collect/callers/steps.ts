@@ -6,7 +6,7 @@
  */
 import type { AccountId } from '@lockholm/base/ids';
 import type { GrantRecord } from '@lockholm/kms';
-import { compileStored, type Permissions } from '@lockholm/platform/auth/permissions';
+import { compileStored } from '@lockholm/platform/auth/permissions';
 import { bounds, type CallerSet, type FixedKeys, OPEN } from '@lockholm/policy/bounds';
 import type { CompiledPolicy, CompiledStatement } from '@lockholm/policy/compile';
 import { limitsClaim } from '@lockholm/policy/open-trust';
@@ -14,6 +14,7 @@ import { lowerCase } from '@lockholm/policy/pattern';
 import { type PrincipalMatch, principalName } from '@lockholm/policy/principal';
 import { type AccessStep, type Attempt, isRemoved, type Permit, type RemovedPermits } from './access-path.ts';
 import { ASSUME_WITH_TOKEN, FEDERATE, type Gate } from './gates.ts';
+import { type EntityPolicies, unexaminedCondition } from './search-budget.ts';
 
 export interface PrincipalNode {
   /**
@@ -29,7 +30,7 @@ export interface PrincipalNode {
   readonly account: AccountId | undefined;
   readonly callers: CallerSet;
   /** The policies of a user or role. They MUST be loaded before steps from this node are computed. */
-  own?: Permissions;
+  own?: EntityPolicies;
   /**
    * For a user, the federated users that it could create, and whether a session of its own may still be
    * valid.
@@ -173,8 +174,8 @@ export class Steps {
       { ...attempt, callers: node.callers, resourceKeys: gate.keys },
       { resourceAccount: gate.account, policyIsRequired: gate.kind in policyKinds },
       {
-        identity: node.own?.identity?.map((policy) =>
-          only(policy, (each) => !isRemoved(this.#cuts, identityPermit(node, each))),
+        identity: node.own?.identity?.filter(
+          ({ name }) => !isRemoved(this.#cuts, identityPermit(node, { id: '', position: 0, policy: name })),
         ),
         boundary: node.own?.boundary,
         resource: compiled && attempt.resource !== '*' ? only(compiled, applies) : undefined,
@@ -190,11 +191,14 @@ export class Steps {
         resource: attempt.alsoNeeds.resource(gate.account),
       });
     if (attempt.alsoNeeds && secondStep === undefined) return undefined;
+    const unexamined = node.own?.isAssumed ? node.account : undefined;
     const permits = by.toReversed().flatMap(({ kind, statement }) => {
       if (statement === undefined) return grant ? [grantPermit(gate, grant)] : [];
-      return [kind === 'identity' ? identityPermit(node, statement) : resourcePermit(gate, statement)];
+      if (kind !== 'identity') return [resourcePermit(gate, statement)];
+      return unexamined ? [] : [identityPermit(node, statement)];
     });
     const conditions = [
+      ...(unexamined ? [unexaminedCondition(unexamined)] : []),
       ...undecided,
       ...(secondStep?.conditions ?? []),
       ...(attempt.condition ? [attempt.condition] : []),
@@ -205,7 +209,7 @@ export class Steps {
       ...(node.kind === 'stranger' ? ['if the issuer gives tokens to the public'] : []),
     ];
     const isCertain = conditions.length === 0 && isDirect(attempt);
-    return { from: node.name, to: gate.arn, action, effect, permits, conditions, isCertain };
+    return { from: node.name, to: gate.arn, action, effect, permits, conditions, isCertain, unexamined };
   }
 
   /** Returns one grant for each way of matching the caller, without constraints if possible. */
@@ -319,7 +323,10 @@ const resourcePermit = ({ kind, arn }: Gate, { id, position }: CompiledStatement
   position,
 });
 
-const identityPermit = ({ name }: PrincipalNode, { id, position, policy }: CompiledStatement): Permit => ({
+const identityPermit = (
+  { name }: PrincipalNode,
+  { id, position, policy }: Pick<CompiledStatement, 'id' | 'position' | 'policy'>,
+): Permit => ({
   kind: 'identity policy',
   on: name,
   id,

@@ -7,7 +7,7 @@
 import type { MachineProvider } from '@lockholm/cloudhsm';
 import { assumed, toIsoTime, withBasis } from '@lockholm/custody-rules/basis';
 import type { Fact } from '@lockholm/custody-rules/facts';
-import { OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { OWN_PREMISES } from '@lockholm/custody-rules/jurisdictions';
 import type { People } from '@lockholm/custody-rules/people';
 import { FORMER_HOST_PREFIX, TENANTS_HOST_SUFFIX } from '@lockholm/custody-rules/placeholders';
 import { isOwnAddress } from '@lockholm/keys/hsm-host/own-address';
@@ -25,7 +25,7 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
   const declared = ({ by, time }: { readonly by: string; readonly time: number }) =>
     ({ basis: 'declared', by, at: toIsoTime(time) }) as const;
   const providerFacts = (provider: MachineProvider, host: string): readonly Fact[] => {
-    if (provider.name === OWN_HARDWARE)
+    if (provider.name === OWN_PREMISES)
       return withBasis(declared(provider), { fact: 'provider', party: tenant, host });
     const party = provider.name + TENANTS_HOST_SUFFIX;
     return withBasis(
@@ -43,7 +43,7 @@ export function claimFacts(claims: readonly ClaimedMachine[], tenant: string, si
   ]);
   const former = claims.flatMap(({ host, formerProviders = [] }) =>
     formerProviders
-      .filter(({ name, until = Infinity }) => name !== OWN_HARDWARE && until >= since)
+      .filter(({ name, until = Infinity }) => name !== OWN_PREMISES && until >= since)
       .flatMap((each) => providerFacts(each, host)),
   );
   return {

@@ -8,12 +8,13 @@
  *
  * Sometimes only moving the data denies access to the provider or a government. The step is then the first
  * encryption option that achieves this, which is also what the comparison of options recommends. A smaller
- * move is not recommended, because the data would have to move again.
+ * move is not recommended, because the data would have to move again. Nor is any move if the actor
+ * already cannot read the data alone, because a move deletes the original.
  */
 
 import type { OptionId } from '@lockholm/base/aws/shapes/lockholm';
 import type { Evaluation } from '@lockholm/custody-rules/evaluate-facts';
-import { compareLevels, isYes, type Level } from '@lockholm/custody-rules/levels';
+import { compareLevels, isSafe, isYes, type Level } from '@lockholm/custody-rules/levels';
 import { XKS_CAUSE } from '@lockholm/custody-rules/names';
 import { joinWords } from '@lockholm/custody-rules/party-names';
 import type { RemovedPermits } from '../../collect/access.ts';
@@ -23,7 +24,6 @@ import type { Rating } from '../model/report.ts';
 import { ratingOf } from '../rate/rating.ts';
 import { ownServerSteps } from '../simulate/encryption-option-text.ts';
 import { cutPaths } from './cuts.ts';
-import { stepsAgainstSearch } from './off-server-secrets.ts';
 import {
   type MoveOption,
   moveTo,
@@ -38,8 +38,10 @@ import { type AdviceRequest, Simulator } from './simulator.ts';
 export interface Advice {
   /** The change in the imperative, such as `revoke the grant`. */
   readonly change: string;
-  /** The answer after the change. */
-  readonly after: Rating;
+  /** The answer after the change. Undefined if no test has shown that the steps lead to it. */
+  readonly after: Rating | undefined;
+  /** The pages that explain the change, if `after` is undefined. */
+  readonly guides: readonly string[];
   /** The access or data that the steps take from others. */
   readonly impact: readonly string[];
   /** The steps, in order. A command starts in lower case, and a manual step is a sentence. */
@@ -86,7 +88,8 @@ export async function advise(request: AdviceRequest): Promise<Advice | undefined
   const withoutMove: Attempt = { above: level, option: undefined };
   // A seizure yields the seal and the stored credentials at once, so one step should remove both.
   const againstSeizure = isBySeizure(request) ? [{ ...withoutMove, above: 'not-known' } as const] : [];
-  const attempts = isYours ? [withoutMove] : [...againstSeizure, withoutMove, ...attemptsToMove(request)];
+  const attempts =
+    isYours || isSafe(level) ? [withoutMove] : [...againstSeizure, withoutMove, ...attemptsToMove(request)];
   const simulator = new Simulator(request);
   for (const { above, option } of attempts) {
     const isAlreadyThere = option === 'own-server' && request.found.supposed?.isOnOwnServer;
@@ -134,18 +137,15 @@ function adviceOf(
   simulator: Simulator,
 ): Advice {
   const { collected } = request;
-  // The access keys of this server cannot read data that has moved to another.
-  const keys = option === 'own-server' ? { ...request, credentials: [] } : request;
-  const againstSearch =
-    isBySeizure(request) && after.level === 'only-through' ? [stepsAgainstSearch(keys)] : [];
-  const steps = [...requiredSteps(remediations, request), ...againstSearch.flatMap((each) => each.steps)];
+  const guides = remediations.flatMap(({ guide }) => guide ?? []);
   const isProvidersDataLeft =
     option && collected.facts.facts.some((fact) => fact.fact === 'unproven' && fact.cause === XKS_CAUSE);
   return {
     change: changeText(remediations),
-    after,
-    impact: [...new Set([...remediations, ...againstSearch].flatMap(({ impact }) => impact))],
-    steps: isProvidersDataLeft ? [...steps, MOVE_PROVIDERS_DATA] : steps,
+    after: guides.length === 0 ? after : undefined,
+    guides,
+    impact: [...new Set(remediations.flatMap(({ impact }) => impact))],
+    steps: [...requiredSteps(remediations, request), ...(isProvidersDataLeft ? [MOVE_PROVIDERS_DATA] : [])],
     option,
     changes: () =>
       Array.fromAsync(remediations, async (remediation) => ({

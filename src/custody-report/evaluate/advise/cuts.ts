@@ -3,7 +3,14 @@
 import { providerName } from '@lockholm/base/aws/issuers';
 import { shellCommand as sh } from '@lockholm/base/text/printable';
 import { ANYBODY, HIDDEN_ACCOUNT, issuerParty, XKS_PROVIDER } from '@lockholm/custody-rules/names';
-import { type AccessPath, isRemoved, type Permit, type RemovedPermits } from '../../collect/access.ts';
+import {
+  type AccessPath,
+  isRemoved,
+  type Permit,
+  type RemovedPermits,
+  UNKNOWN_ACCESS_KEY,
+} from '../../collect/access.ts';
+import { lostWith, removePolicies } from './identity-policies.ts';
 import { revokeSessions } from './off-server-secrets.ts';
 import { deactivateAccessKeys, leaveToOperator, type Remediation } from './remediations.ts';
 import type { AdviceRequest } from './simulator.ts';
@@ -21,10 +28,11 @@ export async function cutPaths(request: AdviceRequest): Promise<readonly Remedia
   const cuts: Permit[] = [];
   const signInCuts: Permit[] = [];
   let { paths } = request.collected;
-  while (cuts.length < MAX_CUTS) {
+  for (let search = 0; search < MAX_CUTS; search++) {
     const next = removablePermits(paths, request).find((permit) => !isRemoved(cuts, permit));
     if (next === undefined) break;
     cuts.push(next);
+    if (next.kind === 'identity policy') cuts.push(...lostWith(cuts, next, request.attachments));
     if (isRemoved(signInPermits(paths, request), next)) signInCuts.push(next);
     paths = (await request.collect(request.found, [...cuts])).paths;
   }
@@ -34,7 +42,7 @@ export async function cutPaths(request: AdviceRequest): Promise<readonly Remedia
     ({ kind, on }) => (kind === 'session' ? kind : `${kind} ${on}`),
   );
   const removals = [...groups.values()].flatMap((same) =>
-    same[0] ? { ...removal(same[0], same), cuts: same } : [],
+    same[0] ? { ...removal(same[0], same, request), cuts: same } : [],
   );
   // Replacing the identity provider edits trust policies, so it follows the commands that name positions.
   return [...removals, ...replaceIdentityProvider(signInCuts, request)].toSorted(
@@ -61,10 +69,10 @@ function replaceIdentityProvider(cuts: RemovedPermits, { audience }: AdviceReque
   const remediation = {
     what: 'run your own identity provider',
     impact: [
-      'Your people sign in through the present identity provider, so removing its access would lock them out. Run your own identity provider, or accept this access. Once you switch, only the people whom the new one knows can sign in.',
+      'Only the people whom the new identity provider knows can then sign in. Do not just remove the present one, because that would lock your people out.',
     ],
     steps: [
-      'Set up an identity provider on a machine of yours, with all your users and groups: docs/identity/single-sign-on.md.',
+      'Set up an identity provider on your own premises, with all your users and groups: docs/identity/single-sign-on.md.',
       'Connect the recovery folder, and check that its root access key is still active, because no one can sign in during the change. If it is not, create another with lockholm account create-access-key, and give its profile to lockholm init with --profile.',
       'Run on the server: lockholm admin set sign-in=ISSUER_URL sign-in-client=CLIENT_ID',
       'Run on the server, with --folder if you set it up with that option: lockholm init --sign-in ISSUER_URL --sign-in-client CLIENT_ID --sign-in-operator us --administrators ADMINISTRATORS --replace-trust yes',
@@ -76,11 +84,12 @@ function replaceIdentityProvider(cuts: RemovedPermits, { audience }: AdviceReque
 }
 
 /** Returns the remediation that removes permissions of one kind from one resource. */
-function removal({ kind, on }: Permit, cuts: RemovedPermits): Remediation {
+function removal({ kind, on }: Permit, cuts: RemovedPermits, { attachments }: AdviceRequest): Remediation {
   const ids = cuts.map(({ id }) => id);
   const region = on.split(':')[3] ?? '';
   if (kind === 'session') return revokeSessions;
-  if (kind === 'access key') return deactivateAccessKeys(ids);
+  if (kind === 'access key') return replaceAccessKeys(on, ids);
+  if (kind === 'identity policy') return removePolicies(on, cuts, attachments);
   if (kind === 'sharing') {
     const change = sh`--snapshot-id ${on.slice(on.indexOf('/') + 1)} --attribute createVolumePermission --operation-type remove --user-ids ${ids}`;
     return {
@@ -106,27 +115,55 @@ function removal({ kind, on }: Permit, cuts: RemovedPermits): Remediation {
 }
 
 /**
+ * Returns the remediation for access keys of the user `arn` that were created with credentials which the actor
+ * could obtain. A replacement that is created in the same way would give the same answer.
+ */
+function replaceAccessKeys(arn: string, ids: readonly string[]): Remediation {
+  const deactivation = deactivateAccessKeys(ids);
+  if (!arn.includes(':user/')) return deactivation;
+  const user = arn.slice(arn.lastIndexOf('/') + 1);
+  const replacement = `If an application of yours uses an access key of user/${user}, first give it a new one. Create that as the root user, because any other session may be one that they could have started: ${sh`aws iam create-access-key --user-name ${user}`} --profile ROOT_PROFILE`;
+  return { ...deactivation, steps: [replacement, ...deactivation.steps] };
+}
+
+/**
  * Whether the account's owner can remove the permission. The ARNs of buckets and snapshots name no account,
  * so their owner is not checked.
  */
-const isCuttable = ({ kind, on }: Permit, account: string): boolean =>
-  kind !== 'identity policy' &&
+const isCuttable = ({ kind, on, id }: Permit, account: string): boolean =>
+  id !== UNKNOWN_ACCESS_KEY &&
   (kind === 'bucket policy' || kind === 'sharing' || on.split(':')[ACCOUNT_FIELD] === account);
 
 const endsSessions = ({ cuts }: Remediation): boolean => cuts?.[0]?.kind === 'session';
 
-/** Returns the permissions that the owner controls, on the actor's paths from outside the account. */
+/** Returns the permissions that the owner controls, on the actor's paths. */
 function removablePermits(
   paths: readonly AccessPath[],
-  { found: { account }, actors, level }: AdviceRequest,
+  { found: { account, caller }, actors, level }: AdviceRequest,
 ): readonly Permit[] {
   const parties = new Set([ANYBODY, 'any account', ...actors.flatMap((actor) => actor.parties)]);
   // In a tenant's view, any path from another account leaves the answer unknown.
   if (level === 'not-known') parties.add(HIDDEN_ACCOUNT);
   return paths
-    .filter((path) => parties.has(path.party) && startsOutside(path, account))
-    .flatMap(({ steps }) => steps.flatMap(({ permits }) => permits))
+    .filter((path) => parties.has(path.party))
+    .flatMap((path) => {
+      if (startsOutside(path, account))
+        return path.steps.flatMap(({ permits }) => permits).filter((permit) => !isOfIdentity(permit));
+      return caller?.holder && path.origin === caller.origin ? ownPermits(path) : [];
+    })
     .filter((permit) => isCuttable(permit, account));
+}
+
+const isOfIdentity = ({ kind }: Permit): boolean => kind === 'identity policy';
+
+/**
+ * Returns the permissions to take from one of the account's own users or roles. If its first step needs an
+ * identity policy, the resource's policy only delegates to the account, and removing that statement would lock
+ * out everyone.
+ */
+function ownPermits({ steps: [first] }: AccessPath): readonly Permit[] {
+  if (first === undefined || first.unexamined) return [];
+  return first.permits.some(isOfIdentity) ? first.permits.filter(isOfIdentity) : first.permits;
 }
 
 /** The position of the account ID among the fields of an ARN. */

@@ -3,7 +3,7 @@
  * Custody answers recommend this against an attacker with root. ../simulate/key-host.ts simulates the effect.
  */
 
-import { OWN_HARDWARE } from '@lockholm/custody-rules/jurisdictions';
+import { OWN_PREMISES } from '@lockholm/custody-rules/jurisdictions';
 import type { People } from '@lockholm/custody-rules/people';
 import { ROTATE_SEAL, TAKE_RECOVERY_FOLDER } from '@lockholm/custody-rules/seal-steps';
 import { declareKeyHost } from '@lockholm/custody-rules/server-vocabulary';
@@ -16,7 +16,7 @@ const NEEDS_KEY_HOST =
   'No account can use its keys during the move, or later while the key host is unreachable.';
 
 const MOVE_SEAL = [
-  'Install Lockholm on a second machine of yours, and copy the seal there as SEAL_COPY. KEY_HOST is its address.',
+  'Install Lockholm on a second machine on your own premises, and copy the seal there as SEAL_COPY. KEY_HOST is its address.',
   'On the key host: lockholm init --as key-host --existing-seal SEAL_COPY --server SERVER_ADDRESS --address KEY_HOST --recovery-folder RECOVERY_FOLDER',
   'Make sure that it runs, and stop the server. CODE is the code that it has printed, and KEY_FILE is a new file outside the server’s data folder.',
   'On the stopped server: echo CODE | lockholm seal move --machine - --key-file KEY_FILE --yes',
@@ -24,7 +24,7 @@ const MOVE_SEAL = [
 ];
 
 const LEAVE_SERVER =
-  'Move the key host to a second machine of yours, whose address is KEY_HOST: docs/deployment/key-host.md.';
+  'Move the key host to a second machine on your own premises, whose address is KEY_HOST: docs/deployment/key-host.md.';
 
 const ON_EVERY_NODE = 'On several nodes, every node needs these steps: docs/deployment/key-host.md.';
 
@@ -56,7 +56,7 @@ export function keyHostRemediation(machine: Machine, people: People) {
     ...(isMoved && isLocal ? [LEAVE_SERVER] : []),
     ...(!isMoved && machine.nodes ? [ON_EVERY_NODE] : []),
     ...(!isMoved && machine.hasRecoveryKey ? [TAKE_RECOVERY_FOLDER] : []),
-    ...(!isMoved || isLocal ? [declareKeyHost('KEY_HOST', OWN_HARDWARE)] : []),
+    ...(!isMoved || isLocal ? [declareKeyHost('KEY_HOST', OWN_PREMISES)] : []),
     ...undeclared.map(({ host }) => declareKeyHost(host, 'COMPANY_OR_NOBODY')),
     ...(needsRotation ? ROTATE : []),
   ];

@@ -16,17 +16,15 @@ import { groupOfActor, isProviderOrGovernment } from '../model/groups.ts';
 import type { Standing } from '../rate/level-rater.ts';
 import { isThroughKeyHost } from '../rate/rating.ts';
 import { type Advice, advise } from './advice.ts';
-import { stepsAgainstSearch } from './off-server-secrets.ts';
 import { findOpenQuestion, type MissingDeclaration, type QuestionRequest } from './open-questions.ts';
 import type { AdviceRequest } from './simulator.ts';
 
 /** What the owner of the data can do about an answer. */
 export type NextStep =
-  | ({ readonly kind: 'change' } & Pick<Advice, 'change' | 'impact' | 'steps' | 'after'>)
+  | ({ readonly kind: 'change' } & Pick<Advice, 'change' | 'impact' | 'steps' | 'after' | 'guides'>)
   | { readonly kind: 'declare'; readonly missing: MissingDeclaration }
   | { readonly kind: 'declare-issuer'; readonly command: string; readonly needsOperator: boolean }
   | ({ readonly kind: 'recover-from-theft'; readonly isDisk: boolean } & Pick<Advice, 'impact' | 'steps'>)
-  | ({ readonly kind: 'limit-search' } & Pick<Advice, 'impact' | 'steps'>)
   | { readonly kind: 'settle-doubt'; readonly instruction: string }
   | { readonly kind: 'no-advice'; readonly reason: NoAdviceReason };
 
@@ -38,6 +36,8 @@ export type NoAdviceReason =
   | 'own-jurisdiction-undeclared'
   | 'attached-volume'
   | 'key-host-access'
+  | 'needs-order'
+  | 'needs-help'
   | 'no-change-helps';
 
 /** An answer's assumptions that the user may be able to correct with a declaration. */
@@ -74,14 +74,13 @@ export async function recommend(
         impact: advice.impact,
         steps: advice.steps,
         after: advice.after,
+        guides: advice.guides,
       }
     : withoutAdvice(standing);
   if (nextStep === undefined) {
     const missing = await findOpenQuestion(request, false);
-    const otherwise: NextStep =
-      standing.through === 'order'
-        ? { kind: 'limit-search', ...stepsAgainstSearch(request) }
-        : noAdvice('no-change-helps');
+    const ifSafe = standing.through === 'order' ? 'needs-order' : 'needs-help';
+    const otherwise = noAdvice(isSafe(standing.level) ? ifSafe : 'no-change-helps');
     return {
       nextStep: missing ? { kind: 'declare', missing } : otherwise,
       advice,

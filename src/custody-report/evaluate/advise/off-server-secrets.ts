@@ -3,7 +3,6 @@
  * keys in the recovery folder.
  */
 
-import { rootArn } from '@lockholm/base/ids';
 import { shellCommand as sh } from '@lockholm/base/text/printable';
 import { partiesIn } from '@lockholm/custody-rules/defaults';
 import { type Fact, factsOfKind } from '@lockholm/custody-rules/facts';
@@ -69,28 +68,4 @@ function onlyKeepers(facts: readonly Fact[]): ReadonlySet<string> {
   const keepers = factsOfKind(facts, 'holder').filter(({ secret }) => secret === SEAL);
   const onServer = factsOfKind(facts, 'ever').filter(({ material }) => material === SEAL);
   return new Set(partiesIn(keepers)).difference(new Set(partiesIn(onServer)));
-}
-
-/**
- * Returns the steps that leave less for a search of the owner's premises to find. They change no answer,
- * because the report cannot see what is kept off the server. So they are instructions, and not commands.
- */
-export function stepsAgainstSearch({ machine, credentials }: AccountKeys) {
-  const rootKeys = credentials.filter(({ account, principal }) => principal === rootArn(account));
-  const keys = new Set([...rootKeys, ...accessKeysOfKeepers(machine, credentials)]);
-  const commands = [
-    ...[...keys].map(({ accessKeyId }) => deactivate(accessKeyId)),
-    ...revokeSessions.steps,
-  ].join('; ');
-  const steps = [
-    ...(keys.size > 0
-      ? [
-          `Optional: a search may find root access keys in your safe, and read the running server with them. ${KEEP_ACCESS} Then deactivate those access keys, and end all sessions: ${commands}`,
-        ]
-      : []),
-    'Optional: a search may find access keys on your people’s computers and in your applications. Use single sign-on and roles instead, whose sessions expire.',
-    'Optional: keep the shares of the seal in different places, so that one search does not find enough of them. Keep the recovery folder and every earlier seal apart from the backups, or beyond this government’s reach.',
-  ];
-  const impact = `The steps against a search are optional, and change no answer. ${ENDS_EMERGENCY_ACCESS}`;
-  return { impact: keys.size > 0 ? [impact, ...revokeSessions.impact] : [], steps };
 }

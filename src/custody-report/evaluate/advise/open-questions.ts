@@ -165,7 +165,7 @@ function aboutMachines({ levelRater: { evaluation }, people }: QuestionRequest):
   return undeclaredHosts(evaluation).map((host) => {
     const roots = people.each('root').flatMap((fact) => (fact.host === host ? fact.party : []));
     return {
-      assumption: `the machine “${host}” is rented from a hosting provider that is subject to every jurisdiction`,
+      assumption: `the machine “${host}” is rented from, or housed by, a company that is subject to every jurisdiction`,
       command: declareCommand('--machine', host, '--provider', 'NAME'),
       favourable: (roots.length > 0 ? roots : ['root']).map((party) => ({ fact: 'provider', party, host })),
       isAboutParty: true,

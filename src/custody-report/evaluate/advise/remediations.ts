@@ -6,7 +6,8 @@
  * own result. Each has the steps to print, and a model of their effect: permissions to treat as removed
  * (`cuts`), a change to the evaluated key or data (the "subject"), or a change to the facts about the system.
  * simulator.ts applies that model and evaluates the custody rules again. The steps of a remediation MUST
- * achieve everything that its model assumes.
+ * achieve everything that its model assumes, and a test MUST run them against a real server. A remediation
+ * without such a test has a `guide`, and promises no answer.
  *
  * There are three groups. cuts.ts removes permissions, `remediationsInPlace` keeps the current keys, and
  * `moveTo` re-encrypts the data under a new key.
@@ -56,6 +57,8 @@ export interface Remediation {
   readonly impact: readonly string[];
   /** The steps to print. Words in capitals are placeholders for the user to fill in. */
   readonly steps: readonly string[];
+  /** The page that explains the change. Set if no test runs the steps, so that no answer is promised. */
+  readonly guide?: string | undefined;
   readonly cuts?: RemovedPermits;
   readonly changeSubject?: (found: FoundSubject) => FoundSubject;
   readonly changeFacts?: (facts: readonly Fact[]) => readonly Fact[];
@@ -74,7 +77,7 @@ export interface Situation {
 export const deactivateAccessKeys = (ids: readonly string[]): Remediation => ({
   what: 'deactivate the access keys that give this access',
   impact: [
-    'Everyone who uses a deactivated access key loses access, including your own profile. Give them new access keys first.',
+    'Everyone who uses a deactivated access key loses access, which may include you and your applications.',
   ],
   steps: ids.map(deactivate),
 });
@@ -184,7 +187,7 @@ export function requireQuorum({ collected }: Situation): readonly Remediation[] 
     ...found,
     supposed: { ...found.supposed, hasQuorum: true },
   });
-  return advice ? [{ ...advice, changeSubject }] : [];
+  return advice ? [{ ...advice, guide: 'docs/kms/hsm-quorum-authentication.md', changeSubject }] : [];
 }
 
 /**
@@ -360,7 +363,7 @@ const DELETE_ORIGINAL =
   'Delete the data on the old server. That does not take back anything that was already read or copied.';
 
 const ENCRYPT_IN_GUEST =
-  'If the volume must stay here, copy its data instead to a new one that the guest encrypts, for example with LUKS. The guest and its key must be on a machine of yours. Reports cannot see that, and keep this answer.';
+  'If the volume must stay here, copy its data instead to a new one that the guest encrypts, for example with LUKS. The guest and its key must be on your own premises. Reports cannot see that, and keep this answer.';
 
 const moveToOwnServer = ({ found: { disk }, collected }: Situation): readonly string[] => [
   ...COPY_TO_OWN_SERVER,
@@ -394,12 +397,12 @@ const movesFor = (audience: Audience) => ({
   'own-server': isOnYourMachine(audience.setUp)
     ? ([`move the data to ${UNAIDED_SERVER}`, `use ${UNAIDED_SERVER}`] as const)
     : ([
-        'run Lockholm on your own machine, and move the data there',
-        'run Lockholm on your own machine, in front of the provider’s bucket',
+        'run Lockholm on your own premises, and move the data there',
+        'run Lockholm on your own premises, in front of the provider’s bucket',
       ] as const),
 });
 
-const UNAIDED_SERVER = 'a new server of yours, to which no one else has access';
+const UNAIDED_SERVER = 'a new server on your own premises, to which no one else has access';
 
 /** The encryption options to which advice can move the data. */
 export type MoveOption = keyof ReturnType<typeof movesFor>;
@@ -425,6 +428,7 @@ export function moveTo(id: MoveOption, situation: Situation): Remediation {
       ...describeOption(id, situation.audience).steps,
       ...(isNew ? [] : [...avoidDevices(situation), ...copying]),
     ],
+    guide: situation.found.disk && 'docs/storage/ebs-volumes.md#take-a-snapshot-and-change-the-kms-key',
     changeSubject: underNewKey(situation.collected.facts.at, options[id]),
   };
 }

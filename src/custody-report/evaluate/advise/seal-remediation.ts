@@ -38,8 +38,9 @@ export const keyHostSealRemediation = {
   what: 'require two people to unseal the key host',
   impact: ['After every reboot of the key host, no account can use its keys until two people unseal it.'],
   steps: [
-    'Make a quorum the only slot of the seal on every key host, rotate the seal, and take the earlier seal off those machines: docs/deployment/key-host.md#change-the-seal.',
+    'Make a quorum the only slot of the seal on every key host, rotate the seal, and take the earlier seal off those machines.',
   ],
+  guide: 'docs/deployment/key-host.md#change-the-seal',
   changeFacts: withoutStoredSeal,
 };
 
@@ -132,6 +133,7 @@ export function separateFiles(facts: readonly Fact[]) {
         'Give the backup a disk or a provider of its own, with no data folder, seal, recovery folder, key or password. Keep those out of the data folder too, and change the settings that name them.',
         'Erase what is left at the old paths. Whoever has a copy from before keeps it.',
       ],
+      guide: 'docs/operations/backup-and-restore.md#set-up-backups-without-init',
       changeFacts: (before: readonly Fact[]) => before.filter((fact) => !isFromColocatedFiles(fact)),
     },
   ];

@@ -5,7 +5,7 @@
 
 import type { Level } from '@lockholm/base/aws/shapes/lockholm/custody';
 import type { Fact } from '@lockholm/custody-rules/facts';
-import type { RemovedPermits } from '../../collect/access.ts';
+import type { Attachment, RemovedPermits } from '../../collect/access.ts';
 import type { FoundSubject } from '../../collect/subjects.ts';
 import type { CollectedEvidence } from '../evidence/evidence.ts';
 import type { FoundActors } from '../rate/find-actors.ts';
@@ -18,6 +18,8 @@ export interface AdviceRequest extends Situation, Pick<FoundActors, 'actors' | '
   readonly collected: CollectedEvidence;
   /** The current answer level of the actor that has the most access. */
   readonly level: Level;
+  /** The identity policies of the user or role that the question names, if it names one. */
+  readonly attachments: readonly Attachment[];
   /** Collects the facts again, as if the permissions in `cuts` were removed. */
   collect(found: FoundSubject, cuts: RemovedPermits): Promise<CollectedEvidence>;
   /** Yields to other requests between two evaluations. */

@@ -7,7 +7,7 @@ import type { PartyGroup } from '@lockholm/base/aws/shapes/lockholm/custody';
 import type { Actor } from '@lockholm/custody-rules/actors';
 import type { EvaluatedFacts, Evaluation } from '@lockholm/custody-rules/evaluate-facts';
 import { OPERATOR, TENANT } from '@lockholm/custody-rules/facts';
-import { ANYBODY } from '@lockholm/custody-rules/names';
+import { ANYBODY, IDENTITY_PROVIDER, TLS_ENDPOINT } from '@lockholm/custody-rules/names';
 
 /**
  * The groups that are one actor each, whose ID is the group's name. Governments have one actor per
@@ -24,6 +24,9 @@ export type JointGroup = (typeof jointGroups)[number];
 
 /** Matches the kinds of party that supply the operator, and so count as part of the provider. */
 const SUPPLIER = /-provider$|^(?:build|tls-endpoint)$/;
+
+/** The kinds of supplier that a reader may not expect behind the name "The provider". */
+export const UNEXPECTED_SUPPLIERS: readonly string[] = [IDENTITY_PROVIDER, TLS_ENDPOINT, 'seal-holder'];
 
 export function groupOfParty(
   { parties, world }: Pick<Evaluation, 'parties' | 'world'>,

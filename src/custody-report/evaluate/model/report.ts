@@ -55,6 +55,8 @@ export interface Rating {
    */
   readonly obtain?: Ability;
   readonly use?: Ability;
+  /** In a table, the suppliers that cause a "Yes" for the provider without running a machine of the server. */
+  readonly by?: string;
 }
 
 export interface RatedParty extends Rating {

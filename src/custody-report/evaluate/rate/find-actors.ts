@@ -126,7 +126,7 @@ function declaredProviders({ world, parties }: Evaluation, all: readonly Actor[]
   return {
     actors: [outsider('host-provider')],
     notes: [
-      'The machine is declared to belong to its administrators, with no hosting provider. Ask about them too.',
+      'The machine is declared to stand on its administrators’ premises, with no hosting provider. Ask about them too.',
     ],
   };
 }

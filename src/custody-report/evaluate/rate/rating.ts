@@ -8,6 +8,7 @@ import type { Ability } from '@lockholm/base/aws/shapes/lockholm';
 import { type Actor, actorsOf } from '@lockholm/custody-rules/actors';
 import type { Way } from '@lockholm/custody-rules/answers';
 import { canObtain } from '@lockholm/custody-rules/evaluate-facts';
+import type { Step } from '@lockholm/custody-rules/explain';
 import { compareLevels, isSafe, isYes, levelText } from '@lockholm/custody-rules/levels';
 import { limitOf } from '@lockholm/custody-rules/limits';
 import {
@@ -20,9 +21,9 @@ import {
 import { capitalize, joinWords, namesOf, partyText } from '@lockholm/custody-rules/party-names';
 import { questions } from '@lockholm/custody-rules/questions';
 import { labelOfActor, memberName, roleOfActor } from '../model/actor-names.ts';
-import { groupOfActor } from '../model/groups.ts';
+import { groupOfActor, UNEXPECTED_SUPPLIERS } from '../model/groups.ts';
 import type { RatedParty, Rating } from '../model/report.ts';
-import type { LevelRater, Standing } from './level-rater.ts';
+import { type LevelRater, pathOf, type Standing } from './level-rater.ts';
 import { mainParties } from './main-parties.ts';
 import { seizedText } from './seizure.ts';
 
@@ -40,7 +41,22 @@ export function rateActor(levelRater: LevelRater, actor: Actor): Rating {
   const abilityTo = (question: 'M' | 'U') =>
     standing.level === 'not-known' ? 'not-known' : abilityOf(levelRater.place(actor, question));
   const use = seesResponses(standing) ? 'not-known' : abilityTo('U');
-  return { ...ratingOf(standing), obtain: abilityTo('M'), use };
+  const by = suppliersBehind(standing);
+  return { ...ratingOf(standing), obtain: abilityTo('M'), use, ...(by !== '' && { by }) };
+}
+
+/**
+ * Names the companies that cause a "Yes" for the provider as a group, if they neither run the server nor host
+ * it. A reader would not expect them behind that name. Returns '' otherwise.
+ */
+function suppliersBehind(standing: Standing): string {
+  const { level, actor, evaluation } = standing;
+  if (actor.kind !== 'provider' || actor.parties.length < 2 || !isYes(level)) return '';
+  const membersOf = (step: Step): readonly string[] => [...step.members, ...step.because.flatMap(membersOf)];
+  const proof = pathOf(standing)?.step;
+  const members = [...new Set(proof ? membersOf(proof) : [])];
+  const isUnexpected = (party: string) => UNEXPECTED_SUPPLIERS.includes(evaluation.parties.kind(party));
+  return members.every(isUnexpected) ? joinWords(members.map(partyText)) : '';
 }
 
 /** Whether the actor reads only the API's traffic, in which responses may reveal credentials. */

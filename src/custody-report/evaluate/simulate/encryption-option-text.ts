@@ -130,7 +130,7 @@ export function describeOption(id: OptionId, audience: Audience): OptionText {
 
 function ownHsmSteps(audience: Audience): readonly string[] {
   return [
-    'Install Lockholm on a machine of yours that is not the server’s. HSM_ADDRESS is its IP address.',
+    'Install Lockholm on a machine on your own premises that is not the server’s. HSM_ADDRESS is its IP address.',
     ...(audience.needsOperator ? TENANT_CONNECTION_STEPS : operatorConnectionSteps(audience)),
     'On that machine: lockholm init --as tenant-hsm-host --profile PROFILE --provider nobody',
     'On that machine: lockholm key-store create NEW_STORE --profile PROFILE',
@@ -171,10 +171,10 @@ export function ownServerSteps({ setUp, hasKeyHost }: Audience, needsQuorum = fa
   return [
     ...(hasKeyHost
       ? [
-          `Set up a key host on a second machine of yours${needsQuorum ? ', with a quorum as the only slot of its seal' : ''}. The next command reads its code: docs/deployment/key-host.md.`,
+          `Set up a key host on a second machine on your own premises${needsQuorum ? ', with a quorum as the only slot of its seal' : ''}. The next command reads its code: docs/deployment/key-host.md.`,
         ]
       : []),
-    `On your own machine, set up a server with a backup, and with its objects in a bucket of the provider (docs/deployment/production-setup.md): lockholm init ${NEW_SERVER_OPTIONS} ${seal} ${declarations}`,
+    `On your own premises, set up a server with a backup, and with its objects in a bucket of the provider (docs/deployment/production-setup.md): lockholm init ${NEW_SERVER_OPTIONS} ${seal} ${declarations}`,
     'Follow all the steps that lockholm init prints, from starting the new server to the restore drill.',
   ];
 }

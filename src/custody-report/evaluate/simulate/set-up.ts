@@ -26,7 +26,7 @@ interface Company {
 export interface SetUp {
   readonly runBy: 'you' | 'provider';
   readonly operatorJurisdictions: readonly Jurisdiction[];
-  /** The hosting company. `own` means that the machine belongs to those who run the server. */
+  /** The hosting company. `own` means that the machine is on the premises of those who run the server. */
   readonly machine: Company | 'own' | 'undeclared';
   readonly yourJurisdictions: readonly Jurisdiction[];
 }

@@ -24,6 +24,7 @@ import {
   caveatsOf,
   countryCaveats,
   keyHostCaveats,
+  premisesCaveats,
   seizureCaveats,
   stolenServerCaveats,
 } from '../notes/caveats.ts';
@@ -87,6 +88,7 @@ export function describeAnswer(
       ...seizureCaveats(outcome),
       ...sealCaveats(outcome),
       ...countryCaveats(outcome),
+      ...premisesCaveats(outcome),
       ...keyHostCaveats(outcome.isThroughKeyHost),
       ...(isWhatIf ? [] : aboutStolenServer),
       ...caveatsOf(level, found, circumstances, custodians),

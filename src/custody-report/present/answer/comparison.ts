@@ -12,6 +12,7 @@ import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
 const SIMULATED = [
   'The comparison assumes that each key is new, and that only your own account may use it. It assumes that you have the only other copy of an imported key.',
   'It assumes that HSMs are unlocked. HSMs on the server have their secrets saved there, as after lockholm key-store create on that machine. The secrets of your own HSMs are on neither machine.',
+  'It assumes that a machine of your own stands on your own premises. A data centre that houses it could take its disks, and counts as a provider.',
   'Anyone with no declared jurisdiction is subject to every jurisdiction.',
   `Lockholm charges nothing. The prices are AWS’s list prices of ${prices.key.read} for us-east-1, without requests, storage and your own hardware. An export also costs $${(EXPORT_HOURS * prices.hsm.usd).toFixed(2)} once.`,
 ];
@@ -57,7 +58,7 @@ function conclusionOf({ audience, safe, seizing, keepsKey, identityProviders }: 
   if (safe === undefined)
     return identityProviders.length === 0
       ? NO_SAFE_OPTION
-      : `${NO_SAFE_OPTION} Even on your own machine, ${joinWords(identityProviders)} can sign in as any of your users, and a government can order that. To prevent it, also run your own identity provider.`;
+      : `${NO_SAFE_OPTION} Even on your own premises, ${joinWords(identityProviders)} can sign in as any of your users, and a government can order that. To prevent it, also run your own identity provider.`;
   const seizure = `${capitalize(joinWords(seizing))} can seize a server on your premises and read the data, unless the server needs people to unseal it and stores no credentials.`;
   if (safe.id === optionIdValues[0] && seizing.length > 0)
     return `No provider can read new data without your cooperation, even with default encryption. ${seizure} For existing data, see the answer for each key and bucket.`;

@@ -1,6 +1,6 @@
 /** Puts the next step of a custody answer into words. */
 
-import { capitalize } from '@lockholm/custody-rules/party-names';
+import { capitalize, joinWords } from '@lockholm/custody-rules/party-names';
 import { setUpAssumption } from '@lockholm/custody-rules/set-up-text';
 import type { Assumed, MissingDeclaration, NextStep, NoAdviceReason } from '../../evaluate/results.ts';
 import { ASSUMES } from '../report/text.ts';
@@ -24,23 +24,24 @@ const noAdviceTexts: Readonly<Record<NoAdviceReason, string>> = {
     'Only encryption inside the guest operating system would improve this. The report cannot detect such encryption.',
   'key-host-access':
     'If that happens, revoke the server’s access on the key host with lockholm machine revoke-access.',
+  'needs-order':
+    'No change is needed. To leave less for a search to find, see docs/audit/custody-report.md#seizure-by-a-government.',
+  'needs-help': 'No change is needed, because they cannot read it alone.',
   'no-change-helps': 'No change would improve this answer while the data is in use.',
 };
 
-const LIMIT_SEARCH = 'No change would improve this answer, but you can leave less for a search to find.';
-
 export function describeNextStep(step: NextStep): NextStepText {
   switch (step.kind) {
-    case 'change':
-      return { next: `${capitalize(step.change)}.`, impact: step.impact, steps: step.steps };
+    case 'change': {
+      const guidance = step.after ? '' : ` Follow ${joinWords(step.guides)}, and then ask again.`;
+      return { next: `${capitalize(step.change)}.${guidance}`, impact: step.impact, steps: step.steps };
+    }
     case 'declare':
       return { next: describeMissing(step.missing), steps: [] };
     case 'declare-issuer':
       return describeIssuerStep(step.command, step.needsOperator);
     case 'recover-from-theft':
       return { ...describeTheftSteps(step.steps, step.isDisk), impact: step.impact };
-    case 'limit-search':
-      return { next: LIMIT_SEARCH, impact: step.impact, steps: step.steps };
     case 'settle-doubt':
       return { next: step.instruction, steps: [] };
     case 'no-advice':

@@ -13,6 +13,7 @@ import {
   BEFORE_KEY_HOST,
   credentialName,
   DEVICE_ROLE,
+  issuerOfParty,
   KEY_HOST,
   KEY_HOST_KEY,
   RECOVERY_FOLDER,
@@ -150,27 +151,34 @@ export function isUseThroughServer(
 }
 
 /**
- * Describes access through the API. It names the permission for the final step, and the last role that is
- * assumed on the way, if any. `--why` shows all steps.
+ * Describes access through the API. It names the last principal that the caller acts as, or else the
+ * permission that the caller uses, and the first condition. `--why` shows all steps.
  */
-function callPhrase({ steps, isCertain }: AccessPath): string {
+function callPhrase({ steps }: AccessPath): string {
   const first = steps[0];
   const last = steps.at(-1);
   if (first === undefined || last === undefined) return 'read it, because the server runs with --dev';
-  const through = ({ permits: [permit] }: AccessStep) => {
-    if (permit === undefined) return '';
-    if (permit.kind === 'sharing') return ' through the shared snapshot';
-    const id = permit.id.includes(' ') ? 'a statement' : `statement ${permit.id}`;
-    return permit.position === undefined
-      ? ` through its ${permit.kind}`
-      : ` through ${id} of the ${permit.kind}`;
-  };
   const role = steps.findLast(({ effect }) => effect === 'becomes' || effect === 'account');
-  const read = last.effect === 'resource' ? 'give itself access' : 'read it';
-  const phrase = `${role && role !== last ? `act as ${principalText(role.to)}, and ` : ''}${read}${through(last)}`;
-  if (isCertain) return phrase;
-  const hasConditions = steps.some(({ conditions }) => conditions.length > 0);
-  return `${phrase}, if ${hasConditions ? 'the conditions of that access are met' : 'the permissions allow every step'}`;
+  // An identity provider writes the claims of its tokens, so conditions on them do not restrict it.
+  const isSignIn = issuerOfParty(first.from) !== undefined && first.action !== '';
+  const read = last.effect === 'resource' ? `give itself access with ${last.action}` : 'read it';
+  const phrase =
+    role && role !== last
+      ? `${isSignIn ? 'sign in' : 'act'} as ${principalText(role.to)}, and ${read}`
+      : `${read}${permitText(last)}`;
+  const [condition, ...others] = new Set(steps.slice(isSignIn ? 1 : 0).flatMap((step) => step.conditions));
+  if (condition === undefined) return phrase;
+  return `${phrase}, ${condition}${others.length > 0 ? ', among other conditions' : ''}`;
+}
+
+/** Names the permission of a step. An identity policy says more than the statement that delegates to it. */
+function permitText({ permits }: AccessStep): string {
+  const permit = permits.find(({ policy }) => policy !== undefined) ?? permits[0];
+  if (permit === undefined) return '';
+  if (permit.policy !== undefined) return ` through the policy ${permit.policy.replace(/^arn:.*\//, '')}`;
+  if (permit.kind === 'sharing') return ' through the shared snapshot';
+  if (permit.position === undefined) return ` through its ${permit.kind}`;
+  return ` through ${permit.id.includes(' ') ? 'a statement' : `statement ${permit.id}`} of the ${permit.kind}`;
 }
 
 /** Names a principal in words, such as `role/reader in account 111122223333`. */

@@ -6,7 +6,7 @@
 import { type Html, html } from '@lockholm/custody-rules/html';
 import type { SubjectReport } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
-import { labeledAssumptionNotes, type OverviewRow, overviewOf, supplierNotes } from '../report/overview.ts';
+import { labeledAssumptionNotes, type OverviewRow, overviewOf } from '../report/overview.ts';
 import { limitNote, ratingCell } from './subject.ts';
 
 /** Returns the anchor of a subject's section. */
@@ -24,7 +24,7 @@ export function findingList(subjects: readonly SubjectReport[], idOf: IdOf): Htm
 export function overview(subjects: readonly SubjectReport[], idOf: IdOf): Html {
   if (subjects.length < 2) return html``;
   const { columns, rows } = overviewOf(subjects);
-  const notes = [...supplierNotes(subjects), ...labeledAssumptionNotes(subjects)];
+  const notes = labeledAssumptionNotes(subjects);
   return html`<section><h2>At a glance</h2><div class="wide"><table class="stacked"><thead><tr><th scope="col">Key, bucket or cluster</th>${columns.map((name) => html`<th scope="col">${name}</th>`)}</tr></thead><tbody>
 ${rows.map((alike) => row(alike, columns, idOf))}
 </tbody></table></div>${limitNote}${notes.map((note) => html`<p class="soft">${note}</p>`)}</section>`;

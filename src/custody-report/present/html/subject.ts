@@ -61,11 +61,11 @@ ${alike.map((each) => folded(`History of ${shortName(each)}`, history(each)))}`;
 /** Renders an answer, and below it whether the party can obtain the key and use the key. */
 export function ratingCell(rating: Rating, label: string): Html {
   const [obtain, use] = abilityTexts(toApiRating(rating));
-  return html`<td class="verdict ${rating.level}" data-label="${label}">${rating.answer}<br><span class="note">Obtain the key: ${obtain}<br>Use the key: ${use}</span></td>`;
+  return html`<td class="verdict ${rating.level}" data-label="${label}">${rating.answer}<br><span class="note">${rating.by ? html`Because of ${rating.by}<br>` : ''}Obtain the key: ${obtain}<br>Use the key: ${use}</span></td>`;
 }
 
 /** The sentence that follows a table of answers. It links to the page's own list of limits. */
-export const limitNote = html`<p class="soft">${TABLE_OMISSIONS} <a href="#limits">All limits</a></p>`;
+export const limitNote = html`<p class="soft">${TABLE_OMISSIONS} <a href="#limits">More limits</a></p>`;
 
 const answersTable = (answers: readonly RatedParty[]): Html =>
   html`<table class="stacked answers"><thead><tr><th scope="col">Who</th><th scope="col">Can read it without your cooperation</th><th scope="col">How</th></tr></thead><tbody>

@@ -9,12 +9,19 @@
 
 import type { Rules } from '@lockholm/audit-verifier/approvals/rules';
 import type { Actor } from '@lockholm/custody-rules/actors';
+import { type Fact, factsOfKind, OPERATOR, TENANT } from '@lockholm/custody-rules/facts';
 import { isSafe, type Level } from '@lockholm/custody-rules/levels';
-import { SEAL_SERVICE } from '@lockholm/custody-rules/names';
+import { API_PROCESS, OWN_MACHINE, SEAL_SERVICE } from '@lockholm/custody-rules/names';
 import { joinWords, partyText } from '@lockholm/custody-rules/party-names';
 import { DISK_ATTACKER, HARDWARE_ASSUMPTION } from '@lockholm/custody-rules/server-vocabulary';
 import type { RulesRecord } from '@lockholm/platform/service/custodians/rules';
-import type { Circumstances, FoundSubject, KeyHistory, Outcome } from '../../evaluate/results.ts';
+import {
+  type Circumstances,
+  type FoundSubject,
+  groupOfActor,
+  type KeyHistory,
+  type Outcome,
+} from '../../evaluate/results.ts';
 import { ASSUMES } from '../report/text.ts';
 import { KEEPS_WHAT_IT_READ, KEY_HOST_IS_SAFE } from '../words/key-host.ts';
 import { noteText } from './collector-notes.ts';
@@ -93,6 +100,41 @@ export function countryCaveats({ level, actor, evaluation }: Outcome): readonly 
     const countries = joinWords([...new Set(facts.map(({ jurisdiction }) => jurisdiction))], 'or');
     return `${ASSUMES} ${partyText(party)}, its parent company and the machine that it hosts are all in ${countries}, as declared.`;
   });
+}
+
+/**
+ * Returns the assumption that follows from `--provider nobody`, and from a simulated machine of the owner's.
+ * It is false for a machine that its owner has put in another company's data centre.
+ */
+export function premisesAssumptions(facts: readonly Fact[]): readonly string[] {
+  const parties = factsOfKind(facts, 'party');
+  const servers = factsOfKind(facts, 'proc').flatMap(({ role, host }) => (role === API_PROCESS ? host : []));
+  const machines = factsOfKind(facts, 'provider').flatMap(({ party, host }) => {
+    const { kind, owner } = parties.find((each) => each.party === party) ?? {};
+    if (kind === 'host-provider' || (owner !== TENANT && owner !== OPERATOR)) return [];
+    const name = servers.includes(host) ? 'the server' : host === OWN_MACHINE ? 'the HSMs’ machine' : host;
+    return { name, whose: owner === TENANT ? 'your' : 'the operator’s' };
+  });
+  const clauses = Array.from(
+    Map.groupBy(machines, ({ whose }) => whose),
+    ([whose, same]) => {
+      const names = [...new Set(same.map(({ name }) => name))];
+      return `${joinWords(names)} ${names.length > 1 ? 'stand' : 'stands'} on ${whose} own premises`;
+    },
+  );
+  const risk =
+    'A data centre that houses a machine can take its disks, and must be declared as its hosting provider.';
+  return clauses.length === 0 ? [] : [`${ASSUMES} ${joinWords(clauses, 'and that')}. ${risk}`];
+}
+
+/** Returns that assumption for a safe answer about a party that could be, or could order, such a data centre. */
+export function premisesCaveats({ level, actor, evaluation }: Outcome): readonly string[] {
+  const isConcerned =
+    actor.kind === 'host-provider' || ['provider', 'government'].includes(groupOfActor(evaluation, actor));
+  const { world } = evaluation;
+  return isSafe(level) && isConcerned
+    ? premisesAssumptions([...world.each('party'), ...world.each('proc'), ...world.each('provider')])
+    : [];
 }
 
 /** Returns the caveats of an answer that is "Yes, until revoked" only because of a key host. */

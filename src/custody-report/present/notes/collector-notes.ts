@@ -51,7 +51,7 @@ export function warningText(warning: Warning): string {
     case 'local-key-host':
       return `The key host ${warning.host} is on the server’s own machine, so it protects nothing.`;
     case 'undeclared-key-host':
-      return `The key host ${warning.host} is not declared, so it counts as the server’s machine, and as subject to every jurisdiction. The operator must declare its hosting provider, or "nobody": ${declareKeyHost(warning.host, 'NAME')}`;
+      return `The key host ${warning.host} is not declared, so it counts as the server’s machine, and as subject to every jurisdiction. The operator must declare who rents it out or houses it, or "nobody": ${declareKeyHost(warning.host, 'NAME')}`;
     case 'seal-on-server':
       return 'A copy of a seal may be on the server’s machine, so the key host protects nothing yet.';
     case 'root-key-was-on-server':

@@ -36,6 +36,7 @@ import {
 } from '../../evaluate/results.ts';
 import { ASSUMES, assumption, type Note } from '../report/text.ts';
 import { KEY_HOST_IS_SAFE, PROTECTS_ONLY_KEYS } from '../words/key-host.ts';
+import { premisesAssumptions } from './caveats.ts';
 import { noteText } from './collector-notes.ts';
 import { deviceNotes } from './device-notes.ts';
 import { diskNotes } from './disk-notes.ts';
@@ -93,6 +94,7 @@ const notesOf = (found: FoundSubject, collected: Circumstances): readonly Note[]
   ...(collected.hasLeftAws
     ? [assumption(`${ASSUMES} the applications no longer run on AWS, which could read what they read.`)]
     : []),
+  ...premisesAssumptions(collected.facts.facts).map(assumption),
   ...keyHostNotes(collected),
   ...found.keys.flatMap(externalStoreNotes),
   ...diskNotes(found, collected),

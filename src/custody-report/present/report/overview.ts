@@ -7,8 +7,7 @@
 import { partyGroupValues } from '@lockholm/base/aws/shapes/lockholm';
 import { quoteForShell } from '@lockholm/base/text/printable';
 import { compareLevels, groupByAnswers, isSafe, worstLevel } from '@lockholm/custody-rules/levels';
-import { IDENTITY_PROVIDER, TLS_ENDPOINT } from '@lockholm/custody-rules/names';
-import { capitalize, namesOf } from '@lockholm/custody-rules/party-names';
+import { capitalize, MAX_NAMES, namesOf } from '@lockholm/custody-rules/party-names';
 import { type RatedParty, type Report, type SubjectReport, toApiRating } from '../../evaluate/results.ts';
 import { arrangementText, shortName } from './text.ts';
 
@@ -97,36 +96,20 @@ export function askHint(subject: SubjectReport): readonly string[] {
       ];
 }
 
-/** The kinds of supplier that a reader may not expect behind the name "The provider". */
-const UNEXPECTED_SUPPLIERS = [IDENTITY_PROVIDER, TLS_ENDPOINT, 'seal-holder'];
-
-/** Returns a note that names those suppliers, if there are any. */
-export function supplierNotes(subjects: readonly SubjectReport[]): readonly string[] {
-  const names = subjects.flatMap(({ rows, answers }) => {
-    const suppliers = rows.flatMap(({ actor: { id, kind } }) =>
-      id !== kind && UNEXPECTED_SUPPLIERS.includes(kind) ? id : [],
-    );
-    return answers.flatMap(({ actor, group, name }) =>
-      group === 'provider' && suppliers.includes(actor) ? name : [],
-    );
-  });
-  return names.length === 0
-    ? []
-    : [`The answers about the provider include: ${[...new Set(names)].join(', ')}.`];
-}
-
 /** Returns the assumptions about individual subjects on which the overview's answers depend. */
 export const assumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] => [
   ...new Set(subjects.flatMap(({ assumptions }) => assumptions)),
 ];
 
 /**
- * Like `assumptionNotes`, but begins each assumption with the names of its subjects, unless it concerns all.
+ * Like `assumptionNotes`, but begins each assumption with the names of its subjects. It leaves them out if
+ * the assumption concerns all of them, and they are too many to list.
  */
 export const labeledAssumptionNotes = (subjects: readonly SubjectReport[]): readonly string[] =>
   assumptionNotes(subjects).map((note) => {
     const concerned = subjects.filter(({ assumptions }) => assumptions.includes(note));
-    return concerned.length === subjects.length ? note : `${namesOf(concerned.map(shortName))}: ${note}`;
+    const isAboutAll = concerned.length === subjects.length && subjects.length > MAX_NAMES;
+    return isAboutAll ? note : `${namesOf(concerned.map(shortName))}: ${note}`;
   });
 
 /** Groups subjects that differ only in name and history, so that 10,000 keys need only a few sections. */

@@ -7,22 +7,30 @@ import { TABLE_LIMIT } from '@lockholm/custody-rules/limits';
 
 type NamedRating = Rating & { readonly Name: string };
 
+const nameOf = ({ Name, By }: NamedRating): string => (By ? `${Name} (${By})` : Name);
+
 /** Returns a table with a row for each party. */
 export const answerTable = (parties: readonly NamedRating[], width: number): readonly string[] =>
-  textTable(
-    [
-      ['WHO', 'CAN READ IT', 'OBTAIN THE KEY', 'USE THE KEY'],
-      ...parties.map((each) => [each.Name, each.Answer, ...abilityTexts(each)]),
-    ],
+  tableOf(
+    parties.map((each) => [each]),
     width,
   );
 
 /** Like `answerTable`, but parties with the same answers share a row. */
 export const mergedAnswerTable = (parties: readonly NamedRating[], width: number): readonly string[] =>
-  answerTable(
-    groupByAnswers(parties, (each) => [each]).flatMap((same) =>
-      same.slice(0, 1).map((first) => ({ ...first, Name: same.map(({ Name }) => Name).join(', ') })),
-    ),
+  tableOf(
+    groupByAnswers(parties, (each) => [each]),
+    width,
+  );
+
+const tableOf = (rows: readonly (readonly NamedRating[])[], width: number): readonly string[] =>
+  textTable(
+    [
+      ['WHO', 'CAN READ IT', 'OBTAIN THE KEY', 'USE THE KEY'],
+      ...rows.flatMap((same) =>
+        same.slice(0, 1).map((first) => [same.map(nameOf).join(', '), first.Answer, ...abilityTexts(first)]),
+      ),
+    ],
     width,
   );
 

@@ -2,7 +2,7 @@
 
 import { paragraph, wrapText } from '@lockholm/base/text/text-layout';
 import { type SubjectReport, toReader } from '../../evaluate/results.ts';
-import { labeledAssumptionNotes, overviewOf, supplierNotes } from '../report/overview.ts';
+import { labeledAssumptionNotes, overviewOf } from '../report/overview.ts';
 import { limitLines, mergedAnswerTable } from './answers.ts';
 
 const SSE_S3_NOTE = 'sse-s3:ACCOUNT is the key that S3 uses for that account’s default encryption (SSE-S3).';
@@ -25,9 +25,6 @@ export function overviewText(subjects: readonly SubjectReport[], width: number):
     ...limitLines(shown, width),
     '',
     ...(subjects.some(({ kind }) => kind === 's3-root') ? [...paragraph(SSE_S3_NOTE, width), ''] : []),
-    ...[...supplierNotes(subjects), ...labeledAssumptionNotes(subjects)].flatMap((note) => [
-      ...paragraph(note, width),
-      '',
-    ]),
+    ...labeledAssumptionNotes(subjects).flatMap((note) => [...paragraph(note, width), '']),
   ];
 }

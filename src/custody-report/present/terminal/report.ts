@@ -1,6 +1,7 @@
 /** Formats the custody report for a terminal. */
 
 import { paragraph, section } from '@lockholm/base/text/text-layout';
+import { sealDefinition } from '@lockholm/custody-rules/levels';
 import type { Report, SubjectReport } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
 import { assumedText, simulation } from '../report/text.ts';
@@ -51,12 +52,10 @@ function answerLines(report: Report, width: number, client: Client): readonly st
   ];
 }
 
-const findingLines = (subjects: readonly SubjectReport[], width: number): readonly string[] =>
-  section(
-    'FINDINGS',
-    findingsOf(subjects).map(({ title, text }, i) => `${i + 1}. ${title}: ${text}`),
-    width,
-  );
+function findingLines(subjects: readonly SubjectReport[], width: number): readonly string[] {
+  const findings = findingsOf(subjects).map(({ title, text }, i) => `${i + 1}. ${title}: ${text}`);
+  return section('FINDINGS', [...findings, ...sealDefinition(findings)], width);
+}
 
 const validityLines = ({ validAt }: Report): readonly string[] => [
   ...(validAt.checkpoint?.witnesses.length ? [witnessSentence(validAt)] : []),

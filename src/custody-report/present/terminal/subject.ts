@@ -6,7 +6,7 @@ import { parseInstruction } from '@lockholm/base/text/next-step';
 import { printable } from '@lockholm/base/text/printable';
 import { paragraph, wrapText } from '@lockholm/base/text/text-layout';
 import { type SubjectReport, toReader } from '../../evaluate/results.ts';
-import { askHint, shownAnswers, supplierNotes } from '../report/overview.ts';
+import { askHint, shownAnswers } from '../report/overview.ts';
 import { aboutText, shortName } from '../report/text.ts';
 import { answerTable, limitLines } from './answers.ts';
 import type { Client } from './client.ts';
@@ -29,9 +29,7 @@ export const subjectText = (
     width,
     '  ',
   ),
-  ...[...supplierNotes([subject]), ...askHint(subject), ...subject.notes].flatMap((line) =>
-    noteText(line, width, client),
-  ),
+  ...[...askHint(subject), ...subject.notes].flatMap((line) => noteText(line, width, client)),
   '',
 ];
 

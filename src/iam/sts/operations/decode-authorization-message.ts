@@ -1,9 +1,6 @@
 import type { DecidingStatement } from '@lockholm/base/aws/call';
-import {
-  type DecisionExplanation,
-  explainDecision,
-  requestIdIn,
-} from '@lockholm/platform/audit/decision-explanation';
+import type { DecisionExplanation } from '@lockholm/base/aws/decision-text';
+import { explainDecision, requestIdIn } from '@lockholm/platform/audit/decision-explanation';
 import { noResource } from '@lockholm/platform/service/resolvers';
 import { invalidAuthorizationMessage } from '../errors.ts';
 import { operation } from '../sts.ts';

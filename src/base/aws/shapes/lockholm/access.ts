@@ -10,7 +10,7 @@ const accessEntry = structure(
       'An ARN, "issuer HOST", "another account", "any account" or "anybody". ' +
         'The ARN of a root user stands for its whole account.',
     ),
-    Through: doc(listOf(text), 'The steps that it must take first. Empty if it already has the permission.'),
+    Through: doc(listOf(text), 'The calls by which it gets access. Empty if it already has the permission.'),
     Conditions: doc(listOf(text), 'The conditions of all steps.'),
     Grant: doc(text, 'The id of the KMS grant that allows the action, if the access depends on one.'),
   },
@@ -24,19 +24,28 @@ export const listAccessShapes = {
     Action: doc({ ...name, pattern: '(kms|s3|ec2|ebs):[A-Za-z0-9]+' }, 'Such as kms:Decrypt.'),
     Subject: doc(name, 'A key, bucket, object, volume or snapshot.'),
   }),
-  output: structure({
-    Arn: doc(text, 'The ARN of the resource.'),
-    Account: doc(text, 'The account that owns the resource.'),
-    Access: doc(listOf(accessEntry), 'One way for each principal. Direct access comes first.'),
-    IsTruncated: doc(flag, 'Whether the search reached a limit, so that principals may be missing.'),
-  }),
+  output: structure(
+    {
+      Arn: doc(text, 'The ARN of the resource.'),
+      Account: doc(text, 'The account that owns the resource.'),
+      Access: doc(listOf(accessEntry), 'One way for each principal. Direct access comes first.'),
+      IsTruncated: doc(flag, 'Whether the search reached a limit, so that the list is not exact.'),
+      UnexaminedAccounts: doc(
+        listOf(text),
+        'The accounts with more policies than the search can analyse. Their remaining users and roles are ' +
+          'assumed to be allowed everything.',
+      ),
+    },
+    ['UnexaminedAccounts'],
+  ),
 };
 
 export const accessOperations = declareOperations({
   ListAccess: {
     documentation:
       'Lists the principals that can perform an action on a resource of your account, or could give ' +
-      'themselves that permission.',
+      'themselves that permission. For an action that reads, it also lists those that can read the same ' +
+      'data with another action or key.',
     ...listAccessShapes,
   },
 

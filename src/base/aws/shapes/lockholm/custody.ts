@@ -18,16 +18,16 @@ const setUp = structure(
     RunBy: doc(oneOf('you', 'provider'), 'Who runs the server.'),
     Machine: doc(
       oneOf('own', 'rented', 'undeclared'),
-      'Whether the machine belongs to those who run the server.',
+      'It is own only if the machine belongs to those who run the server, and stands on their premises.',
     ),
-    Host: doc(hostName, 'The company that rents the machine out.'),
+    Host: doc(hostName, 'The company that rents out or houses the machine.'),
     OperatorJurisdictions: doc(
       setUpJurisdictions,
       'The jurisdictions of the provider that runs the server. In each list, none means all.',
     ),
     HostJurisdictions: doc(
       setUpJurisdictions,
-      'The jurisdictions of the company that rents the machine out.',
+      'The jurisdictions of the company that hosts or houses the machine.',
     ),
     YourJurisdictions: doc(setUpJurisdictions, 'The jurisdictions of your account.'),
   },
@@ -57,9 +57,10 @@ const ratingMembers = {
   Limit: limit,
   Obtain: doc(ability, 'Whether the party can obtain the key without you. Set in tables of parties.'),
   Use: doc(ability, 'Whether the party can use the key without you. Set in tables of parties.'),
+  By: doc(text, 'In a table, the supplier that causes a Yes for the provider, such as an identity provider.'),
 };
 
-export const rating = structure(ratingMembers, ['Limit', 'Obtain', 'Use']);
+export const rating = structure(ratingMembers, ['Limit', 'Obtain', 'Use', 'By']);
 export type Rating = ValueOf<typeof rating>;
 
 export const optionIdValues = [
@@ -151,7 +152,7 @@ const reader = structure(
     IsMain: doc(flag, 'Whether it is shown by default. The main parties cover all others except yours.'),
     ...ratingMembers,
   },
-  ['Limit', 'Obtain', 'Use'],
+  ['Limit', 'Obtain', 'Use', 'By'],
 );
 export type Reader = ValueOf<typeof reader>;
 

@@ -32,7 +32,7 @@ const hsmMachine = structure(
     Problem: text,
     Provider: doc(
       hostName,
-      'Who rents it out, or nobody. Absent unless that is declared for its present address.',
+      'Who rents it out or houses it, or nobody. Absent unless that is declared for its present address.',
     ),
     MarkedLost: timestamp,
     Clusters: doc(listOf(machineCluster), 'The clusters that have an HSM there, or had one that was lost.'),
@@ -85,7 +85,10 @@ export const hsmOperations = declareOperations({
     input: structure(
       {
         MachineId: machineId,
-        Provider: doc(hostName, "The company's name, or nobody if the machine is your own."),
+        Provider: doc(
+          hostName,
+          'The company that rents out or houses it, or nobody if it is on your own premises.',
+        ),
         Jurisdictions: doc(jurisdictionNames, 'The jurisdictions of that company. None means all.'),
       },
       ['Jurisdictions'],

@@ -23,6 +23,8 @@ const keyUsability = structure(
 );
 export type KeyUsability = ValueOf<typeof keyUsability>;
 
+const exportedFrom = doc(text, 'The CloudHSM cluster of this server that exported the current material.');
+
 const keyDetails = structure(
   {
     KeyState: doc(text, 'As in DescribeKey.'),
@@ -35,7 +37,7 @@ const keyDetails = structure(
     CustomKeyStoreId: doc(text, 'As in DescribeKey.'),
     DeletionDate: doc(timestamp, 'As in DescribeKey.'),
     ExpiryDate: doc(timestamp, 'The earliest expiry of the key’s imported material. It can be in the past.'),
-    ExportedFrom: doc(text, 'The CloudHSM cluster of this server that exported the current material.'),
+    ExportedFrom: exportedFrom,
   },
   ['CustomKeyStoreId', 'DeletionDate', 'ExpiryDate', 'ExportedFrom'],
 );
@@ -107,7 +109,7 @@ export const keyInventoryOperations = declareOperations({
       'Reports whether a KMS key can be used now, and why not. Its KeyState can be Enabled although its ' +
       'HSMs are locked. It needs the permission kms:DescribeKey on the key.',
     input: structure({ KeyId: doc(name, 'The id or ARN of a key in your Region.') }),
-    output: structure({ Usability: keyUsability }),
+    output: structure({ Usability: keyUsability, ExportedFrom: exportedFrom }, ['ExportedFrom']),
   },
 
   ListKeysAtRisk: {

@@ -1,0 +1,75 @@
+/** The text with which the CLI and the web console explain why a request was allowed or denied. */
+import type { DecidingStatement } from './call.ts';
+
+export interface DecisionExplanation {
+  readonly RequestId: string;
+  readonly EventId: string;
+  readonly Time: string;
+  /** The account of the caller. */
+  readonly Account: string;
+  /**
+   * The caller's ARN. Like the other details, it is absent if the event's body, which has the personal data,
+   * was erased.
+   */
+  readonly Principal?: string;
+  readonly PrincipalId?: string;
+  readonly Event: string;
+  /** `fixed`: no decision is recorded, for example because a fixed rule applied. */
+  readonly Outcome: 'allowed' | 'refused' | 'fixed';
+  readonly Action?: string;
+  readonly Resource?: string;
+  /** The kind of policy that had to allow a refused request. Absent if a statement denied it. */
+  readonly Missing?: string;
+  readonly Statements: readonly DecidingStatement[];
+  /** The error that was returned, if the request failed. */
+  readonly Error?: string;
+}
+
+/** The name of each kind of policy in AWS's messages. */
+export const policyKindNames: Readonly<Record<string, string>> = {
+  identity: 'identity-based policy',
+  resource: 'resource-based policy',
+  boundary: 'permissions boundary',
+  session: 'session policy',
+  scp: 'service control policy',
+  rcp: 'resource control policy',
+};
+
+/** Returns the lines that name the deciding statements, or the policy that lacks a permission. */
+export function reasonsOf({
+  Outcome,
+  Action,
+  Resource,
+  Missing,
+  Statements,
+}: DecisionExplanation): readonly string[] {
+  if (Outcome === 'fixed') return ['A fixed rule decided this request, not a policy.'];
+  if (Outcome === 'allowed') return ['These statements allowed it:', ...Statements.map(nameOf)];
+  const what = `${Action} on ${Resource}`;
+  if (Missing === undefined)
+    return Statements.length === 0
+      ? [`A policy of another account denies ${what}. Only that account can see the statement.`]
+      : [`${what} is denied by:`, ...Statements.flatMap(detailsOf)];
+  return [
+    `No ${policyKindNames[Missing]} allows ${what}.`,
+    ...(Statements.length === 0 ? [] : ['It would be allowed under other conditions by:']),
+    ...Statements.flatMap(detailsOf),
+  ];
+}
+
+const nameOf = ({ kind, policy, statement }: DecidingStatement): string =>
+  kind === 'grant'
+    ? '  a grant of the key'
+    : `  statement ${statement} of ${policy === undefined ? "the resource's policy" : `the policy ${policy}`}`;
+
+const detailsOf = (statement: DecidingStatement): readonly string[] => [
+  '',
+  nameOf(statement),
+  ...(statement.unmet ?? []).map((condition) => `  not fulfilled: ${condition}`),
+  ...(statement.text === undefined ? [] : indented(statement.text)),
+];
+
+const indented = (text: string): readonly string[] =>
+  JSON.stringify(JSON.parse(text), null, 2)
+    .split('\n')
+    .map((line) => `  ${line}`);

@@ -1,0 +1,138 @@
+/**
+ * Runs the printed steps of the remediations that no other test follows, and checks the promised answer and
+ * the party's real access. src/custody-report/evaluate/README.md lists the test of each remediation.
+ */
+import assert from 'node:assert/strict';
+import { hash, randomBytes } from 'node:crypto';
+import { after, test } from 'node:test';
+import type { AskCustodyResponse } from '../../src/base/aws/shapes/lockholm.ts';
+import { parseStep } from '../../src/base/text/next-step.ts';
+import { credentialsIn, element, policyOf, succeeded } from '../support/any-service.ts';
+import { lockholmFunction, runShell } from '../support/documents.ts';
+import { requirePrograms } from '../support/programs.ts';
+import { clientEnvironment } from '../system/clients/environment.ts';
+import { allow, IAM, startPartners } from './partners.ts';
+
+await requirePrograms('python-clients', 'bash');
+const firm = await startPartners();
+after(() => firm.stop());
+const { server } = firm;
+
+async function run(script: string): Promise<string> {
+  const env = { ...clientEnvironment(server), HOME: server.folder, LOCKHOLM_DATA: server.data };
+  const { code, stdout, stderr } = await runShell(`${lockholmFunction}\n${script}`, {
+    cwd: server.folder,
+    env,
+  });
+  assert.equal(code, 0, `${script}\n${stdout}\n${stderr}`);
+  return stdout;
+}
+
+/** Runs the commands of an answer, checks its promise, and returns the answer from before. */
+async function follow(who: string, subject: string, next: RegExp): Promise<AskCustodyResponse> {
+  const before = await firm.ask(who, subject);
+  assert.match(before.Next, next, JSON.stringify(before));
+  const commands = before.Steps.map((step) => parseStep(step).command);
+  await run(commands.join('\n').replaceAll('DATA_FOLDER', server.data).replaceAll('REMOVABLE_DISK', '.'));
+  const { Answer, Because } = await firm.ask(who, subject);
+  assert.equal(Answer, before.After?.Answer, Because);
+  return before;
+}
+
+async function newUser(UserName: string) {
+  await firm.must('iam:CreateUser', { UserName });
+  return { credentials: credentialsIn(await firm.must('iam:CreateAccessKey', { UserName })) };
+}
+
+const POWER_USER = 'arn:aws:iam::aws:policy/PowerUserAccess';
+
+test('for a user with PowerUserAccess, the advice detaches that policy', async () => {
+  const { arn, decrypts } = await firm.key();
+  const pat = await newUser('pat');
+  await firm.must('iam:AttachUserPolicy', { UserName: 'pat', PolicyArn: POWER_USER });
+  const { After } = await follow('user/pat', arn, /^Detach the policy PowerUserAccess from user\/pat\.$/);
+  assert.deepEqual([After?.Level, await decrypts(pat)], ['no', false]);
+});
+
+test('for a user of the key, the advice removes each permission, and keeps the account’s own statement', async () => {
+  const uma = await newUser('uma');
+  const named = (AWS: string, Sid: string) => allow('kms:*', '*', { Sid, Principal: { AWS } });
+  const { arn, decrypts } = await firm.key({
+    Policy: policyOf(named(`${IAM}:root`, 'Account'), named(`${IAM}:user/uma`, 'Uma')),
+  });
+  const PolicyDocument = policyOf(allow('kms:Decrypt', arn));
+  await firm.must('iam:PutUserPolicy', { UserName: 'uma', PolicyName: 'read', PolicyDocument });
+  await firm.must('kms:CreateGrant', {
+    KeyId: arn,
+    GranteePrincipal: `${IAM}:user/uma`,
+    Operations: ['Decrypt'],
+  });
+  assert.ok(await decrypts(uma));
+  const { After, Steps } = await follow('user/uma', arn, /inline policy read of user\/uma/i);
+  assert.doesNotMatch(Steps.join(), /rekey|Account/);
+  // Uma has decrypted, and may have kept a data key.
+  assert.deepEqual([After?.Level, await decrypts(uma), await decrypts({})], ['not-known', false, true]);
+});
+
+test('a user who leaves a group loses its Deny too, and the advice allows for that', async () => {
+  const { arn, decrypts } = await firm.key();
+  const gus = await newUser('gus');
+  const inGroup = (PolicyName: string, statement: object) =>
+    firm.must('iam:PutGroupPolicy', { GroupName: 'staff', PolicyName, PolicyDocument: policyOf(statement) });
+  await firm.must('iam:CreateGroup', { GroupName: 'staff' });
+  await firm.must('iam:AddUserToGroup', { GroupName: 'staff', UserName: 'gus' });
+  await inGroup('read', allow('kms:Decrypt', arn));
+  await inGroup('no-grants', allow('kms:CreateGrant', '*', { Effect: 'Deny' }));
+  const PolicyDocument = policyOf(allow('kms:CreateGrant', arn));
+  await firm.must('iam:PutUserPolicy', { UserName: 'gus', PolicyName: 'grants', PolicyDocument });
+  const { After, Steps } = await follow('user/gus', arn, /remove user\/gus from the group staff/i);
+  assert.match(Steps.join(), /delete-user-policy .* grants/);
+  assert.deepEqual([After?.Level, await decrypts(gus)], ['no', false]);
+});
+
+test('for a role, the advice detaches its policy', async () => {
+  const { arn } = await firm.key();
+  await firm.role('job', { Effect: 'Allow', Action: 'sts:AssumeRole', Principal: { AWS: `${IAM}:root` } });
+  await firm.must('iam:AttachRolePolicy', { RoleName: 'job', PolicyArn: POWER_USER });
+  await follow('role/job', arn, /^Detach the policy PowerUserAccess from role\/job\.$/);
+});
+
+test('the advice stops sharing a snapshot', async () => {
+  const snapshot =
+    await run(`volume=$(aws ec2 create-volume --size 1 --availability-zone us-east-1a --query VolumeId --output text)
+    until id=$(aws ec2 create-snapshot --volume-id $volume --query SnapshotId --output text); do sleep 1; done
+    until aws ec2 modify-snapshot-attribute --snapshot-id $id --attribute createVolumePermission \\
+      --operation-type add --user-ids ${firm.partner}; do sleep 1; done
+    echo $id`);
+  const SnapshotId = snapshot.trim();
+  await follow('partner', SnapshotId, /^Stop sharing the snapshot\.$/);
+  const copy = await firm.call('ec2:CreateVolume', { SnapshotId, AvailabilityZone: 'us-east-1a' }, firm.eve);
+  assert.equal(element(copy.text, 'Code'), 'InvalidSnapshot.NotFound');
+});
+
+test('the advice declares who has the only copy of a key that clients send', async () => {
+  const key = randomBytes(32);
+  const headers = {
+    'x-amz-server-side-encryption-customer-algorithm': 'AES256',
+    'x-amz-server-side-encryption-customer-key': key.toString('base64'),
+    'x-amz-server-side-encryption-customer-key-md5': hash('md5', key, 'base64'),
+  };
+  await run(`aws s3 mb s3://own-keys; aws s3api put-bucket-encryption --bucket own-keys \\
+    --server-side-encryption-configuration 'Rules=[{BlockedEncryptionTypes={EncryptionType=[NONE]}}]'`);
+  succeeded(await firm.s3('PUT', '/own-keys/a', { body: 'secret', headers }));
+  await follow('partner', 's3://own-keys/a', /^Make sure that you have the only copy/);
+});
+
+test('the advice moves the secrets of a key store off the machine', async () => {
+  await run(
+    'lockholm key-store create vault --secrets-on server; lockholm key create in-hsms --key-store vault',
+  );
+  await follow('stolen disk', 'alias/in-hsms', /secrets of the HSMs off the machine/);
+});
+
+test('the advice against a former administrator moves a bucket to a new key, and replaces the access keys', async () => {
+  succeeded(await firm.s3('PUT', '/papers'));
+  succeeded(await firm.s3('PUT', '/papers/a', { body: 'secret' }));
+  await run('lockholm custody declare --root Ann; lockholm custody declare --root Bob');
+  await follow('Ann', 's3://papers', /new key/);
+});
