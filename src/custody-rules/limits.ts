@@ -20,7 +20,7 @@ export const limits: readonly string[] = [
 ];
 
 /** The link that follows each sentence in plain text. A page links to its own copy of the list instead. */
-export const ALL_LIMITS = 'More limits: docs/audit/custody-report.md#limitations';
+export const ALL_LIMITS = 'Limits: docs/audit/custody-report.md#limitations';
 
 const CLIENTS = 'users’ computers, applications and their access keys';
 

@@ -189,7 +189,7 @@ test('only its account declares whose a machine is, and the answer does not foll
   assert.equal(await provider(), undefined);
   const profile = `--profile=lockholm-${shop.account}`;
   const { stdout, stderr } = await lockholm(['custody', 'declare', '--provider', 'nobody', profile], { env });
-  assert.match(stdout, /127\.0\.0\.1 is your own/, stderr);
+  assert.match(stdout, /127\.0\.0\.1 is on your own premises/, stderr);
   await add(shop.root, { HostId });
   assert.equal(await provider(), 'nobody');
   await add(shop.root, { HostId, Address: '127.0.0.3' });

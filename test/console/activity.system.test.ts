@@ -38,6 +38,13 @@ test('the log is filtered, and shows a record as text', async (t) => {
   await page.getByRole('option', { name: 'Failed calls' }).click();
   await page.getByRole('button', { name: 'CreateKey' }).waitFor({ state: 'detached' });
   await page.getByRole('row', { name: /DisableKey.*user\/app.*AccessDenied/ }).waitFor();
+  await page.getByRole('button', { name: 'DisableKey' }).click();
+  await page
+    .getByRole('dialog')
+    .getByText(/^No identity-based policy allows kms:DisableKey on /)
+    .waitFor();
+  await checkPage(page, 'log-denial');
+  await page.keyboard.press('Escape');
   await page.getByLabel('Event name').fill('Decrypt');
   await page.keyboard.press('Enter');
   await page.getByText('No event matches the filters.').waitFor();

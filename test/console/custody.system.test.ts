@@ -1,11 +1,13 @@
 /** Home and "Custody report". The tests run in order. */
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { Page } from 'playwright-core';
 import { policyOf } from '../support/any-service.ts';
 import { waitFor } from '../support/cloudhsm.ts';
+import { lockholm } from '../support/command-line.ts';
 import { checkPage, goTo, startConsole } from '../support/console.ts';
 import { requirePrograms } from '../support/programs.ts';
 import { temporaryFolder } from '../support/temporary-folder.ts';
@@ -22,7 +24,7 @@ const facts = [
   { fact: 'selfhosted', account: '000000000000' },
 ].map((fact) => ({ ...fact, 'declared-by': 'the operator', 'declared-at': '2026-11-24' }));
 await writeFile(config, JSON.stringify({ facts }));
-const { open, json, query, request, createUser } = await startConsole({ args: ['--config', config] });
+const { server, open, json, query, request, createUser } = await startConsole({ args: ['--config', config] });
 after(() => folder.remove());
 
 const MARKUP = '<img src=x onerror=alert(1)><b>bold';
@@ -146,7 +148,7 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
   ]);
   assert.match(
     await page.locator('main').innerText(),
-    /Findings.*Before you start: Everyone whom.*Answers.*More limits/s,
+    /Findings.*Before you start:\s+Everyone whom.*Answers.*More limits/s,
   );
   const row = page.getByRole('row', { name: /alias\/payroll.*s3:\/\/invoices/ });
   await row.getByText('Obtain the key: Yes').first().waitFor();
@@ -156,6 +158,23 @@ test('the findings are ranked, and lead to the path of the first', async (t) => 
   await heading(page, 'Who can read alias/public without your cooperation?');
   await page.locator('.node', { hasText: 'Call kms:Decrypt' }).getByText('Stop it here').waitFor();
   await checkPage(page, 'custody-public');
+});
+
+test('the warning about an imported key names the key, and every column fits 1,440 pixels', async (t) => {
+  const env = { AWS_SHARED_CREDENTIALS_FILE: server.credentialsFile, AWS_CONFIG_FILE: server.configFile };
+  const [file, alias] = [join(folder.path, 'material'), 'imported_from_the_former_key_manager_in_frankfurt'];
+  await writeFile(file, randomBytes(32));
+  const { code, stderr } = await lockholm(['key', 'import', alias, file], { env });
+  assert.equal(code, 0, stderr);
+  const page = await open(t, '/custody');
+  await page.setViewportSize({ width: 1440, height: 900 });
+  const box = await page
+    .locator('.by-party')
+    .getByRole('columnheader', { name: 'External principals' })
+    .boundingBox();
+  const frame = await page.locator('.by-party').boundingBox();
+  assert.ok(box && frame && box.x + box.width <= frame.x + frame.width, JSON.stringify([box, frame]));
+  await page.getByText(`alias/${alias}: This assumes that you imported the key`).waitFor();
 });
 
 test('an officer asks about parties and countries, tries changes, and prints the report', async (t) => {
@@ -208,7 +227,7 @@ test('an officer asks about parties and countries, tries changes, and prints the
   const printed = await page.locator('.custody-report').innerText();
   assert.match(
     printed,
-    /You run this server on a machine rented from Example Cloud.*Finding 1: Public.*Your keys and data.*alias\/payroll.*do not consider/s,
+    /You run this server on a machine hosted by Example Cloud.*Finding 1: Public.*Your keys and data.*alias\/payroll.*do not consider/s,
   );
   assert.doesNotMatch(
     printed,

@@ -82,6 +82,19 @@ for (const { input, material, expected, use } of imports)
     assert.equal(await use(KeyId), expected);
   });
 
+test('a private key is imported from PEM', async (t) => {
+  const { KeyId } = await createKey('from-pem', {
+    KeySpec: 'RSA_2048',
+    KeyUsage: 'SIGN_VERIFY',
+    Origin: 'EXTERNAL',
+  });
+  const page = await open(t, `/keys/${KeyId}`);
+  const dialog = await openDialog(page, 'Import material');
+  await chooseFile(page, Buffer.from(rsa.privateKey.export({ type: 'pkcs1', format: 'pem' })));
+  await submit(dialog, 'Wrap and import');
+  assert.equal((await kms('GetPublicKey', { KeyId })).PublicKey, imports[1]?.expected);
+});
+
 test('an imported symmetric key refuses a file of the wrong size, and rotates to new material', async (t) => {
   const page = await open(t, '/keys/create?origin=EXTERNAL');
   await button(page, 'Skip to Review').click();

@@ -181,7 +181,12 @@ test('whoever terminates TLS sees the object, and is assumed until declared', as
   assert.equal(Answer, 'No');
   assert.match(Limit, /data that a proxy or another company has already seen/);
   // The former proxy may have kept the client's key, but it has no other key.
-  await declare('--only-copy', 'customer-keys:papers=root');
+  const inDoubt = await ask('Indian government', 's3://papers/own');
+  assert.deepEqual(
+    [inDoubt.Next, inDoubt.After?.Level],
+    ['Make sure that you have the only copy of the key.', 'no'],
+  );
+  await runCommands(inDoubt.Steps);
   assert.equal((await ask('Japanese government', 's3://papers/own')).Level, 'not-known');
   assert.equal((await ask('Indian government', 's3://papers/own')).Level, 'no');
 });

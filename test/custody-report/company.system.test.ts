@@ -8,7 +8,9 @@ import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { after, test } from 'node:test';
+import { IAM } from '@aws-sdk/client-iam';
 import { KMS } from '@aws-sdk/client-kms';
+import { STS } from '@aws-sdk/client-sts';
 import { parseStep } from '../../src/base/text/next-step.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { registerCustody } from '../../src/cli/commands/custody/index.ts';
@@ -18,6 +20,7 @@ import { establishCustodians, runApproved, testRules } from '../support/custodia
 import { freeAddress } from '../support/free-address.ts';
 import { startOidcIssuer } from '../support/oidc-issuer.ts';
 import { sdkSettings, startProductionServer } from '../support/production-server.ts';
+import type { Credentials } from '../system/clients/environment.ts';
 
 const provider = await startOidcIssuer();
 after(() => provider.stop());
@@ -48,27 +51,61 @@ const custody = async (...args: readonly string[]) => {
   return stdout;
 };
 
-test('the steps against a US identity provider replace it, and people can still sign in', async () => {
+type Issued = Partial<Record<'AccessKeyId' | 'SecretAccessKey' | 'SessionToken', string | undefined>>;
+const keyIn = ({ AccessKeyId = '', SecretAccessKey = '', SessionToken }: Issued = {}) => ({
+  accessKeyId: AccessKeyId,
+  secretAccessKey: SecretAccessKey,
+  ...(SessionToken && { sessionToken: SessionToken }),
+});
+
+test('the steps against a US identity provider replace it, and people can still sign in', async (t) => {
   const url = `${rented.url}/honest`;
   await custody('declare', '--issuer', `${url}=Rented ID`, '--jurisdiction', `${url}=US`);
+  // The identity provider signs in as an administrator, and creates the access key of an application.
+  const settings = (key: Credentials) => sdkSettings(endpoint, server.ca, key);
+  const root = new IAM(settings(company ?? assert.fail()));
+  const { Roles = [] } = await root.listRoles({});
+  const sts = new STS(settings({ accessKeyId: '', secretAccessKey: '' }));
+  const { Credentials: session } = await sts.assumeRoleWithWebIdentity({
+    RoleArn: Roles.find(({ AssumeRolePolicyDocument: trust = '' }) => trust.includes('ana%40'))?.Arn,
+    RoleSessionName: 'ana',
+    WebIdentityToken: await rented.token({ sub: 'ana', email: 'ana@example.com', email_verified: true }),
+  });
+  const administrator = new IAM(settings(keyIn(session)));
+  await administrator.createUser({ UserName: 'app' });
+  await administrator.attachUserPolicy({
+    UserName: 'app',
+    PolicyArn: 'arn:aws:iam::aws:policy/PowerUserAccess',
+  });
+  const app = new KMS(settings(keyIn((await administrator.createAccessKey({ UserName: 'app' })).AccessKey)));
+  t.after(() => [root, sts, administrator, app].map((client) => client.destroy()));
+  await app.describeKey({ KeyId: Subject });
+
   const { Next, After, Impact, Steps } = await ask('US government');
-  assert.equal(Next, 'Run your own identity provider.');
-  assert.match(Impact.join(), /lock them out\. Run your own identity provider, or accept this access/);
+  assert.match(Next, /^Deactivate the access keys .*run your own identity provider/);
+  assert.match(Impact.join(), /would be locked out, so the alternative is to accept its access/);
   assert.doesNotMatch(Steps.join(), /remove-statement/);
   const values: Record<string, string> = {
     ISSUER_URL: issuer,
     CLIENT_ID: 'lockholm',
     ADMINISTRATORS: 'ana@example.com',
   };
-  for (const { command } of Steps.map(parseStep).filter((step) => step.command !== '')) {
-    const line = command.replaceAll(/[A-Z_]{9,}/g, (word) => values[word] ?? word);
-    const folder = line.startsWith('lockholm init') ? ['--folder', '.'] : [];
-    const { code, stderr } = await lockholm([...line.split(' ').slice(1), ...folder], {
+  const [replacement, ...commands] = Steps.map((step) => parseStep(step).command).filter(
+    (each) => each !== '',
+  );
+  assert.equal(replacement, 'aws iam create-access-key --user-name app --profile ROOT_PROFILE');
+  await root.createAccessKey({ UserName: 'app' });
+  for (const command of commands) {
+    const line = command.replaceAll(/\b[A-Z_]{9,}\b/g, (word) => values[word] ?? word);
+    const flags = line.startsWith('lockholm init') ? ['--folder', '.'] : ['--config', config];
+    const { code, stderr } = await lockholm([...line.split(' ').slice(1), ...flags], {
       cwd: dirname(config),
     });
     assert.equal(code, 0, `${line}: ${stderr}`);
   }
-  assert.equal((await ask('US government')).Level, After?.Level);
+  assert.deepEqual([After?.Level, (await ask('US government')).Level], ['no', 'no']);
+  await assert.rejects(app.describeKey({ KeyId: Subject }), { name: 'UnrecognizedClientException' });
+  await assert.rejects(administrator.listUsers({}), { name: 'ExpiredToken' });
   assert.match((await server.run('doctor')).stdout, /^Passed: .*sign-in/m);
 });
 
@@ -91,7 +128,9 @@ test('a foreign government and external principals get "No", without a warning',
   await runApproved(data, 'ApproveSettings', {});
   for (const who of ['US government', 'any other government', 'external-principals']) {
     const { Answer, Warnings, Caveats, Assumed, Steps } = await ask(who);
-    assert.deepEqual([Answer, Warnings, Caveats, Assumed, Steps], ['No', [], [], undefined, []], who);
+    assert.deepEqual([Answer, Warnings, Assumed, Steps], ['No', [], undefined, []], who);
+    const premises = Caveats.map((caveat) => caveat.includes('the server stands on your own premises'));
+    assert.deepEqual(premises, who === 'external-principals' ? [] : [true], who);
   }
   assert.match((await ask('German government')).Because, /can seize the server/);
   assert.doesNotMatch(await custody('report', Subject), /Shared|disclos/);
@@ -105,7 +144,7 @@ test('with an identity provider or a machine from the US, that government gets "
   await custody('declare', '--issuer', `${issuer}=Acme ID`, '--jurisdiction', `${issuer}=US`);
   const { Answer, Because } = await ask('US government');
   assert.equal(Answer, 'Yes, until revoked');
-  assert.match(Because, /can order Acme ID to act as an administrator of account \d+, and /);
+  assert.match(Because, /can order Acme ID to sign in as an administrator of account \d+, and read it\.$/);
   assert.equal((await ask('external-principals')).Answer, 'No');
   await custody('declare', '--provider', 'Acme Hosting', '--provider-jurisdiction', 'US');
   assert.equal((await ask('US government')).Answer, 'Yes, permanently');

@@ -82,7 +82,7 @@ test('advice does not promise that your own HSMs stop a government that can comp
   ];
   const { level: now, next } = await ask('US government', { declared });
   assert.equal(now, 'until-revoked');
-  assert.match(next, /^Run Lockholm on your own machine/);
+  assert.match(next, /^Run Lockholm on your own premises/);
 });
 
 test('the report names older backups, delayed notice and overdue reviews', async () => {

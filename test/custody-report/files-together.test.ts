@@ -81,7 +81,8 @@ test('the thief of a backup has a seal that is on its disk, also through a link'
     assert.equal(await thief({ seal }, backup), 'permanently');
   const server = serverWith({ seal: beside }, backup);
   const { next, after: promised } = await server.ask('stolen backup', arn);
-  assert.deepEqual([next, promised?.level], ['Keep the seal apart from the backup.', 'only-through']);
+  assert.match(next, /^Keep the seal apart from the backup\. Follow docs\//);
+  assert.equal(promised, undefined);
   const titles = findingsOf((await server.about(arn)).subjects).map(({ title }) => title);
   assert.deepEqual(titles, ['Secrets stored with a backup', 'Server unseals automatically']);
 });

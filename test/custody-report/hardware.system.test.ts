@@ -180,9 +180,9 @@ test('the documented tables have the answers and prices of the report', async ()
     [/^Default encryption/, 'default-key'],
     [/^Customer managed key/, 'customer-managed-key', 'imported-key'],
     [/^Key exported/, 'exported-key'],
-    [/HSMs on your own machine/, 'own-hsms'],
+    [/HSMs on your own premises/, 'own-hsms'],
     [/^Custom key store/, 'custom-key-store'],
-    [/Lockholm on your own machine/, 'own-server'],
+    [/Lockholm on your own premises/, 'own-server'],
   ];
   function waysOf(option: string, { Options } = software) {
     const [, ...ids] = options.find(([pattern]) => pattern.test(option)) ?? assert.fail(option);

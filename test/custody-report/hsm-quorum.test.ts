@@ -187,10 +187,10 @@ const gaps: Readonly<Record<string, readonly [Case, RegExp, boolean]>> = {
 
 for (const [name, [given, reason, hasSteps]] of Object.entries(gaps))
   test(`a quorum does not count with ${name}`, async () => {
-    const { level, caveats, after: then } = await ask('HSM administrator', given);
+    const { level, caveats, steps } = await ask('HSM administrator', given);
     assert.equal(level, 'permanently');
     assert.match(caveats.join(), reason);
-    assert.equal(then?.level, hasSteps ? 'until-revoked' : undefined);
+    assert.equal(steps.length > 0, Boolean(hasSteps));
   });
 
 test('under a quorum, the answer blames the earlier backups, and has the command that deletes each', async () => {
@@ -221,7 +221,11 @@ test('without a quorum, the report offers one to your people, and not against th
   const { level, next, steps, after: then } = await reporter.ask('HSM user', ID);
   assert.deepEqual(
     [level, next, then?.level],
-    ['permanently', 'Set a quorum of HSM administrators.', 'until-revoked'],
+    [
+      'permanently',
+      'Set a quorum of HSM administrators. Follow docs/kms/hsm-quorum-authentication.md, and then ask again.',
+      undefined,
+    ],
   );
   assert.deepEqual(
     steps.filter((step) => /^[a-z]/.test(step)),

@@ -209,11 +209,21 @@ test('custodians and the holders of a quorum have the operator’s jurisdiction,
   });
   const atHome = { jurisdiction: ['backup-provider=DE'] };
   const { level, caveats } = await askCompany('US government', 'plain', heldBy('quorum-1'), atHome);
-  assert.deepEqual([level, caveats], ['no', []]);
+  assert.deepEqual([level, caveats.filter((caveat) => !/own premises/.test(caveat))], ['no', []]);
   const { next, assumed } = await askCompany('US government', 'plain', heldBy('command'), atHome);
   assert.deepEqual(commandsIn(`${next} ${assumed}`), [' --jurisdiction slot-holders=COUNTRY']);
   const abroad = { jurisdiction: ['ana=US', 'ben=US'] };
   assert.equal((await askCompany('US government', 'plain', {}, abroad)).level, 'until-revoked');
+});
+
+test('if a provider has only the backup, the advice is not to move the data', async () => {
+  const server = { backups: [backupAt(kms.clock.time, { where: 'bucket' })] };
+  for (const who of ['provider', 'US government']) {
+    const { answer, steps } = await askCompany(who, 'plain', server, {
+      jurisdiction: ['backup-provider=US'],
+    });
+    assert.deepEqual([answer, steps], ['Only through you', []], who);
+  }
 });
 
 test('a jurisdiction can be declared under the words that an answer uses for a party', () => {

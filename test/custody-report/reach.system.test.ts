@@ -85,7 +85,11 @@ test('an issuer of web identities is a party, and a trust that limits no claim i
     Condition: { StringLike: { [`${firm.provider}:${claim}`]: value } },
   });
   const RoleArn = await firm.role('job', trusting('sub', 'job:main'), allow('kms:Decrypt', arn));
-  assert.equal(await firm.verdict('US authority', arn), 'Possibly');
+  // The issuer chooses the claims of its tokens, so the condition does not restrict it.
+  assert.match(
+    (await firm.ask('US authority', arn)).Because,
+    /to sign in as role\/job in account \d+, and read it\.$/,
+  );
   assert.equal(await firm.verdict('anybody', arn), 'No');
   for (const open of [trusting('aud', 'lockholm'), trusting('sub', 'job:*')]) {
     await firm.must('iam:UpdateAssumeRolePolicy', { RoleName: 'job', PolicyDocument: policyOf(open) });

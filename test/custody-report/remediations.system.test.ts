@@ -3,7 +3,6 @@
  * the party's real access. src/custody-report/evaluate/README.md lists the test of each remediation.
  */
 import assert from 'node:assert/strict';
-import { hash, randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';
 import type { AskCustodyResponse } from '../../src/base/aws/shapes/lockholm.ts';
 import { parseStep } from '../../src/base/text/next-step.ts';
@@ -32,7 +31,11 @@ async function run(script: string): Promise<string> {
 async function follow(who: string, subject: string, next: RegExp): Promise<AskCustodyResponse> {
   const before = await firm.ask(who, subject);
   assert.match(before.Next, next, JSON.stringify(before));
-  const commands = before.Steps.map((step) => parseStep(step).command);
+  const commands = before.Steps.map((step) =>
+    step.startsWith('Use that access key')
+      ? `export AWS_SHARED_CREDENTIALS_FILE=CREDENTIALS_FILE AWS_PROFILE=lockholm-000000000000 AWS_ENDPOINT_URL=${server.endpoint} AWS_REGION=us-east-1`
+      : parseStep(step).command,
+  );
   await run(commands.join('\n').replaceAll('DATA_FOLDER', server.data).replaceAll('REMOVABLE_DISK', '.'));
   const { Answer, Because } = await firm.ask(who, subject);
   assert.equal(Answer, before.After?.Answer, Because);
@@ -110,19 +113,6 @@ test('the advice stops sharing a snapshot', async () => {
   assert.equal(element(copy.text, 'Code'), 'InvalidSnapshot.NotFound');
 });
 
-test('the advice declares who has the only copy of a key that clients send', async () => {
-  const key = randomBytes(32);
-  const headers = {
-    'x-amz-server-side-encryption-customer-algorithm': 'AES256',
-    'x-amz-server-side-encryption-customer-key': key.toString('base64'),
-    'x-amz-server-side-encryption-customer-key-md5': hash('md5', key, 'base64'),
-  };
-  await run(`aws s3 mb s3://own-keys; aws s3api put-bucket-encryption --bucket own-keys \\
-    --server-side-encryption-configuration 'Rules=[{BlockedEncryptionTypes={EncryptionType=[NONE]}}]'`);
-  succeeded(await firm.s3('PUT', '/own-keys/a', { body: 'secret', headers }));
-  await follow('partner', 's3://own-keys/a', /^Make sure that you have the only copy/);
-});
-
 test('the advice moves the secrets of a key store off the machine', async () => {
   await run(
     'lockholm key-store create vault --secrets-on server; lockholm key create in-hsms --key-store vault',
@@ -135,4 +125,5 @@ test('the advice against a former administrator moves a bucket to a new key, and
   succeeded(await firm.s3('PUT', '/papers/a', { body: 'secret' }));
   await run('lockholm custody declare --root Ann; lockholm custody declare --root Bob');
   await follow('Ann', 's3://papers', /new key/);
+  assert.equal((await firm.s3('GET', '/papers/a')).status, 403);
 });

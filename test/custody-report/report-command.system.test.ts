@@ -156,7 +156,7 @@ test('the HTML page of one key has the next step, and no internal names', async 
   assert.equal(code, 0, stderr);
   const page = await readFile(path, 'utf8');
   assertBalanced(page);
-  assert.match(page, /Next: run Lockholm on your own machine.*lockholm init .*--self-hosted yes/s);
+  assert.match(page, /Next: run Lockholm on your own premises.*lockholm init .*--self-hosted yes/s);
   assert.match(page, /The operator’s staff is under /);
   assert.match(page, /<p>This assumes that a provider runs the server/);
   // The text in <code> is for typing, and so has the names that commands and settings accept.
@@ -279,12 +279,16 @@ test('an answer has the level, the path, who would notice, and one next step', a
     '',
     'This assumes that a provider runs the server. If you run it yourself, declare that with lockholm custody declare.',
     '',
-    'If the assumption is correct, run Lockholm on your own machine, and move the data there. The answer then becomes "No". For the commands, add --steps.',
+    'If the assumption is correct, run Lockholm on your own premises, and move the data there. The answer then becomes "No". For the commands, add --steps.',
     '',
-    'Before you start: The move deletes the data here, with its older versions. Everyone who uses it needs access to the new server.',
+    'Before you start:',
+    '- The move deletes the data here, with its older versions. Everyone who uses it needs access to the new server.',
   ]);
   const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
-  assert.match(full, /Before you start: .*\d\. On your own machine, .*They can control the machine/s);
+  assert.match(
+    full,
+    /Before you start:\n.*The seal is the file .*\d\. On your own premises, .*They can control the machine/s,
+  );
   for (const [who, start] of [
     [
       'stolen-server',
@@ -333,8 +337,9 @@ test('the comparison prints equal answers once, with the key’s material and it
   assert.match(stdout, /^Default encryption .*\nCustomer managed key .*\nImported key .*\nExported /m);
   assert.match(
     stdout,
-    /\[option:own-hsms\]\n +WHO .*OBTAIN THE KEY +USE THE KEY\n +The provider.* Yes, until revoked +No +Yes$/m,
+    /\[option:own-hsms\], \$1 a month on AWS\n +WHO .*OBTAIN THE KEY +USE THE KEY\n +The provider.* Yes, until revoked +No +Yes$/m,
   );
+  assert.match(stdout, /\[option:custom-key-store\], \$2,337 a month on AWS$/m);
   assert.equal(stdout.match(/do not consider/g)?.length, 1);
 });
 

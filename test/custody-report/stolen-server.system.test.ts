@@ -145,13 +145,8 @@ test('init declares like the command, and offers a seal that needs people', asyn
   await s3.putObject({ ...object, Body: 'secret' });
   assert.equal(await (await s3.getObject(object)).Body?.transformToString(), 'secret');
   const question = { Who: 'German government', Subject: 's3://papers' };
-  const { Answer, Caveats, Impact, Steps } = await callOperator(data, 'AskCustody', question);
+  const { Answer, Caveats, Next } = await callOperator(data, 'AskCustody', question);
   assert.equal(Answer, 'Only through you');
   assert.match(Caveats.join(), /assumes that a search finds none of .*: the recovery folder, an access key/);
-  assert.deepEqual(seizure.Steps.slice(-3), Steps);
-  assert.match(Impact.join(), /emergency access/);
-  const [, deactivation = ''] =
-    /Then deactivate those access keys, and end all sessions: (.*)/.exec(Steps.join('\n')) ?? assert.fail();
-  await shell(`export LOCKHOLM_CONFIG=${config}`, deactivation);
-  await assert.rejects(s3.getObject(object), { name: 'InvalidAccessKeyId' });
+  assert.match(Next, /leave less for a search to find, see docs/);
 });

@@ -349,7 +349,7 @@ test('a tenant who asks about a partner’s role is shown the statement, and tol
   const { code, stdout } = await remote('ask', role, 'for-role', '--steps');
   assert.equal(code, 4);
   assert.match(stdout, /^Not known\. .*\n\nNext: remove statement Partner from the key policy/);
-  assert.match(stdout, /Before you start: Everyone whom statement Partner allows loses .*\n\n +1\. /);
+  assert.match(stdout, /Before you start:\n- Everyone whom statement Partner allows loses .*\n\n +1\. /);
   assert.match(stdout, /1\. lockholm policy remove-statement .* Partner\n$/);
   const Policy = policyOf(allow(ids.acme, 'kms:*'));
   await call('acme', 'kms:PutKeyPolicy', { KeyId: key, PolicyName: 'default', Policy });

@@ -17,6 +17,7 @@ const LONG_FILES = [
   'test/console/large-bucket.system.test.ts',
   'test/console/tour.system.test.ts',
   'test/custody-aws/moto.system.test.ts',
+  'test/custody-report/premises.system.test.ts',
   'test/custody-report/real-options-hosts.system.test.ts',
   'test/custody-report/remediations.system.test.ts',
   'test/custody-report/set-ups.system.test.ts',

@@ -74,7 +74,7 @@ custody aws --profile production --html report.html
 custody verify report.json --key "$LOG_KEY" --show
 # You are in Germany, and run the server for your own data on a US company’s machine in Germany.
 custody declare --self-hosted yes --jurisdiction DE --provider "Acme Hosting" --provider-jurisdiction US,DE
-# You run the server for customers, on your own hardware.
+# You run the server for customers, on your own premises.
 custody declare --self-hosted no --jurisdiction DE --provider nobody
 custody receipt add master.wrapped.receipt
 

@@ -73,7 +73,7 @@ test('sharing a snapshot exposes its volume, and a read counts after the snapsho
   const { Answer, Steps } = await ask(OTHER, SnapshotId);
   assert.match(Answer, /^Yes/);
   assert.match(Steps.join(), new RegExp(`modify-snapshot-attribute .*remove --user-ids ${OTHER}`));
-  assert.match((await ask(OTHER, volume)).Because, /, if the conditions of that access are met/);
+  assert.match((await ask(OTHER, volume)).Because, /, if it has content of vol-/);
   await site.share(SnapshotId, 'remove');
   assert.equal(await level(OTHER, volume), 'no');
   await site.share(SnapshotId);
@@ -196,7 +196,7 @@ test('the holder of a connection key reads on without permissions and under a di
   const holder = 'arn:aws:iam::000000000000:user/holder';
   assert.equal(await level(holder, KeyId), 'not-known');
   const { Because, Notes } = await ask(holder, VolumeId);
-  assert.match(Because, /, if the conditions of that access are met/);
+  assert.match(Because, /, if it kept the connection key/);
   assert.match(Notes.join(), /does not stop an attached volume.*user\/holder.*shares its data key/);
   assert.match((await ask('operator', KeyId)).Notes.join(), new RegExp(VolumeId));
   assert.match(

@@ -204,6 +204,35 @@ test("the mark of an operator's key follows it through new keys and chained sess
   );
 });
 
+test('the last event of one user takes few calls, however many events follow it', async () => {
+  await call(guest, 'sts:GetCallerIdentity');
+  for (let i = 0; i < 30; i++) await call(acme, 'kms:ListKeys');
+  const calls = async () =>
+    (
+      await allEvents((token) =>
+        client().call(model, 'ListEvents', { Filter: { Name: 'ListEvents' }, ...token }),
+      )
+    ).length;
+  const before = await calls();
+  const { stdout } = await lockholm(
+    ['audit', 'tail', '--profile', 'acme', '--who', 'user/guest', '-n', '1'],
+    { env },
+  );
+  assert.match(stdout, /^.*GetCallerIdentity.*\n$/);
+  assert.ok((await calls()) - before < 10);
+});
+
+test('the upload that creates aws/s3 counts as a use of that key', async () => {
+  const s3 = s3Caller(server);
+  const headers = { 'x-amz-server-side-encryption': 'aws:kms' };
+  succeeded(await s3('PUT', '/first-use'));
+  succeeded(await s3('PUT', '/first-use/a', { body: 'x', headers }));
+  const kms = async (action: string, input: object) =>
+    JSON.parse(succeeded(await anyCaller(server)(action, input)));
+  const { KeyId } = (await kms('kms:DescribeKey', { KeyId: 'alias/aws/s3' })).KeyMetadata;
+  assert.equal((await kms('kms:GetKeyLastUsage', { KeyId })).KeyLastUsage.Operation, 'GenerateDataKey');
+});
+
 test('following continues after the last event, without the events of its own polling', async () => {
   Object.assign(process.env, env);
   const log = await TenantLog.open({ data: folder, profile: 'acme' });

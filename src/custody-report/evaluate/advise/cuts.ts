@@ -69,7 +69,7 @@ function replaceIdentityProvider(cuts: RemovedPermits, { audience }: AdviceReque
   const remediation = {
     what: 'run your own identity provider',
     impact: [
-      'Only the people whom the new identity provider knows can then sign in. Do not just remove the present one, because that would lock your people out.',
+      'Only the people whom the new identity provider knows can then sign in. If you only removed the present one, they would be locked out, so the alternative is to accept its access.',
     ],
     steps: [
       'Set up an identity provider on your own premises, with all your users and groups: docs/identity/single-sign-on.md.',

@@ -125,7 +125,7 @@ export function remediationsInPlace(situation: Situation, isAgainstSeizure: bool
       what: trackedSecrets['access-key-secret'].endedBy,
       steps: [
         sh`lockholm account create-access-key ${found.account} --profile-file CREDENTIALS_FILE`,
-        'Give every application a new access key.',
+        'Use that access key for the remaining steps, and give every application a new one.',
         ...deactivation.steps,
         ...revokeSessions.steps,
       ],
