@@ -186,12 +186,24 @@ export function answerParagraphs(
   return [`${answer}. ${because} ${noticed}`.trim(), after ? step : next].filter((text) => text !== '');
 }
 
-const SEAL_MEANING =
-  'file that protects the server’s root key, under which the server encrypts the keys that it stores. To start, the server must unseal (open) it, which by default needs nothing but the server’s own disk.';
+const SEAL =
+  'The seal is the file that protects the key under which the server encrypts all its stored keys. The server must unseal (open) that file at each start.';
 
-/** Returns the definition of "seal" and "unseal" as a paragraph, if one of the texts uses these words. */
-export const sealDefinition = (texts: readonly string[]): readonly string[] =>
-  texts.some((text) => /\b(?:un)?seal/i.test(text)) ? [`The seal is the ${SEAL_MEANING}`] : [];
+/** Lockholm's own terms, which a reader who knows AWS does not know. */
+const definitions: readonly (readonly [word: RegExp, definition: string])[] = [
+  [/\b(?:un)?seal/i, SEAL],
+  [/\bkey host/i, 'A key host is a second machine that holds the keys, and uses them for the server.'],
+  [
+    /\brecovery folder/i,
+    'The recovery folder, which is kept off the server, has what a restore needs, and the root access key.',
+  ],
+];
+
+/** Returns a paragraph that defines Lockholm's own terms in these texts, or nothing if they have none. */
+export function defineTerms(texts: readonly string[]): readonly string[] {
+  const used = definitions.filter(([word]) => texts.some((text) => word.test(text)));
+  return used.length === 0 ? [] : [used.map(([, definition]) => definition).join(' ')];
+}
 
 /** Defines the terms of a report for a reader who does not know Lockholm. */
 export const terms: readonly (readonly [term: string, meaning: string])[] = [
@@ -210,7 +222,7 @@ export const terms: readonly (readonly [term: string, meaning: string])[] = [
     'HSM',
     'A hardware security module, which stores keys and uses them on request. Lockholm’s own HSMs are software.',
   ],
-  ['Seal', `The ${SEAL_MEANING}`],
+  ['Seal', SEAL],
 ];
 
 /** A heading in the comparison, which groups the encryption options by where the key is. */

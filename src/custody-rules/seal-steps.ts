@@ -25,7 +25,7 @@ export const TAKE_RECOVERY_FOLDER =
   'Take the recovery folder out of the machine, and put it in a safe. A CLI that uses the credentials in that folder needs other credentials first: docs/deployment/production-setup.md#4-store-the-recovery-folder.';
 
 export const COST_OF_QUORUM =
-  'After every reboot, the server serves nothing until two of the people run lockholm seal unseal.';
+  'After every reboot, the server serves nothing until two people run lockholm seal unseal.';
 
 /**
  * The steps that take the first account's root access key out of the data folder, as `lockholm init` does.

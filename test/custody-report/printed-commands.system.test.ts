@@ -175,7 +175,7 @@ for (let round = 0; round < rounds(6); round++) {
         assert.ok(!printedBy(later).includes(options), `${who}:${options} ${about}`);
         assert.deepEqual(later.warnings, [], `${who}:${options} ${about}`);
       }
-      if (!answer.next.startsWith('No change')) continue;
+      if (!/no change/i.test(answer.next)) continue;
       const best = await ask((operator) => favourable.map((each) => operator.declare(each, HOST, known())));
       assert.ok(compareLevels(best.level, answer.level) <= 0, `${who}: ${best.level} ${about}`);
     }

@@ -53,6 +53,9 @@ test('for a user with PowerUserAccess, the advice detaches that policy', async (
   const { arn, decrypts } = await firm.key();
   const pat = await newUser('pat');
   await firm.must('iam:AttachUserPolicy', { UserName: 'pat', PolicyArn: POWER_USER });
+  const { Steps } = await firm.ask('user/pat', arn);
+  const asTenant = await run(`lockholm custody ask user/pat ${arn} --json --profile default || test $? = 3`);
+  assert.deepEqual(JSON.parse(asTenant).Steps, Steps);
   const { After } = await follow('user/pat', arn, /^Detach the policy PowerUserAccess from user\/pat\.$/);
   assert.deepEqual([After?.Level, await decrypts(pat)], ['no', false]);
 });

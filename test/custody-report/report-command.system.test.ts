@@ -287,7 +287,7 @@ test('an answer has the level, the path, who would notice, and one next step', a
   const full = (await ask('our hosting company', arn, '--steps', '--why')).lines.join('\n');
   assert.match(
     full,
-    /Before you start:\n.*The seal is the file .*\d\. On your own premises, .*They can control the machine/s,
+    /The seal is the file .*Before you start:\n.*\d\. On your own premises, .*They can control the machine/s,
   );
   for (const [who, start] of [
     [

@@ -175,7 +175,10 @@ class Reader {
       () => this.#own.run(this.#fillIn('mv RECOVERY_FOLDER REMOVABLE_DISK/safe')),
     ],
     [/^Copy the data to the new server/, () => this.#copyData()],
-    [/^Check that the copy is complete, and repeat the restore drill/, () => this.#own.run(this.#drill)],
+    [
+      /^Check that the copy is complete, and repeat the restore drill/,
+      () => this.#own.run(this.#fillIn(this.#drill)),
+    ],
     [
       /^Delete the data on the old server/,
       () => this.#desk.run(`aws s3 rm ${SUBJECT}/paper ${this.#profile}`),

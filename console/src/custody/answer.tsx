@@ -11,7 +11,7 @@ import SegmentedControl from '@cloudscape-design/components/segmented-control';
 import SpaceBetween from '@cloudscape-design/components/space-between';
 import { type ReactNode, useState } from 'react';
 import { parseStep } from '../../../src/base/text/next-step.ts';
-import { sealDefinition } from '../../../src/custody-rules/levels.ts';
+import { defineTerms } from '../../../src/custody-rules/levels.ts';
 import { ALL_LIMITS } from '../../../src/custody-rules/limits.ts';
 import type { AskCustodyResponse, Question } from '../api/lockholm.ts';
 import { server } from '../api/server.ts';
@@ -69,7 +69,7 @@ export function AnswerPanel({ answer, tone = answer.Level, about, action, onAssu
             <Prose>{Assumed}</Prose>
           </p>
         )}
-        {sealDefinition([Because, ...answer.Caveats, Next, ...Impact]).map((text) => (
+        {defineTerms([Because, ...answer.Caveats, Next, ...Impact]).map((text) => (
           <p key={text} className="small">
             {text}
           </p>

@@ -12,7 +12,7 @@ import { parseStep } from '@lockholm/base/text/next-step';
 import { printable } from '@lockholm/base/text/printable';
 import { paragraph } from '@lockholm/base/text/text-layout';
 import { pathBlocks, questionLine, stepLines } from '@lockholm/custody-report/present/terminal';
-import { answerParagraphs, levelStyles, sealDefinition } from '@lockholm/custody-rules/levels';
+import { answerParagraphs, defineTerms, levelStyles } from '@lockholm/custody-rules/levels';
 import { type Command, Option } from 'commander';
 import { withTarget } from '../../client/command-line.ts';
 import { addCustodyOptions, callCustody } from '../../client/custody-connection.ts';
@@ -100,8 +100,8 @@ function linesOf(
   const wrap = (text: string) => (columns ? paragraph(text, Math.min(columns, MAX_WIDTH)) : [text]);
   const blocks = [
     ...paragraphs.map(wrap),
+    ...defineTerms([...paragraphs, ...impact, ...(options.steps ? Steps : [])]).map(wrap),
     impact.length > 0 ? ['Before you start:', ...impact.flatMap((each) => wrap(`- ${each}`))] : [],
-    ...sealDefinition([...paragraphs, ...impact, ...(options.steps ? Steps : [])]).map(wrap),
     options.steps ? Steps.map((step, index) => `  ${index + 1}. ${withTarget(step, options)}`) : [],
     paths && options.question ? wrap(questionLine(paths, `${who}, ${options.question}`)) : [],
     ...(paths ? pathBlocks(paths) : [options.why ? stepLines(Proof) : []]),

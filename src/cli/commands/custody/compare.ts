@@ -10,9 +10,9 @@ import { FIRST_ACCOUNT } from '@lockholm/base/ids';
 import { paragraph } from '@lockholm/base/text/text-layout';
 import { limitLines, mergedAnswerTable } from '@lockholm/custody-report/present/terminal';
 import {
+  defineTerms,
   firstConcern,
   groupByAnswers,
-  sealDefinition,
   WHY_HSMS_DO_NOT_HELP,
 } from '@lockholm/custody-rules/levels';
 import { optionPrice } from '@lockholm/custody-rules/prices';
@@ -54,7 +54,7 @@ export function registerCompare(custody: Command): void {
       ...paragraph(found.Conclusion, width),
       '',
       ...next,
-      ...sealDefinition([found.Conclusion, ...next]).flatMap((text) => [...paragraph(text, width), '']),
+      ...defineTerms([found.Conclusion, ...next]).flatMap((text) => [...paragraph(text, width), '']),
       ...paragraph(WHY_HSMS_DO_NOT_HELP, width),
       '',
       ...paragraph(found.Supposed.join(' '), width),

@@ -155,7 +155,7 @@ const withoutStoredCredentials = without(
 
 const moveCredentials = ({ machine }: Situation): Remediation => ({
   what: 'move the credentials file off the machine',
-  impact: ['Commands and applications that read the moved credentials file lose their access.'],
+  impact: ['Commands and applications that read the root access key from the moved file lose their access.'],
   steps: [
     ...(machine.accessKeysInFolder.length > 0 ? MOVE_CREDENTIALS : []),
     ...(machine.hasRecoveryKey ? [TAKE_RECOVERY_FOLDER] : []),

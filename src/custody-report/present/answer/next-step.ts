@@ -27,7 +27,8 @@ const noAdviceTexts: Readonly<Record<NoAdviceReason, string>> = {
   'needs-order':
     'No change is needed. To leave less for a search to find, see docs/audit/custody-report.md#seizure-by-a-government.',
   'needs-help': 'No change is needed, because they cannot read it alone.',
-  'no-change-helps': 'No change would improve this answer while the data is in use.',
+  'no-change-helps':
+    'The report has found no change that would improve this answer while the data is in use.',
 };
 
 export function describeNextStep(step: NextStep): NextStepText {

@@ -11,7 +11,13 @@ import type { EvaluatedFacts } from '@lockholm/custody-rules/evaluate-facts';
 import type { Step } from '@lockholm/custody-rules/explain';
 import { type FactOf, factsOfKind, OPERATOR } from '@lockholm/custody-rules/facts';
 import { isYes, levelOf } from '@lockholm/custody-rules/levels';
-import { ANYBODY, HIDDEN_ACCOUNT, presentPartyName, SEAL } from '@lockholm/custody-rules/names';
+import {
+  ANYBODY,
+  HIDDEN_ACCOUNT,
+  issuerOfParty,
+  presentPartyName,
+  SEAL,
+} from '@lockholm/custody-rules/names';
 import { capitalize, namesOf, partyText, UNDECLARED_AUTHORITY } from '@lockholm/custody-rules/party-names';
 import { canHaveJurisdiction } from '@lockholm/custody-rules/placeholders';
 import { isAssumedSeal, SEIZING_PARTY } from '@lockholm/custody-rules/server-vocabulary';
@@ -207,9 +213,11 @@ export function noticeOf(outcome: Outcome, calls: readonly AccessPath[]): Notice
   // HSMs log hourly counts, so only the server's log has each call.
   if (seenBy !== 'the tenant independently')
     return { noticed: 'Only the server’s own audit log would show it.', isOnlyInLog: true };
+  const call = ownCall(step, calls);
+  if (call === undefined) return { noticed: 'Your audit log would show that the key was used.' };
   return {
-    noticed: ownCall(step, calls)
-      ? 'Your audit log would show it.'
-      : 'Your audit log would show that the key was used.',
+    noticed: issuerOfParty(call.origin)
+      ? 'Your audit log would show it as a sign-in by one of your users.'
+      : 'Your audit log would show it.',
   };
 }

@@ -1,7 +1,7 @@
 /** Formats the custody report for a terminal. */
 
 import { paragraph, section } from '@lockholm/base/text/text-layout';
-import { sealDefinition } from '@lockholm/custody-rules/levels';
+import { defineTerms } from '@lockholm/custody-rules/levels';
 import type { Report, SubjectReport } from '../../evaluate/results.ts';
 import { findingsOf } from '../report/findings.ts';
 import { assumedText, simulation } from '../report/text.ts';
@@ -54,7 +54,7 @@ function answerLines(report: Report, width: number, client: Client): readonly st
 
 function findingLines(subjects: readonly SubjectReport[], width: number): readonly string[] {
   const findings = findingsOf(subjects).map(({ title, text }, i) => `${i + 1}. ${title}: ${text}`);
-  return section('FINDINGS', [...findings, ...sealDefinition(findings)], width);
+  return section('FINDINGS', [...findings, ...defineTerms(findings)], width);
 }
 
 const validityLines = ({ validAt }: Report): readonly string[] => [
