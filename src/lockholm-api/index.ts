@@ -298,7 +298,7 @@ export const lockholmService = defineService<Parts, Parts, LockholmActionName>({
       'ListOrders',
     ],
     ...['AskCustody', 'CompareEncryption', 'DescribeCustody', 'ExplainCustody', 'ListCustodyFindings'],
-    ...['ListAccess', 'ListKeyDependents', 'PreviewRekey', 'ReportCustody'],
+    ...['ListAccess', 'ExplainDenial', 'ListKeyDependents', 'PreviewRekey', 'ReportCustody'],
   ],
   // The service has no files outside the database.
   content: 'none',

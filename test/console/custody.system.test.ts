@@ -82,7 +82,7 @@ test('the comparison says what to choose and why, and marks a "what if"', async 
   const blocks = (level: string) => page.locator(`.options td.${level}`);
   await answer(page, /^Yes, permanently\. The US government can order Example Cloud to copy the key/);
   await page.getByText('without your cooperation, choose “Lockholm on your own machine”').waitFor();
-  await answer(page, /^Run Lockholm on your own machine.*becomes No\./);
+  await answer(page, /^Run Lockholm on your own premises.*becomes No\./);
   await page.getByRole('definition').getByText('until their access is revoked').waitFor();
   // The exported key shares a cell with the other keys in KMS, and not with the custom key store.
   assert.equal(await blocks('permanently').first().getAttribute('rowspan'), '4');
@@ -168,13 +168,15 @@ test('the warning about an imported key names the key, and every column fits 1,4
   assert.equal(code, 0, stderr);
   const page = await open(t, '/custody');
   await page.setViewportSize({ width: 1440, height: 900 });
+  await page.getByText(`alias/${alias}: This assumes that you imported the key`).waitFor();
+  await page.getByText('Still evaluating').waitFor({ state: 'detached' });
   const box = await page
     .locator('.by-party')
     .getByRole('columnheader', { name: 'External principals' })
     .boundingBox();
   const frame = await page.locator('.by-party').boundingBox();
   assert.ok(box && frame && box.x + box.width <= frame.x + frame.width, JSON.stringify([box, frame]));
-  await page.getByText(`alias/${alias}: This assumes that you imported the key`).waitFor();
+  await checkPage(page, 'custody-imported');
 });
 
 test('an officer asks about parties and countries, tries changes, and prints the report', async (t) => {

@@ -167,7 +167,7 @@ test('a government that can order you only because your jurisdiction is undeclar
   assert.match(next(), /^Your own jurisdiction is not declared/);
   assert.match(
     next({ fact: 'jurisdiction', party: 'you', jurisdiction: 'US' }),
-    /^No change would improve this/,
+    /^The report has found no change that would improve this/,
   );
 });
 
