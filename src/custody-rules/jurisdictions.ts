@@ -149,8 +149,8 @@ export const jurisdictionsOverlap = (one: Jurisdiction, other: Jurisdiction): bo
 export const OWN_PREMISES = 'nobody';
 
 /**
- * Returns what every question about a hosting provider asks for. Who owns the machine does not matter, because
- * a data centre can take the disks of a machine that it only houses.
+ * Returns what every question about a hosting provider asks for. Who owns the machine does not matter,
+ * because a data centre can take the disks of a machine that it only houses.
  */
 export const hostingQuestion = (machine: string): string =>
   `the company that rents out or houses ${machine}, such as a cloud provider or a data centre, or "${OWN_PREMISES}" if it is your own and stands on your own premises`;

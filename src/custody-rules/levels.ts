@@ -153,7 +153,7 @@ export const groupByAnswers = <Row>(
   ratingsOf: (row: Row) => readonly (Rating | undefined)[],
 ): readonly (readonly Row[])[] => [
   ...Map.groupBy(rows, (row) =>
-    JSON.stringify(ratingsOf(row).map((each) => each && [each.Answer, each.Obtain, each.Use])),
+    JSON.stringify(ratingsOf(row).map((each) => each && [each.Answer, each.Obtain, each.Use, each.By])),
   ).values(),
 ];
 

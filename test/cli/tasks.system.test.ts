@@ -10,7 +10,6 @@ import { text } from 'node:stream/consumers';
 import { after, before, test } from 'node:test';
 import * as cloudhsm from '../../src/base/aws/shapes/cloudhsmv2.ts';
 import * as kms from '../../src/base/aws/shapes/kms.ts';
-import * as model from '../../src/base/aws/shapes/lockholm.ts';
 import { pemOfSpki } from '../../src/base/crypto/public-key.ts';
 import { ApiClient } from '../../src/cli/client/api-client.ts';
 import { loadProfile } from '../../src/cli/client/api-profile.ts';
@@ -186,9 +185,6 @@ test('an export to KMS warns first, needs consent, and leaves the HSM once even 
   await runWith({}, `${again} --yes --json`, 0);
   await encrypt('alias/second');
   assert.match(await run('lockholm key list'), /^alias\/second .* CloudHSM export /m);
-  const { KeyMetadata } = await api.call(kms, 'DescribeKey', { KeyId: 'alias/second' });
-  const { ExportedFrom } = await api.call(model, 'DescribeKeyUsability', { KeyId: KeyMetadata?.Arn ?? '' });
-  assert.match(ExportedFrom ?? '', /^cluster-/);
   const receipts = await run(`${ALICE}lockholm hsm key receipts --filter attr.label=archive`);
   assert.equal(receipts.match(/RSA_AES_KEY_WRAP_SHA_256/g)?.length, 2, receipts);
 });

@@ -146,6 +146,8 @@ test('every view says that a key in locked HSMs is unusable, and the overview ha
   await row(page, 'in-hsms').getByText(LOCKED).click();
   await sees(page, 'lockholm key-store unlock');
   await checkPage(page, 'keys-locked');
+  await goTo(page, `/keys/${(await describeKey('alias/ledger')).KeyId}`);
+  await sees(page, 'Exported from CloudHSM: cluster-');
   const titlesByPath = {
     [`/keys/${KeyId}`]: 'in-hsms',
     [`/keys/create?origin=AWS_CLOUDHSM&store=${CustomKeyStoreId}`]: 'Create key',

@@ -1,4 +1,6 @@
-/** Answers and advice about a server that its owner runs: in a data centre, and on the owner's own premises. */
+/**
+ * Answers and advice about a server that its owner runs: in a data centre, and on the owner's own premises.
+ */
 import assert from 'node:assert/strict';
 import { statSync } from 'node:fs';
 import { cp } from 'node:fs/promises';

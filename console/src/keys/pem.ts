@@ -1,7 +1,7 @@
 /**
- * Converts a private key from PEM to the PKCS #8 in DER that KMS imports. Like `lockholm key import`, it takes
- * PKCS #8, PKCS #1 and SEC 1. WebCrypto reads only the first, and lacks the curve secp256k1. PKCS #8 merely
- * encloses the other two (RFC 5208, section 5), so the key itself is not parsed here. KMS checks it.
+ * Converts a private key from PEM to the PKCS #8 in DER that KMS imports. Like `lockholm key import`, it
+ * takes PKCS #8, PKCS #1 and SEC 1. WebCrypto reads only the first, and lacks the curve secp256k1. PKCS #8
+ * merely encloses the other two (RFC 5208, section 5), so the key itself is not parsed here. KMS checks it.
  */
 import type { KeySpec } from '../../../src/base/aws/shapes/kms.ts';
 
@@ -29,7 +29,9 @@ function element(tag: number, content: readonly number[]): readonly number[] {
   return [tag, ...size, ...content];
 }
 
-/** Returns the file itself unless it is PEM. Throws if PEM does not have exactly one unencrypted private key. */
+/**
+ * Returns the file itself unless it is PEM. Throws if PEM does not have exactly one unencrypted private key.
+ */
 export function toPkcs8(file: Bytes, spec: KeySpec): Bytes {
   const text = new TextDecoder().decode(file);
   if (!text.includes('-----BEGIN ')) return file;

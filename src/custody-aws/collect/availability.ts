@@ -3,8 +3,8 @@
  * the failed call is not a gap.
  *
  * AWS may have added the service since the table below was written. So the call is always made, and any
- * answer from the service counts as usual. A failed call counts as empty only if the table lists the Region or
- * its partition, and the service's host cannot be looked up or the proxy does not connect to it. Behind a
+ * answer from the service counts as usual. A failed call counts as empty only if the table lists the Region
+ * or its partition, and the service's host cannot be looked up or the proxy does not connect to it. Behind a
  * proxy, a host that does not exist looks the same as an outage, so that case rests on the table alone. A
  * Region that does not answer at all is a gap of its own (scope.ts).
  */

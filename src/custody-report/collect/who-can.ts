@@ -179,7 +179,9 @@ async function findKeys(sources: Sources, subject: FoundSubject) {
   return { question, keys: [...ownKeys, ...interchangeable] };
 }
 
-/** Returns the gate of the resource that `name` stands for, and its names as a subject of the custody report. */
+/**
+ * Returns the gate of the resource that `name` stands for, and its names as a subject of the custody report.
+ */
 async function findResource(
   { rows, viewer }: Sources,
   action: string,

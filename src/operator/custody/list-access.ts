@@ -6,7 +6,10 @@ import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
 import { refuseObjectSubject } from './object-subjects.ts';
 
-/** Unlike a tenant, the operator sees the users and roles of all accounts, and the answer's length has no limit. */
+/**
+ * Unlike a tenant, the operator sees the users and roles of all accounts, and the answer's length has no
+ * limit.
+ */
 export const listAccess = (whoCan: CustodyApi['ListAccess'], rows: Rows) =>
   operatorOperation({
     name: 'ListAccess',

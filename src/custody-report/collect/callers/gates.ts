@@ -69,8 +69,8 @@ export const isReading = (action: string): boolean => actionsWith('reads').inclu
 
 /**
  * Returns the actions that a gate checks for a question about `asked`. `reads` are the actions that read the
- * resource. They stand in for each other, so a question about one of them checks them all, and that one first.
- * For example, `kms:ReEncryptFrom` moves a ciphertext to a key with which the caller may decrypt.
+ * resource. They stand in for each other, so a question about one of them checks them all, and that one
+ * first. For example, `kms:ReEncryptFrom` moves a ciphertext to a key with which the caller may decrypt.
  */
 function checkedActions(reads: readonly string[], asked: string | undefined): readonly string[] {
   if (asked !== undefined && !isReading(asked)) return [asked];

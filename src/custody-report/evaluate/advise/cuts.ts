@@ -115,8 +115,8 @@ function removal({ kind, on }: Permit, cuts: RemovedPermits, { attachments }: Ad
 }
 
 /**
- * Returns the remediation for access keys of the user `arn` that were created with credentials which the actor
- * could obtain. A replacement that is created in the same way would give the same answer.
+ * Returns the remediation for access keys of the user `arn` that were created with credentials which the
+ * actor could obtain. A replacement that is created in the same way would give the same answer.
  */
 function replaceAccessKeys(arn: string, ids: readonly string[]): Remediation {
   const deactivation = deactivateAccessKeys(ids);
@@ -158,8 +158,8 @@ const isOfIdentity = ({ kind }: Permit): boolean => kind === 'identity policy';
 
 /**
  * Returns the permissions to take from one of the account's own users or roles. If its first step needs an
- * identity policy, the resource's policy only delegates to the account, and removing that statement would lock
- * out everyone.
+ * identity policy, the resource's policy only delegates to the account, and removing that statement would
+ * lock out everyone.
  */
 function ownPermits({ steps: [first] }: AccessPath): readonly Permit[] {
   if (first === undefined || first.unexamined) return [];

@@ -10,8 +10,8 @@ const isCut = (cuts: RemovedPermits, { policy }: Attachment): boolean =>
 
 /**
  * Returns the further policies that a user loses with those in `cuts`. To lose a group's policy, the user
- * leaves that group, and so loses its other policies too. A simulation must know that, because one of them may
- * have a Deny.
+ * leaves that group, and so loses its other policies too. A simulation must know that, because one of them
+ * may have a Deny.
  */
 export function lostWith(
   cuts: RemovedPermits,

@@ -55,7 +55,9 @@ export interface Rating {
    */
   readonly obtain?: Ability;
   readonly use?: Ability;
-  /** In a table, the suppliers that cause a "Yes" for the provider without running a machine of the server. */
+  /**
+   * In a table, the suppliers that cause a "Yes" for the provider without running a machine of the server.
+   */
   readonly by?: string;
 }
 

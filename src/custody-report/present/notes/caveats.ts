@@ -127,7 +127,9 @@ export function premisesAssumptions(facts: readonly Fact[]): readonly string[] {
   return clauses.length === 0 ? [] : [`${ASSUMES} ${joinWords(clauses, 'and that')}. ${risk}`];
 }
 
-/** Returns that assumption for a safe answer about a party that could be, or could order, such a data centre. */
+/**
+ * Returns that assumption for a safe answer about a party that could be, or could order, such a data centre.
+ */
 export function premisesCaveats({ level, actor, evaluation }: Outcome): readonly string[] {
   const isConcerned =
     actor.kind === 'host-provider' || ['provider', 'government'].includes(groupOfActor(evaluation, actor));
