@@ -41,9 +41,15 @@ export function registerWhoCan(policy: Command): void {
     const listed = isTenant
       ? await (await ApiClient.open(options)).call(model, 'ListAccess', { Action, Subject })
       : await callOperator(data, 'ListAccess', { Action, Subject });
-    const { Arn, IsTruncated } = listed;
+    const { Arn, IsTruncated, UnexaminedAccounts } = listed;
     const Access = await selectEntries(listed, data, who, isTenant);
-    if (json) printJson({ Arn, Access: Access.map(({ Grant: _, ...entry }) => entry), IsTruncated });
+    if (json)
+      printJson({
+        Arn,
+        Access: Access.map(({ Grant: _, ...entry }) => entry),
+        IsTruncated,
+        UnexaminedAccounts,
+      });
     else if (Access.length > 0)
       printTable(
         ['PRINCIPAL', 'HOW', 'CONDITIONS'],
