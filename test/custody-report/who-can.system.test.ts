@@ -90,12 +90,14 @@ test('1,000 complex roles leave another account’s answer exact, and their own 
   const { arn } = await firm.key();
   const before = await firm.whoCan('kms:Decrypt', arn);
   const theirs = JSON.parse(await firm.must('kms:CreateKey', {}, firm.eve)).KeyMetadata.Arn;
-  const AssumeRolePolicyDocument = policyOf(trust(`${PARTNER}:root`));
+  // Each of these values compiles to six patterns, so the inline policies alone take over a gigabyte.
+  const costly = (values: number) => ({
+    Condition: { ArnLike: { 'aws:SourceArn': Array(values).fill('*') } },
+  });
+  const PolicyDocument = policyOf(allow('sqs:SendMessage', '*', costly(2500)));
   for (let role = 0; role < 1000; role++) {
     const RoleName = `complex${role}`;
-    const arns = Array.from({ length: 700 }, (_, i) => `*:*:*:*:*:${(i + role).toString(36).slice(-1)}`);
-    const Condition = { ArnLike: { 'aws:SourceArn': arns } };
-    const PolicyDocument = policyOf(allow('sqs:SendMessage', '*', { Condition }));
+    const AssumeRolePolicyDocument = policyOf({ Sid: RoleName, ...trust(`${PARTNER}:root`, costly(450)) });
     await firm.must('iam:CreateRole', { RoleName, AssumeRolePolicyDocument }, firm.eve);
     await firm.must('iam:PutRolePolicy', { RoleName, PolicyName: 'own', PolicyDocument }, firm.eve);
   }
