@@ -213,11 +213,13 @@ export function noticeOf(outcome: Outcome, calls: readonly AccessPath[]): Notice
   // HSMs log hourly counts, so only the server's log has each call.
   if (seenBy !== 'the tenant independently')
     return { noticed: 'Only the server’s own audit log would show it.', isOnlyInLog: true };
-  const call = ownCall(step, calls);
-  if (call === undefined) return { noticed: 'Your audit log would show that the key was used.' };
-  return {
-    noticed: issuerOfParty(call.origin)
-      ? 'Your audit log would show it as a sign-in by one of your users.'
-      : 'Your audit log would show it.',
-  };
+  return { noticed: logEntryText(ownCall(step, calls)) };
+}
+
+/** Says what the owner's audit log shows. `call` is the actor's own access through the API, if it has any. */
+function logEntryText(call: AccessPath | undefined): string {
+  if (call === undefined) return 'Your audit log would show that the key was used.';
+  return issuerOfParty(call.origin)
+    ? 'Your audit log would show it as a sign-in by one of your users.'
+    : 'Your audit log would show it.';
 }
