@@ -80,9 +80,9 @@ export const backupProblems: Problems<WatchedBackup, BackupState> = {
       level: 'critical',
       minutes: 0,
       summary:
-        'The data of a volume or snapshot is missing, or older than its backup. The backup keeps its copy, and saves no new writes to that volume.',
+        'The data of a volume or snapshot is missing, or older than its backup. The backup keeps its copy. An older volume can still be used, but no backup saves its new writes, and a restore discards them.',
       advice:
-        'If the disk of the volumes is not mounted, mount it and restart. Otherwise restore the backup with the command that `lockholm status` shows. ' +
+        'If the disk of the volumes is not mounted, mount it and restart. Otherwise have the owner stop using the volume, and restore the backup with the command in the problem’s details. ' +
         'To give up the data instead, see the choices that `lockholm recover` lists.',
       detect: (backup, state) => describeLosses(state?.losses ?? [], backup),
     },

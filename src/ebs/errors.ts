@@ -18,6 +18,10 @@ export function rethrowForClient(error: unknown): never {
   if (code === 'over-share') throw new ServiceError('ResourceLimitExceeded', messageOf(error));
   if (code === 'full')
     throw new ServiceError('InsufficientVolumeCapacity', "The server's disk is full.", 'server', error);
+  if (code === 'not-found')
+    throw incorrectState(
+      'The server lacks the data of this volume or snapshot. Its operator can run: lockholm status',
+    );
   if (code === 'unavailable')
     throw new ServiceError(
       'Unavailable',

@@ -254,7 +254,8 @@ export const serverProblems = {
       minutes: 5,
       summary: 'The files of a certificate or CA cannot be used, so the previous version stays in use.',
       advice:
-        '`lockholm status` shows why. Correct the files before the next restart, because the previous certificate is only in memory.',
+        '`lockholm status` shows why. Correct the files before the next restart, because the previous certificate is only in memory. ' +
+        'With `tls: auto`, restart the server instead: it restores the files, or prints the command that does.',
       detect: ({ trust }) => listed(trust.entries().flatMap(({ rejection }) => rejection ?? [])),
     },
     CertificateExpiring: {

@@ -134,7 +134,7 @@ let backupOfNewCode = '';
 
 test('a new key is in the backup at once, and a CloudHSM backup can be made on demand', async () => {
   keys.push(await makeKey());
-  assert.match(await run('status'), /its KMS keys \(1\) are in its backup/);
+  assert.match(await run('status'), /(?:all|its KMS keys \(1\) are) in its backup/);
   assert.match(await run('hsm', 'backup', '--cluster-id', cluster), new RegExp(`^${cluster}: backup-`));
   const [after] = (await status()).HsmClusters;
   assert.deepEqual([after?.Changed, after?.MissingKeys, after?.State], [false, 0, 'ACTIVE']);

@@ -82,7 +82,8 @@ export const describeVolumeStatus = operation('DescribeVolumeStatus', {
       const { id, zone, state, stateMessage, attachment } = volume;
       const isImpaired = state === 'error' || isUnserved(volume);
       const Description =
-        stateMessage ?? 'The volume cannot be served. Check its KMS key and the grant for EC2.';
+        stateMessage ??
+        'The volume cannot be served. If its KMS key and the grant for EC2 are in order, ask the server’s operator to run: lockholm status';
       return [
         {
           VolumeId: id,

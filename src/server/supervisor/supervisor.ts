@@ -351,7 +351,7 @@ class RunningSupervisor implements Supervisor {
     if (backupMs === undefined || !this.#wasReady || this.#backupProblem === '') return 0;
     onFatal?.(
       `The server has stopped, but its backup is incomplete: ${keys.obstacle?.summary ?? this.#backupProblem}. ` +
-        'Keep its data. The backup continues at the next start.',
+        'Keep its data. The backup tries again at the next start.',
     );
     return 1;
   }

@@ -316,7 +316,7 @@ test("after the operator's host is lost, one command of the operator and one of 
   ]);
   assert.match(
     await shell('bank', 'lockholm key-store drill vault --secrets bank-safe --profile bank'),
-    /has every KMS key.* only the header/s,
+    /has every KMS key of the store \(2\)/,
   );
   const { Image } = await bank.call(own, 'GetHsmImage', { ClusterId });
   const [copy = ''] = (await readdir(path('repository', 'clusters'))).filter((name) =>

@@ -191,6 +191,9 @@ function unusedSettingsWarning({ config }: Options): readonly string[] {
   ];
 }
 
+const OLD_FOLDER_ADVICE =
+  'The server then uses neither the old data folder nor any disk that is mounted in it. Once you have checked the data, erase that folder and its hsm-files folder, which keep keys that you delete later.';
+
 /** Returns the lines that report the restore, and explain how to inspect or promote the restored server. */
 function nextSteps(
   restore: PendingRestore & { readonly isFinal: boolean },
@@ -252,6 +255,7 @@ function nextSteps(
           `To replace the old server, if no key or right was revoked on it after ${isoTime(time)}:`,
           ...replace,
           ...UP_TO_DATE_ADVICE,
+          ...(switchFolder.length === 0 ? [] : [OLD_FOLDER_ADVICE]),
         ]),
   ];
 }

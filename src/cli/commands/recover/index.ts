@@ -79,7 +79,7 @@ function requireConfirmation(
   { data, yes, request }: Options,
 ): void {
   if (steps.length === 0 || request !== undefined) return;
-  if (!yes) throw notConfirmed();
+  if (!yes && !steps.every((step) => step.needsChoice)) throw notConfirmed();
   if (hasEndedRecoveryMode && steps.some((step) => !step.isAnnounced))
     throw new Failure(
       `Recovery mode has ended, but another step needs your decision. To continue, run: ${configuredCommandLine(data, 'recover')}`,

@@ -10,6 +10,8 @@ export interface Step {
    * same `--yes` covers it.
    */
   readonly isAnnounced?: true;
+  /** Whether `remedy` only lists choices, none of which `--yes` alone makes. */
+  readonly needsChoice?: true;
   /**
    * Applies the step. Returns false if it has not taken effect yet, for example because it only wrote an
    * approval request.

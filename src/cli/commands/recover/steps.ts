@@ -116,8 +116,8 @@ const promote = (
   isAnnounced: true,
   finding: `The server now has the state of ${RestoredTo}, and its accounts are still suspended.`,
   remedy: UpToDate
-    ? 'This makes it the real server, stops any other that writes to its repository, and resumes all accounts.'
-    : 'This accepts that later changes are lost, including revocations. Each account must then be resumed.',
+    ? 'Promoting it makes it the real server, stops any other that writes to its repository, and resumes all accounts.'
+    : 'Promoting it accepts that later changes are lost, including revocations. Each account must then be resumed.',
   async run(options) {
     if (await writeRequest(data, 'PromoteServer', { UpToDate }, options)) return false;
     const promoted = await callOperator(data, 'PromoteServer', { UpToDate });

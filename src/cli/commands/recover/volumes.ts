@@ -11,6 +11,7 @@ import type { Step } from './step.ts';
 export async function findVolumeStep(data: string, accepted: string | undefined): Promise<readonly Step[]> {
   const { Losses, Outdated } = await callOperator(data, 'CheckVolumes', {});
   if (Losses === undefined) return [];
+  if (accepted !== undefined) return [acceptStep(data, accepted)];
   const accept = (id: string) => `  ${commandLine({ data }, 'recover', '--accept-volume', id, '--yes')}`;
   const remedy = [
     'If you do not need the data, have its owner delete the volume or snapshot.',
@@ -19,13 +20,18 @@ export async function findVolumeStep(data: string, accepted: string | undefined)
       : ['To keep the older content of a volume, and erase its newer writes from the backup:']),
     ...Outdated.map(accept),
   ].join('\n');
-  const run: Step['run'] = async (options) => {
-    if (accepted === undefined) throw new Failure('No volume was changed. Choose one of the steps above.');
-    // With `--request`, only write a request for multi-party approval.
-    if (await writeRequest(data, 'AcceptVolume', { VolumeId: accepted }, options)) return false;
-    await callOperator(data, 'AcceptVolume', { VolumeId: accepted });
-    printNotice(`${accepted} keeps its present content. It has no current backup until its next capture.`);
-    return true;
-  };
-  return [{ finding: Losses, remedy, run }];
+  const run = () => Promise.reject(new Failure('No volume was changed. Choose one of the steps above.'));
+  return [{ finding: Losses, remedy, needsChoice: true, run }];
 }
+
+const acceptStep = (data: string, VolumeId: string): Step => ({
+  finding: `You have chosen the present content of ${VolumeId}.`,
+  remedy: 'Accepting it erases the newer writes to that volume from the backup.',
+  async run(options) {
+    // With `--request`, only write a request for multi-party approval.
+    if (await writeRequest(data, 'AcceptVolume', { VolumeId }, options)) return false;
+    await callOperator(data, 'AcceptVolume', { VolumeId });
+    printNotice(`${VolumeId} keeps its present content. It has no current backup until its next capture.`);
+    return true;
+  },
+});

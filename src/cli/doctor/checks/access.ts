@@ -71,7 +71,8 @@ const tls: Check = (doctorContext) => {
  */
 function checkExpiry({ settings: { tlsCert, data }, command, set }: DoctorContext) {
   const path = tlsCert ?? authorityPath(data);
-  if (tlsCert === null && !existsSync(path)) return skipped(`The CA certificate ${path} does not exist yet.`);
+  if (tlsCert === null && !existsSync(path))
+    return skipped(`The CA certificate ${path} does not exist. The next start writes it.`);
   const validity = new Validity(readFileSync(path, 'utf8'), tlsCert === null ? 'authorities' : 'servers');
   const reason = validity.problem(Date.now()) ?? validity.warning(Date.now());
   const fix = tlsCert === null ? command('admin', 'reload') : set('tls-cert=NEW-FILE', 'tls-key=NEW-FILE');

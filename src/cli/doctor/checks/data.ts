@@ -11,6 +11,7 @@ import { DAY_MS } from '@lockholm/base/clock';
 import { isInMemory, shareDisk } from '@lockholm/base/files/disks';
 import { holdersIn } from '@lockholm/custody-report/sources/records/off-site-backup';
 import { openingSlots, otherSeals, type SealState } from '@lockholm/keys/seal/state';
+import { authorityPath } from '@lockholm/operator/tls/authority-files';
 import { isBucketUrl } from '@lockholm/platform/bucket/settings';
 import { readLastDrill } from '@lockholm/server/drill-record';
 import { findDataBeside } from '../../installation/data-disk.ts';
@@ -146,8 +147,18 @@ const recoveryCopies: Check = ({ settings, file }) => {
     if (name === settingsCopy) return evaluateSettingsCopy(copy, path, renew);
     return fault(`${copy} differs from ${path}, so a restore would undo that change.`, renew);
   });
-  return passUnless(...findings, ...renewed.map((each) => noteRenewal(each, folder)));
+  return passUnless(
+    ...findings,
+    ...renewed.map((each) => noteRenewal(each, folder)),
+    settings.tls === 'auto' && evaluateAuthorityCopy(join(folder, 'ca.pem'), authorityPath(settings.data)),
+  );
 };
+
+/** Evaluates the copy of the local CA's certificate, which the root user's profile trusts. */
+const evaluateAuthorityCopy = (copy: string, path: string) =>
+  [copy, path].every(existsSync) &&
+  !readFileSync(path).equals(readFileSync(copy)) &&
+  fault(`${copy} is not the present CA, which the profile in that folder needs.`, copyCommand(path, copy));
 
 /** Whether the seal was rotated, or its unseal methods were changed, since it was created. */
 const hasChanged = ({ Generation, Slots, RemovedSlots }: SealState): boolean =>
