@@ -153,7 +153,7 @@ export const groupByAnswers = <Row>(
   ratingsOf: (row: Row) => readonly (Rating | undefined)[],
 ): readonly (readonly Row[])[] => [
   ...Map.groupBy(rows, (row) =>
-    JSON.stringify(ratingsOf(row).map((each) => each && [each.Answer, each.Obtain, each.Use])),
+    JSON.stringify(ratingsOf(row).map((each) => each && [each.Answer, each.Obtain, each.Use, each.By])),
   ).values(),
 ];
 
@@ -186,11 +186,30 @@ export function answerParagraphs(
   return [`${answer}. ${because} ${noticed}`.trim(), after ? step : next].filter((text) => text !== '');
 }
 
+const SEAL =
+  'The seal is the file that protects the key under which the server encrypts all its stored keys. The server must unseal (open) that file at each start.';
+
+/** Lockholm's own terms, which a reader who knows AWS does not know. */
+const definitions: readonly (readonly [word: RegExp, definition: string])[] = [
+  [/\b(?:un)?seal/i, SEAL],
+  [/\bkey host/i, 'A key host is a second machine that holds the keys, and uses them for the server.'],
+  [
+    /\brecovery folder/i,
+    'The recovery folder, which is kept off the server, has what a restore needs, and the root access key.',
+  ],
+];
+
+/** Returns a paragraph that defines Lockholm's own terms in these texts, or nothing if they have none. */
+export function defineTerms(texts: readonly string[]): readonly string[] {
+  const used = definitions.filter(([word]) => texts.some((text) => word.test(text)));
+  return used.length === 0 ? [] : [used.map(([, definition]) => definition).join(' ')];
+}
+
 /** Defines the terms of a report for a reader who does not know Lockholm. */
 export const terms: readonly (readonly [term: string, meaning: string])[] = [
   [
     'Provider',
-    'The company that operates the server for you, if there is one, and the suppliers of the server, such as its hosting provider.',
+    'The company that operates the server for you, if there is one, and the suppliers of the server, such as its hosting provider, its data centre or your identity provider.',
   ],
   [
     'Government',
@@ -203,10 +222,7 @@ export const terms: readonly (readonly [term: string, meaning: string])[] = [
     'HSM',
     'A hardware security module, which stores keys and uses them on request. Lockholm’s own HSMs are software.',
   ],
-  [
-    'Seal',
-    'The mechanism that protects the server’s root key, under which the server encrypts the keys that it stores.',
-  ],
+  ['Seal', SEAL],
 ];
 
 /** A heading in the comparison, which groups the encryption options by where the key is. */
@@ -223,7 +239,7 @@ export const optionGroups: Readonly<Partial<Record<OptionId, OptionGroup>>> = {
   },
   'custom-key-store': {
     title: 'The key stays in a custom key store',
-    note: 'AWS states that it cannot see keys in CloudHSM. Lockholm matches that with a hardware HSM that only you can back up, or HSMs on your own machine.',
+    note: 'AWS states that it cannot see keys in CloudHSM. Lockholm matches that with a hardware HSM that only you can back up, or HSMs on your own premises.',
   },
   'own-server': {
     title: 'The provider has no key',
