@@ -117,3 +117,22 @@ test('a read does not count as the creation of an object', async () => {
   await bucketWithDeny('creation', 's3:*', { Bool: { 's3:ObjectCreationOperation': 'true' } });
   assert.deepEqual([await copy('creation'), (await s3('GET', '/creation/a')).status], [403, 200]);
 });
+
+test('the principal {"*": ["*"]}, which Terragrunt sends, is "*" for a Deny and for Block Public Access', async () => {
+  await s3('PUT', '/wildcard');
+  await expectPut(s3, '/wildcard/a', 'x');
+  const policy = (Effect: string, Principal: unknown) =>
+    JSON.stringify({
+      Statement: [{ Effect, Principal, Action: 's3:GetObject', Resource: 'arn:aws:s3:::wildcard/*' }],
+    });
+  const put = (Effect: string, Principal: unknown) =>
+    s3('PUT', '/wildcard?policy', document(policy(Effect, Principal)));
+  for (const principal of [{ '*': [] }, { '*': '111122223333' }, { '*': '*', AWS: '111122223333' }])
+    assert.equal((await put('Deny', principal)).code, 'MalformedPolicy');
+  for (const principal of [{ '*': ['*'] }, { '*': '*' }]) {
+    assert.match((await put('Allow', principal)).text, /BlockPublicPolicy/);
+    assert.equal((await put('Deny', principal)).status, 204);
+    assert.equal((await s3('GET', '/wildcard/a')).code, 'AccessDenied');
+    assert.equal((await s3('GET', '/wildcard?policy')).text, policy('Deny', '*'));
+  }
+});

@@ -130,22 +130,6 @@ describe('a bucket policy', () => {
       );
   });
 
-  test('treats the principal {"*": ["*"]}, which Terragrunt sends, as "*"', async () => {
-    const withPrincipal = (Principal: unknown, more = {}) => statement('shared', { Principal, ...more });
-    for (const Principal of [{ '*': ['*'] }, { '*': '*' }]) {
-      const blocked = await s3('PUT', '/shared?policy', document(withPrincipal(Principal)));
-      assert.match(blocked.text, /BlockPublicPolicy/);
-    }
-    for (const Principal of [{ '*': [] }, { '*': otherAccount }, { '*': '*', AWS: otherAccount }])
-      await refused([400, 'MalformedPolicy'], 'PUT', '/shared?policy', document(withPrincipal(Principal)));
-
-    const before = (await s3('GET', '/shared?policy')).text;
-    await putPolicy('shared', withPrincipal({ '*': ['*'] }, { Effect: 'Deny' }));
-    assert.equal((await s3('GET', '/shared/a')).code, 'AccessDenied');
-    assert.equal((await s3('GET', '/shared?policy')).text, withPrincipal('*', { Effect: 'Deny' }));
-    await putPolicy('shared', before);
-  });
-
   test('is public as AWS defines it, and then needs BlockPublicPolicy to be off', async () => {
     const status = async (): Promise<string | undefined> =>
       /<IsPublic>([a-z]+)</.exec((await s3('GET', '/settings?policyStatus')).text)?.[1];

@@ -19,8 +19,8 @@ import { createBackoff } from '../support/polling.ts';
 import { skipFile } from '../support/programs.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
 
-// Subjects: src/iam/ src/kms/operations/list- src/kms/responses/ src/ebs/rules/listing src/cloudhsm/operations/
-// Subjects: src/s3/operations/list- src/tagging/ src/base/aws/paging
+// Subjects: src/iam/ src/kms/operations/list- src/kms/responses/ src/ebs/rules/listing
+// Subjects: src/cloudhsm/operations/ src/s3/operations/list- src/tagging/ src/base/aws/paging
 await skipFile(process.platform !== 'linux' && 'needs /proc');
 
 /** The numbers of entities of each kind. The smaller one already fills the server's cache of IAM entities. */
@@ -44,7 +44,7 @@ const allowRoot = (Action: string, Resource?: string) => ({
   Resource,
 });
 const Tags = Array.from({ length: 50 }, (_, i) => ({ Key: `${i}`.padEnd(127, 'k'), Value: 'v'.repeat(255) }));
-/** A group, a role and a user have two inline policies each, a role has a trust policy, and a policy has five versions. */
+/** Three entities have two inline policies each. There is also a trust policy, and five policy versions. */
 const IAM_BYTES_PER_ENTITY_SET = (3 * 2 + 1 + 5) * IAM_POLICY_LENGTH;
 const policyArn = (name: string) => `arn:aws:iam::000000000000:policy/${name}`;
 
