@@ -24,7 +24,7 @@ import { parseXmlError, type S3Query, s3Path } from '@lockholm/platform/bucket/s
 import aws4 from 'aws4';
 import type { CopyJob } from '../contract.ts';
 import { isTransient, RequestError, type Side } from './errors.ts';
-import { NULL_VERSION } from './page.ts';
+import { isSameVersion, NULL_VERSION, type Stamp, stampOf } from './page.ts';
 
 const IDLE_MS = 120_000;
 const MAX_ERROR_BYTES = 64 * 1024;
@@ -45,11 +45,11 @@ export interface ReadRequest {
   readonly key?: string;
   readonly query?: S3Query;
   readonly headers?: Headers;
-  /** The ETag that the reply must have. It acts like If-Match, but the client evaluates it. */
-  readonly etag?: string;
+  /** The `null` version that the reply must be. Any other version is refused like a failed If-Match. */
+  readonly listed?: Stamp;
 }
 
-export interface WriteRequest extends Omit<ReadRequest, 'method' | 'etag'> {
+export interface WriteRequest extends Omit<ReadRequest, 'method' | 'listed'> {
   readonly method: 'PUT' | 'POST' | 'DELETE';
   /** The body. A streamed body needs the headers `content-length` and `x-amz-content-sha256`. */
   readonly body?: Buffer | AsyncIterable<Buffer>;
@@ -135,9 +135,19 @@ export class BucketConnection<Request extends ReadRequest | WriteRequest = ReadR
    * the reply.
    */
   async open(request: ReadRequest): Promise<IncomingMessage> {
+    const { listed, headers: { 'if-match': condition, ...headers } = {} } = request;
+    return this.#open(request).catch((error: unknown) => {
+      // The listed ETag may not be the object's own (see `isSameVersion`), so let `listed` decide alone.
+      const isRefused = error instanceof RequestError && error.status === 412;
+      if (isRefused && listed && condition) return this.#open({ ...request, headers });
+      throw error;
+    });
+  }
+
+  async #open(request: ReadRequest): Promise<IncomingMessage> {
     const { reply } = await this.#send(request);
     const isObject = isRequestedObject(request, reply.headers);
-    if (isObject && (request.etag === undefined || hasEtag(reply.headers, request.etag))) return reply;
+    if (isObject && (!request.listed || isSameVersion(request.listed, stampOf(reply.headers)))) return reply;
     reply.destroy();
     throw isObject ? new RequestError(this.side, 412, 'PreconditionFailed') : this.#unexpected(reply);
   }
@@ -250,11 +260,8 @@ function isRequestedObject({ query, headers }: ReadRequest, reply: IncomingHttpH
   const version = query?.versionId === NULL_VERSION ? undefined : query?.versionId;
   if (etag === undefined && version === undefined) return describesObject(reply);
   if (version !== undefined && reply['x-amz-version-id'] === version) return true;
-  return etag !== undefined && hasEtag(reply, etag);
+  return etag !== undefined && reply.etag?.replaceAll('"', '') === etag.replaceAll('"', '');
 }
-
-const hasEtag = (reply: IncomingHttpHeaders, etag: string): boolean =>
-  reply.etag?.replaceAll('"', '') === etag.replaceAll('"', '');
 
 /** Whether a reply has the result of an upload: an ETag for content, or the document of a multipart step. */
 function hasResult(

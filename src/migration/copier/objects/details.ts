@@ -23,7 +23,7 @@ export interface VersionLock {
 type Reader = Pick<BucketConnection, 'side' | 'retry' | 'open' | 'fetch' | 'fetchSubresource'>;
 
 /** The part of a request that selects one version. */
-export type VersionAddress = Required<Omit<ReadRequest, 'method' | 'etag'>> & Pick<ReadRequest, 'etag'>;
+export type VersionAddress = Required<Omit<ReadRequest, 'method' | 'listed'>> & Pick<ReadRequest, 'listed'>;
 
 /**
  * Returns the request fields that select a version. If the current version has the ID `null`, the request
@@ -33,10 +33,14 @@ export type VersionAddress = Required<Omit<ReadRequest, 'method' | 'etag'>> & Pi
  * listed. Only the current version gets If-Match, because SeaweedFS evaluates that header against the current
  * version even if the request names another.
  */
-export function addressOf(key: string, { id, etag }: ListedVersion, isCurrent: boolean): VersionAddress {
+export function addressOf(
+  key: string,
+  { id, etag, date }: ListedVersion,
+  isCurrent: boolean,
+): VersionAddress {
   const query = id === NULL_VERSION && isCurrent ? {} : { versionId: id };
   if (etag === undefined) return { key, query, headers: {} };
-  return isCurrent ? { key, query, headers: { 'if-match': etag } } : { key, query, headers: {}, etag };
+  return { key, query, headers: isCurrent ? { 'if-match': etag } : {}, listed: { etag, date } };
 }
 
 /** Returns the headers of a version. Rejects with RequestError. */

@@ -1,4 +1,5 @@
 /** Parses a page of ListObjectVersions, or of ListObjectsV2 for a store that has no versions. */
+import type { IncomingHttpHeaders } from 'node:http';
 import { parseLongXml, type XmlNode } from '@lockholm/platform/api/rest-xml/xml';
 import type { S3Query } from '@lockholm/platform/bucket/s3-wire';
 import { Obstacle } from './errors.ts';
@@ -40,6 +41,25 @@ export interface VersionPage {
  */
 export const nameOf = ({ id, etag = '', date }: ListedVersion): string =>
   id === NULL_VERSION ? `${id}:${etag.replaceAll('"', '')}:${date}` : id;
+
+/** What distinguishes the versions of a key that have the ID `null`. */
+export type Stamp = Pick<ListedVersion, 'etag' | 'date'>;
+
+export const stampOf = (reply: IncomingHttpHeaders): Stamp => ({
+  etag: reply.etag,
+  date: Date.parse(reply['last-modified'] ?? ''),
+});
+
+/**
+ * Whether the `null` version that a store has returned is the one in its listing of versions. The ETags
+ * decide, with one exception. SeaweedFS lists a multipart object with another ETag than it returns, so for
+ * such an object the same second of creation is enough.
+ */
+export function isSameVersion(listed: Stamp, returned: Stamp): boolean {
+  const [listedEtag, etag] = [listed, returned].map((each) => each.etag?.replaceAll('"', '') ?? '');
+  const isSameSecond = Math.floor(listed.date / 1000) === Math.floor(returned.date / 1000);
+  return listedEtag === etag || (isSameSecond && etag?.includes('-') === true);
+}
 
 export const isMarker = ({ size }: ListedVersion): boolean => size === undefined;
 

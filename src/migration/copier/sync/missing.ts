@@ -11,7 +11,7 @@ import { head } from '../objects/details.ts';
 import { RequestError, reportCause } from '../objects/errors.ts';
 import { forEachPlan } from '../objects/for-each-key.ts';
 import { listCurrentObjects, listDestinationKey } from '../objects/listing.ts';
-import { type ListedVersion, NULL_VERSION, nameOf } from '../objects/page.ts';
+import { isSameVersion, type ListedVersion, NULL_VERSION, nameOf } from '../objects/page.ts';
 import type { OpenSyncJob } from './job.ts';
 import { BATCH_KEYS, readMarks } from './plan.ts';
 
@@ -67,11 +67,9 @@ async function findCurrentVersion(job: OpenSyncJob, key: string, listed: ListedV
   }
 }
 
-/**
- * Whether a copy's `name` identifies this version. The date in the name of a `null` version is not compared,
- * because a store's two listings may differ in its precision.
- */
+/** Whether a copy's `name` (see `nameOf`) identifies this version. */
 function isNameOf(version: ListedVersion, name = ''): boolean {
-  const withoutDate = (text: string) => (version.id === NULL_VERSION ? text.replace(/:\d+$/, '') : text);
-  return withoutDate(name) === withoutDate(nameOf(version));
+  if (version.id !== NULL_VERSION) return name === version.id;
+  const [, etag, date] = /^null:(.*):(\d+)$/.exec(name) ?? [];
+  return etag !== undefined && isSameVersion({ etag, date: Number(date) }, version);
 }
