@@ -5,9 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { effects as cloudhsm } from '../../src/cloudhsm/effects.ts';
 import { effects as ec2 } from '../../src/ebs/effects.ts';
@@ -24,7 +22,9 @@ import { startProcess, type TestServer } from '../support/server.ts';
 await skipFile(process.platform !== 'linux' && 'needs /proc');
 
 /** The numbers of entities of each kind. The smaller one already fills the server's cache of IAM entities. */
-const SIZES = [25, 100] as const;
+const SIZES = [25, 125] as const;
+/** Volumes, snapshots and clusters are slow to create, so the account has this many times fewer of them. */
+const SLOW_KINDS_DIVISOR = 5;
 const AT_ONCE = 30;
 const MIB = 1024 ** 2;
 const ROOT = 'arn:aws:iam::000000000000:root';
@@ -182,64 +182,65 @@ const s3ListingsOf = ({ UploadId }: Ids): readonly string[] => [
   `/entity-0/${'entity-0'.padEnd(1024, 'k')}?uploadId=${UploadId}`,
 ];
 
-/** Returns the peak resident memory of the API process, which is the supervisor's largest child, in MiB. */
-function peakOf({ pid }: TestServer): number {
-  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ');
-  const peaks = children.map((child) =>
-    /^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${child}/status`, 'utf8')),
-  );
-  return Math.round(Math.max(...peaks.map((found) => Number(found?.[1]))) / 1024);
+/** Returns a process's peak resident memory in MiB. */
+const residentPeakOf = (pid: number): number =>
+  Math.round(Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) / 1024);
+
+/** Returns the API process's peaks of resident and of live memory during `work`, in MiB. */
+async function measure(server: TestServer, work: () => Promise<void>) {
+  // The API process is the supervisor's largest child.
+  const children = readFileSync(`/proc/${server.pid}/task/${server.pid}/children`, 'utf8').trim().split(' ');
+  const [pid = assert.fail()] = children.map(Number).sort((a, b) => residentPeakOf(b) - residentPeakOf(a));
+  // This resets the peak to the current value (proc(5), "clear_refs").
+  writeFileSync(`/proc/${pid}/clear_refs`, '5');
+  const logStart = server.logged().length;
+  process.kill(pid, 'SIGUSR2');
+  await work();
+  process.kill(pid, 'SIGUSR2');
+  const samples =
+    server
+      .logged()
+      .slice(logStart)
+      .match(/(?<=live bytes: )\d+/g) ?? assert.fail('no samples');
+  return { resident: residentPeakOf(pid), live: Math.round(Math.max(...samples.map(Number)) / MIB) };
 }
 
-test('the peak memory of all listings does not grow with the account', async (t) => {
-  const folder = mkdtempSync(join(tmpdir(), 'lockholm-listings-'));
-  t.after(() => rmSync(folder, { recursive: true }));
-  const ids: Ids = {};
-  let entities = 0;
-
-  /** Each step has a new process, so that its peak is its own. */
-  async function withServer<T>(work: (client: Client, server: TestServer) => Promise<T>): Promise<T> {
-    const server = await startProcess({ data: join(folder, 'data') });
-    return work(clientOf(server), server).finally(() => server.stop());
-  }
-
-  async function fill(client: Client, size: number): Promise<void> {
-    for (; entities < size; entities++) {
-      const name = `entity-${entities}`;
-      await Promise.all([
-        addIamEntities(client, name),
-        addKey(client, name, ids),
-        addBucket(client, name, ids),
-        addVolume(client, ids),
-        addCluster(client, ids),
-      ]);
-    }
-  }
-
-  async function listAll({ call, s3 }: Client, server: TestServer): Promise<number> {
-    const idle = peakOf(server);
-    const listings = [
-      ...listingsOf(ids)
-        .entries()
-        .map(([action, input]) => [action, () => call(action, input)] as const),
-      ...s3ListingsOf(ids).map((path) => [path, () => s3('GET', path)] as const),
-    ];
-    let [peak, costliest] = [idle, ''];
-    for (const [name, list] of listings) {
-      await Promise.all(Array.from({ length: AT_ONCE }, async () => void (await list())));
-      if (peakOf(server) > peak) [peak, costliest] = [peakOf(server), name];
-    }
-    t.diagnostic(
-      `${entities} entities of each kind, ${listings.length} listings: ${idle} MiB idle, ${peak} MiB at the peak, in ${costliest}`,
-    );
-    return peak;
-  }
-
-  const [small = 0, large = 0] = await Array.fromAsync(SIZES, async (size) => {
-    await withServer((client) => fill(client, size));
-    return withServer(listAll);
+test('the memory of listings does not grow with the account', async (t) => {
+  const server = await startProcess({
+    env: { NODE_OPTIONS: `--import ${import.meta.resolve('./live-memory.ts')}` },
   });
-  // A call that holds the account's entities needs at least their size. Garbage collection varies by less.
+  t.after(() => server.stop());
+  const client = clientOf(server);
+  const ids: Ids = {};
+
+  async function fill(from: number, to: number): Promise<void> {
+    const names = Array.from({ length: to - from }, (_, i) => `entity-${from + i}`);
+    const fewer = names.slice(0, names.length / SLOW_KINDS_DIVISOR);
+    await Promise.all([
+      Array.fromAsync(names, (name) => addIamEntities(client, name)),
+      Array.fromAsync(names, (name) => addKey(client, name, ids)),
+      Array.fromAsync(names, (name) => addBucket(client, name, ids)),
+      Array.fromAsync(fewer, () => addVolume(client, ids)),
+      Array.fromAsync(fewer, () => addCluster(client, ids)),
+    ]);
+  }
+
+  const [small = 0, large = 0] = await Array.fromAsync(SIZES, async (size, i) => {
+    await fill(SIZES[i - 1] ?? 0, size);
+    const listings = [
+      ...[...listingsOf(ids)].map((listing) => () => client.call(...listing)),
+      ...s3ListingsOf(ids).map((path) => () => client.s3('GET', path)),
+    ];
+    const { resident, live } = await measure(server, async () => {
+      for (const list of listings) await Promise.all(Array.from({ length: AT_ONCE }, list));
+    });
+    t.diagnostic(`${size} entities, ${listings.length} listings: ${resident} MiB resident, ${live} MiB live`);
+    return live;
+  });
+  // Compare the live memory, because the resident memory depends on when garbage is collected.
   const added = ((SIZES[1] - SIZES[0]) * IAM_BYTES_PER_ENTITY_SET) / MIB;
-  assert.ok(large - small < added, `${added} MiB more data raised the peak from ${small} to ${large} MiB`);
+  assert.ok(
+    large - small < added / 2,
+    `${added} MiB more data raised the peak from ${small} to ${large} MiB`,
+  );
 });
