@@ -354,11 +354,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The data of a volume or snapshot is missing, or older than its backup. The backup keeps its copy, and saves no
-            new writes to that volume.
-          description: If the disk of the volumes is not mounted, mount it and restart. Otherwise restore the backup with the
-            command that `lockholm status` shows. To give up the data instead, see the choices that `lockholm recover`
-            lists.
+          summary: The data of a volume or snapshot is missing, or older than its backup. The backup keeps its copy. An older
+            volume can still be used, but no backup saves its new writes, and a restore discards them.
+          description: If the disk of the volumes is not mounted, mount it and restart. Otherwise have the owner stop using the
+            volume, and restore the backup with the command in the problem’s details. To give up the data instead, see
+            the choices that `lockholm recover` lists.
       - alert: LockholmVolumeBackupStale
         expr: lockholm_problem{kind="VolumeBackupStale"} == 1
         for: 60m
@@ -564,7 +564,8 @@ groups:
         annotations:
           summary: The files of a certificate or CA cannot be used, so the previous version stays in use.
           description: "`lockholm status` shows why. Correct the files before the next restart, because the previous certificate
-            is only in memory."
+            is only in memory. With `tls: auto`, restart the server instead: it restores the files, or prints the
+            command that does."
       - alert: LockholmCertificateNeedsRenewal
         expr: lockholm_problem{kind="CertificateExpiring"} == 1
         for: 10m

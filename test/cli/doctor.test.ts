@@ -158,6 +158,17 @@ test('a declared off-site copy does not pass, because the server cannot verify i
   assert.equal(await declared.levels('off-site-backup'), 'skipped');
 });
 
+test('the recovery folder’s copy of a replaced CA is a problem', async (t) => {
+  const { cwd, levels } = await setUp(t, 'tls: auto');
+  mkdirSync(join(cwd, 'data/tls'), { recursive: true });
+  const withCopy = (present: string, copy: string) => {
+    writeFileSync(join(cwd, 'data/tls/ca.pem'), present);
+    writeFileSync(join(cwd, 'safe/ca.pem'), copy);
+    return levels('recovery');
+  };
+  assert.deepEqual([await withCopy('old', 'old'), await withCopy('new', 'old')], ['ok', 'problem']);
+});
+
 for (const prefix of ['tls', 'xks-tls'])
   test(`a renewal of ${prefix}-cert is not a problem, but a copy that a restore could not use is`, async (t) => {
     const { cwd, levels } = await setUp(t, `${prefix}-cert: cert\n${prefix}-key: key`);

@@ -312,7 +312,7 @@ test('a company that has run the key host keeps the seal, although it still runs
 
 test('the next step against an attacker is a key host, unless only the operator could set one up', async () => {
   const { next, steps, after } = await ask({ declared: rented }, 'root-attacker');
-  assert.equal(next, 'Move the seal to a key host and encrypt the data again under a new key.');
+  assert.equal(next, 'Move the server’s keys to a key host and encrypt the data again under a new key.');
   assert.equal(after?.level, 'until-revoked');
   assert.match(
     steps.join('\n'),
@@ -320,7 +320,7 @@ test('the next step against an attacker is a key host, unless only the operator 
   );
   assert.equal(
     (await ask({ declared: rented }, 'root-attacker', 'option:default-key')).next,
-    'Move the seal to a key host.',
+    'Move the server’s keys to a key host.',
   );
   assert.doesNotMatch((await ask({ declared: rented }, 'stolen-server')).steps.join(), /key host/);
   assert.equal(

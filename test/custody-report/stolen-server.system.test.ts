@@ -147,6 +147,9 @@ test('init declares like the command, and offers a seal that needs people', asyn
   const question = { Who: 'German government', Subject: 's3://papers' };
   const { Answer, Caveats, Next } = await callOperator(data, 'AskCustody', question);
   assert.equal(Answer, 'Only through you');
-  assert.match(Caveats.join(), /assumes that a search finds none of .*: the recovery folder, an access key/);
+  assert.match(
+    Caveats.join(),
+    /assumes that a search finds none of .*: an access key or, .* its recovery folder/,
+  );
   assert.match(Next, /leave less for a search to find, see docs/);
 });

@@ -117,7 +117,7 @@ interface IndirectAccess {
 
 const NO_INDIRECT_ACCESS: IndirectAccess = { gates: [], paths: [] };
 
-const HAS_CIPHERTEXT = 'if it has a copy of the encrypted data';
+const HAS_CIPHERTEXT = 'if it obtains a copy of the encrypted data elsewhere';
 
 /** `names` are the resource's names for `findWithHistory`, of which the first that exists is used. */
 async function findIndirectAccess(

@@ -60,6 +60,7 @@ export function keyHostRemediation(machine: Machine, people: People) {
     ...undeclared.map(({ host }) => declareKeyHost(host, 'COMPANY_OR_NOBODY')),
     ...(needsRotation ? ROTATE : []),
   ];
-  const what = isMoved && !isLocal ? 'finish setting up the key host' : 'move the seal to a key host';
+  const what =
+    isMoved && !isLocal ? 'finish setting up the key host' : 'move the server’s keys to a key host';
   return { what, impact: isMoved && !isLocal ? [] : [NEEDS_KEY_HOST], steps: [...new Set(steps)] };
 }

@@ -398,7 +398,7 @@ const movesFor = (audience: Audience) => ({
     ? ([`move the data to ${UNAIDED_SERVER}`, `use ${UNAIDED_SERVER}`] as const)
     : ([
         'run Lockholm on your own premises, and move the data there',
-        'run Lockholm on your own premises, in front of the provider’s bucket',
+        'run Lockholm on your own premises, and store only encrypted objects in the provider’s bucket',
       ] as const),
 });
 

@@ -27,6 +27,7 @@ const ON_EVERY_NODE =
 const TAKE_DISK = 'Copy the new seal to that disk too, and take the disk out of the machine.';
 const LOSES_SLOTS =
   'The removed ways to unseal the server stop working, so check first that another one works.';
+const ONLY_WHILE_OFF = 'This protects only a server that is off when it is seized.';
 const OR_ANOTHER_MACHINE =
   'To need another machine instead: docs/deployment/seal-and-auto-unseal.md#auto-unseal-with-aws-kms-or-another-kms.';
 
@@ -82,7 +83,7 @@ export function sealRemediation(
       ? 'require two people to unseal the server'
       : 'remove everything from the machine that can unseal the server',
     impact: isAdding
-      ? [isAgainstSeizure ? COST_OF_QUORUM : `${COST_OF_QUORUM} ${OR_ANOTHER_MACHINE}`]
+      ? [`${COST_OF_QUORUM} ${isAgainstSeizure ? ONLY_WHILE_OFF : OR_ANOTHER_MACHINE}`]
       : open.length > 0
         ? [LOSES_SLOTS]
         : [],
@@ -127,7 +128,7 @@ export function separateFiles(facts: readonly Fact[]) {
           ? 'keep the seal apart from the backup'
           : 'keep secrets apart from the data and the backup',
       impact: [
-        'The steps erase files that all accounts depend on. First check that the server starts, and backs up, from the new paths.',
+        'The steps erase the seal and other secrets at their old paths, and all accounts depend on those files. First check that the server starts, and backs up, from the new paths.',
       ],
       steps: [
         'Give the backup a disk or a provider of its own, with no data folder, seal, recovery folder, key or password. Keep those out of the data folder too, and change the settings that name them.',

@@ -67,7 +67,7 @@ function conclusionOf({ audience, safe, seizing, keepsKey, identityProviders }: 
   const guard = safe.id === 'own-server' ? ', and secure that machine' : '';
   const partly =
     keepsKey && keepsKey !== safe
-      ? ` A smaller step, “${keepsKey.name}”, stops them from obtaining the key, but not from reading the data.`
+      ? ` A smaller step, “${keepsKey.name}”, stops the provider and governments from obtaining the key, but not from reading the data.`
       : '';
-  return `To prevent the provider and governments from reading your data without your cooperation, choose “${safe.name}”${guard}.${partly}${seizing.length > 0 ? ` ${seizure}` : ''}`;
+  return `To prevent the provider and governments from reading your data without your cooperation, choose “${safe.name}”${guard}.${seizing.length > 0 ? ` ${seizure}` : ''}${partly}`;
 }

@@ -26,7 +26,7 @@ const noAdviceTexts: Readonly<Record<NoAdviceReason, string>> = {
     'If that happens, revoke the server’s access on the key host with lockholm machine revoke-access.',
   'needs-order':
     'No change is needed. To leave less for a search to find, see docs/audit/custody-report.md#seizure-by-a-government.',
-  'needs-help': 'No change is needed, because they cannot read it alone.',
+  'needs-help': 'No change is needed, as long as you do not give them that access.',
   'no-change-helps':
     'The report has found no change that would improve this answer while the data is in use.',
 };

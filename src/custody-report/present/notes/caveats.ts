@@ -74,7 +74,7 @@ export const stolenServerCaveats = (level: Level, { kind }: Actor): readonly str
 
 export const SEIZED_WHILE_RUNNING = 'A server that is seized while it is running still reveals its keys.';
 
-const SEARCH_FINDS_NOTHING = `${ASSUMES} a search finds none of the secrets that you keep off the server: the recovery folder, an access key, or enough shares to unseal.`;
+const SEARCH_FINDS_NOTHING = `${ASSUMES} a search finds none of the secrets that you keep off the server: an access key or, if you run the server, its recovery folder or the keys that unseal it.`;
 
 /**
  * Returns the caveats of an answer about a government that can search the owner's premises. The answer
