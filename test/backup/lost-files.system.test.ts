@@ -5,7 +5,7 @@
  */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync, globSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, type TestContext, test } from 'node:test';
 import { tableRows } from '../support/documents.ts';
@@ -33,6 +33,8 @@ const damages = {
   },
   /** Files that the older copy lacks stay. */
   overwritten: (name: string): void => copyFiles(join(olderData, name), data),
+  emptied: (name: string): void => truncateSync(join(data, name)),
+  'cut short': (name: string): void => truncateSync(join(data, name), 4096),
 };
 
 async function refusal(): Promise<string> {
@@ -84,7 +86,13 @@ const responses = {
   'status prints backup restore': async () => restoresBackup(await statusOfLostVolumes()),
   'recover rolls forward': rollsForward,
   async 'the start prints admin ca restore'() {
-    await follow(await refusal(), 'ca restore', terminal);
+    const command = printedCommand(await refusal(), 'ca restore');
+    for (const check of ['serve --check', 'doctor']) {
+      const { code, output } = await site.run(check);
+      assert.ok(code !== 0 && output.includes(command), output);
+    }
+    await follow(command, 'ca restore', terminal);
+    assert.equal((await site.run('serve --check')).code, 0);
     await starts();
   },
   async 'the start says to put the file back'() {
@@ -99,6 +107,8 @@ type Row = readonly [pattern: string, damage: keyof typeof damages, response: ke
 const TABLE: readonly Row[] = [
   ['lockholm.db*', 'deleted', 'the start prints backup restore'],
   ['lockholm.db*', 'older', 'recover rolls forward'],
+  ['lockholm.db', 'emptied', 'the start prints backup restore'],
+  ['lockholm.db', 'cut short', 'the start prints backup restore'],
   ['journal', 'deleted', 'the start prints backup restore'],
   ['journal', 'older', 'recover rolls forward'],
   ['node', 'deleted', 'the start prints backup restore'],
@@ -110,6 +120,8 @@ const TABLE: readonly Row[] = [
   ['volumes/*/slots-0', 'deleted', 'status prints backup restore'],
   ['volumes/*/slots-0', 'older', 'status prints backup restore'],
   [`volumes/*/${volumes.detached}.map`, 'deleted', 'status prints backup restore'],
+  [`volumes/*/${volumes.detached}.map`, 'older', 'status prints backup restore'],
+  [`volumes/*/${volumes.attached}.map`, 'older', 'status prints backup restore'],
   [`volumes/*/${site.snapshot}.map`, 'deleted', 'status prints backup restore'],
   ['volume-captures', 'deleted', 'nothing to do'],
   ['volume-captures', 'older', 'nothing to do'],
@@ -144,12 +156,27 @@ for (const [pattern, damage, response] of TABLE)
     await requireGoodBackup();
   });
 
-test('the table has every file of the reference, except those that this server lacks', () => {
-  const absent = ['hsm-backups', 'hsm', 'hsm-marks', 'spare-images', 'seal.generation-N', 'credentials'];
+test('a server needs neither seal.generation-N nor credentials, and does not create them again', async () => {
+  await site.reset();
+  await starts();
+  const rotated = await site.run('seal rotate --yes');
+  assert.equal(rotated.code, 0, rotated.output);
+  await site.stop();
+  damages.deleted('../seal/seal.generation-*');
+  await starts();
+  await site.readAll();
+  // `init` has moved `credentials` into the recovery folder.
+  assert.deepEqual(globSync(['credentials', '../seal/seal.generation-*'], { cwd: data }), []);
+});
+
+test('the tests cover every file of the reference, except those of HSMs', () => {
+  // This server has no HSM. See test/cloudhsm/losses.
+  const ofHsms = ['hsm-backups', 'hsm', 'hsm-marks', 'spare-images'];
+  const others = [...ofHsms, 'seal.generation-N', 'credentials'];
   const covered = TABLE.map(([pattern]) => pattern.replace(/^\.\.\/seal\/|\*$/, ''));
   for (const [paths = ''] of tableRows('docs/reference/server-files.md', 'Path'))
     for (const [, name = ''] of paths.matchAll(/`([^`/]+)\/?`/g))
-      assert.ok([...covered, ...absent].includes(name), name);
+      assert.ok([...covered, ...others].includes(name), name);
 });
 
 test('the operator can accept older volumes, which are then backed up again', async () => {
@@ -196,6 +223,22 @@ test('the operator can replace a CA whose key is gone, and the backup then has t
   assert.notEqual(readFileSync(join(data, 'tls/ca.key'), 'utf8'), before);
   site.trustPresentCa();
   await requireGoodBackup();
+});
+
+test('the operator can keep an older database, and a CA that was replaced since stays replaced', async () => {
+  await site.reset();
+  const key = readFileSync(join(data, 'tls/ca.key'), 'utf8');
+  damages.older('lockholm.db*');
+  await refusal();
+  for (const line of ['recover --keep --yes', 'backup init after-keep']) {
+    const { code, output } = await site.run(line);
+    assert.equal(code, 0, output);
+  }
+  assert.equal(await site.start('lockholm serve --backup after-keep'), undefined);
+  assert.ok(readFileSync(join(data, 'tls/ca.key'), 'utf8') === key, 'the server has another CA');
+  const recovered = await site.run('recover --yes');
+  assert.match(recovered.output, /account resume/);
+  assert.doesNotMatch((await site.run('status')).output, /VolumeDataLost|RowsRefused/);
 });
 
 test('a rotation of the seal does not discard the last copy of the CA', async () => {

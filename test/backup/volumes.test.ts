@@ -45,9 +45,12 @@ function memoryHost() {
       images.has(id) ? { pool: A, size: GIB, encrypted: false } : Promise.reject(gone),
     remove: async ({ id }: Request) => manifests.delete(id),
     listBlocks: async ({ id }: Request) => ({ blocks: blocksOf(id) }),
-    listChanges: async ({ first, second }: Request) => ({
-      blocks: blocksOf(second).filter(({ index }) => blockOf(first, index) !== blockOf(second, index)),
-    }),
+    async listChanges({ first, second }: Request) {
+      if (!images.has(first)) throw gone;
+      return {
+        blocks: blocksOf(second).filter(({ index }) => blockOf(first, index) !== blockOf(second, index)),
+      };
+    },
     hashStored: async ({ id, index }: Request) => ({ sha256: hash('sha256', blockOf(id, index), 'buffer') }),
     readStored: async ({ id, index }: Request) => ({ data: Buffer.from(blockOf(id, index)) }),
     writeManifest: async ({ id, data }: Request) => void manifests.set(id, data),
@@ -176,6 +179,16 @@ test('a capture whose sample block has other content counts as lost', async () =
   const newest = (await captures.list()).at(-1) ?? assert.fail();
   assert.deepEqual(newest.sample, (await differences())[0]?.sample, 'an unchanged volume keeps its sample');
   images.set(newest.id, 'abc');
+  await captures.check.checkAll();
+  assert.deepEqual(await drain(), [A]);
+});
+
+test('a differential capture without changed blocks keeps the sample of its base', async () => {
+  const { images, captures, drain, differences, rows } = await setUp();
+  await overwriteRow(rows, volumeTable.name, rowIdOf(A), volumeOf(A));
+  await drain();
+  const [empty = assert.fail()] = await differences();
+  images.set(empty.id, 'old');
   await captures.check.checkAll();
   assert.deepEqual(await drain(), [A]);
 });

@@ -215,6 +215,21 @@ test('a host without the volumes is refused, and calls that need one fail', asyn
   await host.stop('SIGTERM');
 });
 
+test('a host that has lost only its id does not start, and says how to put the id back', async () => {
+  const file = path('host', 'volumes/host.id');
+  const id = readFileSync(file, 'utf8').trim();
+  rmSync(file);
+  const serve = ['serve', '--as', 'volume-host', '--data', path('host'), '--listen', address];
+  for (const args of [[...serve, '--check'], serve]) {
+    const { code, stderr } = await lockholm(args);
+    assert.ok(code !== 0 && stderr.includes(`echo ID > ${file}`), stderr);
+  }
+  const listed = await lockholm(['machine', 'list', '--data', follower.node.data]);
+  assert.ok(listed.stdout.includes(id), listed.stdout);
+  // The next test shows that the nodes accept the host again.
+  writeFileSync(file, `${id}\n`);
+});
+
 test('after a restart of the host attachments come back, unless their key is disabled', async () => {
   host = await startHost('host', address);
   await until(async () => (await follower.health(volume)) === 'passed');

@@ -58,7 +58,7 @@ test('a corrupt row is refused with the command that restores a backup', async (
   const row = encodeState((await load()).domain.inForce, 1);
   for (const text of ['\0\0\0', 'null', '{"epoch":1,"blnb":""}', '{"epmch":1,"blob":""}']) {
     const corrupt = withFaults(store, { get: async () => ({ ...row, content: Buffer.from(text) }) });
-    await assert.rejects(load({ store: corrupt }), { code: 'damaged', message: /lockholm backup restore/ });
+    await assert.rejects(load({ store: corrupt }), { code: 'damaged', needsRestore: true });
   }
 });
 

@@ -102,7 +102,7 @@ describe('the domain state of a server', () => {
     nodes.pop();
     await copyFile(join(folder.path, 'old.db'), database);
     // Engines that ran on know the later state; new ones have the journal's word alone.
-    const stale = { code: 'stale', message: /backup restore/ };
+    const stale = { code: 'stale', needsRestore: true };
     await assert.rejects(start(), stale);
     await forgetDomain();
     await assert.rejects(start(), stale);

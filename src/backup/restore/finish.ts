@@ -88,6 +88,7 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
       clusters.change,
       await beginNewLog(rows),
       pendingRestore.isStolen ? await recordTheft(rows, started) : {},
+      pendingRestore.isStolen || pendingRestore.store === 'kept' ? await discardAuthority(rows) : {},
       await Array.fromAsync(withdrawAnnouncements(rows, time)),
       await (isOfSingleServer(pendingRestore)
         ? settleVolumes(rows, parts.volumeHost, started)
@@ -109,18 +110,21 @@ export async function finishRestore(pendingRestore: PendingRestore, parts: Finis
 }
 
 /**
- * Returns the change that records a theft, and discards the stolen key of the local CA. It is part of the
- * commit that suspends the accounts, so no state of the server, and no recovery point of its new repository,
- * lacks the record. It replaces the record of any earlier theft, so accounts that were secured then are not
- * secured now.
+ * Returns the change that records a theft. It is part of the commit that suspends the accounts, so no state
+ * of the server, and no recovery point of its new repository, lacks the record. It replaces the record of any
+ * earlier theft, so accounts that were secured then are not secured now.
  */
 async function recordTheft(rows: Rows, now: number): Promise<RowsChange> {
+  return joinChanges(await reportTheft(rows, now), await markStolen(rows));
+}
+
+/**
+ * Returns the change that discards the database's copy of the local CA, which was stolen, or may be older
+ * than the CA in the data folder.
+ */
+async function discardAuthority(rows: Rows): Promise<RowsChange> {
   const authority = await rows.get(authorityTable, AUTHORITY_ROW);
-  return joinChanges(
-    await reportTheft(rows, now),
-    await markStolen(rows),
-    authority === undefined ? {} : authorityTable.delete(authority),
-  );
+  return authority === undefined ? {} : authorityTable.delete(authority);
 }
 
 /**

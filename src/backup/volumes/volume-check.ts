@@ -5,8 +5,9 @@
  * copy, a capture would therefore erase the only copy of the newer writes. The evidence against that is a
  * volume's newest capture. Its image is durable before its row is written, and is removed only after its row
  * is deleted. So a host that lacks the image while the row exists has lost data, whatever crashes happened.
- * An older slot file leaves the image's block map in place, so one of the last blocks that were written
- * before the capture is also compared with its hash.
+ * Replacing single files leaves that image in place, so two more comparisons are made with it. The host
+ * refuses to compare the image with an older block map of the volume. An older slot file lacks the capture's
+ * sample, one of the last blocks that were written before the capture.
  *
  * Files are replaced while the host is stopped, so all disks are checked once for each connection to it. A
  * loss is not stored: it is found again for as long as the capture's row remains.
@@ -17,6 +18,7 @@ import type { Log } from '@lockholm/base/log';
 import { type Disk, findDisk, listDisks } from '@lockholm/ebs';
 import type { VolumeCalls } from '@lockholm/keys/volume-host/client';
 import { VolumeError } from '@lockholm/keys/volume-host/errors';
+import { BLOCK_SIZE } from '@lockholm/keys/volume-host/layout';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { type Capture, captureTable, ignoreLostOnHost, listCaptures, savedTime } from './capture.ts';
 import { IntactRows } from './intact-rows.ts';
@@ -122,9 +124,16 @@ export class VolumeCheck {
     if (disk.kind === 'snapshot')
       return image.frozen && (await this.#hasSample(disk.id, newest)) ? undefined : 'missing';
     if (newest === undefined) return undefined;
-    return (await this.#describe(newest.id)) && (await this.#hasSample(newest.id, newest))
+    return (await this.#descendsFrom(disk, newest)) && (await this.#hasSample(newest.id, newest))
       ? undefined
       : 'outdated';
+  }
+
+  /** Returns whether the host has the capture's image, and the volume's block map is not older than it. */
+  async #descendsFrom(volume: Disk, capture: Capture): Promise<boolean> {
+    // Begin after the last block, because the changes themselves are not needed.
+    const request = { first: capture.id, second: volume.id, from: volume.size / BLOCK_SIZE, limit: 1 };
+    return (await this.#parts.host.call('listChanges', request).catch(ignoreLostOnHost)) !== undefined;
   }
 
   /** Returns whether a frozen image has the capture's sample block, if the capture names one. */

@@ -55,6 +55,7 @@ export async function writeManifest(
   }
   const manifest = new Manifest(Buffer.concat(pages));
   await manifest.writeToHost(host, id);
+  if (base?.sample && manifest.get(base.sample[0]) === undefined) sample ??= base.sample;
   return { manifest, sample };
 }
 

@@ -116,6 +116,8 @@ async function listChanges(
   { from, limit }: VolumeRequest<'listChanges'>,
 ): Promise<VolumeReply<'listChanges'>> {
   if (first.pool.id !== second.pool.id) throw new VolumeError('refused', 'the images are not related');
+  if (!second.header.frozen && second.map.captures < first.map.captures)
+    throw new VolumeError('state', `the map of ${second.id} is older than ${first.id}`);
   const ofFirst = first.map.entries(from);
   const ofSecond = second.map.entries(from);
   const blocks = [];

@@ -99,7 +99,10 @@ export const toVolumeHost = {
     struct({ id, from: u32, limit: u32 }),
     struct({ blocks: list(struct({ index: u32, version: u64 })), next }),
   ),
-  /** Lists the blocks whose versions differ between two images of one pool. */
+  /**
+   * Lists the blocks whose versions differ between two images of one pool. If `second` is writable, `first`
+   * MUST be a capture of it. The request then fails with `state` if the map of `second` predates that capture.
+   */
   listChanges: define(
     9,
     struct({ first: id, second: id, from: u32, limit: u32 }),

@@ -48,7 +48,10 @@ export async function settleAuthority(
 }
 
 /** Returns why the next start would be refused, with the commands to choose from. It changes nothing. */
-export async function findAuthorityProblem(data: string, rows: Rows): Promise<string | undefined> {
+export async function findAuthorityProblem(
+  data: string,
+  rows: Pick<Rows, 'get'>,
+): Promise<string | undefined> {
   if (existsSync(authorityChoicePath(data))) return undefined;
   const stored = await rows.get(authorityTable, AUTHORITY_ROW);
   const trusted = stored?.value.certificate ?? (await readFileIfExists(authorityPath(data)));
@@ -88,12 +91,15 @@ async function applyChoice(data: string, rows: Rows, authenticator: RowAuthentic
   await syncFolder(data);
 }
 
-async function describeChoices(data: string, rows: Rows): Promise<string> {
+async function describeChoices(data: string, rows: Pick<Rows, 'get'>): Promise<string> {
   const command = (choice: AuthorityChoice) => `lockholm admin ca ${choice} --data ${quoteForShell(data)}`;
   const replace = `create a new CA, which every client must then be given: ${command('replace')}`;
   const stored = await getAuthorityKeyHash(rows);
   if (stored === undefined) return `The database has no copy of it. Put the file back, or ${replace}`;
-  if (stored === (await getTheft(rows))?.authority) return `That CA was stolen, so ${replace}`;
+  const theft = await getTheft(rows);
+  // No CA is stored between a theft and the rotation of the seal, so the stored one predates the theft.
+  if (theft && (theft.rotated === undefined || theft.authority === stored))
+    return `That CA was stolen, so ${replace}`;
   return (
     `To restore that CA from the database, so that clients keep working: ${command('restore')}\n` +
     `If its key may have been exposed, ${replace}`

@@ -22,7 +22,7 @@ export const AUTHORITY_ROW = 'tls-authority';
  * Returns the SHA-256 of the authority's public key in hexadecimal, which a renewal of its certificate does
  * not change. It is undefined if the server has not run with `--tls auto`.
  */
-export async function getAuthorityKeyHash(rows: Rows): Promise<string | undefined> {
+export async function getAuthorityKeyHash(rows: Pick<Rows, 'get'>): Promise<string | undefined> {
   const stored = await rows.get(authorityTable, AUTHORITY_ROW);
   if (stored === undefined) return undefined;
   return hash('sha256', spkiOfPem(Buffer.from(stored.value.certificate)), 'hex');

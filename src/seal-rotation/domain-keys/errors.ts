@@ -21,11 +21,14 @@ export type DomainErrorCode = 'stale' | 'lost' | 'wrong-seal' | 'altered' | 'dam
 /** The stored domain state must not be used. */
 export class DomainError extends CodedError<DomainErrorCode> {
   override readonly name = 'DomainError';
+
+  /** Whether the remedy is to restore a backup. The API process then adds the command for its settings. */
+  get needsRestore(): boolean {
+    return this.code !== 'wrong-seal' && this.code !== 'not-dev';
+  }
 }
 
-const RESTORE =
-  'Put the newest database back, or restore a backup into a new folder with `lockholm backup restore BACKUP --data ' +
-  'NEW-FOLDER`. Nothing was changed';
+const RESTORE = 'Put the newest database back, or restore a backup. Nothing was changed';
 
 /** The error for a database that was rolled back. Both arguments are epochs. */
 export const staleState = (stored: number, recorded: number): DomainError =>

@@ -5,7 +5,8 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { BackupError, RolledBackError } from '@lockholm/backup/errors';
-import { ServiceError } from '@lockholm/base/errors';
+import { restoreCommand } from '@lockholm/backup/inspect';
+import { messageOf, ServiceError } from '@lockholm/base/errors';
 import { DataFolderError } from '@lockholm/base/files/data-folder';
 import { diskFull, releaseStartReserve } from '@lockholm/base/files/disk-space';
 import { TlsError } from '@lockholm/base/files/trust/material';
@@ -102,8 +103,17 @@ const hsmHost = createHsmHosts(
 const stopWatchingSandbox = watchSandbox(live, log, () => void drain(false));
 pairs.onLost = (lane) => supervisor.pairLost(lane);
 
+/** Returns the message of an error that stops the server, with the way to restore a backup if it needs one. */
+function describeRefusal(error: unknown): string {
+  if (!(error instanceof DomainError && error.needsRestore)) return messageOf(error);
+  return settings.store === null
+    ? `${error.message}. To restore the backup into a new folder, run \`${restoreCommand(settings)}\``
+    : `${error.message}. See docs/operations/disaster-recovery.md#the-database`;
+}
+
 /** Stops the server after an error that a restart cannot solve. */
-async function halt({ message }: Error): Promise<void> {
+async function halt(error: Error): Promise<void> {
+  const message = describeRefusal(error);
   log.error('the node stops', { reason: message });
   await supervisor.refused(message);
   // Calls in progress get 503, which clients retry on another node.
@@ -181,8 +191,8 @@ try {
   }
   const error = isDiskFull(thrown) ? diskFull(settings.data, thrown) : thrown;
   const refusal = REFUSALS.some((kind) => error instanceof kind);
-  log.error('the API process did not start', refusal ? { reason: (error as Error).message } : { error });
+  log.error('the API process did not start', refusal ? { reason: describeRefusal(error) } : { error });
   if (deployment.isWorthRetrying(error, wasReady)) process.exit(1);
-  if (refusal || isDrill) await supervisor.refused((error as Error).message);
+  if (refusal || isDrill) await supervisor.refused(describeRefusal(error));
   process.exit(error instanceof EngineError ? 1 : FATAL_EXIT);
 }

@@ -59,7 +59,7 @@ export interface Membership {
   /** Starts measuring the database and following its changes, until the API process closes. */
   watchDatabase(): Promise<DatabaseWatch>;
   /** Writes the files that a restored data folder lacks, from the database. */
-  restoreFiles(): Promise<void>;
+  restoreFiles(restore: PendingRestore): Promise<void>;
   /** Records that the restore is complete. */
   endRestore(restore: PendingRestore): Promise<void>;
   /**

@@ -186,7 +186,7 @@ async function startHost(base: Base, activation: Activation): Promise<ServiceHos
   await host.use(kmsService);
   const { clusterImages: clusters } = await host.use(cloudHsmService);
   if (restore !== undefined) {
-    if (!restore.isStolen) await membership.restoreFiles();
+    if (!restore.isStolen) await membership.restoreFiles(restore);
     const domainKeys = base.domain.inForce.keys.map(({ id }) => id);
     await finishRestore(restore, { ...events, rows, clusters, volumeHost: base.volumeHost, domainKeys });
     // Clear any hand-over (a planned move to another server). A server that was recovered with its own data

@@ -3,7 +3,7 @@
  * volumes and HSMs on its own machine.
  */
 
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { saveRowStates } from '@lockholm/audit-tree/check-rows';
@@ -25,6 +25,7 @@ import { serverIdentity } from '@lockholm/keys/hosts/preshared-key';
 import { HostClient } from '@lockholm/keys/hsm-host/client';
 import { prepareClients } from '@lockholm/operator/accounts/first-account';
 import { archivesInFolder } from '@lockholm/operator/orders/archive-store';
+import { authorityKeyPath } from '@lockholm/operator/tls/authority-files';
 import { restoreAuthority } from '@lockholm/operator/tls/stored-authority';
 import { openLocalStore } from '@lockholm/platform/audit/journal/stores';
 import { isCorruption, StoreError } from '@lockholm/platform/database/contract';
@@ -129,9 +130,11 @@ async function openFolder(context: StartContext, isRestart: boolean): Promise<Op
     const advice = `Keep the data folder, and restore the backup into a new one: ${restoreCommand(settings)}`;
     throw new BackupError('target', `${error.path} is a mount point, so it cannot be replaced. ${advice}`);
   });
-  const sqlite = closing.adopt(await (isRestart ? reopenStore(context) : openStore(context)), (open) =>
-    open.close(),
-  );
+  const opened = (isRestart ? reopenStore(context) : openStore(context)).catch((error: unknown) => {
+    if (!isCorruption(error)) throw error;
+    throw new StoreError('corrupt', `${error.message}\nRun: ${restoreCommand(settings)}`, error);
+  });
+  const sqlite = closing.adopt(await opened, (open) => open.close());
   await waitForRestore(undefined, settings, log);
   return {
     store: sqlite,
@@ -199,7 +202,11 @@ function soleMembership(apiProcess: OpenApiProcess, sqlite: SqliteStore): Member
     }),
     identityForHosts: async () => serverIdentity(`${hostname()}\0${data}`),
     watchDatabase: async () => watchFolder(apiProcess, sqlite),
-    restoreFiles: () => restoreAuthority(data, rows, apiProcess.authenticator),
+    async restoreFiles({ store }) {
+      // An older database that the operator keeps may have a CA that was since replaced.
+      if (store === 'kept' && existsSync(authorityKeyPath(data))) return;
+      await restoreAuthority(data, rows, apiProcess.authenticator);
+    },
     endRestore: (restore) => endRestore(restore, data, undefined),
     noteFailedStart: done,
     reserveStartSpace() {

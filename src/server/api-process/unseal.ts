@@ -72,6 +72,9 @@ export async function unseal(
   const stopLeading = audit.lead();
   closing.defer(stopLeading);
   await domain.start(rows, restore !== undefined);
+  // The operator has chosen to keep the database as it is, although the audit log may be newer. The restore
+  // suspends all accounts, and could not change a refused row.
+  if (restore?.store === 'kept') await freshRows.trust(freshRows.tables);
   await checkRowsAtStart(freshRows, [declarationTable, backupTable], restore !== undefined);
   const ownRoots =
     settings.attestationRoots === null ? undefined : await readFile(settings.attestationRoots, 'utf8');

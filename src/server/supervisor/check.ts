@@ -4,24 +4,28 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { accessSync, constants, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { isReplacing } from '@lockholm/backup/inspect';
 import { messageOf } from '@lockholm/base/errors';
-import { databasePath } from '@lockholm/base/files/data-files';
+import { databasePath, pendingRestorePath } from '@lockholm/base/files/data-files';
 import { hardened } from '@lockholm/base/processes/hardening';
 import { quoteForShell } from '@lockholm/base/text/printable';
+import { findAuthorityProblem } from '@lockholm/operator/tls/settle-authority';
 import { checkServerFiles } from '@lockholm/operator/tls/tls';
 import { checkKeyHosts, checkStoreHosts } from '@lockholm/operator/unlisted-hosts';
 import { requireSpaceForCopy } from '@lockholm/platform/database/rebuild-space';
+import { openUnverifiedRows } from '@lockholm/platform/database/sqlite/inspect';
 import { remoteHsmHosts } from '@lockholm/settings/hsm-hosts';
 import { withIssuerKeys } from '@lockholm/settings/issuer-files';
 import { namedFiles, type Settings } from '@lockholm/settings/settings';
 import { whyXksIsClosed, XKS_CLOSED_ADVICE } from '@lockholm/settings/xks';
 import { refuseDevelopmentHost } from './development-host.ts';
+import { requireVolumeHostId } from './machine-id.ts';
 import { checkEveryStart, checkRepository, checkSeal, requireWholeFolder } from './preflight.ts';
 
 /**
- * Returns what is wrong, as advice for the operator. It contacts no database, bucket or host, and tries no
- * port.
+ * Returns what is wrong, as advice for the operator. It contacts no PostgreSQL server, bucket or host, and
+ * tries no port.
  */
 export async function findStartProblems(settings: Settings, config?: string): Promise<readonly string[]> {
   const { data, store } = settings;
@@ -33,12 +37,25 @@ export async function findStartProblems(settings: Settings, config?: string): Pr
     () => store === null && requireSpaceForCopy(databasePath(data)),
     () => checkSeal(settings),
     () => checkServerFiles(settings),
+    () => settings.tls === 'auto' && requireAuthority(data),
     () => checkRepository(settings),
     () => withIssuerKeys(settings),
     ...files.map((path) => () => requireReadable(path, data)),
   ];
   const results = await Promise.allSettled(checks.map(async (check) => check()));
   return results.flatMap((result) => (result.status === 'rejected' ? messageOf(result.reason) : []));
+}
+
+/** Rejects if the key of the local CA is lost. The first start after a restore writes that key itself. */
+async function requireAuthority(data: string): Promise<void> {
+  if (existsSync(pendingRestorePath(data)) || isReplacing(data)) return;
+  const find = async () => {
+    using rows = openUnverifiedRows(databasePath(data), true);
+    return await findAuthorityProblem(data, rows);
+  };
+  // A new server has no database, and `findStartWarnings` reports one that cannot be read.
+  const problem = await find().catch(() => undefined);
+  if (problem !== undefined) throw new Error(problem);
 }
 
 /** Something that does not stop a start, but would not work after it. */
@@ -86,6 +103,7 @@ export function requireReadable(path: string, data: string): void {
 export function findHostProblems(settings: Settings): readonly string[] {
   try {
     refuseDevelopmentHost(settings);
+    requireVolumeHostId(settings.data);
     return [];
   } catch (error) {
     return [messageOf(error)];

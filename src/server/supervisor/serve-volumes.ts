@@ -21,7 +21,7 @@ import { volumeAddress } from '@lockholm/settings/volumes';
 import { explainListenError, hostAndPort } from '../startup/endpoint.ts';
 import { apiProcessPlan, isSandboxed, volumeHostPlan } from './api-process-sandbox.ts';
 import { claimFolder } from './claim-folder.ts';
-import { ensureMachineId } from './machine-id.ts';
+import { ensureMachineId, requireVolumeHostId, volumeOwnerPath } from './machine-id.ts';
 import { machineState, onStopRequest, serveMachineSocket } from './machine-socket.ts';
 
 const log = createLog('volume-machine');
@@ -30,6 +30,7 @@ const log = createLog('volume-machine');
 export async function serveVolumes(settings: Settings): Promise<ServedVolumes> {
   const { data, unlock } = await claimFolder(settings.data, VOLUME_HOST);
   await mkdir(volumesPath(data), { recursive: true, mode: 0o700 });
+  requireVolumeHostId(data);
   await ensureMachineId(hostIdPath(data));
   const keyFile = join(data, 'volume-host-key');
   await ensureHostKey(keyFile, VOLUME_HOST, data);
@@ -46,7 +47,7 @@ export async function serveVolumes(settings: Settings): Promise<ServedVolumes> {
   });
   // The host stores which server owns it across restarts. A restored copy of that server's database would
   // otherwise remove volumes that are in use.
-  const ownerFile = join(data, 'volume-host-owner');
+  const ownerFile = volumeOwnerPath(data);
   const owner = (await readFileIfExists(ownerFile))?.trim();
   let recorded = owner === undefined ? undefined : Promise.resolve();
   const listener = new ServerListener({

@@ -174,3 +174,23 @@ test('the vector of the format is read, and its sector is written again', async 
   await nbd.write(vector.sector * 4096, vector.plaintext);
   assert.ok(readFileSync(path('vector', 'slots-0')).equals(before));
 });
+
+test('a map from before a capture is not compared with it, however the volume is used afterwards', async () => {
+  const file = path('counted', 'counted.map');
+  const compare = (first: string, second = 'counted') =>
+    call('listChanges', { first, second, from: 0, limit: 10 });
+  await create('counted');
+  await snapshot('backup-first', 'counted');
+  const older = readFileSync(file);
+  await write('counted', 0, 'a');
+  await snapshot('backup-second', 'counted');
+  await call('clone', { id: 'restored', source: 'backup-second', frozen: false });
+  await restart();
+  for (const id of ['counted', 'restored']) assert.deepEqual((await compare('backup-second', id)).blocks, []);
+
+  await restart(() => writeFileSync(file, older));
+  await write('counted', 0, 'b');
+  await snapshot('snap-of-older', 'counted');
+  await assert.rejects(compare('backup-second'), { code: 'state' });
+  assert.equal((await compare('backup-first')).blocks.length, 1);
+});

@@ -15,6 +15,11 @@ const ENTRIES = 42;
 const ENTRY_SIZE = 12;
 /** A page begins with its checksum and its number. */
 const FIRST_ENTRY = 8;
+/**
+ * The page that counts an image's captures, in the slot field of its first entry. It maps no block, so a
+ * release that does not know the page keeps it unchanged.
+ */
+const COUNTER_PAGE = 2 ** 32 - 1;
 const MAGIC = 'LHVOLMAP';
 const FORMAT = 1;
 /** The flags in the header. A frozen image is read-only. */
@@ -86,6 +91,23 @@ export class BlockMap {
   /** The number of mapped blocks. */
   get blocks(): number {
     return this.#blocks;
+  }
+
+  /**
+   * The number of captures (the clones that backups read) that were taken of this image. A clone inherits the
+   * number, so only an outdated map has a lower one than a capture of its image.
+   */
+  get captures(): number {
+    const page = this.#positions.get(COUNTER_PAGE);
+    return page === undefined ? 0 : this.#bytes.readUInt32BE(page + FIRST_ENTRY);
+  }
+
+  /** Adds 1 to `captures`. `extend` is as for `set`. */
+  countCapture(extend: (position: number) => void): void {
+    const count = this.captures + 1;
+    const page = this.#positions.get(COUNTER_PAGE) ?? this.#addPage(COUNTER_PAGE, extend);
+    this.#bytes.writeUInt32BE(count, page + FIRST_ENTRY);
+    this.#dirty.add(page);
   }
 
   update(change: Partial<Header>): void {

@@ -95,6 +95,12 @@ export class Image {
     this.map.update(change);
   }
 
+  /** Counts a capture in the map. `payer` is the account that is charged for the map. */
+  countCapture(payer: string | undefined): void {
+    this.requireWritable();
+    this.map.countCapture((position) => this.#extendMap(position, payer));
+  }
+
   requireWritable(): void {
     this.#requireOpen();
     if (this.header.frozen) throw new VolumeError('state', 'the image is frozen');
@@ -140,13 +146,15 @@ export class Image {
     this.#remap(indexOf(offset), { slot: slots.fill(block, this.writer, entry?.slot), version });
   }
 
+  /** Extends the map's file at once, so that a full disk fails this change and not the commit. */
+  #extendMap(position: number, payer: string | undefined): void {
+    this.file.write(ZEROS.subarray(0, PAGE_SIZE), position);
+    this.pool.chargeMap(this.id, payer, position + PAGE_SIZE);
+  }
+
   #remap(index: number, entry: Entry | undefined): void {
     const before = this.map.get(index);
-    // Extend the map's file now, so that a full disk fails this write and not the commit.
-    this.map.set(index, entry, (position) => {
-      this.file.write(ZEROS.subarray(0, PAGE_SIZE), position);
-      this.pool.chargeMap(this.id, this.writer, position + PAGE_SIZE);
-    });
+    this.map.set(index, entry, (position) => this.#extendMap(position, this.writer));
     const { slots } = this.pool;
     if (entry !== undefined) {
       slots.retain([entry.slot]);

@@ -90,6 +90,9 @@ export class Pool {
     writer: string | undefined,
   ): Promise<void> {
     const { disk, writers } = this.#options;
+    const isCapture = id.startsWith(CAPTURE_PREFIX);
+    const sourcePayer = writers.payerOf(this.#mapPath(source.id));
+    if (isCapture && !source.header.frozen) source.countCapture(sourcePayer);
     // The snapshot is taken in these synchronous steps. Once the source has a new version, it no longer
     // changes any shared slot in place.
     const file = source.map.copy({ ...source.header, ...change, version: newVersion() });
@@ -98,8 +101,7 @@ export class Pool {
     // Choose the account to charge. A backup's clone is charged like its source, without a check of the
     // storage limit, which must never stop a backup. The clone for a legal order is not even charged, because
     // the account's usage would reveal the order.
-    const payer =
-      writer ?? (id.startsWith(CAPTURE_PREFIX) ? writers.payerOf(this.#mapPath(source.id)) : undefined);
+    const payer = writer ?? (isCapture ? sourcePayer : undefined);
     // Clones in other pools must see the charge while this one waits for the disk.
     this.chargeMap(id, payer, file.length);
     const shared = source.map.slots();
