@@ -101,7 +101,7 @@ export const toVolumeHost = {
   ),
   /**
    * Lists the blocks whose versions differ between two images of one pool. If `second` is writable, `first`
-   * MUST be a capture of it. The request then fails with `state` if the map of `second` predates that capture.
+   * MUST be a capture of it. The request then fails with `state` if the map of `second` is older.
    */
   listChanges: define(
     9,

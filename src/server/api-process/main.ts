@@ -103,7 +103,7 @@ const hsmHost = createHsmHosts(
 const stopWatchingSandbox = watchSandbox(live, log, () => void drain(false));
 pairs.onLost = (lane) => supervisor.pairLost(lane);
 
-/** Returns the message of an error that stops the server, with the way to restore a backup if it needs one. */
+/** Returns the message of an error that stops the server, with the restore command if it needs one. */
 function describeRefusal(error: unknown): string {
   if (!(error instanceof DomainError && error.needsRestore)) return messageOf(error);
   return settings.store === null
