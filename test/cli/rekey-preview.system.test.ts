@@ -150,6 +150,20 @@ test('a bucket moves from SSE-S3 to a key whose policy ignores IAM', async () =>
   assert.equal(await keyOf('/ticked/a'), next);
 });
 
+test('no printed step lets a user read objects that it cannot read now', async () => {
+  const [old, next] = [await createKey(), await createKey()];
+  await createBucket('guarded');
+  await run(`lockholm key rekey s3://guarded/a --key ${old} --yes`);
+  const outsider = await createUser('outsider', onBucket('guarded'));
+  const insider = await createUser('insider', onBucket('guarded'), allow(USE, old));
+  assert.equal((await s3('GET', '/guarded/a', outsider)).status, 403);
+
+  await run(commandsIn(await run(`lockholm key rekey guarded --key ${next}`, 2)));
+  assert.equal(await keyOf('/guarded/a'), next);
+  await expectWorking('guarded', [insider]);
+  assert.equal((await s3('GET', '/guarded/a', outsider)).status, 403);
+});
+
 test('with --yes, a thief is named and shut out', async () => {
   const [old, next] = [await createKey(), await createKey()];
   await createBucket('robbed', old);

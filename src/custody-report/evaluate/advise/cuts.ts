@@ -108,7 +108,7 @@ function removal({ kind, on }: Permit, cuts: RemovedPermits, { attachments }: Ad
   return {
     what: `remove statement ${ids.join(', ')} from the ${kind}`,
     impact: [
-      `Everyone whom statement ${ids.join(', ')} allows loses that access to ${on}, which may include you and your applications. First append a statement for those who need it.`,
+      `Everyone whom statement ${ids.join(', ')} allows loses that access to ${on}, which may include you and your applications. First append a statement for those who need it. Then ask again, because a statement that allows your whole account lets identity policies give access.`,
     ],
     steps: [sh`lockholm policy remove-statement ${on} ${names}`],
   };

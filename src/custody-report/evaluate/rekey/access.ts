@@ -43,6 +43,8 @@ export interface Protection {
    * bucket is assumed to be allowed to use.
    */
   readonly gate?: Gate;
+  /** Set for a bucket's default key that no object is under. */
+  readonly isUnused?: boolean;
 }
 
 /** The bucket and the key whose policies apply to the objects, in addition to a principal's own policies. */

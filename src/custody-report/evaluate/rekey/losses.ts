@@ -5,7 +5,8 @@
  * Each candidate change is evaluated before it is proposed, because an Allow does not help against a Deny, a
  * permissions boundary, or a key policy that ignores IAM. A new statement allows the new key only through S3
  * and for this bucket. It is not proposed for a principal whose access had other conditions, because the
- * statement would drop those conditions.
+ * statement would drop those conditions. No change is proposed that would let a principal read objects which
+ * it cannot read now.
  */
 
 import type { AccessLoss } from '@lockholm/base/aws/shapes/lockholm';
@@ -134,9 +135,19 @@ export class Losses {
       const { changed, ...remedy } = this.#apply(changes, node, this.#statementFor(before));
       const gate = { ...to.gate, policy: addStatements(to.gate.policy ?? '', remedy.keyStatements) };
       const setting = { bucket: { ...bucket, policy: this.#widened ?? bucket.policy }, key: { ...to, gate } };
-      if (lostUses(before, this.#check.accessOf(changed, setting, true)).length === 0) return remedy;
+      const after = this.#check.accessOf(changed, setting, true);
+      if (changes.length > 0 && usesOf(after).includes('read') && this.#isDeniedSome(before)) continue;
+      if (lostUses(before, after).length === 0) return remedy;
     }
     return undefined;
+  }
+
+  /** Whether some of the objects are under a key that keeps the principal from reading them. */
+  #isDeniedSome(before: readonly Access[]): boolean {
+    return before.some(
+      (access, index) =>
+        !this.#move.from[index]?.isUnused && access.has('s3:GetObject') && !access.has('kms:Decrypt'),
+    );
   }
 
   #statementFor(before: readonly Access[]): object {
@@ -184,6 +195,8 @@ export class Losses {
   #noteOn({ kind }: PrincipalNode, before: readonly Access[], remedy: Remediation | undefined) {
     const actions = [...new Set(before.flatMap(keyActionsOf))].join(' and ');
     if (kind === 'anonymous') return 'Unsigned requests can never use a KMS key.';
+    if (remedy === undefined && this.#isDeniedSome(before))
+      return 'No step below covers it, because the new key would also let it read the objects whose key it may not use now.';
     if (remedy === undefined)
       return `No step below covers it. By hand, allow it ${actions} on the new key, with the conditions that it has now, and check every Deny.`;
     return kind === 'account'

@@ -53,6 +53,7 @@ interface OldKey {
   readonly name: KeyName | undefined;
   readonly history: KeyHistory | undefined;
   readonly materials: readonly string[];
+  readonly isUnused: boolean;
 }
 
 /**
@@ -80,7 +81,10 @@ export async function previewRekey(
   const move: Move = {
     scope,
     bucket: await withArns(await bucketGate(rows, bucket), show),
-    from: await Array.fromAsync(old, ({ name, history }) => protectionOf(rows, show, name, history)),
+    from: await Array.fromAsync(old, async ({ name, history, isUnused }) => ({
+      ...(await protectionOf(rows, show, name, history)),
+      isUnused,
+    })),
     to: { arn, aliases, gate, isManaged: key.record?.manager === 'AWS' },
   };
   const isInStore = Boolean(key.record?.inStore ?? key.record?.inExternalStore);
@@ -157,7 +161,7 @@ async function oldKeysOf(rows: Rows, { bucket, prefix, isExact }: Scope): Promis
   const old = await Array.fromAsync(byKey.values(), async (under): Promise<OldKey> => {
     const name = under[0]?.key;
     const history = await (name ? kmsKeyHistory(rows, name) : s3RootHistory(rows, account));
-    return { name, history, materials: under.map(({ material }) => material) };
+    return { name, history, materials: under.map(({ material }) => material), isUnused: false };
   });
   if (prefix !== '') return old;
   const history =
@@ -167,7 +171,8 @@ async function oldKeysOf(rows: Rows, { bucket, prefix, isExact }: Scope): Promis
   // A default key that cannot be found counts as SSE-S3, which every user of the bucket can use.
   const name = history?.name;
   if (byKey.has(name && keyArn(name, name.id))) return old;
-  return [...old, { name, history, materials: history ? withNewestMaterial(history).materials : [] }];
+  const materials = history ? withNewestMaterial(history).materials : [];
+  return [...old, { name, history, materials, isUnused: true }];
 }
 
 function ignoreUnknown(error: unknown): undefined {
