@@ -1,13 +1,26 @@
 /** Accounts with more roles or policies than the search can analyse. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import type { AccountId } from '../../src/base/ids.ts';
+import { MIB } from '../../src/base/lru-cache.ts';
 import type { Gate } from '../../src/custody-report/collect/callers/gates.ts';
 import { isCertain, Reach } from '../../src/custody-report/collect/callers/reach.ts';
 import { SEARCH_LIMITS } from '../../src/custody-report/collect/callers/search-budget.ts';
 import { newEntityId } from '../../src/platform/auth/directory/entity.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
+
+// Own process: it sets a flag of V8, and measures the heap.
+
+setFlagsFromString('--expose-gc');
+const collectGarbage: () => void = runInNewContext('gc');
+
+function heapUsed(): number {
+  collectGarbage();
+  return process.memoryUsage().heapUsed;
+}
 
 const kms = await startKms();
 after(() => kms.stop());
@@ -97,4 +110,52 @@ test('policies beyond an account’s memory count as possible access, and other 
   const theirs = keyOf(OTHER_ACCOUNT, OTHER_ACCOUNT);
   assert.deepEqual(await assumed(theirs, SEARCH_LIMITS.policyBytes), []);
   assert.deepEqual(new Set(await assumed(theirs, 1)), new Set([OTHER_ACCOUNT]));
+});
+
+test('trust policies beyond an account’s memory count as possible access, and affect no other account', async () => {
+  const account = '333300003333' as AccountId;
+  const ids = Array.from({ length: 100 }, () => newEntityId('role'));
+  // White space does not count towards the quota of a policy's size.
+  const trust = allowing(OUTSIDER, 'sts:AssumeRole').padEnd(131_072);
+  for (const id of ids) await overwriteRow(kms.rows, 'iam', id, { ...bare, id, account, name: id, trust });
+  const provider = newEntityId('oidc-provider');
+  await overwriteRow(kms.rows, 'iam', provider, { ...bare, id: provider, account, name: 'id.example.com' });
+  const user = newEntityId('user');
+  const boundary = 'arn:aws:iam::aws:policy/AmazonS3ReadOnlyAccess';
+  const row = { ...bare, id: user, account, name: 'bounded', groups: [], accessKeys: [], boundary };
+  await overwriteRow(kms.rows, 'iam', user, row);
+  const reach = await Reach.open(sources);
+  const [first = '', last = ''] = [ids.toSorted().at(0), ids.toSorted().at(-1)];
+  const exact = await reach.originsOf([keyOf(account, first)]);
+  assert.deepEqual(new Set(exact.keys()), new Set([account, OUTSIDER]));
+  const assumed = await reach.whoCan([keyOf(account, last)]);
+  for (const name of [`${OUTSIDER}:root`, 'issuer id.example.com', 'user/bounded']) {
+    const [, [step] = []] = [...assumed].find(([each]) => each.includes(name)) ?? assert.fail(name);
+    assert.deepEqual([step?.unexamined, step?.isCertain, step?.permits], [account, false, []]);
+  }
+  assert.ok(!(await reach.originsOf([keyOf(OTHER_ACCOUNT, OTHER_ACCOUNT)])).has(account));
+});
+
+test('large trust policies in several accounts are searched exactly, in limited memory', async (t) => {
+  const partner = '222200002222';
+  // Each of these values compiles to six patterns.
+  const Condition = { ArnLike: { 'aws:SourceArn': Array(900).fill('*') } };
+  let last = '';
+  let account = ACCOUNT;
+  for (let role = 0; role < 300; role++) {
+    account = `44445555666${role % 6}` as AccountId;
+    last = newEntityId('role');
+    const trust = allowing(partner, 'sts:AssumeRole', { Sid: `role${role}`, Condition });
+    await overwriteRow(kms.rows, 'iam', last, { ...bare, id: last, account, name: `costly${role}`, trust });
+  }
+  const before = heapUsed();
+  const reach = await Reach.open(sources);
+  const found = await reach.originsOf([keyOf(account, last)]);
+  const grown = (heapUsed() - before) / MIB;
+  t.diagnostic(`${grown.toFixed(0)} MiB`);
+  assert.ok(grown < 160, `${grown} MiB`);
+  assert.deepEqual(new Set(found.keys()), new Set([account, partner]));
+  assert.match(found.get(partner)?.[0]?.conditions.join() ?? '', /^if aws:SourceArn ArnLike/);
+  // This also keeps the graph alive while the heap is measured.
+  assert.ok(!(await reach.originsOf([keyOf(ACCOUNT, ACCOUNT)])).has(partner));
 });

@@ -22,4 +22,4 @@ export { Reach, type TenantSearch } from './callers/reach.ts';
 // Evaluation of one principal against one resource (a "gate"), to preview a change of key.
 
 export { bucketGate, type Gate, keyGate } from './callers/gates.ts';
-export { type GatePolicy, type PrincipalNode, Steps } from './callers/steps.ts';
+export { type PrincipalNode, Steps } from './callers/steps.ts';

@@ -21,7 +21,7 @@ import type { Sources } from '../../sources/index.ts';
 import { Issued, originOf } from '../../sources/index.ts';
 import { type Permit, UNKNOWN_ACCESS_KEY } from './access-path.ts';
 import { type IssuerSources, Issuers } from './issuers.ts';
-import { PolicyLoader, type SearchLimits } from './search-budget.ts';
+import { PolicyLoader, type SearchLimits, trustLimiter } from './search-budget.ts';
 
 export type GraphSources = IssuerSources &
   Pick<Sources, 'rows' | 'now' | 'deliveries' | 'viewer' | 'sessionKeysSince'>;
@@ -51,8 +51,10 @@ export async function readSnapshot(sources: GraphSources, limits: SearchLimits):
   const openedAt = now();
   const scan = <Kind extends 'user' | 'role' | 'oidc-provider'>(kind: Kind) =>
     scanAll(rows, entityTable(kind), idPrefixes[kind]);
+  const trustOf = trustLimiter(limits);
   const withoutPolicies = ({ value }: { readonly value: User | Role }) => ({
     ...value,
+    ...('trust' in value && { trust: trustOf(value) }),
     inline: {},
     tags: [],
   });

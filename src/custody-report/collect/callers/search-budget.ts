@@ -20,9 +20,11 @@ export interface SearchLimits {
    * together may take twice as much.
    */
   readonly policyBytes: number;
+  /** The size of one account's compiled trust policies, estimated in the same way. */
+  readonly trustBytes: number;
 }
 
-export const SEARCH_LIMITS: SearchLimits = { steps: 50_000, policyBytes: 128 * MIB };
+export const SEARCH_LIMITS: SearchLimits = { steps: 50_000, policyBytes: 128 * MIB, trustBytes: 64 * MIB };
 
 /** A node of the graph, as far as the budgets need it. */
 interface Charged {
@@ -76,6 +78,23 @@ export interface EntityPolicies extends Pick<Permissions, 'identity' | 'boundary
 
 const ALLOW_ALL = { Version: '2012-10-17', Statement: [{ Effect: 'Allow', Action: '*', Resource: '*' }] };
 const ASSUMED: EntityPolicies = { identity: [compile(JSON.stringify(ALLOW_ALL), '')], isAssumed: true };
+
+/** Replaces a trust policy that is not kept. No real one equals it, because IAM refuses this `Action` there. */
+export const ASSUMED_TRUST = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: [{ Effect: 'Allow', Principal: { AWS: '*' }, Action: '*' }],
+});
+
+/** Returns a function that gives a role's trust policy, or ASSUMED_TRUST once its account is over the limit. */
+export function trustLimiter({ trustBytes }: SearchLimits): (role: Role) => string {
+  const spent = new Map<AccountId, number>();
+  return ({ account, trust }) => {
+    const bytes = (spent.get(account) ?? 0) + compiledSize({ text: trust });
+    if (bytes > trustBytes) return ASSUMED_TRUST;
+    spent.set(account, bytes);
+    return trust;
+  };
+}
 
 /** Loads the policies of users and roles, each once, until their account has used up its memory. */
 export class PolicyLoader {

@@ -5,16 +5,18 @@
  * calls for some caller in the set.
  */
 import type { AccountId } from '@lockholm/base/ids';
+import { LruCache, MIB } from '@lockholm/base/lru-cache';
 import type { GrantRecord } from '@lockholm/kms';
 import { compileStored } from '@lockholm/platform/auth/permissions';
 import { bounds, type CallerSet, type FixedKeys, OPEN } from '@lockholm/policy/bounds';
 import type { CompiledPolicy, CompiledStatement } from '@lockholm/policy/compile';
+import { compiledSize } from '@lockholm/policy/compiled-size';
 import { limitsClaim } from '@lockholm/policy/open-trust';
 import { lowerCase } from '@lockholm/policy/pattern';
 import { type PrincipalMatch, principalName } from '@lockholm/policy/principal';
 import { type AccessStep, type Attempt, isRemoved, type Permit, type RemovedPermits } from './access-path.ts';
 import { ASSUME_WITH_TOKEN, FEDERATE, type Gate } from './gates.ts';
-import { type EntityPolicies, unexaminedCondition } from './search-budget.ts';
+import { ASSUMED_TRUST, type EntityPolicies, unexaminedCondition } from './search-budget.ts';
 
 export interface PrincipalNode {
   /**
@@ -38,19 +40,23 @@ export interface PrincipalNode {
   readonly federated?: { readonly callers: CallerSet; readonly hasSession: boolean };
 }
 
-/** A gate's compiled policy, and the principals that its Allow statements name. */
+/** The principals that the Allow statements of a gate's policy name. */
 export interface GatePolicy {
-  readonly compiled: CompiledPolicy | undefined;
   readonly names: readonly string[];
   readonly namesAll: boolean;
 }
 
 const policyKinds = { key: 'key policy', role: 'trust policy' } as const;
 
+/**
+ * The compiled policies of gates, which all searches share. The limit applies to all accounts together. A
+ * policy that was evicted is compiled again, so the limit changes no answer.
+ */
+const compiledPolicies = new LruCache<CompiledPolicy>({ bytes: 128 * MIB, sizeOf: compiledSize });
+
 /** Finds single steps, as if the permissions in `cuts` were removed. */
 export class Steps {
   readonly #cuts: RemovedPermits;
-  readonly #byText = new Map<string, GatePolicy>();
   readonly #mayFederate = new WeakMap<PrincipalNode, boolean>();
   readonly #byGate = new WeakMap<Gate, GatePolicy>();
 
@@ -101,7 +107,7 @@ export class Steps {
 
   /** Returns whether a condition in the gate's own policy mentions a key with one of these prefixes. */
   policyTests(gate: Gate, prefixes: readonly string[]): boolean {
-    const { allow = [], deny = [] } = this.policyOf(gate).compiled ?? {};
+    const { allow = [], deny = [] } = this.compiledOf(gate) ?? {};
     // A value can refer to a key as a policy variable.
     return [...allow, ...deny]
       .flatMap(({ source }) => source.conditions.flatMap(({ key, values }) => [key, ...values]))
@@ -162,7 +168,7 @@ export class Steps {
    */
   #evaluate(node: PrincipalNode, gate: Gate, attempt: Attempt, grant?: GrantRecord): AccessStep | undefined {
     const { action, effect } = attempt;
-    const { compiled } = this.policyOf(gate);
+    const compiled = this.compiledOf(gate);
     const applies = (each: CompiledStatement) =>
       !isRemoved(this.#cuts, resourcePermit(gate, each)) &&
       !(node.kind === 'stranger' && each.source.conditions.some(limitsClaim));
@@ -191,10 +197,11 @@ export class Steps {
         resource: attempt.alsoNeeds.resource(gate.account),
       });
     if (attempt.alsoNeeds && secondStep === undefined) return undefined;
-    const unexamined = node.own?.isAssumed ? node.account : undefined;
+    const isTrustAssumed = gate.policy === ASSUMED_TRUST;
+    const unexamined = isTrustAssumed ? gate.account : node.own?.isAssumed && node.account;
     const permits = by.toReversed().flatMap(({ kind, statement }) => {
       if (statement === undefined) return grant ? [grantPermit(gate, grant)] : [];
-      if (kind !== 'identity') return [resourcePermit(gate, statement)];
+      if (kind !== 'identity') return isTrustAssumed ? [] : [resourcePermit(gate, statement)];
       return unexamined ? [] : [identityPermit(node, statement)];
     });
     const conditions = [
@@ -227,9 +234,14 @@ export class Steps {
   }
 
   policyOf(gate: Gate): GatePolicy {
-    return this.#byGate.getOrInsertComputed(gate, () =>
-      this.#byText.getOrInsertComputed(`${gate.kind} ${gate.policy}`, () => compileGatePolicy(gate)),
-    );
+    return this.#byGate.getOrInsertComputed(gate, () => principalsOf(this.compiledOf(gate)));
+  }
+
+  /** Returns the gate's compiled policy, if it has one. The result MUST NOT be kept, because it can be large. */
+  protected compiledOf({ kind, policy }: Gate): CompiledPolicy | undefined {
+    if (policy === undefined) return undefined;
+    const attachment = kind === 'key' ? 'key' : kind === 'role' ? 'trust' : 'resource';
+    return compiledPolicies.getOrCreate(`${attachment} ${policy}`, () => compileStored(policy, attachment));
   }
 }
 
@@ -248,16 +260,13 @@ function attemptsOf({ own }: PrincipalNode, { attempts, arnIn }: Gate): readonly
   return attempts.flatMap((each) => resources.map((resource) => ({ ...each, resource, isPrefix: false })));
 }
 
-function compileGatePolicy({ kind, policy }: Gate): GatePolicy {
-  const attachment = kind === 'key' ? 'key' : kind === 'role' ? 'trust' : 'resource';
-  const compiled = policy === undefined ? undefined : compileStored(policy, attachment);
+function principalsOf(compiled: CompiledPolicy | undefined): GatePolicy {
   const principals = (compiled?.allow ?? []).map(({ source }) => source.principal);
   const names = principals
     .flatMap((each) => each?.values ?? [])
     .map(({ kind, name }) => principalName(kind, name));
   return {
-    compiled,
-    names,
+    names: [...new Set(names)],
     namesAll: names.includes('AWS:*') || principals.some((each) => each?.not !== false),
   };
 }

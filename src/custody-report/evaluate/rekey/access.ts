@@ -15,7 +15,7 @@ import { literalBeginning, OPEN } from '@lockholm/policy/bounds';
 import type { CompiledPolicy } from '@lockholm/policy/compile';
 import type { Condition } from '@lockholm/policy/document';
 import { bucketArn, keyValues, objectArn, type StoredBucket } from '@lockholm/s3';
-import { type Gate, type GatePolicy, type PrincipalNode, Steps } from '../../collect/access.ts';
+import { type Gate, type PrincipalNode, Steps } from '../../collect/access.ts';
 
 export const KEY_CONDITION = 's3:x-amz-server-side-encryption-aws-kms-key-id';
 export const CONTEXT_CONDITION = 'kms:EncryptionContext:aws:s3:arn';
@@ -89,9 +89,9 @@ const withoutDeny = (policy: CompiledPolicy): CompiledPolicy => ({ ...policy, de
 
 /** Evaluates access as if the gate's policy had no Deny. */
 class StepsWithoutDeny extends Steps {
-  override policyOf(gate: Gate): GatePolicy {
-    const policy = super.policyOf(gate);
-    return { ...policy, compiled: policy.compiled && withoutDeny(policy.compiled) };
+  protected override compiledOf(gate: Gate): CompiledPolicy | undefined {
+    const policy = super.compiledOf(gate);
+    return policy && withoutDeny(policy);
   }
 }
 
