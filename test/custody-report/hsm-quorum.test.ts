@@ -218,7 +218,7 @@ test('a quorum stops counting as soon as an HSM reports less, before the row fol
 
 test('without a quorum, the report offers one to your people, and not against the provider', async () => {
   const reporter = await reporterWith({ cluster: { quorum: undefined }, earlier: { neverExpires: true } });
-  const { level, next, steps, after: then } = await reporter.ask('HSM user', ID);
+  const { level, next, steps, after: then, diagrams } = await reporter.ask('HSM user', ID);
   assert.deepEqual(
     [level, next, then?.level],
     [
@@ -226,6 +226,13 @@ test('without a quorum, the report offers one to your people, and not against th
       'Set a quorum of HSM administrators. Follow docs/kms/hsm-quorum-authentication.md, and then ask again.',
       undefined,
     ],
+  );
+  // No test runs these steps, so the diagram does not say that they stop a path either.
+  const nodes = (await diagrams()).flatMap(({ Nodes }) => Nodes);
+  assert.ok(nodes.length > 0);
+  assert.deepEqual(
+    nodes.flatMap(({ CutBy }) => CutBy ?? []),
+    [],
   );
   assert.deepEqual(
     steps.filter((step) => /^[a-z]/.test(step)),

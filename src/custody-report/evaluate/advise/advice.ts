@@ -48,7 +48,7 @@ export interface Advice {
   readonly steps: readonly string[];
   /** The encryption option that the change leads to, if it needs a new key. */
   readonly option: OptionId | undefined;
-  /** Evaluates each advised remediation on its own. */
+  /** Evaluates each advised remediation on its own, except those that promise nothing. */
   changes(): Promise<readonly Change[]>;
 }
 
@@ -148,11 +148,14 @@ function adviceOf(
     steps: [...requiredSteps(remediations, request), ...(isProvidersDataLeft ? [MOVE_PROVIDERS_DATA] : [])],
     option,
     changes: () =>
-      Array.fromAsync(remediations, async (remediation) => ({
-        what: remediation.what,
-        cuts: remediation.cuts ?? [],
-        after: (await simulator.raterAfter([remediation])).evaluation,
-      })),
+      Array.fromAsync(
+        remediations.filter(({ guide }) => guide === undefined),
+        async (remediation) => ({
+          what: remediation.what,
+          cuts: remediation.cuts ?? [],
+          after: (await simulator.raterAfter([remediation])).evaluation,
+        }),
+      ),
   };
 }
 
