@@ -122,7 +122,7 @@ const defineCommand = (custody: Command) =>
         .option('--database-days <days>', 'how many days PostgreSQL and its backups keep a deleted row')
         .option(
           '--off-site-backup <names>',
-          `who holds the pull-based off-site backup, such as ${OURSELVES}; or ${OWN_PREMISES} after all its runs are erased`,
+          `who administers the machine of the pull-based off-site backup, such as ${OURSELVES}, and any company that rents it out or houses it; or ${OWN_PREMISES} after all its runs are erased`,
         )
         .option(
           '--off-site-since <time>',

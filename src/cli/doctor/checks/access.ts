@@ -283,7 +283,7 @@ function missingFacts(
   ];
   return [
     ...(roots.length === 0 ? ['who administers this machine'] : []),
-    ...(providers.length === 0 ? ['whose machine it is'] : []),
+    ...(providers.length === 0 ? ['who rents it out or houses it'] : []),
     ...needJurisdiction
       .filter((party) => !underJurisdiction.includes(party))
       .map((party) => `the jurisdiction of "${party}"`),

@@ -45,7 +45,7 @@ function withCodes(plan: HostPlan, words = ADD_MACHINE): SetUp {
     },
     notes: [
       'A code works once, within an hour. For another: lockholm machine code\n' +
-        `Then declare on the server whose machine this is:\n  ${declareMachine(host)}`,
+        `Then declare on the server who hosts this machine:\n  ${declareMachine(host)}`,
     ],
   };
 }

@@ -120,7 +120,7 @@ export const hsmOperations = declareOperations({
 
   DeclareHsmMachine: {
     documentation:
-      'Declares who rents out an HSM machine. ' +
+      'Declares who rents out or houses an HSM machine. ' +
       'Until then, and after its address changes, custody answers count it as rented from a company ' +
       'under every jurisdiction.',
     input: structure(
