@@ -7,8 +7,9 @@ import type { AccountId } from '../../src/base/ids.ts';
 import { MIB } from '../../src/base/lru-cache.ts';
 import type { Gate } from '../../src/custody-report/collect/callers/gates.ts';
 import { isCertain, Reach } from '../../src/custody-report/collect/callers/reach.ts';
-import { SEARCH_LIMITS } from '../../src/custody-report/collect/callers/search-budget.ts';
+import { PolicyLoader, SEARCH_LIMITS } from '../../src/custody-report/collect/callers/search-budget.ts';
 import { newEntityId } from '../../src/platform/auth/directory/entity.ts';
+import { CallerPermissions } from '../../src/platform/auth/permissions.ts';
 import { ACCOUNT, OTHER_ACCOUNT, startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 
@@ -110,6 +111,31 @@ test('policies beyond an account’s memory count as possible access, and other 
   const theirs = keyOf(OTHER_ACCOUNT, OTHER_ACCOUNT);
   assert.deepEqual(await assumed(theirs, SEARCH_LIMITS.policyBytes), []);
   assert.deepEqual(new Set(await assumed(theirs, 1)), new Set([OTHER_ACCOUNT]));
+});
+
+test('accounts that use up all memory for policies leave a small account’s policies exact', async () => {
+  const Statement = [{ Effect: 'Allow', Action: 's3:ListBucket', Resource: '*' }];
+  const policy = JSON.stringify({ Version: '2012-10-17', Statement });
+  const loader = new PolicyLoader(new CallerPermissions(kms.rows), { ...SEARCH_LIMITS, policyBytes: MIB });
+  const isAssumed = async (account: string, own: string) => {
+    const id = newEntityId('user');
+    const user = {
+      ...bare,
+      id,
+      account: account as AccountId,
+      name: id,
+      groups: [],
+      accessKeys: [],
+      inline: { own },
+    };
+    await overwriteRow(kms.rows, 'iam', id, user);
+    return (await loader.load(user)).isAssumed === true;
+  };
+  for (const large of ['666600000001', '666600000002']) {
+    assert.equal(await isAssumed(large, policy.padEnd(100_000)), false);
+    assert.equal(await isAssumed(large, policy), true);
+  }
+  assert.equal(await isAssumed('666600000003', policy), false);
 });
 
 test('trust policies beyond an account’s memory count as possible access, and affect no other account', async () => {

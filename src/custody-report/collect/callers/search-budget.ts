@@ -16,8 +16,8 @@ export interface SearchLimits {
   /** How many steps may be tried or stored for the users and roles of one account. */
   readonly steps: number;
   /**
-   * The size of one account's compiled policies, in bytes as `compiledSize` estimates them. All accounts
-   * together may take twice as much.
+   * The size of one account's compiled policies, in bytes as `compiledSize` estimates them. Once all accounts
+   * together have taken twice as much, each gets only `RESERVED_SHARE` of it.
    */
   readonly policyBytes: number;
   /** The size of one account's compiled trust policies, estimated in the same way. */
@@ -25,6 +25,9 @@ export interface SearchLimits {
 }
 
 export const SEARCH_LIMITS: SearchLimits = { steps: 50_000, policyBytes: 128 * MIB, trustBytes: 64 * MIB };
+
+/** The part of `policyBytes` that an account gets regardless of the others. It is enough for a usual account. */
+const RESERVED_SHARE = 1 / 32;
 
 /** A node of the graph, as far as the budgets need it. */
 interface Charged {
@@ -117,7 +120,8 @@ export class PolicyLoader {
 
   async #load(entity: User | Role): Promise<EntityPolicies> {
     const { account } = entity;
-    if ((this.#bytes.get(account) ?? 0) >= this.#limit || this.#totalBytes >= 2 * this.#limit) return ASSUMED;
+    const share = this.#totalBytes < 2 * this.#limit ? 1 : RESERVED_SHARE;
+    if ((this.#bytes.get(account) ?? 0) >= share * this.#limit) return ASSUMED;
     const policies = await permissionsOf(entity, this.#permissions);
     for (const policy of [...(policies.identity ?? []), ...(policies.boundary ?? [])]) {
       const bytes = this.#charged.has(policy) ? 0 : compiledSize(policy);
