@@ -26,7 +26,7 @@ export interface SearchLimits {
 
 export const SEARCH_LIMITS: SearchLimits = { steps: 50_000, policyBytes: 128 * MIB, trustBytes: 64 * MIB };
 
-/** The part of `policyBytes` that an account gets regardless of the others. It is enough for a usual account. */
+/** The part of `policyBytes` that an account gets regardless of the others. A usual account needs less. */
 const RESERVED_SHARE = 1 / 32;
 
 /** A node of the graph, as far as the budgets need it. */
@@ -82,13 +82,13 @@ export interface EntityPolicies extends Pick<Permissions, 'identity' | 'boundary
 const ALLOW_ALL = { Version: '2012-10-17', Statement: [{ Effect: 'Allow', Action: '*', Resource: '*' }] };
 const ASSUMED: EntityPolicies = { identity: [compile(JSON.stringify(ALLOW_ALL), '')], isAssumed: true };
 
-/** Replaces a trust policy that is not kept. No real one equals it, because IAM refuses this `Action` there. */
+/** Replaces a trust policy that is not kept. No real one equals it, because IAM refuses its `Action`. */
 export const ASSUMED_TRUST = JSON.stringify({
   Version: '2012-10-17',
   Statement: [{ Effect: 'Allow', Principal: { AWS: '*' }, Action: '*' }],
 });
 
-/** Returns a function that gives a role's trust policy, or ASSUMED_TRUST once its account is over the limit. */
+/** Returns a function that gives a role's trust policy, or ASSUMED_TRUST beyond its account's limit. */
 export function trustLimiter({ trustBytes }: SearchLimits): (role: Role) => string {
   const spent = new Map<AccountId, number>();
   return ({ account, trust }) => {

@@ -237,7 +237,7 @@ export class Steps {
     return this.#byGate.getOrInsertComputed(gate, () => principalsOf(this.compiledOf(gate)));
   }
 
-  /** Returns the gate's compiled policy, if it has one. The result MUST NOT be kept, because it can be large. */
+  /** Returns the gate's compiled policy, if any. The result MUST NOT be kept, because it can be large. */
   protected compiledOf({ kind, policy }: Gate): CompiledPolicy | undefined {
     if (policy === undefined) return undefined;
     const attachment = kind === 'key' ? 'key' : kind === 'role' ? 'trust' : 'resource';
