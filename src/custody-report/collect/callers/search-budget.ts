@@ -16,13 +16,18 @@ export interface SearchLimits {
   /** How many steps may be tried or stored for the users and roles of one account. */
   readonly steps: number;
   /**
-   * The size of one account's compiled policies, in bytes as `compiledSize` estimates them. All accounts
-   * together may take twice as much.
+   * The size of one account's compiled policies, in bytes as `compiledSize` estimates them. Once all accounts
+   * together have taken twice as much, each gets only `RESERVED_SHARE` of it.
    */
   readonly policyBytes: number;
+  /** The size of one account's compiled trust policies, estimated in the same way. */
+  readonly trustBytes: number;
 }
 
-export const SEARCH_LIMITS: SearchLimits = { steps: 50_000, policyBytes: 128 * MIB };
+export const SEARCH_LIMITS: SearchLimits = { steps: 50_000, policyBytes: 128 * MIB, trustBytes: 64 * MIB };
+
+/** The part of `policyBytes` that an account gets regardless of the others. A usual account needs less. */
+const RESERVED_SHARE = 1 / 32;
 
 /** A node of the graph, as far as the budgets need it. */
 interface Charged {
@@ -77,6 +82,23 @@ export interface EntityPolicies extends Pick<Permissions, 'identity' | 'boundary
 const ALLOW_ALL = { Version: '2012-10-17', Statement: [{ Effect: 'Allow', Action: '*', Resource: '*' }] };
 const ASSUMED: EntityPolicies = { identity: [compile(JSON.stringify(ALLOW_ALL), '')], isAssumed: true };
 
+/** Replaces a trust policy that is not kept. No real one equals it, because IAM refuses its `Action`. */
+export const ASSUMED_TRUST = JSON.stringify({
+  Version: '2012-10-17',
+  Statement: [{ Effect: 'Allow', Principal: { AWS: '*' }, Action: '*' }],
+});
+
+/** Returns a function that gives a role's trust policy, or ASSUMED_TRUST beyond its account's limit. */
+export function trustLimiter({ trustBytes }: SearchLimits): (role: Role) => string {
+  const spent = new Map<AccountId, number>();
+  return ({ account, trust }) => {
+    const bytes = (spent.get(account) ?? 0) + compiledSize({ text: trust });
+    if (bytes > trustBytes) return ASSUMED_TRUST;
+    spent.set(account, bytes);
+    return trust;
+  };
+}
+
 /** Loads the policies of users and roles, each once, until their account has used up its memory. */
 export class PolicyLoader {
   readonly #permissions: CallerPermissions;
@@ -98,7 +120,8 @@ export class PolicyLoader {
 
   async #load(entity: User | Role): Promise<EntityPolicies> {
     const { account } = entity;
-    if ((this.#bytes.get(account) ?? 0) >= this.#limit || this.#totalBytes >= 2 * this.#limit) return ASSUMED;
+    const share = this.#totalBytes < 2 * this.#limit ? 1 : RESERVED_SHARE;
+    if ((this.#bytes.get(account) ?? 0) >= share * this.#limit) return ASSUMED;
     const policies = await permissionsOf(entity, this.#permissions);
     for (const policy of [...(policies.identity ?? []), ...(policies.boundary ?? [])]) {
       const bytes = this.#charged.has(policy) ? 0 : compiledSize(policy);
