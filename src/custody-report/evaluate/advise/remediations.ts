@@ -398,7 +398,7 @@ const movesFor = (audience: Audience) => ({
     ? ([`move the data to ${UNAIDED_SERVER}`, `use ${UNAIDED_SERVER}`] as const)
     : ([
         'run Lockholm on your own premises, and move the data there',
-        'run Lockholm on your own premises, in front of the provider’s bucket',
+        'run Lockholm on your own premises, and store only encrypted objects in the provider’s bucket',
       ] as const),
 });
 
@@ -411,6 +411,9 @@ const impactOfMove = (id: MoveOption, { found, collected }: Situation): readonly
   id === 'own-server'
     ? 'The move deletes the data here, with its older versions. Everyone who uses it needs access to the new server.'
     : LOSES_KEY,
+  ...(found.kind === 'key'
+    ? ['The better answer is that of the new key, so ask about that key afterwards.']
+    : []),
   ...(found.disk ? ['The earlier volumes and snapshots are deleted, also for those who share them.'] : []),
   ...backupSteps(collected).impact,
 ];
