@@ -6,6 +6,7 @@
 import type { AccountId, Region } from '../ids.ts';
 import type { StepBudget } from '../scheduling/step-budget.ts';
 import type { JsonObject } from '../text/json.ts';
+import type { DecidingStatement } from './decision-text.ts';
 import type { StructureShape } from './shape.ts';
 import type { AssumeRoleRequest } from './shapes/sts.ts';
 
@@ -172,19 +173,6 @@ export interface KeyUse {
    */
   readonly session: string;
   readonly counter: number;
-}
-
-/** The policy statement or grant that decided a call. */
-export interface DecidingStatement {
-  readonly kind: string;
-  /** The policy that has the statement. It is absent for the resource's own policy, and for a grant. */
-  readonly policy?: string;
-  /** The statement's Sid, or its zero-based index in the policy. */
-  readonly statement?: string;
-  /** The text of the statement at that time. Only the audit event of a refused call has it. */
-  readonly text?: string;
-  /** The conditions that failed, if the statement would otherwise have allowed the call. */
-  readonly unmet?: readonly string[];
 }
 
 /** The reasons why a call was refused. */

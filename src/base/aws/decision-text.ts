@@ -1,5 +1,17 @@
 /** The text with which the CLI and the web console explain why a request was allowed or denied. */
-import type { DecidingStatement } from './call.ts';
+
+/** The policy statement or grant that decided a call. */
+export interface DecidingStatement {
+  readonly kind: string;
+  /** The policy that has the statement. It is absent for the resource's own policy, and for a grant. */
+  readonly policy?: string;
+  /** The statement's Sid, or its zero-based index in the policy. */
+  readonly statement?: string;
+  /** The text of the statement at that time. Only the audit event of a refused call has it. */
+  readonly text?: string;
+  /** The conditions that failed, if the statement would otherwise have allowed the call. */
+  readonly unmet?: readonly string[];
+}
 
 export interface DecisionExplanation {
   readonly RequestId: string;

@@ -86,8 +86,10 @@ async function findRefusals(
         : undefined;
     const list = listed.get(hsmId);
     if (list === undefined) return 'An HSM does not respond.';
+    if (isLastCopy({ ...keys, related: [] }, list, saved))
+      return `The HSMs lack KMS keys, so the earlier backup is kept. To restore them: ${restoreCommand(cluster.id, cluster.region)}`;
     return isLastCopy(keys, list, saved)
-      ? `The HSMs lack KMS keys, so the earlier backup is kept. To restore them: ${restoreCommand(cluster.id, cluster.region)}`
+      ? 'The HSMs lack KMS keys of a key store that now uses a related cluster, so the earlier backup is kept.'
       : undefined;
   });
 }

@@ -32,6 +32,8 @@ export class SpareImages {
   readonly #clock: Clock;
   /** Each cluster's spare, or null if it has none. A cluster is absent until that is known. */
   readonly #kept = new Map<string, ClusterImage | null>();
+  /** The clusters that are known to have no file. */
+  readonly #removed = new Set<string>();
   /** Runs updates one at a time, so that only one image is in memory. */
   readonly #updates = new TaskQueue();
   /** The image that each cluster's queued update should store, or undefined to remove the spare. */
@@ -100,6 +102,7 @@ export class SpareImages {
     if (content.size * SHARE_RATIO > spaceForContent(freeSpace(dirname(this.#folder))).bytes) return;
     const bytes = await load(stored);
     if (bytes === undefined || hash('sha256', bytes) !== content.sha256) return;
+    this.#removed.delete(clusterId);
     await mkdir(this.#folder, { recursive: true, mode: 0o700 });
     const head = Buffer.from(`${MAGIC}${JSON.stringify(image)}\n`);
     await replaceFileDurably(join(this.#folder, clusterId), Buffer.concat([head, bytes]), 0o600);
@@ -107,7 +110,9 @@ export class SpareImages {
   }
 
   async #remove(clusterId: string): Promise<void> {
+    if (this.#removed.has(clusterId)) return;
     await rm(join(this.#folder, clusterId), { force: true });
+    this.#removed.add(clusterId);
     this.#kept.set(clusterId, null);
     this.#attempts.delete(clusterId);
   }

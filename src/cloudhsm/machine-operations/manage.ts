@@ -132,8 +132,12 @@ export const listHsmMachines = operation('ListHsmMachines', {
   readOnly: true,
   audit: [],
   async run(_input, { account }, _, { rows, cloudHsm }) {
-    const clusters = await Array.fromAsync(cloudHsm.clusters.everywhere(`${account}/`), ({ value }) => value);
-    const Machines = (await listMachines(rows, account)).map(({ id, value }) => {
+    const machines = await listMachines(rows, account);
+    // No quota limits the deleted clusters, so keep only those that are on a machine.
+    const clusters: ClusterRecord[] = [];
+    for await (const { value: cluster } of cloudHsm.clusters.everywhere(`${account}/`))
+      if (machines.some(({ value }) => clusterOn(value.id, cluster).length > 0)) clusters.push(cluster);
+    const Machines = machines.map(({ id, value }) => {
       const client = cloudHsm.machines.clientOf(id);
       return {
         MachineId: value.id,

@@ -128,6 +128,8 @@ export class ClusterImages {
         images.push(...imagesOfRow(known, row));
         stale.push({ clusterId, account, problem: 'Its row in the database is damaged.' });
       }
+      // An earlier recovery point may have stored a spare while the cluster was being deleted.
+      if (cluster !== undefined && cluster.state !== 'ACTIVE') this.#parts.images.refresh(cluster);
       if (cluster === undefined || !isLocal(cluster)) continue;
       const previous = known.find(({ clusterId }) => clusterId === cluster.id);
       const { image, problem } = await this.#takeOne(cluster, previous, options, isStrict);

@@ -206,15 +206,24 @@ async function* ofPolicy(
     Name: arn,
     Why: `Its policy admits ${[...new Set(outsiders.flat())].join(', ')}. Read its actions and conditions too.`,
     Steps: [sh`lockholm policy remove-statement ${arn} ${names}`],
-    content: document,
+    content: hash('sha256', document),
     admits,
   };
 }
 
+/** A role's row can have 384 KiB. */
+const ROLES_PER_PAGE = 20;
+
 /** Yields the roles of an account. Rejects if a damaged row may be one of them. */
 export async function* rolesOf(rows: Rows, account: AccountId): AsyncGenerator<Role> {
   const isOwn = (id: string) => ownsEntity(rows, account, id);
-  for await (const { value } of scanConcerning(rows, userOrRoleTable.as<Role>(), idPrefixes.role, isOwn))
+  for await (const { value } of scanConcerning(
+    rows,
+    userOrRoleTable.as<Role>(),
+    idPrefixes.role,
+    isOwn,
+    ROLES_PER_PAGE,
+  ))
     if (value.account === account) yield value;
 }
 
@@ -232,7 +241,7 @@ async function* ofRole(scope: Scope, role: Role): AsyncGenerator<ExternalPermiss
     Name: arn,
     Why: 'Colleagues may sign in through its trust policy, so removing that could lock them out. Read whom it names, and take out only those who must not, with aws iam update-assume-role-policy.',
     Steps: [sh`aws iam get-role --role-name ${role.name}`],
-    content: role.trust,
+    content: hash('sha256', role.trust),
     admits: await admittedBy(scope, shared),
   };
 }

@@ -6,7 +6,7 @@
  */
 
 import type { PolicyDecision } from '@lockholm/audit-verifier/log/entry';
-import type { DecidingStatement } from '@lockholm/base/aws/call';
+import type { DecidingStatement } from '@lockholm/base/aws/decision-text';
 import { MIB, memoize } from '@lockholm/base/lru-cache';
 import { canonicalJson } from '@lockholm/base/text/canonical-json';
 import type { Json, JsonObject } from '@lockholm/base/text/json';

@@ -51,8 +51,9 @@ export async function* scanConcerning<T>(
   table: Table<T>,
   prefix: string,
   mayConcern: (id: string) => MaybePromise<boolean>,
+  rowsPerPage = PAGE,
 ): AsyncGenerator<Stored<T>> {
-  for await (const row of scanAllPastDamage(rows, table, prefix)) {
+  for await (const row of scanPages((options) => rows.scanPastDamage(table, prefix, options), rowsPerPage)) {
     // `get` rejects with the row's own error, unless the row has been repaired meanwhile.
     const found = !isDamaged(row) ? row : (await mayConcern(row.id)) && (await rows.get(table, row.id));
     if (found) yield found;

@@ -189,13 +189,13 @@ for (const isReverted of [false, true])
     );
     await assert.rejects(site.createKey(), REFUSED);
 
-    const { output } = await site.run(
-      printedCommand((await site.operate('status')).output, 'key-store restore'),
-    );
+    const status = (await site.operate('status')).output;
+    const { output } = await site.run(printedCommand(status, 'key-store restore'));
     const [restore = '', disconnect = '', connect = ''] = printedCommands(output);
+    assert.notEqual(connect, '', status + output);
     await site.succeed(restore);
     await site.succeed(disconnect);
-    await pointTo(/--cloud-hsm-cluster-id (\S+)/.exec(output)?.[1] ?? assert.fail(output));
+    await pointTo(/--cloud-hsm-cluster-id (\S+)/.exec(output)?.[1] ?? assert.fail(status + output));
     await site.succeed(connect);
     if (isReverted) await recover(site);
     assert.ok(await site.decrypts(key));

@@ -37,7 +37,7 @@ export interface Move {
    */
   readonly bucket: Gate;
   readonly from: readonly Protection[];
-  readonly to: Required<Protection> & { readonly isManaged: boolean };
+  readonly to: Required<Omit<Protection, 'isUnused'>> & { readonly isManaged: boolean };
 }
 
 /** A new inline policy, a statement in the new key's policy, or the new key's ARN in existing policies. */

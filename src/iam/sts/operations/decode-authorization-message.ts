@@ -1,5 +1,4 @@
-import type { DecidingStatement } from '@lockholm/base/aws/call';
-import type { DecisionExplanation } from '@lockholm/base/aws/decision-text';
+import type { DecidingStatement, DecisionExplanation } from '@lockholm/base/aws/decision-text';
 import { explainDecision, requestIdIn } from '@lockholm/platform/audit/decision-explanation';
 import { noResource } from '@lockholm/platform/service/resolvers';
 import { invalidAuthorizationMessage } from '../errors.ts';
