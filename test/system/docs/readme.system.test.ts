@@ -118,7 +118,7 @@ for (const [feature = '', example = ''] of tableRows(EXAMPLES, 'Feature')) {
       const rehearse = 'lockholm key-store drill vault --from data/hsm-backups';
       const output = await run(rehearse, 1);
       const [backUp] = /lockholm hsm backup.*/.exec(output) ?? assert.fail(output);
-      assert.match(await run(`${backUp}\n${rehearse}`), /It has every KMS key/);
+      assert.match(await run(`${backUp}\n${rehearse}`), /That backup has every KMS key/);
     });
 }
 
