@@ -87,7 +87,7 @@ test('the tenant gets a key in HSMs on the machine that it added, which then can
   assert.match(machine.output(), /server is connected.*counts it as the operator's/s);
   assert.match(
     await shell(`${commands}\nls ${DATA}/hsm`),
-    /connected\n +added by .*\n +your own\nhsm-\w+\nhsm-\w+\n$/,
+    /connected\n +added by .*\n +on your own premises\nhsm-\w+\nhsm-\w+\n$/,
   );
   const MachineId = (await listed())[0]?.MachineId ?? '';
   await assert.rejects(
