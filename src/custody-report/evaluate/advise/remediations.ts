@@ -411,7 +411,7 @@ const impactOfMove = (id: MoveOption, { found, collected }: Situation): readonly
   id === 'own-server'
     ? 'The move deletes the data here, with its older versions. Everyone who uses it needs access to the new server.'
     : LOSES_KEY,
-  ...(found.kind === 'key'
+  ...(found.kind === 'key' && id !== 'own-server'
     ? ['The better answer is that of the new key, so ask about that key afterwards.']
     : []),
   ...(found.disk ? ['The earlier volumes and snapshots are deleted, also for those who share them.'] : []),
