@@ -80,6 +80,16 @@ test('for a user of the key, the advice removes each permission, and keeps the a
   assert.deepEqual([After?.Level, await decrypts(uma), await decrypts({})], ['not-known', false, true]);
 });
 
+test('the advice removes no statement that also allows the key’s account, and promises nothing', async () => {
+  await newUser('ivy');
+  await firm.must('iam:AttachUserPolicy', { UserName: 'ivy', PolicyArn: POWER_USER });
+  const Principal = { AWS: [`${IAM}:root`, `${IAM}:user/ivy`] };
+  const { arn } = await firm.key({ Policy: policyOf(allow('kms:*', '*', { Principal })) });
+  const { After, Next, Steps } = await firm.ask('user/ivy', arn);
+  assert.deepEqual([After, /remove-statement/.test(Steps.join())], [undefined, false]);
+  assert.match(Next, /out of statement 0 of the key policy/);
+});
+
 test('a user who leaves a group loses its Deny too, and the advice allows for that', async () => {
   const { arn, decrypts } = await firm.key();
   const gus = await newUser('gus');

@@ -28,6 +28,8 @@ export interface Permit {
   readonly position?: number;
   /** The ARN of a managed identity policy, or `NAME of role/ROLE` for an inline one. */
   readonly policy?: string;
+  /** Set for a statement of a key policy that names the key's own account among several principals. */
+  readonly isShared?: true;
 }
 
 /** The `id` of an access key whose event in the audit log has been erased. */

@@ -4,7 +4,7 @@
  * ("attempts") that would give access to it. There is a step if the policy evaluator may allow one of those
  * calls for some caller in the set.
  */
-import type { AccountId } from '@lockholm/base/ids';
+import { type AccountId, rootArn } from '@lockholm/base/ids';
 import { LruCache, MIB } from '@lockholm/base/lru-cache';
 import type { GrantRecord } from '@lockholm/kms';
 import { compileStored } from '@lockholm/platform/auth/permissions';
@@ -325,12 +325,19 @@ function grantMatch(
 
 const grantPermit = ({ arn }: Gate, { id }: GrantRecord): Permit => ({ kind: 'grant', on: arn, id });
 
-const resourcePermit = ({ kind, arn }: Gate, { id, position }: CompiledStatement): Permit => ({
+const resourcePermit = (
+  { kind, arn, account }: Gate,
+  { id, position, source }: CompiledStatement,
+): Permit => ({
   kind: kind === 'key' || kind === 'role' ? policyKinds[kind] : kind === 'disk' ? 'sharing' : 'bucket policy',
   on: arn,
   id,
   position,
+  ...(kind === 'key' && isSharedWith(account, source.principal?.values ?? []) && { isShared: true }),
 });
+
+const isSharedWith = (account: AccountId, principals: readonly { readonly name: string }[]): boolean =>
+  principals.length > 1 && principals.some(({ name }) => name === account || name === rootArn(account));
 
 const identityPermit = (
   { name }: PrincipalNode,

@@ -84,7 +84,11 @@ function replaceIdentityProvider(cuts: RemovedPermits, { audience }: AdviceReque
 }
 
 /** Returns the remediation that removes permissions of one kind from one resource. */
-function removal({ kind, on }: Permit, cuts: RemovedPermits, { attachments }: AdviceRequest): Remediation {
+function removal(
+  { kind, on }: Permit,
+  cuts: RemovedPermits,
+  { attachments, found }: AdviceRequest,
+): Remediation {
   const ids = cuts.map(({ id }) => id);
   const region = on.split(':')[3] ?? '';
   if (kind === 'session') return revokeSessions;
@@ -104,11 +108,19 @@ function removal({ kind, on }: Permit, cuts: RemovedPermits, { attachments }: Ad
       impact: ['The grantee loses the use of the key, even for data of its own under that key.'],
       steps: ids.map((id) => sh`aws kms revoke-grant --region ${region} --key-id ${on} --grant-id ${id}`),
     };
+  // Without the statement, the owner would be locked out. With it, identity policies can still give access.
+  if (found.caller?.holder && cuts.some(({ isShared }) => isShared))
+    return {
+      what: `take this principal out of statement ${ids.join(', ')} of the ${kind}`,
+      impact: [],
+      steps: [`Edit the policy of ${on}. Keep your own account in the statement.`],
+      guide: 'docs/kms/key-policies-and-grants.md#change-a-key-policy',
+    };
   const names = ids.some((id) => id.startsWith('-')) ? ['--', ...ids] : ids;
   return {
     what: `remove statement ${ids.join(', ')} from the ${kind}`,
     impact: [
-      `Everyone whom statement ${ids.join(', ')} allows loses that access to ${on}, which may include you and your applications. First append a statement for those who need it. Then ask again, because a statement that allows your whole account lets identity policies give access.`,
+      `Everyone whom statement ${ids.join(', ')} allows loses that access to ${on}, which may include you and your applications. First append a statement for those who need it.`,
     ],
     steps: [sh`lockholm policy remove-statement ${on} ${names}`],
   };
