@@ -234,10 +234,10 @@ test('a key store is unusable once its HSMs are zeroized, and a key that the bac
   await sees(page, 'The files of these HSMs were altered, lost or erased');
   assert.equal(await claim.count(), 0);
   await checkPage(page, 'key-store-zeroized');
-  // The server has no backup, and the cluster's newest one is older than the key.
+  // The server has no backup, and the cluster's newest one is older than both keys.
   await run(`${(await commandIn(page)).trim()} --yes || true`);
   await assert.rejects(kms.encrypt({ KeyId, Plaintext: Buffer.from('text') }), /its HSMs lack the key/);
-  assert.match(await run('lockholm key-store list'), /keys missing from the HSMs: 1/);
+  assert.match(await run('lockholm key-store list'), /keys missing from the HSMs: 2/);
   await button(page, 'Check again').click();
   await sees(page, 'Degraded: keys missing');
   await goTo(page, `/keys/${KeyId}`);
