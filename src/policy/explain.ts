@@ -2,7 +2,8 @@
  * Explains why a request was allowed or denied, for error messages, the CLI and the audit log. Nothing here
  * affects the decision itself.
  */
-import type { DecidingStatement as RecordedStatement, Refusal } from '@lockholm/base/aws/call';
+import type { Refusal } from '@lockholm/base/aws/call';
+import type { DecidingStatement as RecordedStatement } from '@lockholm/base/aws/decision-text';
 import {
   type AccessRequest,
   type CompiledPolicy,

@@ -171,7 +171,7 @@ test('exports are complete if the host ends while the last HSM is removed', asyn
   const call = host.call.bind(host);
   const state = host.state.bind(host);
   const status = host.status.bind(host);
-  for (const last of ['backup', 'remove'] as const) {
+  for (const last of ['backupWithKeys', 'remove'] as const) {
     alice.close();
     await begin();
     let isLost = false;

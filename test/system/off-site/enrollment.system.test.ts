@@ -164,7 +164,7 @@ test('the server prompts for the code and the holders, and declares them in the 
     inTerminal(ADD_BACKUP, {
       'Code from': vaultCode,
       'Who administers': 'us',
-      'hosting provider': 'Acme',
+      'rents out or houses': 'Acme',
       jurisdiction: 'US',
     }),
   );
