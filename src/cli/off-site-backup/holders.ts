@@ -95,7 +95,7 @@ function legalFacts(answers: Answers, key: 'holder' | 'provider'): Replacement['
 export async function declareHolders(config: string, settings: Settings, answers: Answers): Promise<void> {
   const file = await DeclarationsFile.open(config);
   const about = { by: processUser(), at: new Date().toISOString().slice(0, 10) };
-  // Whoever houses the machine can read its disks, even if another company administers the machine.
+  // The hosting provider can read the machine's disks, even if another company administers the machine.
   const hosts = answers.provider === OWN_PREMISES ? [OURSELVES] : listOf(answers.provider);
   const names = [...new Set([...listOf(answers.holder), ...hosts])];
   const copy = addedCopy(names, {

@@ -3,8 +3,8 @@
  * volume or snapshot, directly or by assuming roles. It searches the graph of IAM principals in
  * ../collect/callers/reach.ts, in which a "gate" is a resource with its policies.
  *
- * Whoever asks about an action that reads wants to know who can get the data. The search then covers the same
- * gates as `custody ask`: every action that reads, and every key and bucket that leads to the same data.
+ * For an action that reads data, the search covers the same gates as `custody ask`: every action that reads,
+ * and every key and bucket that leads to the same data.
  */
 import type { AccessEntry, ListAccessRequest, ListAccessResponse } from '@lockholm/base/aws/shapes/lockholm';
 import { ServiceError, validationError } from '@lockholm/base/errors';

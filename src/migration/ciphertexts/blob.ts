@@ -15,7 +15,7 @@ export interface FoundBlob {
   readonly keyName: string | undefined;
 }
 
-/** What a parser has found in a file. */
+/** The result of parsing one file for ciphertexts. */
 export interface Findings {
   readonly blobs: readonly FoundBlob[];
   /**

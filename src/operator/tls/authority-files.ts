@@ -4,7 +4,7 @@ import { join } from 'node:path';
 export const authorityPath = (data: string): string => join(data, 'tls', 'ca.pem');
 export const authorityKeyPath = (data: string): string => join(data, 'tls', 'ca.key');
 
-/** What the next start does with the CA, as chosen with `lockholm admin ca`. */
+/** The operator's choice in `lockholm admin ca`, which the server applies at its next start. */
 export type AuthorityChoice = 'restore' | 'replace';
 /** The file with the choice, in one line. It exists until a start has carried the choice out. */
 export const authorityChoicePath = (data: string): string => join(data, 'ca-choice');

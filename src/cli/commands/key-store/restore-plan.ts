@@ -18,7 +18,7 @@ import { backupsText, isInBackup, requireNoRelatedKeys, withoutFileText } from '
 import { isIssuedBy, type OpenedBackup, openBackup } from './open-backup.ts';
 import type { ClusterSecrets } from './secrets.ts';
 
-/** What a plan is made for. */
+/** The cluster to restore, with the client and the secrets that the restore needs. */
 export interface RestoreRequest {
   readonly api: ApiClient;
   readonly clusterId: string;

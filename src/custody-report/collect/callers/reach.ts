@@ -237,8 +237,8 @@ export class Reach {
 
   /**
    * Searches backwards from the gates. Returns the best path of every node that has one, by the node's name.
-   * Of equally good paths, that through the earlier gate is kept. If `tenant` ends the search early, the
-   * result has the paths that were found until then.
+   * If two paths rank equally, the result has the path through the earlier gate. If `tenant` ends the search
+   * early, the result has the paths that were found until then.
    */
   async whoCan(gates: readonly Gate[], tenant?: TenantSearch): Promise<ReadonlyMap<string, Path>> {
     for (const gate of gates) this.#addMentioned(gate);

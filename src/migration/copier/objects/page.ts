@@ -42,7 +42,7 @@ export interface VersionPage {
 export const nameOf = ({ id, etag = '', date }: ListedVersion): string =>
   id === NULL_VERSION ? `${id}:${etag.replaceAll('"', '')}:${date}` : id;
 
-/** What distinguishes the versions of a key that have the ID `null`. */
+/** The ETag and the date, which distinguish the versions of a key that have the ID `null`. */
 export type Stamp = Pick<ListedVersion, 'etag' | 'date'>;
 
 export const stampOf = (reply: IncomingHttpHeaders): Stamp => ({
