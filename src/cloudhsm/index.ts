@@ -5,12 +5,12 @@
 
 import * as model from '@lockholm/base/aws/shapes/cloudhsmv2';
 import { defineService } from '@lockholm/platform/service/definition';
-import { hsmBackupTable } from './backup.ts';
-import { clusterTable, hsmsByAddress } from './cluster.ts';
-import { hsmLimitTable } from './clusters.ts';
-import { effects } from './effects.ts';
 import { notSupported } from './errors.ts';
-import { tenantMachineTable } from './machines/machine.ts';
+import { effects } from './model/access-by-action.ts';
+import { hsmBackupTable } from './model/backup.ts';
+import { clusterTable, hsmsByAddress } from './model/cluster.ts';
+import { hsmLimitTable } from './model/cluster-lookup.ts';
+import { tenantMachineTable } from './model/machine.ts';
 import * as operations from './operations/index.ts';
 import { addExportReceipt } from './operator/add-export-receipt.ts';
 import { backUpHsmClusters } from './operator/back-up-hsm-clusters.ts';
@@ -64,11 +64,13 @@ export const cloudHsmService = defineService({
   operatorOperations,
 });
 
+export type { ClusterImage, ImageRepository, StoredImage } from './images/image.ts';
+export { describeCluster } from './lifecycle/describe.ts';
+export { weakenQuorum } from './lifecycle/quorum.ts';
+export { ReportReadings } from './lifecycle/report-readings.ts';
+export { machinesOfClusters, registeredHsmHosts, registeredTenantMachines } from './machines/register.ts';
 // Other packages may use these exports.
-export { type BackupRecord, hsmBackupTable, PENDING_DAYS, remoteCopiesOf } from './backup.ts';
-export { describeCluster } from './cluster/describe.ts';
-export { weakenQuorum } from './cluster/quorum.ts';
-export { ReportReadings } from './cluster/report-readings.ts';
+export { type BackupRecord, hsmBackupTable, PENDING_DAYS, remoteCopiesOf } from './model/backup.ts';
 export {
   ageInHours,
   type ClusterRecord,
@@ -77,27 +79,25 @@ export {
   hasHadHsms,
   locationOf,
   machinesOf,
-} from './cluster.ts';
-export { clusterIdIn } from './ids.ts';
-export type { ClusterImage, ImageRepository, StoredImage } from './images/image.ts';
-export { declareHsmMachine } from './machine-operations/declare.ts';
-export { getHsmImage } from './machine-operations/get-hsm-image.ts';
-export {
-  addHsmMachine,
-  listHsmMachines,
-  type MachineParts,
-  markHsmMachineLost,
-  removeHsmMachine,
-} from './machine-operations/manage.ts';
-export { describeKeyBackup, markHsmLost, restoreHsm } from './machine-operations/recovery.ts';
+} from './model/cluster.ts';
+export { clusterIdIn } from './model/ids.ts';
 export {
   isTenantMachine,
   type MachineProvider,
   presentProvider,
   type TenantMachine,
   tenantMachineTable,
-} from './machines/machine.ts';
-export { machinesOfClusters, registeredHsmHosts, registeredTenantMachines } from './machines/register.ts';
+} from './model/machine.ts';
+export { declareHsmMachine } from './operations/machines/declare.ts';
+export { getHsmImage } from './operations/machines/get-hsm-image.ts';
+export {
+  addHsmMachine,
+  listHsmMachines,
+  type MachineParts,
+  markHsmMachineLost,
+  removeHsmMachine,
+} from './operations/machines/manage.ts';
+export { describeKeyBackup, markHsmLost, restoreHsm } from './operations/machines/recovery.ts';
 export type { ClusterImages, StaleCluster } from './operator/cluster-images.ts';
 export { deviceStates } from './operator/hsm-inventory.ts';
 export { type HsmStatus, hsmStatus, hsmStatusMembers } from './operator/hsm-status.ts';

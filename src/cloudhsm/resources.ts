@@ -10,15 +10,15 @@ import { tagCondition } from '@lockholm/platform/auth/tag-conditions';
 import type { Resolver } from '@lockholm/platform/service/operation';
 import { existing, noResource } from '@lockholm/platform/service/resolvers';
 import { type ResourceType, regionalResource, type TagAccess } from '@lockholm/platform/service/resource';
-import { hsmBackupTable, type StoredBackup } from './backup.ts';
-import { requireBackup } from './backups.ts';
-import type { CloudHsm } from './cloudhsm.ts';
-import { tagsOf } from './cluster/describe.ts';
-import { clusterTable } from './cluster.ts';
-import { requireCluster } from './clusters.ts';
+import type { CloudHsm } from './dependencies.ts';
 import { invalidRequest } from './errors.ts';
-import { backupArn, clusterArn } from './ids.ts';
-import type { Tagged } from './tags.ts';
+import { tagsOf } from './lifecycle/describe.ts';
+import { hsmBackupTable, type StoredBackup } from './model/backup.ts';
+import { requireBackup } from './model/backup-lookup.ts';
+import { clusterTable } from './model/cluster.ts';
+import { requireCluster } from './model/cluster-lookup.ts';
+import { backupArn, clusterArn } from './model/ids.ts';
+import type { Tagged } from './model/tags.ts';
 
 const tagging: Omit<TagAccess<object>, 'of'> = {
   action: 'cloudhsm:TagResource',

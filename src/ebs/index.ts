@@ -7,17 +7,13 @@ import * as model from '@lockholm/base/aws/shapes/ec2';
 import { ec2Query } from '@lockholm/platform/api/aws-query/ec2';
 import { defineService } from '@lockholm/platform/service/definition';
 import type { Platform } from '@lockholm/platform/service/platform';
-import { Attachments } from './attachments.ts';
-import { imagesAndGrantsOf, scheduleRemoval } from './cleanup.ts';
-import { startExchange } from './disk-usage.ts';
-import type { Ec2 } from './ec2.ts';
-import { effects } from './effects.ts';
+import type { Ec2 } from './dependencies.ts';
 import { unsupported } from './errors.ts';
-import { volumeJobs } from './jobs.ts';
-import * as operations from './operations/index.ts';
-import { ec2Problems } from './problems.ts';
-import { connectionKeyRenewer } from './renewal.ts';
-import { snapshotResource, volumeResource } from './resources.ts';
+import { Attachments } from './lifecycle/attachments.ts';
+import { imagesAndGrantsOf, scheduleRemoval } from './lifecycle/cleanup.ts';
+import { volumeJobs } from './lifecycle/jobs.ts';
+import { effects } from './model/access-by-action.ts';
+import { startExchange } from './model/disk-usage.ts';
 import {
   defaultsTable,
   deviceTable,
@@ -27,7 +23,11 @@ import {
   slotTable,
   snapshotTable,
   volumeTable,
-} from './tables.ts';
+} from './model/rows.ts';
+import * as operations from './operations/index.ts';
+import { connectionKeyRenewer } from './operator/seal-rotation.ts';
+import { ec2Problems } from './problems.ts';
+import { snapshotResource, volumeResource } from './resources.ts';
 
 async function start(platform: Platform): Promise<Ec2> {
   const attachments = new Attachments(platform);
@@ -85,13 +85,13 @@ export const ec2Service = defineService({
 
 // Other packages may use these exports.
 
-export type { Attachments } from './attachments.ts';
-export { scheduleFor, scheduleRemoval, Undo } from './cleanup.ts';
-export { claimToken } from './client-token.ts';
-export { getVolumeConnection, revokeVolumeConnection } from './connection.ts';
-export { writerOf } from './disk-usage.ts';
-export { type Disk, findDisk, listDisks, settleRestoredDisks } from './disks.ts';
-export type { Ec2 } from './ec2.ts';
+export type { Ec2 } from './dependencies.ts';
+export type { Attachments } from './lifecycle/attachments.ts';
+export { scheduleFor, scheduleRemoval, Undo } from './lifecycle/cleanup.ts';
+export { type Disk, findDisk, listDisks, settleRestoredDisks } from './lifecycle/disks.ts';
+export { newImage } from './lifecycle/new-image.ts';
+export { chooseKey, contextOf, resolveKey } from './model/data-keys.ts';
+export { writerOf } from './model/disk-usage.ts';
 export {
   enrollVolumeHost,
   findHost,
@@ -102,14 +102,9 @@ export {
   recordHostKey,
   registeredVolumeHosts,
   replaceHost,
-} from './host-record.ts';
-export { holdersOf } from './key-holders.ts';
-export { chooseKey, contextOf, resolveKey } from './keys.ts';
-export { newImage } from './new-image.ts';
-export { recordRead, UNKNOWN_POOL } from './provenance.ts';
-export { findSnapshot, newId, rowId, snapshotResource } from './resources.ts';
-export { validTags, validText } from './rules/tags.ts';
-export { snapshotTarget, withTagging } from './rules/targets.ts';
+} from './model/host-record.ts';
+export { holdersOf } from './model/key-holders.ts';
+export { recordRead, UNKNOWN_POOL } from './model/provenance.ts';
 export {
   backedUpPoolTable,
   defaultsTable,
@@ -118,6 +113,11 @@ export {
   type Provenance,
   type SnapshotRecord,
   snapshotTable,
-} from './tables.ts';
+} from './model/rows.ts';
+export { validTags, validText } from './model/tags.ts';
+export { claimToken } from './operations/shared/client-token.ts';
+export { getVolumeConnection, revokeVolumeConnection } from './operations/volume-connection.ts';
+export { snapshotTarget, withTagging } from './requests/condition-keys.ts';
+export { findSnapshot, newId, rowId, snapshotResource } from './resources.ts';
 
 export { ec2Problems };

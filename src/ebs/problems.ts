@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { VolumeReply } from '@lockholm/keys/volume-host/messages';
 import type { Problems } from '@lockholm/platform/service/problems';
 import { listed } from '@lockholm/platform/service/problems';
-import type { Ec2 } from './ec2.ts';
+import type { Ec2 } from './dependencies.ts';
 
 /** The volume host's status. It is undefined if no volume has needed the host yet. */
 type HostStatus = Partial<VolumeReply<'status'>> | undefined;

@@ -9,8 +9,14 @@ import { type AccountRegion, accountRegionPrefix } from '@lockholm/base/ids';
 import type { Rows, Stored } from '@lockholm/platform/database/rows-contract';
 import type { Table } from '@lockholm/platform/database/table';
 import { type ResourceType, regionalResource } from '@lockholm/platform/service/resource';
-import { disclosure } from './disclosure.ts';
-import { type ImageRecord, type SnapshotRecord, shareTable, snapshotTable, volumeTable } from './tables.ts';
+import {
+  type ImageRecord,
+  type SnapshotRecord,
+  shareTable,
+  snapshotTable,
+  volumeTable,
+} from './model/rows.ts';
+import { disclosure } from './operator/disclosure.ts';
 
 export const newId = (prefix: string): string => `${prefix}-0${randomBytes(8).toString('hex')}`;
 /** Returns whether the id has the prefix and then 8 or 17 hexadecimal digits. */

@@ -9,9 +9,9 @@ import { commonFaults } from '@lockholm/platform/api/errors';
 import { Directory } from '@lockholm/platform/auth/directory/directory';
 import { defineService } from '@lockholm/platform/service/definition';
 import type { Platform } from '@lockholm/platform/service/platform';
-import { effects } from './effects.ts';
-import type { Iam } from './iam.ts';
-import { operations } from './operation-table.ts';
+import type { Iam } from './dependencies.ts';
+import { effects } from './model/access-by-action.ts';
+import { operations } from './operations/index.ts';
 
 export const iamService = defineService({
   name: 'iam',
@@ -75,7 +75,7 @@ export const iamService = defineService({
 
 // Other packages may use these exports.
 
-export { globalTagKey } from './conditions.ts';
+export { requireValidSids, requireValidTags } from './model/validation.ts';
 export { iamTarget } from './operation.ts';
 export { providerArn } from './operations/oidc-providers.ts';
-export { requireValidSids, requireValidTags } from './rules.ts';
+export { globalTagKey } from './requests/condition-keys.ts';

@@ -15,7 +15,7 @@ import {
 import type { InitSection } from '@lockholm/platform/service/init/section';
 import { members, policy, policyProblems, tags } from '@lockholm/platform/service/init/section';
 import Type, { type Static } from 'typebox';
-import { requireIdentityPolicy } from './identity-policy.ts';
+import { requireIdentityPolicy } from './model/identity-policy.ts';
 
 const path = Type.Optional(Type.String({ pattern: '^/([!-~]*/)?$' }));
 

@@ -9,10 +9,10 @@ import type { MaybePromise } from '@lockholm/base/scheduling/maybe-promise';
 import { CallDirectory, Directory } from '@lockholm/platform/auth/directory/directory';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { operationsOf } from '@lockholm/platform/service/operation';
-import { type Conditional, iamConditions } from './conditions.ts';
-import type { Iam, IamCall } from './iam.ts';
-import type { EntityResolver } from './resolvers.ts';
-import { protectLinkedRole } from './service-links.ts';
+import type { Iam, IamCall } from './dependencies.ts';
+import { protectLinkedRole } from './model/service-links.ts';
+import { type Conditional, iamConditions } from './requests/condition-keys.ts';
+import type { EntityResolver } from './requests/resolvers.ts';
 
 /**
  * IAM is global, so policies see this Region whichever one a request is signed for (IAM user guide,

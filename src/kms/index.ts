@@ -5,27 +5,27 @@
 
 import * as model from '@lockholm/base/aws/shapes/kms';
 import { defineService } from '@lockholm/platform/service/definition';
-import { aliasesByKey, aliasTable } from './aliases.ts';
-import { effects } from './effects.ts';
 import { unsupported } from './errors.ts';
-import { exportReceiptTable } from './export-receipts.ts';
-import { externalKeyTable, externalStoreTable } from './external-store.ts';
-import { granteeTable, grantsByRetirer, grantTable } from './grants.ts';
-import { importKeyTable } from './import-keys.ts';
-import { keyTable } from './key.ts';
-import { credentialTable, keyStoreTable } from './key-store.ts';
 import { keyStoreJobs } from './key-stores/start.ts';
-import { keyStoreGuardTable } from './key-stores.ts';
-import { lineageTable } from './lineage.ts';
-import { materialTable } from './materials.ts';
-import { adoptedTable } from './migration/adopted.ts';
-import { keyIdTable } from './migration/key-ids.ts';
-import { migrationRecordTable } from './migration/sources.ts';
+import { importKeyTable } from './material/import-keys.ts';
+import { materialTable } from './material/rows.ts';
+import { effects } from './model/access-by-action.ts';
+import { aliasesByKey, aliasTable } from './model/aliases.ts';
+import { credentialTable, keyStoreTable } from './model/cloudhsm-key-store.ts';
+import { exportReceiptTable } from './model/export-receipts.ts';
+import { externalKeyTable, externalStoreTable } from './model/external-key-store.ts';
+import { granteeTable, grantsByRetirer, grantTable } from './model/grants.ts';
+import { keyTable } from './model/key.ts';
+import { keyStoreGuardTable } from './model/key-store-lookup.ts';
+import { lineageTable } from './model/lineage.ts';
+import { adoptedTable } from './model/migration/adopted.ts';
+import { keyIdTable } from './model/migration/key-ids.ts';
+import { migrationRecordTable } from './model/migration/sources.ts';
 import * as operations from './operations/index.ts';
 import { findAliases } from './operator/find-aliases.ts';
 import { resetKeyPolicy } from './operator/reset-key-policy.ts';
+import { managedKeyRenewer } from './operator/seal-rotation.ts';
 import { kmsProblems } from './problems.ts';
-import { managedKeyRenewer } from './renewal.ts';
 import { keyResource } from './resources.ts';
 import { kmsJobs, startKms } from './start.ts';
 
@@ -117,9 +117,25 @@ export const kmsService = defineService({
 
 // The public interface of this directory.
 
-export { aliasesByKey, aliasTable } from './aliases.ts';
-export type { BackendName } from './backend.ts';
-export { putKey } from './change.ts';
+export type { Kms } from './dependencies.ts';
+export { isPublicAddress } from './key-stores/external/addresses.ts';
+export { isProxyOutage } from './key-stores/external/failures.ts';
+export { isPermanent, isUsableMaterial } from './lifecycle/imported-material.ts';
+export { isAcknowledged, pendingLoss } from './lifecycle/key-loss.ts';
+export { stateOf } from './lifecycle/key-states.ts';
+export { regionsOf, relatedArns } from './lifecycle/related-keys.ts';
+export { hasOnDemandRotationLeft } from './lifecycle/rotation.ts';
+export { materialTable, usableMaterialId } from './material/rows.ts';
+export { aliasesByKey, aliasTable } from './model/aliases.ts';
+export type { BackendName } from './model/backend.ts';
+export {
+  credentialTable,
+  holdsCredential,
+  isConnected,
+  type KeyStoreRecord,
+  keyStoreRowId,
+  keyStoreTable,
+} from './model/cloudhsm-key-store.ts';
 export {
   type Export,
   type ExportedKey,
@@ -131,10 +147,9 @@ export {
   recordExport,
   recordExportReceipt,
   recordUnwrapped,
-} from './export-receipts.ts';
-export { type ExternalStoreRecord, externalStoreTable } from './external-store.ts';
-export { type GrantRecord, Grants, grantTable } from './grants.ts';
-export { exportingCluster, findKeyToDescribe, inventoryPage, targetOnKey } from './inventory.ts';
+} from './model/export-receipts.ts';
+export { type ExternalStoreRecord, externalStoreTable } from './model/external-key-store.ts';
+export { type GrantRecord, Grants, grantTable } from './model/grants.ts';
 export {
   arnOf,
   currentMaterialIfAny,
@@ -144,27 +159,12 @@ export {
   type KeyState,
   keyRowId,
   keyTable,
-} from './key.ts';
-export {
-  credentialTable,
-  holdsCredential,
-  isConnected,
-  type KeyStoreRecord,
-  keyStoreRowId,
-  keyStoreTable,
-} from './key-store.ts';
-export { isPublicAddress } from './key-stores/external/addresses.ts';
-export { isProxyOutage } from './key-stores/external/failures.ts';
-export { KeyStores } from './key-stores.ts';
-export type { StoredKey } from './keys.ts';
-export { parseKeyName, readKey } from './keys.ts';
-export type { Kms } from './kms.ts';
-export {
-  type GivenCiphertext,
-  isDestroyedMaterial,
-  LegalOrderKeys,
-  materialIdOf,
-} from './legal-order-keys.ts';
+} from './model/key.ts';
+export type { StoredKey } from './model/key-lookup.ts';
+export { parseKeyName, readKey } from './model/key-lookup.ts';
+export { KeyStores } from './model/key-store-lookup.ts';
+export { putKey } from './model/key-writes.ts';
+export type { NeededKeys, StoreKey } from './model/keys-in-store.ts';
 export {
   allImports,
   type Holder,
@@ -174,22 +174,27 @@ export {
   lineageIds,
   lineageOf,
   sameMaterial,
-} from './lineage.ts';
-export { materialTable, usableMaterialId } from './materials.ts';
-export { adopt, findOwnKey, hashCiphertext } from './migration/adopted.ts';
-export { readKeyExposures } from './migration/key-ids.ts';
-export { hasMigratedFrom, recordSource } from './migration/sources.ts';
-export type { KmsDeclaration } from './operation-declaration.ts';
+} from './model/lineage.ts';
+export { adopt, findOwnKey, hashCiphertext } from './model/migration/adopted.ts';
+export { readKeyExposures } from './model/migration/key-ids.ts';
+export { hasMigratedFrom, recordSource } from './model/migration/sources.ts';
+export { DESTROY, ERASE, EXPIRE } from './model/timers.ts';
+export {
+  exportingCluster,
+  findKeyToDescribe,
+  inventoryPage,
+  targetOnKey,
+} from './operations/key-inventory.ts';
+export { grantableOperations } from './operations/shared/grant-validation.ts';
+export { describeStore } from './operations/shared/key-store-entry.ts';
+export { hideDecryptionCause } from './operations/shared/key-use.ts';
+export {
+  type GivenCiphertext,
+  isDestroyedMaterial,
+  LegalOrderKeys,
+  materialIdOf,
+} from './operator/disclosure.ts';
 export { findNamedKey } from './operator/find-key.ts';
-export { regionsOf, relatedArns } from './related-keys.ts';
-export { describeStore } from './responses/key-store-entry.ts';
-export { conditionValues, fixedKeyValues } from './rules/condition-values.ts';
-export { grantableOperations } from './rules/grants.ts';
-export { isPermanent, isUsableMaterial } from './rules/imported-material.ts';
-export { isAcknowledged, pendingLoss } from './rules/key-loss.ts';
-export { stateOf } from './rules/key-states.ts';
-export { hideDecryptionCause } from './rules/key-use.ts';
-export { hasOnDemandRotationLeft } from './rules/rotation.ts';
-export type { NeededKeys, StoreKey } from './store-keys.ts';
-export { DESTROY, ERASE, EXPIRE } from './timers.ts';
+export { conditionValues, fixedKeyValues } from './requests/condition-keys.ts';
+export type { KmsDeclaration } from './requests/operation-declaration.ts';
 export { kmsProblems };

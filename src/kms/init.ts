@@ -12,7 +12,7 @@ import type { InitHistory } from '@lockholm/platform/service/init/history';
 import type { InitSection } from '@lockholm/platform/service/init/section';
 import { members, policy, policyProblems, region, tags } from '@lockholm/platform/service/init/section';
 import Type, { type Static } from 'typebox';
-import { MATERIAL_TAG } from './rules/chosen-key.ts';
+import { MATERIAL_TAG } from './operations/shared/chosen-key.ts';
 
 const key = Type.Object(
   {

@@ -1,13 +1,13 @@
 /**
  * Registers KMS keys as a resource type, for the tagging API and other code that works across services. KMS
- * operations find keys through rules/find-key.ts instead, which also resolves aliases.
+ * operations find keys through requests/find-key.ts instead, which also resolves aliases.
  */
 
 import type { KeyId } from '@lockholm/base/ids';
 import { keyArn } from '@lockholm/base/ids';
 import { regionalResource } from '@lockholm/platform/service/resource';
 import { notFound } from './errors.ts';
-import { keyTable } from './key.ts';
+import { keyTable } from './model/key.ts';
 
 export const keyResource = regionalResource({
   type: 'kms:key',

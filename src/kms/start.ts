@@ -1,6 +1,6 @@
 /**
- * Starts the KMS service. It builds the dependencies of KMS operations (kms.ts) from the server's database,
- * engine process and audit log, and defines the handlers of KMS's background jobs.
+ * Starts the KMS service. It builds the dependencies of KMS operations (dependencies.ts) from the server's
+ * database, engine process and audit log, and defines the handlers of KMS's background jobs.
  */
 
 import type { Engine } from '@lockholm/keys/engine/protocol/messages';
@@ -14,28 +14,28 @@ import {
 import { hasDeletion } from '@lockholm/platform/database/feed-listeners';
 import { handlersOf } from '@lockholm/platform/service/jobs';
 import type { BackupView, Platform } from '@lockholm/platform/service/platform';
-import { Aliases } from './aliases.ts';
 import { AWS_ROOT } from './attestation/aws-root.ts';
 import { Recipients } from './attestation/recipients.ts';
-import { engineBackend, engineMaterialGenerator } from './backends/engine.ts';
-import { engineImports } from './backends/engine-imports.ts';
-import { selectBackend } from './backends/select.ts';
-import { Grants } from './grants.ts';
-import type { HsmClusters } from './hsm-clusters.ts';
-import { ImportKeys } from './import-keys.ts';
-import { keyTable } from './key.ts';
-import { KeyQuota } from './key-quota.ts';
-import { keyStoreTable } from './key-store.ts';
+import type { Kms } from './dependencies.ts';
 import { resolveHost } from './key-stores/external/addresses.ts';
 import { externalBackend } from './key-stores/external/backend.ts';
 import { type BoundKeyStores, bindKeyStores } from './key-stores/start.ts';
-import { Keys } from './keys.ts';
-import type { Kms } from './kms.ts';
-import { destroyWhenDue, dropImportKeyWhenDue, expireWhenDue, rotateWhenDue } from './maintenance.ts';
-import { Materials, materialTable } from './materials.ts';
-import { dropAdopted } from './migration/adopted.ts';
-import { RequestQuotas } from './request-quotas.ts';
-import { DESTROY, ERASE, EXPIRE, type KeyJobs, timers } from './timers.ts';
+import { destroyWhenDue, dropImportKeyWhenDue, expireWhenDue, rotateWhenDue } from './lifecycle/jobs.ts';
+import { engineBackend, engineMaterialGenerator } from './material/engine.ts';
+import { engineImports } from './material/engine-imports.ts';
+import { ImportKeys } from './material/import-keys.ts';
+import { Materials, materialTable } from './material/rows.ts';
+import { selectBackend } from './material/select-backend.ts';
+import { Aliases } from './model/aliases.ts';
+import { keyStoreTable } from './model/cloudhsm-key-store.ts';
+import { Grants } from './model/grants.ts';
+import type { HsmClusters } from './model/hsm-clusters.ts';
+import { keyTable } from './model/key.ts';
+import { Keys } from './model/key-lookup.ts';
+import { KeyQuota } from './model/key-quota.ts';
+import { dropAdopted } from './model/migration/adopted.ts';
+import { DESTROY, ERASE, EXPIRE, type KeyJobs, timers } from './model/timers.ts';
+import { RequestQuotas } from './requests/request-quotas.ts';
 
 export interface KmsParts
   extends Pick<

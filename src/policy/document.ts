@@ -13,7 +13,7 @@ import { operatorNamed } from './operators.ts';
  * - `key`: like AWS KMS, the parser accepts statements that lack Action or Resource, or have a malformed
  *   resource. They have no effect.
  * - `new-identity`: an identity-based policy that is being saved. Its actions and resources are left to
- *   iam/identity-policy.ts, which validates them in AWS's order.
+ *   iam/model/identity-policy.ts, which validates them in AWS's order.
  */
 export type Attachment = 'identity' | 'new-identity' | 'resource' | 'trust' | 'key';
 

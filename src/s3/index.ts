@@ -5,24 +5,24 @@
 
 import { commonFaults } from '@lockholm/platform/api/errors';
 import { defineService } from '@lockholm/platform/service/definition';
-import { model, toOperationRow } from './behaviour.ts';
 import { unusedContentTable } from './content/bucket/bucket-store.ts';
 import { claimTable, contentProviderTable } from './content/bucket/ownership.ts';
 import { s3RootTable } from './envelope/s3-root.ts';
 import { notImplemented } from './errors.ts';
+import { effects } from './model/access-by-action.ts';
 import { accountBlockTable } from './model/buckets/public-access.ts';
-import { effects } from './model/effects.ts';
 import { longRunTable } from './model/lifecycle/long-runs.ts';
 import { copyMarkJobs, copyMarkTable } from './model/migration/copy-marks.ts';
 import { partTable, uploadTable } from './model/multipart/upload-rows.ts';
 import { PLACEHOLDER_REGIONS } from './model/names.ts';
 import { bucketsByAccount, bucketTable, objectTable } from './model/rows.ts';
 import { versionTable } from './model/versions/version-rows.ts';
-import { operationTable } from './operation-table.ts';
+import { operationTable } from './operations/index.ts';
 import { allowIncompleteListings } from './operator/allow-incomplete-listings.ts';
 import { claimStorage } from './operator/claim-storage.ts';
+import { bucketKeyRenewer, rootRenewer } from './operator/seal-rotation.ts';
 import { s3Problems } from './problems.ts';
-import { bucketKeyRenewer, rootRenewer } from './renewal.ts';
+import { model, toPipelineDeclaration } from './requests/authorization.ts';
 import { S3Protocol } from './requests/protocol.ts';
 import { bucketResource } from './resources.ts';
 import { content, startS3 } from './start.ts';
@@ -60,7 +60,7 @@ export const s3Service = defineService({
     copyMarkTable,
   ],
   resources: [bucketResource],
-  operations: operationTable.map(toOperationRow),
+  operations: operationTable.map(toPipelineDeclaration),
   // For the custody report: which actions read data, and which give control of a resource.
   effects,
   // These operations free space or restrict access, so they may slightly exceed the account's storage limit.
@@ -105,6 +105,7 @@ export {
 } from './content/bucket/marker.ts';
 export { claimTable, contentProviderTable } from './content/bucket/ownership.ts';
 export type { ContentStore } from './content/store.ts';
+export type { S3Call } from './dependencies.ts';
 export { AlteredObject, MissingObject } from './envelope/object-errors.ts';
 export { s3RootTable } from './envelope/s3-root.ts';
 export { isBlocked, policyReach } from './model/buckets/public-access.ts';
@@ -126,7 +127,6 @@ export {
   objectTable,
   type StoredBucket,
 } from './model/rows.ts';
-export type { S3Call } from './model/s3.ts';
 export { describeContent, placeAfterMove } from './model/storage/damaged-content.ts';
 export {
   type EarlierKey,
@@ -145,5 +145,5 @@ export {
   versionTable,
 } from './model/versions/version-rows.ts';
 export type { S3Answer } from './operation.ts';
-export { restoredReads } from './restored-reads.ts';
+export { restoredReads } from './requests/restored-reads.ts';
 export { content as s3Content } from './start.ts';

@@ -1,18 +1,18 @@
 /**
  * The interface that each file in operations/ implements. An operation declares the requests that select it,
  * the headers and parameters that it supports, and the permissions that it needs. requests/protocol.ts routes
- * a request and calls `decode`. behaviour.ts then authorizes the request and calls `run`.
+ * a request and calls `decode`. requests/authorization.ts then authorizes the request and calls `run`.
  */
 
 import type { ConditionValues } from '@lockholm/base/aws/call';
 import type { JsonObject } from '@lockholm/base/text/json';
 import type { ReplyStream } from '@lockholm/platform/api/protocol';
 import type { XmlElement } from '@lockholm/platform/api/rest-xml/xml';
-import type { effects, S3Action } from './model/effects.ts';
+import type { S3, S3Call, S3Target, SupportedHeaders } from './dependencies.ts';
+import type { effects, S3Action } from './model/access-by-action.ts';
 import type { RequestedEncryption } from './model/encryption.ts';
 import type { ObjectName } from './model/names.ts';
 import type { ObjectLock } from './model/rows.ts';
-import type { S3, S3Call, S3Target, SupportedHeaders } from './model/s3.ts';
 import type { Tags } from './model/tags.ts';
 import type { CopySource } from './operations/shared/copy-source.ts';
 import type { S3Request } from './operations/shared/request.ts';
@@ -106,11 +106,11 @@ export interface S3Operation<Input = unknown> {
  * Defines an operation, and erases its input type so that it fits the table of all operations. The default
  * action is `s3:<name>`.
  */
-export function operation<Input>(name: string, row: Omit<S3Operation<Input>, 'name'>): S3Operation;
+export function operation<Input>(name: string, declaration: Omit<S3Operation<Input>, 'name'>): S3Operation;
 export function operation<Input>(
   name: keyof typeof effects,
-  row: Omit<S3Operation<Input>, 'name' | 'action'>,
+  declaration: Omit<S3Operation<Input>, 'name' | 'action'>,
 ): S3Operation;
-export function operation(name: string, row: object): S3Operation {
-  return { name, action: `s3:${name}`, ...row } as S3Operation;
+export function operation(name: string, declaration: object): S3Operation {
+  return { name, action: `s3:${name}`, ...declaration } as S3Operation;
 }

@@ -8,17 +8,17 @@ import { tagEntries } from '@lockholm/platform/auth/tag-conditions';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import type { OperationRequest } from '@lockholm/platform/service/operation';
 import type { ResourceName, ResourceType } from '@lockholm/platform/service/resource';
-import type { S3Input } from './behaviour.ts';
-import { toOperationRow } from './behaviour.ts';
-import { bucketDisclosure } from './disclosure.ts';
 import { noSuchBucket } from './errors.ts';
 import { bucketArn, isBucketName } from './model/names.ts';
 import type { BucketRow } from './model/rows.ts';
 import { bucketsByAccount, bucketTable, getBucket } from './model/rows.ts';
 import type { TagChange } from './operations/change-bucket-tags.ts';
 import { changeBucketTags } from './operations/change-bucket-tags.ts';
+import { bucketDisclosure } from './operator/disclosure.ts';
+import type { S3Input } from './requests/authorization.ts';
+import { toPipelineDeclaration } from './requests/authorization.ts';
 
-const changeTags = toOperationRow(changeBucketTags);
+const changeTags = toPipelineDeclaration(changeBucketTags);
 const NO_REQUEST = { head: new HttpHead('PUT', '/', [], ''), query: new Map<string, string>() };
 
 const tagRequest = (bucket: string, input: TagChange): OperationRequest => [

@@ -18,24 +18,24 @@ import { dataKeyRequest } from '@lockholm/platform/service/data-keys';
 import type { ServiceContent } from '@lockholm/platform/service/definition';
 import type { Platform } from '@lockholm/platform/service/platform';
 import { DiskReserve, forRowsOnly } from './content/disk-reserve.ts';
+import type { S3 } from './dependencies.ts';
+import { ObjectKeys } from './envelope/key-wrapping.ts';
 import { AlteredObject } from './envelope/object-errors.ts';
-import { ObjectKeys } from './envelope/object-keys.ts';
 import { S3Roots } from './envelope/s3-root.ts';
-import { throwTranslated, translateKmsErrors } from './kms-errors.ts';
 import { DatabaseCorruption } from './model/database-corruption.ts';
+import { throwTranslated, translateKmsErrors } from './model/kms-errors.ts';
 import { startLifecycleRunner } from './model/lifecycle/lifecycle-runner.ts';
 import { startUploadExpiry } from './model/multipart/abandoned-uploads.ts';
 import { partTable } from './model/multipart/upload-rows.ts';
 import { parseUploadName } from './model/multipart/uploads.ts';
 import { bucketArn, objectArn } from './model/names.ts';
 import { bucketTable, contentFile, getBucket, type ObjectRow, objectTable } from './model/rows.ts';
-import type { S3 } from './model/s3.ts';
 import type { FailedRead } from './model/storage/damaged-content.ts';
+import { openContent } from './model/storage/open-content.ts';
 import { StorageReclaimer } from './model/storage/storage-reclaimer.ts';
 import { readPartList } from './model/stored-object.ts';
 import type { NamedContent } from './model/versions/content-rows.ts';
 import { isObject, keyOfVersion, type StoredVersion } from './model/versions/version-rows.ts';
-import { openContent } from './open-content.ts';
 import { followNodeNames } from './requests/host-checks.ts';
 
 /** The approximate memory that one entry of a cached part list takes. */

@@ -34,7 +34,7 @@ const MAY_ASK = [
   // Services cannot import the API process. They see `Peers`, which a single server lacks.
   'ebs/direct/operations/complete-snapshot.ts',
   'ebs/direct/operations/put-snapshot-block.ts',
-  'ebs/attachments.ts',
+  'ebs/lifecycle/attachments.ts',
   'lockholm-api/index.ts',
   's3/start.ts',
 ].map((prefix) => `src/${prefix}`);

@@ -7,10 +7,10 @@ import { readEntryFiles } from '../../tools/subsystems/entry-files.ts';
 import { isInAny, serviceFolders } from './import-graph.ts';
 
 /**
- * The layers inside a folder, as path prefixes. Each imports only itself and those before it. A file belongs
- * to the first layer that matches.
+ * The layers inside a folder. Each is a path prefix or a list of them, and imports only itself and the layers
+ * before it. A file belongs to the first layer that matches.
  */
-const layers: Readonly<Record<string, readonly string[]>> = {
+const layers: Readonly<Record<string, readonly (string | readonly string[])[]>> = {
   'keys/': ['algorithms/', 'pkcs11/', 'engine/', 'hsm/', 'seal/', 'hosts/', 'hsm-host/', 'volume-host/'],
   'cli/': [
     'terminal/',
@@ -58,8 +58,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   'custody-report/present/': ['words/', 'report/', 'notes/', 'answer/', 'terminal/', 'html/', ''],
   // `backup retrieve` uses the copier without the rest of the package.
   'migration/': ['copier/', ''],
-  // The last layer is the rest: requests/, and the files that assemble the service.
-  's3/': ['envelope/', 'content/', 'errors.ts', 'model/', 'operation', ''],
+  // The last layer is the rest: requests/, operator/, and the files that assemble the service.
+  's3/': ['envelope/', 'content/', 'errors.ts', ['model/', 'dependencies.ts'], 'operation', ''],
 };
 
 /**
@@ -84,7 +84,8 @@ const closed = [
 function breachOfLayers(from: string, to: string): string | undefined {
   for (const [folder, names] of Object.entries(layers)) {
     if (!from.startsWith(folder)) continue;
-    const layerOf = (path: string) => names.findIndex((name) => path.startsWith(`${folder}${name}`));
+    const layerOf = (path: string) =>
+      names.findIndex((layer) => [layer].flat().some((name) => path.startsWith(`${folder}${name}`)));
     if (layerOf(from) === -1) return `the file is in no layer of ${folder}`;
     if (layerOf(to) > layerOf(from))
       return `${names[layerOf(to)] || 'the rest'} comes after ${names[layerOf(from)]}`;

@@ -20,7 +20,7 @@ const planted: Record<keyof typeof importRules, readonly (readonly [Project, exp
     [withImport(S3, SEAL), 'handles key material'],
     [withImport(S3, 'src/keys/engine/tokens.ts'), 'handles key material'],
     [withImport(S3, 'src/platform/database/sqlite/reads.ts'), 'entry file'],
-    [withImport(S3, 'src/kms/timers.ts'), 'only through its index.ts'],
+    [withImport(S3, 'src/kms/model/timers.ts'), 'only through its index.ts'],
     [withImport('src/migration/copier/sync.ts', 'src/migration/source.ts'), 'comes after copier/'],
   ],
   'there are no import cycles, even through types and dynamic imports': [
@@ -146,20 +146,20 @@ test('commands make unchecked calls only to draft a request, to run one, and to 
 
 test('an import against the layout is refused', () => {
   const refused = [
-    ['kms/keys.ts', 'keys/engine/tokens.ts'],
-    ['kms/keys.ts', 'keys/seal/file/file.ts'],
-    ['kms/keys.ts', 'keys/algorithms/key-wrap.ts'],
-    ['kms/keys.ts', 'keys/hsm/users/users.ts'],
+    ['kms/model/key-lookup.ts', 'keys/engine/tokens.ts'],
+    ['kms/model/key-lookup.ts', 'keys/seal/file/file.ts'],
+    ['kms/model/key-lookup.ts', 'keys/algorithms/key-wrap.ts'],
+    ['kms/model/key-lookup.ts', 'keys/hsm/users/users.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/tokens.ts'],
     ['keys/engine/x.ts', 'keys/hsm/protocol/messages.ts'],
     ['platform/database/x.ts', 'platform/api/pipeline.ts'],
     ['iam/sts/x.ts', 'iam/operation.ts'],
-    ['ebs/direct/x.ts', 'ebs/attachments.ts'],
+    ['ebs/direct/x.ts', 'ebs/lifecycle/attachments.ts'],
     ['s3/envelope/x.ts', 's3/content/x.ts'],
     ['s3/content/x.ts', 's3/model/x.ts'],
     ['s3/model/x.ts', 's3/operation.ts'],
     ['s3/operations/x.ts', 's3/requests/x.ts'],
-    ['custody-report/collect/x.ts', 'kms/keys.ts'],
+    ['custody-report/collect/x.ts', 'kms/model/key-lookup.ts'],
     ['custody-report/evaluate/x.ts', 'custody-report/present/index.ts'],
     ['custody-report/evaluate/x.ts', 'custody-report/sources/index.ts'],
     ['custody-report/present/x.ts', 'custody-report/collect/index.ts'],
@@ -176,9 +176,9 @@ test('an import against the layout is refused', () => {
 
 test('an import along the layout is allowed', () => {
   const allowed = [
-    ['kms/keys.ts', 'keys/engine/protocol/messages.ts'],
-    ['kms/keys.ts', 'kms/rules/key-states.ts'],
-    ['kms/backend.ts', 'keys/hsm/client/index.ts'],
+    ['kms/model/key-lookup.ts', 'keys/engine/protocol/messages.ts'],
+    ['kms/model/key-lookup.ts', 'kms/lifecycle/key-states.ts'],
+    ['kms/model/backend.ts', 'keys/hsm/client/index.ts'],
     ['server/supervisor/supervisor.ts', 'keys/seal/file/file.ts'],
     ['keys/engine/dispatch.ts', 'keys/engine/tokens.ts'],
     ['keys/hsm/keys.ts', 'keys/engine/protocol/binding.ts'],

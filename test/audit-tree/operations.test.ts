@@ -7,7 +7,7 @@ import {
 } from '../../src/audit-tree/operations/refused-rows.ts';
 import { indexJob } from '../../src/audit-tree/rebuild-indexes.ts';
 import type { Caller } from '../../src/base/aws/call.ts';
-import { externalKeyTable } from '../../src/kms/external-store.ts';
+import { externalKeyTable } from '../../src/kms/model/external-key-store.ts';
 import { tables } from '../../src/operator/subsystems.ts';
 import { keyOf } from '../../src/platform/audit/fresh-rows/state-map.ts';
 import { nameTable } from '../../src/platform/auth/directory/directory.ts';

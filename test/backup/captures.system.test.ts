@@ -10,7 +10,7 @@ import { captureTable } from '../../src/backup/volumes/capture.ts';
 import { Captures, type CapturesParts } from '../../src/backup/volumes/captures.ts';
 import { writeManifest } from '../../src/backup/volumes/write-manifest.ts';
 import { JsonLog } from '../../src/base/log.ts';
-import { volumeTable } from '../../src/ebs/tables.ts';
+import { volumeTable } from '../../src/ebs/model/rows.ts';
 import { BLOCK_SIZE } from '../../src/keys/volume-host/layout.ts';
 import { openLocalVolumes } from '../../src/keys/volume-host/local.ts';
 import { manifestIds } from '../../src/keys/volume-host/manifests.ts';

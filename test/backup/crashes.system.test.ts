@@ -7,7 +7,7 @@ import { verifyRepository } from '../../src/backup/verify/repository.ts';
 import { listSnapshots } from '../../src/backup/write/prune.ts';
 import { openSession } from '../../src/backup/write/session.ts';
 import { DAY_MS } from '../../src/base/clock.ts';
-import type { CloudHsm } from '../../src/cloudhsm/cloudhsm.ts';
+import type { CloudHsm } from '../../src/cloudhsm/dependencies.ts';
 import type { ClusterImage } from '../../src/cloudhsm/index.ts';
 import { ClusterImages } from '../../src/cloudhsm/operator/cluster-images.ts';
 import { HsmError } from '../../src/keys/hsm/protocol/errors.ts';

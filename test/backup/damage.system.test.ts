@@ -13,7 +13,7 @@ import { verifyRepository } from '../../src/backup/verify/repository.ts';
 import { listSnapshots } from '../../src/backup/write/prune.ts';
 import { openSession } from '../../src/backup/write/session.ts';
 import { DAY_MS } from '../../src/base/clock.ts';
-import { type BackupRecord, hsmBackupTable } from '../../src/cloudhsm/backup.ts';
+import { type BackupRecord, hsmBackupTable } from '../../src/cloudhsm/model/backup.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import { event } from '../platform/audit/sample.ts';
 import { withFaults } from '../support/faults.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { markVolumeHostLost } from '../../src/backup/operations/mark-volume-host-lost.ts';
 import { fillReplacementHosts } from '../../src/backup/volumes/replacement-host.ts';
-import { enrollVolumeHost, findHost } from '../../src/ebs/host-record.ts';
+import { enrollVolumeHost, findHost } from '../../src/ebs/model/host-record.ts';
 import { createEncoder } from '../../src/platform/audit/event.ts';
 import { temporaryFolder, temporaryRows } from '../platform/database/temporary.ts';
 import { newCall, silentLog, soleTerm, US_EAST } from '../support/calls.ts';

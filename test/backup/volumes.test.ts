@@ -12,7 +12,7 @@ import { restoreVolumes } from '../../src/backup/volumes/restore.ts';
 import { openSession } from '../../src/backup/write/session.ts';
 import { databasePath } from '../../src/base/files/data-files.ts';
 import { listDisks } from '../../src/ebs/index.ts';
-import { GIB, volumeTable } from '../../src/ebs/tables.ts';
+import { GIB, volumeTable } from '../../src/ebs/model/rows.ts';
 import { VolumeError } from '../../src/keys/volume-host/errors.ts';
 import { openSqliteStore } from '../../src/platform/database/sqlite/store.ts';
 import { temporaryFolder } from '../platform/audit/sample.ts';

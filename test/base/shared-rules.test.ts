@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseArn, parseIamArn } from '../../src/base/ids.ts';
-import { pageOfList } from '../../src/iam/paging.ts';
-import { requireValidTags } from '../../src/iam/rules.ts';
+import { requireValidTags } from '../../src/iam/model/validation.ts';
+import { pageOfList } from '../../src/iam/operations/shared/paging.ts';
 
 test('an ARN has six fields, of which the last may contain colons', () => {
   assert.equal(parseArn('arn:aws:s3:::bucket/a:b')?.resource, 'bucket/a:b');

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { assertDefined, parseAccountId } from '../../src/base/ids.ts';
-import type { ClusterEntry } from '../../src/cloudhsm/directory.ts';
+import type { ClusterEntry } from '../../src/cloudhsm/operator/cluster-directory.ts';
 import { listHsmClusters } from '../../src/cloudhsm/operator/list-hsm-clusters.ts';
 import {
   certificateFingerprint,

@@ -19,7 +19,7 @@ import { startServer } from '../support/server.ts';
 import { oaep } from '../support/wrapping.ts';
 import { clientEnvironment } from '../system/clients/environment.ts';
 
-// Subjects: src/lockholm-api/keys/ src/kms/inventory.ts
+// Subjects: src/lockholm-api/keys/ src/kms/operations/key-inventory.ts
 await requirePrograms('python-clients', 'bash', 'openssl');
 
 const server = await startServer();

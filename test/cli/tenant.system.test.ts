@@ -13,7 +13,7 @@ import { ApiClient } from '../../src/cli/client/api-client.ts';
 import { callOperator } from '../../src/cli/client/operator-client.ts';
 import { requireReachableHsms } from '../../src/cli/commands/key-store/machine-options.ts';
 import { parseJoinFile } from '../../src/cli/commands/login/join.ts';
-import { isAllowedAddress } from '../../src/cloudhsm/machines/machine.ts';
+import { isAllowedAddress } from '../../src/cloudhsm/model/machine.ts';
 import { joinEffects } from '../../src/operator/accounts/joining.ts';
 import type { AwsCredentials } from '../../src/platform/bucket/aws-files.ts';
 import { waitFor } from '../support/cloudhsm.ts';

@@ -2,8 +2,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
-import { type BackupRecord, backupRowId, hsmBackupTable, newBackup } from '../../src/cloudhsm/backup.ts';
-import { expireBackups } from '../../src/cloudhsm/cluster/backup-jobs.ts';
+import { expireBackups } from '../../src/cloudhsm/lifecycle/backup-jobs.ts';
+import {
+  type BackupRecord,
+  backupRowId,
+  hsmBackupTable,
+  newBackup,
+} from '../../src/cloudhsm/model/backup.ts';
 import { PLACE } from '../support/cloudhsm-parts.ts';
 import { clusterId, start } from './hostile-machine.ts';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { MIB } from '../../src/base/lru-cache.ts';
-import { type BackupRecord, hsmBackupTable, putBackup } from '../../src/cloudhsm/backup.ts';
+import { type BackupRecord, hsmBackupTable, putBackup } from '../../src/cloudhsm/model/backup.ts';
 import { HostLink } from '../../src/keys/hsm-host/host-link.ts';
 import { EntrySums, entriesOf } from '../../src/platform/database/charges.ts';
 import { jobTable } from '../../src/platform/jobs/job-record.ts';

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
-import { declareHsmMachine } from '../../src/cloudhsm/machine-operations/declare.ts';
-import { tenantMachineTable } from '../../src/cloudhsm/machines/machine.ts';
+import { tenantMachineTable } from '../../src/cloudhsm/model/machine.ts';
+import { declareHsmMachine } from '../../src/cloudhsm/operations/machines/declare.ts';
 import { OWN_PREMISES } from '../../src/custody-rules/jurisdictions.ts';
 import { temporaryRows } from '../platform/database/temporary.ts';
 import { newCall } from '../support/calls.ts';

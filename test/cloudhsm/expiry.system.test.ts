@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { newKeyId } from '../../src/base/ids.ts';
-import { hsmLimitTable } from '../../src/cloudhsm/clusters.ts';
+import { hsmLimitTable } from '../../src/cloudhsm/model/cluster-lookup.ts';
 import { userRoles } from '../../src/keys/hsm/protocol/values.ts';
 import { ADMIN, waitFor } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm } from '../support/cloudhsm-parts.ts';

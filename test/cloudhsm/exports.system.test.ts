@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash, generateKeyPairSync } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { assertDefined } from '../../src/base/ids.ts';
-import { recordExports } from '../../src/cloudhsm/cluster/exports.ts';
+import { recordExports } from '../../src/cloudhsm/lifecycle/exports.ts';
 import { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import { HsmError } from '../../src/keys/hsm/protocol/errors.ts';
 import {
@@ -12,7 +12,7 @@ import {
   type WrapMechanism,
   wrapMechanisms,
 } from '../../src/keys/hsm/protocol/values.ts';
-import { exportedKeysOf, exportsOf } from '../../src/kms/export-receipts.ts';
+import { exportedKeysOf, exportsOf } from '../../src/kms/model/export-receipts.ts';
 import { ADMIN, HSM_PORT, waitFor } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm, type TestCloudHsm } from '../support/cloudhsm-parts.ts';
 import { type CustomerCa, makeCustomerCa } from '../support/customer-ca.ts';

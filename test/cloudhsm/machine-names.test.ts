@@ -3,9 +3,9 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { CloudHsm } from '../../src/cloudhsm/cloudhsm.ts';
-import { progressOf } from '../../src/cloudhsm/cluster/progress.ts';
-import type { ClusterRecord, StoredCluster } from '../../src/cloudhsm/cluster.ts';
+import type { CloudHsm } from '../../src/cloudhsm/dependencies.ts';
+import { progressOf } from '../../src/cloudhsm/lifecycle/progress.ts';
+import type { ClusterRecord, StoredCluster } from '../../src/cloudhsm/model/cluster.ts';
 import type { HostClient } from '../../src/keys/hsm-host/client.ts';
 import { HsmHosts } from '../../src/keys/hsm-host/hosts.ts';
 

@@ -4,7 +4,7 @@ import { renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { findRepairs } from '../../src/audit-tree/rebuild-indexes.ts';
-import { clusterRowId, clusterTable, hsmsByAddress } from '../../src/cloudhsm/cluster.ts';
+import { clusterRowId, clusterTable, hsmsByAddress } from '../../src/cloudhsm/model/cluster.ts';
 import { ClusterImages } from '../../src/cloudhsm/operator/cluster-images.ts';
 import { HsmConnection } from '../../src/keys/hsm/client/connection.ts';
 import { settingTable } from '../../src/platform/database/table.ts';

@@ -4,11 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { getHsmImage } from '../../src/cloudhsm/machine-operations/get-hsm-image.ts';
-import { markHsmLost, restoreHsm } from '../../src/cloudhsm/machine-operations/recovery.ts';
 import { createHsm } from '../../src/cloudhsm/operations/create-hsm.ts';
+import { getHsmImage } from '../../src/cloudhsm/operations/machines/get-hsm-image.ts';
+import { markHsmLost, restoreHsm } from '../../src/cloudhsm/operations/machines/recovery.ts';
+import { MAX_HSMS } from '../../src/cloudhsm/operations/shared/new-cluster.ts';
 import { markHsmHostLost } from '../../src/cloudhsm/operator/mark-hsm-host-lost.ts';
-import { MAX_HSMS } from '../../src/cloudhsm/rules/new-cluster.ts';
 import { HsmError } from '../../src/keys/hsm/protocol/errors.ts';
 import { newCall } from '../support/calls.ts';
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import type { ClusterRecord } from '../../src/cloudhsm/cluster.ts';
+import type { ClusterRecord } from '../../src/cloudhsm/model/cluster.ts';
 import { waitFor } from '../support/cloudhsm.ts';
 import { clusterOf, type Script, scriptImages } from './scripted-images.ts';
 

@@ -1,12 +1,12 @@
 /** The images of a server whose only HSM host is remote, and answers as a test scripts it. */
 import type { TestContext } from 'node:test';
-import type { ClusterRecord } from '../../src/cloudhsm/cluster.ts';
-import { Clusters } from '../../src/cloudhsm/clusters.ts';
 import type { ImageRepository } from '../../src/cloudhsm/images/image.ts';
-import { Images } from '../../src/cloudhsm/images/images.ts';
+import { Images } from '../../src/cloudhsm/images/image-tracker.ts';
 import { StoredLists } from '../../src/cloudhsm/key-lists/stored-lists.ts';
+import type { ClusterRecord } from '../../src/cloudhsm/model/cluster.ts';
+import { Clusters } from '../../src/cloudhsm/model/cluster-lookup.ts';
 import type { HsmHosts } from '../../src/keys/hsm-host/hosts.ts';
-import { KeyStores } from '../../src/kms/key-stores.ts';
+import { KeyStores } from '../../src/kms/model/key-store-lookup.ts';
 import { temporaryRows } from '../platform/database/temporary.ts';
 
 export const clusterOf = (id: string, account = '111122223333') =>

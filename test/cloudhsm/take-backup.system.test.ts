@@ -1,10 +1,10 @@
 /** The source of a backup, and the record of who can open it. */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import { type BackupRecord, newBackup } from '../../src/cloudhsm/backup.ts';
-import type { CloudHsm } from '../../src/cloudhsm/cloudhsm.ts';
-import { makeBackup } from '../../src/cloudhsm/cluster/backup-jobs.ts';
-import type { ClusterRecord, HsmRecord } from '../../src/cloudhsm/cluster.ts';
+import type { CloudHsm } from '../../src/cloudhsm/dependencies.ts';
+import { makeBackup } from '../../src/cloudhsm/lifecycle/backup-jobs.ts';
+import { type BackupRecord, newBackup } from '../../src/cloudhsm/model/backup.ts';
+import type { ClusterRecord, HsmRecord } from '../../src/cloudhsm/model/cluster.ts';
 import { modes } from '../../src/keys/hsm/protocol/values.ts';
 import { BackupFiles } from '../../src/keys/hsm-host/backup-files.ts';
 import { PLACE } from '../support/cloudhsm-parts.ts';

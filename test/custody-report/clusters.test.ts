@@ -3,14 +3,18 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { type AccountRegion, assertDefined, parseRegion } from '../../src/base/ids.ts';
-import { type BackupContent, backupRowId, newBackup } from '../../src/cloudhsm/backup.ts';
-import type { CloudHsm } from '../../src/cloudhsm/cloudhsm.ts';
-import { recordLastExports } from '../../src/cloudhsm/cluster/exports.ts';
-import { type ClusterRecord, clusterRowId, clusterTable } from '../../src/cloudhsm/cluster.ts';
+import type { CloudHsm } from '../../src/cloudhsm/dependencies.ts';
+import { recordLastExports } from '../../src/cloudhsm/lifecycle/exports.ts';
+import { type BackupContent, backupRowId, newBackup } from '../../src/cloudhsm/model/backup.ts';
+import { type ClusterRecord, clusterRowId, clusterTable } from '../../src/cloudhsm/model/cluster.ts';
 import { hsmCosts } from '../../src/custody-report/evaluate/model/cost.ts';
 import type { ClusterParts } from '../../src/custody-report/sources/hsms/cluster-parts.ts';
 import { Clusters } from '../../src/custody-report/sources/hsms/clusters.ts';
-import { type Credential, type KeyStoreRecord, keyStoreRowId } from '../../src/kms/key-store.ts';
+import {
+  type Credential,
+  type KeyStoreRecord,
+  keyStoreRowId,
+} from '../../src/kms/model/cloudhsm-key-store.ts';
 import type { TableName } from '../../src/platform/database/contract.ts';
 import type { RowsChange } from '../../src/platform/database/rows-contract.ts';
 import { alone, both, needs } from '../custody-rules/verdicts.ts';

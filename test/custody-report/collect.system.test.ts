@@ -7,7 +7,7 @@ import { reportText } from '../../src/cli/commands/custody/text.ts';
 import type { ReportPage } from '../../src/custody-report/evaluate/model/report.ts';
 import { reportPage } from '../../src/custody-report/report-analysis.ts';
 import type { HsmCluster } from '../../src/custody-report/sources/hsms/hsm-facts.ts';
-import { recordExport, recordExportReceipt } from '../../src/kms/export-receipts.ts';
+import { recordExport, recordExportReceipt } from '../../src/kms/model/export-receipts.ts';
 import { alone, both, needs, onlyThrough } from '../custody-rules/verdicts.ts';
 import { importing } from '../kms/importing.ts';
 import { ACCOUNT, startKms, type TestKms } from '../support/kms.ts';

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { AccountRegion } from '../../src/base/ids.ts';
-import { markHsmsLost } from '../../src/cloudhsm/cluster/mark-lost.ts';
 import { type ClusterRecord, clusterTable, tenantMachineTable } from '../../src/cloudhsm/index.ts';
-import { placeHsm } from '../../src/cloudhsm/rules/machine.ts';
-import { clusterTimers } from '../../src/cloudhsm/timers.ts';
+import { markHsmsLost } from '../../src/cloudhsm/lifecycle/mark-lost.ts';
+import { placeHsm } from '../../src/cloudhsm/machines/placement.ts';
+import { clusterTimers } from '../../src/cloudhsm/model/timers.ts';
 import { Clusters } from '../../src/custody-report/sources/hsms/clusters.ts';
 import type { KnownBackup } from '../../src/custody-report/sources/sources.ts';
 import type { HostClient } from '../../src/keys/hsm-host/client.ts';

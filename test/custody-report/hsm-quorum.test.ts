@@ -5,7 +5,7 @@ import { DAY_MS } from '../../src/base/clock.ts';
 import { Clusters } from '../../src/custody-report/sources/hsms/clusters.ts';
 import type { Declared } from '../../src/custody-report/sources/records/declarations.ts';
 import type { KnownBackup } from '../../src/custody-report/sources/sources.ts';
-import { recordUnwrapped } from '../../src/kms/export-receipts.ts';
+import { recordUnwrapped } from '../../src/kms/model/export-receipts.ts';
 import { ACCOUNT, REGION, startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';
 import { backupAt, declare, machine, reporterOf } from './collected.ts';

@@ -8,7 +8,7 @@ import {
   recordHostKey,
   registeredVolumeHosts,
   replaceHost,
-} from '../../src/ebs/host-record.ts';
+} from '../../src/ebs/model/host-record.ts';
 import { recordStolenSealEnded, reportTheft } from '../../src/platform/auth/theft.ts';
 import { ACCOUNT, REGION, startKms } from '../support/kms.ts';
 import { overwriteRow } from '../support/rows.ts';

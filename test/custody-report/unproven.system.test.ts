@@ -6,7 +6,7 @@ import { DAY_MS } from '../../src/base/clock.ts';
 import { rootArn } from '../../src/base/ids.ts';
 import type { Declared } from '../../src/custody-report/sources/records/declarations.ts';
 import { declarationsFor } from '../../src/custody-report/sources/tenant/declarations.ts';
-import { recordExport } from '../../src/kms/export-receipts.ts';
+import { recordExport } from '../../src/kms/model/export-receipts.ts';
 import { ISSUED, UNKNOWN_HOLDER } from '../../src/platform/audit/views/deliveries.ts';
 import { importing, plain } from '../kms/importing.ts';
 import { ACCOUNT, type CallOptions, OTHER_ACCOUNT, startKms } from '../support/kms.ts';

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { SaxesParser } from 'saxes';
 import { databasePath } from '../../src/base/files/data-files.ts';
 import { listDisks } from '../../src/ebs/index.ts';
-import { presharedKeyOf } from '../../src/ebs/key-holders.ts';
+import { presharedKeyOf } from '../../src/ebs/model/key-holders.ts';
 import { openUnverifiedRows } from '../../src/platform/database/sqlite/inspect.ts';
 import { until } from '../backup/site.ts';
 import { credentialsIn, element, policyOf } from '../support/any-service.ts';

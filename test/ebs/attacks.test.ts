@@ -4,14 +4,13 @@ import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Captures } from '../../src/backup/volumes/captures.ts';
 import { FIRST_ACCOUNT } from '../../src/base/ids.ts';
-import { Attachments } from '../../src/ebs/attachments.ts';
-import { scheduleFor, Undo } from '../../src/ebs/cleanup.ts';
+import type { Ec2 } from '../../src/ebs/dependencies.ts';
 import { completeSnapshot, putSnapshotBlock } from '../../src/ebs/direct/operations/index.ts';
-import { settleRestoredDisks } from '../../src/ebs/disks.ts';
-import type { Ec2 } from '../../src/ebs/ec2.ts';
-import { volumeJobs } from '../../src/ebs/jobs.ts';
-import { newImage } from '../../src/ebs/new-image.ts';
-import { rowId } from '../../src/ebs/resources.ts';
+import { Attachments } from '../../src/ebs/lifecycle/attachments.ts';
+import { scheduleFor, Undo } from '../../src/ebs/lifecycle/cleanup.ts';
+import { settleRestoredDisks } from '../../src/ebs/lifecycle/disks.ts';
+import { volumeJobs } from '../../src/ebs/lifecycle/jobs.ts';
+import { newImage } from '../../src/ebs/lifecycle/new-image.ts';
 import {
   type Attachment,
   type SnapshotRecord,
@@ -19,7 +18,8 @@ import {
   snapshotTable,
   type VolumeRecord,
   volumeTable,
-} from '../../src/ebs/tables.ts';
+} from '../../src/ebs/model/rows.ts';
+import { rowId } from '../../src/ebs/resources.ts';
 import { VolumeError } from '../../src/keys/volume-host/errors.ts';
 import { openRows } from '../../src/platform/database/rows.ts';
 import type { Rows } from '../../src/platform/database/rows-contract.ts';

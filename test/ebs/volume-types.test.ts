@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { VolumeType } from '../../src/base/aws/shapes/ec2.ts';
-import { performanceOf, requireValidVolume } from '../../src/ebs/rules/volume-types.ts';
-import type { Performance } from '../../src/ebs/tables.ts';
+import type { Performance } from '../../src/ebs/model/rows.ts';
+import { performanceOf, requireValidVolume } from '../../src/ebs/model/volume-types.ts';
 
 const SIZE = 125;
 

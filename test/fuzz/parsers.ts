@@ -70,7 +70,7 @@ export const withoutTarget: Readonly<Record<string, readonly string[]>> = {
     'audit-verifier/approvals/signed-file.ts#parseDocument',
     'platform/api/json/base64.ts',
     'platform/api/json/decode.ts#decodeTimestamp',
-    'kms/rules/grants.ts#parseGrantName',
+    'kms/operations/shared/grant-validation.ts#parseGrantName',
     's3/model/lock.ts#parseMode',
     's3/model/multipart/uploads.ts#parsePartNumber',
     's3/model/names.ts#decodePath',

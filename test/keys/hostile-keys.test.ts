@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { supportedSpec } from '../../src/base/aws/key-specs.ts';
 import { recipientKey } from '../../src/base/crypto/public-key.ts';
 import { parsePublicKey, parseX509 } from '../../src/base/crypto/untrusted.ts';
-import { initializationOf } from '../../src/cloudhsm/rules/initialization.ts';
+import { initializationOf } from '../../src/cloudhsm/operations/shared/initialization.ts';
 import { fitChosenMaterial } from '../../src/keys/engine/algorithms/chosen-material.ts';
 import { families } from '../../src/keys/engine/algorithms/families.ts';
 import { privateBytes, publicBytes } from '../../src/keys/engine/algorithms/key-pair.ts';
@@ -16,7 +16,7 @@ import { parseChain } from '../../src/keys/hsm/protocol/chain.ts';
 import { CKK } from '../../src/keys/pkcs11/constants.ts';
 import { verifyChain } from '../../src/kms/attestation/chain.ts';
 import { InvalidDocument } from '../../src/kms/attestation/document.ts';
-import { isSameCertificate } from '../../src/kms/rules/key-stores.ts';
+import { isSameCertificate } from '../../src/kms/key-stores/preconditions.ts';
 import { keyBinding } from '../support/bindings.ts';
 import {
   bitString,

@@ -7,7 +7,7 @@ import { KEY_ID_TAG, KEY_SOURCE_TAG } from '../../src/base/aws/migration.ts';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { assertDefined, newKeyId, parseKeyId } from '../../src/base/ids.ts';
 import { readKeyExposures } from '../../src/kms/index.ts';
-import { adopt, findAdopted, findOwnKey, hashCiphertext } from '../../src/kms/migration/adopted.ts';
+import { adopt, findAdopted, findOwnKey, hashCiphertext } from '../../src/kms/model/migration/adopted.ts';
 import { policyOf } from '../support/any-service.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION, startKms, type TestKms } from '../support/kms.ts';
 

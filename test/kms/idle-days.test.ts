@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
-import { conditionValues } from '../../src/kms/rules/condition-values.ts';
+import { conditionValues } from '../../src/kms/requests/condition-keys.ts';
 import { ACCOUNT } from '../support/kms.ts';
 
 test('a key is not idle for longer than its uses have been tracked', async () => {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { parseKeyId } from '../../src/base/ids.ts';
-import { type LineageRecord, lineagePrefix, lineageTable } from '../../src/kms/lineage.ts';
+import { type LineageRecord, lineagePrefix, lineageTable } from '../../src/kms/model/lineage.ts';
 import { tables } from '../../src/operator/subsystems.ts';
 import { dueTimeOf, jobTable } from '../../src/platform/jobs/job-record.ts';
 import type { TokenRow } from '../../src/seal-rotation/domain-keys/token-rows.ts';

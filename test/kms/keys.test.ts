@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
-import { keyTable } from '../../src/kms/key.ts';
-import { lineageTable } from '../../src/kms/lineage.ts';
-import { materialTable } from '../../src/kms/materials.ts';
+import { materialTable } from '../../src/kms/material/rows.ts';
+import { keyTable } from '../../src/kms/model/key.ts';
+import { lineageTable } from '../../src/kms/model/lineage.ts';
 import { kmsJobs } from '../../src/kms/start.ts';
 import { entriesOf } from '../../src/platform/database/charges.ts';
 import { jobTable } from '../../src/platform/jobs/job-record.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { createHash, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { exportsOf, recordExportReceipt } from '../../src/kms/export-receipts.ts';
-import { lineageOf, sameMaterial } from '../../src/kms/lineage.ts';
+import { exportsOf, recordExportReceipt } from '../../src/kms/model/export-receipts.ts';
+import { lineageOf, sameMaterial } from '../../src/kms/model/lineage.ts';
 import { ACCOUNT, REGION, startKms, type TestKms } from '../support/kms.ts';
 import { importing } from './importing.ts';
 

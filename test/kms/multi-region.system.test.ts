@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
-import { materialTable } from '../../src/kms/materials.ts';
+import { materialTable } from '../../src/kms/material/rows.ts';
 import { jobTable } from '../../src/platform/jobs/job-record.ts';
 import { startKms, type TestKms } from '../support/kms.ts';
 import { FOREVER, importing, NEW, plain } from './importing.ts';

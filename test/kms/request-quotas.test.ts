@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
-import type { KeyRecord } from '../../src/kms/key.ts';
-import { RequestQuotas } from '../../src/kms/request-quotas.ts';
+import type { KeyRecord } from '../../src/kms/model/key.ts';
+import { RequestQuotas } from '../../src/kms/requests/request-quotas.ts';
 import { newCall } from '../support/calls.ts';
 import { OTHER_ACCOUNT, startKms, type TestKms } from '../support/kms.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';

@@ -13,11 +13,11 @@ import { assertDefined, parseAccountId, parseRegion, rootArn } from '../../src/b
 import { coalesceRuns } from '../../src/base/scheduling/coalesce-runs.ts';
 import { StepBudget } from '../../src/base/scheduling/step-budget.ts';
 import type { JsonObject } from '../../src/base/text/json.ts';
+import type { Kms } from '../../src/kms/dependencies.ts';
 import { kmsService } from '../../src/kms/index.ts';
-import type { KeyRecord } from '../../src/kms/key.ts';
 import { bindKeyStores } from '../../src/kms/key-stores/start.ts';
-import type { Kms } from '../../src/kms/kms.ts';
-import { newKey, SYMMETRIC } from '../../src/kms/new-key.ts';
+import { newKey, SYMMETRIC } from '../../src/kms/lifecycle/new-key.ts';
+import type { KeyRecord } from '../../src/kms/model/key.ts';
 import { bindKms } from '../../src/kms/start.ts';
 import { tables } from '../../src/operator/subsystems.ts';
 import type { EncodedEvent, EventFacts } from '../../src/platform/audit/contract.ts';

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { ServiceError } from '../../src/base/errors.ts';
-import { requireIdentityPolicy } from '../../src/iam/identity-policy.ts';
+import { requireIdentityPolicy } from '../../src/iam/model/identity-policy.ts';
 import { type DecisionResult, decideCase } from '../../src/platform/auth/decision-case.ts';
 import { type Attachment, PolicyError, parsePolicy } from '../../src/policy/document.ts';
 

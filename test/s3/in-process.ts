@@ -8,18 +8,18 @@ import { LruCache, MIB } from '../../src/base/lru-cache.ts';
 import { ServerNames } from '../../src/platform/api/bucket-host.ts';
 import { writeXml } from '../../src/platform/api/rest-xml/xml.ts';
 import { DataKeys } from '../../src/platform/service/data-keys.ts';
-import { toOperationRow } from '../../src/s3/behaviour.ts';
 import { BodyThreads } from '../../src/s3/content/body-threads.ts';
 import { ObjectFiles } from '../../src/s3/content/files.ts';
 import { folderStore } from '../../src/s3/content/folder-store.ts';
 import { Packs } from '../../src/s3/content/packs.ts';
-import { ObjectKeys } from '../../src/s3/envelope/object-keys.ts';
+import type { S3 } from '../../src/s3/dependencies.ts';
+import { ObjectKeys } from '../../src/s3/envelope/key-wrapping.ts';
 import { S3Roots } from '../../src/s3/envelope/s3-root.ts';
 import { DatabaseCorruption } from '../../src/s3/model/database-corruption.ts';
-import type { S3 } from '../../src/s3/model/s3.ts';
 import { StorageReclaimer } from '../../src/s3/model/storage/storage-reclaimer.ts';
 import type { S3Answer } from '../../src/s3/operation.ts';
-import { operationTable } from '../../src/s3/operation-table.ts';
+import { operationTable } from '../../src/s3/operations/index.ts';
+import { toPipelineDeclaration } from '../../src/s3/requests/authorization.ts';
 import { internalRequest } from '../../src/s3/requests/internal-request.ts';
 import { element } from '../support/any-service.ts';
 import { newCall } from '../support/calls.ts';
@@ -84,7 +84,7 @@ export async function send(method: string, target: string, body = '', headers = 
   const s3 = { ...shared, ledger: { reserve: () => once('read').then(() => reservation) } };
   const { name, input } = await internalRequest(method, target, Buffer.from(body), headers);
   const row = operationTable.find((each) => each.name === name) ?? assert.fail(name);
-  const { resolve, run } = toOperationRow(row).bind({ s3 }, '');
+  const { resolve, run } = toPipelineDeclaration(row).bind({ s3 }, '');
   const call = newCall({
     account: ACCOUNT,
     time: clock.time,

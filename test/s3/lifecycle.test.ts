@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
+import type { S3 } from '../../src/s3/dependencies.ts';
 import type { LifecycleRule } from '../../src/s3/model/lifecycle/lifecycle.ts';
 import {
   type LifecycleEvent,
@@ -12,7 +13,6 @@ import {
 import { newUploadId } from '../../src/s3/model/multipart/upload-ids.ts';
 import { partRowId, uploadRowId } from '../../src/s3/model/multipart/uploads.ts';
 import { bucketTable, objectTable, type StoredBucket } from '../../src/s3/model/rows.ts';
-import type { S3 } from '../../src/s3/model/s3.ts';
 import { StorageReclaimer } from '../../src/s3/model/storage/storage-reclaimer.ts';
 import { commitVersions, VersionChange } from '../../src/s3/model/versions/version-change.ts';
 import { versionTable } from '../../src/s3/model/versions/version-rows.ts';

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { ServiceError } from '../../src/base/errors.ts';
 import { HttpHead } from '../../src/base/net/http-head.ts';
 import type { S3Operation } from '../../src/s3/operation.ts';
-import { operationTable } from '../../src/s3/operation-table.ts';
+import { operationTable } from '../../src/s3/operations/index.ts';
 import { parseRequestTarget } from '../../src/s3/operations/shared/request.ts';
 import { checkSupported, findOperation } from '../../src/s3/requests/find-operation.ts';
 import { readParameters } from '../../src/s3/requests/ignored-headers.ts';

@@ -4,8 +4,8 @@ import { randomBytes } from 'node:crypto';
 import { mock, test } from 'node:test';
 import type { AccountId } from '../../src/base/ids.ts';
 import { DataKeys } from '../../src/platform/service/data-keys.ts';
+import { ObjectKeys, type Wrap } from '../../src/s3/envelope/key-wrapping.ts';
 import { ObjectKey } from '../../src/s3/envelope/object-key.ts';
-import { ObjectKeys, type Wrap } from '../../src/s3/envelope/object-keys.ts';
 import { newCall } from '../support/calls.ts';
 
 const dataKey = randomBytes(32);

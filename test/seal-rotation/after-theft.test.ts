@@ -13,7 +13,7 @@ import {
 } from '../../src/backup/restore/suspension.ts';
 import type { SecureAccountResponse } from '../../src/base/aws/shapes/lockholm.ts';
 import { signInTrust } from '../../src/base/aws/sign-in-trust.ts';
-import { connectionKeyRenewer } from '../../src/ebs/renewal.ts';
+import { connectionKeyRenewer } from '../../src/ebs/operator/seal-rotation.ts';
 import { createRecoveryKey, secureAccount } from '../../src/lockholm-api/theft/secure-account.ts';
 import { announceRootRecipient } from '../../src/operator/accounts/announce-root-recipient.ts';
 import { accessKeyTable } from '../../src/platform/auth/access-keys.ts';

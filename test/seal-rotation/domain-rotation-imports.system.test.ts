@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
 import { domainKeyOf } from '../../src/keys/engine/protocol/token-header.ts';
-import { importKeyTable } from '../../src/kms/import-keys.ts';
+import { importKeyTable } from '../../src/kms/material/import-keys.ts';
 import { rotationStatus, scheduleRotation } from '../../src/seal-rotation/domain-keys/rotation.ts';
 import { call, eventually, startSingleNode } from '../operator/node.ts';
 import { oaep } from '../support/wrapping.ts';

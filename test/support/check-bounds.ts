@@ -6,7 +6,7 @@
 import assert from 'node:assert/strict';
 import type { Caller, Target } from '../../src/base/aws/call.ts';
 import { fixedKeyValues } from '../../src/kms/index.ts';
-import type { KeyTarget } from '../../src/kms/rules/condition-values.ts';
+import type { KeyTarget } from '../../src/kms/requests/condition-keys.ts';
 import {
   accountCallers,
   anonymousCallers,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
 import { certificateFingerprint, parseCertificate } from '../../src/keys/hsm/protocol/chain.ts';
-import type { HsmCluster } from '../../src/kms/hsm-clusters.ts';
+import type { HsmCluster } from '../../src/kms/model/hsm-clusters.ts';
 import { ADMIN, TestCluster } from './hsm-cluster.ts';
 import type { HostedHsm } from './hsm-host.ts';
 import { startKms, type TestKms } from './kms.ts';

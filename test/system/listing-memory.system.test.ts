@@ -7,17 +7,17 @@ import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { effects as cloudhsm } from '../../src/cloudhsm/effects.ts';
-import { effects as ec2 } from '../../src/ebs/effects.ts';
-import { effects as iam } from '../../src/iam/effects.ts';
-import { effects as kms } from '../../src/kms/effects.ts';
+import { effects as cloudhsm } from '../../src/cloudhsm/model/access-by-action.ts';
+import { effects as ec2 } from '../../src/ebs/model/access-by-action.ts';
+import { effects as iam } from '../../src/iam/model/access-by-action.ts';
+import { effects as kms } from '../../src/kms/model/access-by-action.ts';
 import { s3Caller } from '../s3/s3-raw.ts';
 import { anyCaller, element, succeeded } from '../support/any-service.ts';
 import { createBackoff } from '../support/polling.ts';
 import { skipFile } from '../support/programs.ts';
 import { startProcess, type TestServer } from '../support/server.ts';
 
-// Subjects: src/iam/ src/kms/operations/list- src/kms/responses/ src/ebs/rules/listing
+// Subjects: src/iam/ src/kms/operations/list- src/kms/operations/shared/ src/ebs/operations/shared/
 // Subjects: src/cloudhsm/operations/ src/s3/operations/list- src/tagging/ src/base/aws/paging
 await skipFile(process.platform !== 'linux' && 'needs /proc');
 

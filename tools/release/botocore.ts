@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { assertDefined } from '../../src/base/ids.ts';
-import { operationTable } from '../../src/s3/operation-table.ts';
+import { operationTable } from '../../src/s3/operations/index.ts';
 import { refusedSettings } from '../../src/s3/operations/refused-settings.ts';
 import { services } from '../../src/service-registry/index.ts';
 import { readArguments } from '../bootstrap/arguments.ts';

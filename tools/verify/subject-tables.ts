@@ -81,7 +81,11 @@ export const RELATED: Readonly<Record<string, readonly string[]>> = {
   'test/cli/init-sign-in': ['src/server/api-process/sign-in/'],
   'test/cli/join-code': ['src/operator/accounts/'],
   'test/cli/login': ['src/server/api-process/sign-in/', service('iam/sts')],
-  'test/cli/migrate/': [service('lockholm-api'), service('kms/migration'), service('s3/model/migration')],
+  'test/cli/migrate/': [
+    service('lockholm-api'),
+    service('kms/model/migration'),
+    service('s3/model/migration'),
+  ],
   'test/cli/profiles': AWS_CLIENTS,
   'test/cli/rekey': [service('s3')],
   'test/cli/tasks': ['src/keys/hsm/', service('cloudhsm'), service('kms/key-stores')],

@@ -3,7 +3,7 @@
  * repository. Unlike a CloudHSM backup, it has no database row until a restore uses it.
  */
 import type { BackupTargetKind } from '@lockholm/keys/hsm-host/backup-target';
-import type { BackupContent } from '../backup.ts';
+import type { BackupContent } from '../model/backup.ts';
 
 export interface ClusterImage {
   readonly clusterId: string;

@@ -10,13 +10,13 @@ import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
 import type { KeyStores } from '@lockholm/kms';
-import type { BackupContent } from '../backup.ts';
-import type { ClusterRecord } from '../cluster.ts';
-import type { Clusters } from '../clusters.ts';
 import { listHsmKeys } from '../key-lists/compare.ts';
 import { includesAll, isLastCopy, readProtectedKeys } from '../key-lists/last-copy.ts';
 import { ownerOf, type StoredLists } from '../key-lists/stored-lists.ts';
-import { type ChangeCounts, hasSameChanges, wentBack } from './changes.ts';
+import type { BackupContent } from '../model/backup.ts';
+import type { ClusterRecord } from '../model/cluster.ts';
+import type { Clusters } from '../model/cluster-lookup.ts';
+import { type ChangeCounts, hasSameChanges, wentBack } from './change-counts.ts';
 import type { ClusterImage } from './image.ts';
 
 export interface ImageParts {

@@ -15,7 +15,7 @@ import { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
 import type { KeyStores, NeededKeys, StoreKey } from '@lockholm/kms';
 import { ignoreDamage } from '@lockholm/platform/database/damage';
-import type { ClusterRecord } from '../cluster.ts';
+import type { ClusterRecord } from '../model/cluster.ts';
 
 /** How long to wait for an HSM. A hung HSM must not delay the backup or the status of everything else. */
 const DEADLINE_MS = 3000;

@@ -4,8 +4,8 @@
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import type { KeyStores, NeededKeys, StoreKey } from '@lockholm/kms';
 import { ignoreDamage } from '@lockholm/platform/database/damage';
-import type { ClusterRecord } from '../cluster.ts';
-import type { Clusters } from '../clusters.ts';
+import type { ClusterRecord } from '../model/cluster.ts';
+import type { Clusters } from '../model/cluster-lookup.ts';
 import { findMissing, mayHaveAny, readNeededKeys } from './compare.ts';
 
 export interface ProtectedKeys {

@@ -10,9 +10,9 @@ import { isConflict } from '@lockholm/platform/database/conflict';
 import { ignoreDamage } from '@lockholm/platform/database/damage';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { getPastDamage, scanSkippingDamage } from '@lockholm/platform/database/scan-all';
-import type { BackupContent } from '../backup.ts';
-import type { ClusterRecord } from '../cluster.ts';
-import { hsmLimitTable } from '../clusters.ts';
+import type { BackupContent } from '../model/backup.ts';
+import type { ClusterRecord } from '../model/cluster.ts';
+import { hsmLimitTable } from '../model/cluster-lookup.ts';
 
 interface ListRow {
   /** The list's bytes, in base64. */

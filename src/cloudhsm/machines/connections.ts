@@ -19,7 +19,7 @@ import {
   notAllowed,
   type TenantMachine,
   tenantMachineTable,
-} from './machine.ts';
+} from '../model/machine.ts';
 
 type Parts = Pick<Platform, 'rows' | 'engine' | 'hsmHost' | 'live' | 'log'>;
 

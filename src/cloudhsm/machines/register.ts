@@ -7,8 +7,8 @@
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { scanAll } from '@lockholm/platform/database/scan-all';
 import type { RegisteredMachine } from '@lockholm/platform/machines/register';
-import { type ClusterRecord, clusterTable, locationOf, machinesOf } from '../cluster.ts';
-import { isTenantMachine, LOST_HOSTS, lostHostTable, tenantMachineTable } from './machine.ts';
+import { type ClusterRecord, clusterTable, locationOf, machinesOf } from '../model/cluster.ts';
+import { isTenantMachine, LOST_HOSTS, lostHostTable, tenantMachineTable } from '../model/machine.ts';
 
 export interface RegisteredHsmMachine extends RegisteredMachine {
   /** The number of HSMs that clusters have there now. */

@@ -5,14 +5,14 @@ import { scanAll } from '@lockholm/platform/database/scan-all';
 import { joinChanges } from '@lockholm/platform/database/table';
 import type { Resolver } from '@lockholm/platform/service/operation';
 import { existing } from '@lockholm/platform/service/resolvers';
-import { type BackupRecord, backupRowId, hsmBackupTable, type StoredBackup } from '../backup.ts';
-import { requireReady } from '../backups.ts';
-import { type CloudHsm, operation } from '../cloudhsm.ts';
-import { hsmLimitTable } from '../clusters.ts';
+import { type CloudHsm, operation } from '../dependencies.ts';
 import { invalidRequest } from '../errors.ts';
-import { backupArn, newId } from '../ids.ts';
+import { type BackupRecord, backupRowId, hsmBackupTable, type StoredBackup } from '../model/backup.ts';
+import { requireReady } from '../model/backup-lookup.ts';
+import { hsmLimitTable } from '../model/cluster-lookup.ts';
+import { backupArn, newId } from '../model/ids.ts';
+import { requireNoReservedTags, requireValidTags } from '../model/tags.ts';
 import { backupResource, taggingTargets } from '../resources.ts';
-import { requireNoReservedTags, requireValidTags } from '../tags.ts';
 
 /** The most backup copies in one account. Copies never expire, and each can take 64 MiB on every HSM host. */
 const MAX_COPIES = 100;

@@ -4,17 +4,19 @@ import type { AccountId } from '@lockholm/base/ids';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing, noResource } from '@lockholm/platform/service/resolvers';
-import { putBackup, type StoredBackup } from '../backup.ts';
-import { requireReady } from '../backups.ts';
-import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
-import { operation } from '../cloudhsm.ts';
-import { describeCluster } from '../cluster/describe.ts';
-import { type ClusterRecord, clusterRowId, clusterTable } from '../cluster.ts';
+import type { CloudHsm, CloudHsmCall } from '../dependencies.ts';
+import { operation } from '../dependencies.ts';
 import { invalidRequest } from '../errors.ts';
-import { clusterArn, newId } from '../ids.ts';
+import { describeCluster } from '../lifecycle/describe.ts';
+import { recordSecretsTag } from '../lifecycle/saved-secrets.ts';
+import { chosenDevice } from '../machines/device.ts';
+import { requireAnyHost } from '../machines/placement.ts';
+import { putBackup, type StoredBackup } from '../model/backup.ts';
+import { requireReady } from '../model/backup-lookup.ts';
+import { type ClusterRecord, clusterRowId, clusterTable } from '../model/cluster.ts';
+import { clusterArn, newId } from '../model/ids.ts';
+import { chosenMode, requireValidNetworks, requireValidTags } from '../model/tags.ts';
 import { backupResource, taggingTargets } from '../resources.ts';
-import { chosenDevice } from '../rules/device.ts';
-import { requireAnyHost } from '../rules/machine.ts';
 import {
   MAX_CLUSTERS,
   modeOf,
@@ -22,9 +24,7 @@ import {
   requireNetworkType,
   retentionDays,
   zonesOf,
-} from '../rules/new-cluster.ts';
-import { recordSecretsTag } from '../saved-secrets.ts';
-import { chosenMode, requireValidNetworks, requireValidTags } from '../tags.ts';
+} from './shared/new-cluster.ts';
 
 /**
  * CloudHSM API reference, "CreateCluster". A cluster created from a backup becomes ACTIVE without

@@ -8,27 +8,27 @@ import type { CreateHsmRequest, Hsm } from '@lockholm/base/aws/shapes/cloudhsmv2
 import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing } from '@lockholm/platform/service/resolvers';
-import { PENDING_DAYS } from '../backup.ts';
-import type { CloudHsm, CloudHsmCall } from '../cloudhsm.ts';
-import { operation } from '../cloudhsm.ts';
-import { describeHsm } from '../cluster/describe.ts';
-import { chooseBackup, type HsmBackup, listBackups } from '../cluster/hsm-backups.ts';
-import { isDead } from '../cluster/hsm-problem.ts';
-import { isSentByServer, provideBackup } from '../cluster/provide-backup.ts';
+import type { CloudHsm, CloudHsmCall } from '../dependencies.ts';
+import { operation } from '../dependencies.ts';
+import { invalidRequest } from '../errors.ts';
+import { readNeededKeys } from '../key-lists/compare.ts';
+import { describeHsm } from '../lifecycle/describe.ts';
+import { chooseBackup, type HsmBackup, listBackups } from '../lifecycle/hsm-backups.ts';
+import { isDead } from '../lifecycle/hsm-problem.ts';
+import { isSentByServer, provideBackup } from '../lifecycle/provide-backup.ts';
+import { allocateAddress } from '../machines/addresses.ts';
+import { placeHsm } from '../machines/placement.ts';
+import { PENDING_DAYS } from '../model/backup.ts';
 import {
   type ClusterRecord,
   type HsmRecord,
   hasHadHsms,
   replaceCluster,
   type StoredCluster,
-} from '../cluster.ts';
-import { invalidRequest } from '../errors.ts';
-import { networkId, newId } from '../ids.ts';
-import { readNeededKeys } from '../key-lists/compare.ts';
+} from '../model/cluster.ts';
+import { networkId, newId } from '../model/ids.ts';
 import { clusterResource } from '../resources.ts';
-import { allocateAddress } from '../rules/addresses.ts';
-import { placeHsm } from '../rules/machine.ts';
-import { MAX_HSMS } from '../rules/new-cluster.ts';
+import { MAX_HSMS } from './shared/new-cluster.ts';
 
 /** CloudHSM API reference, "CreateHsm". */
 export const createHsm = operation('CreateHsm', {

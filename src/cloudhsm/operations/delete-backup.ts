@@ -1,10 +1,10 @@
 import { DAY_MS } from '@lockholm/base/clock';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing } from '@lockholm/platform/service/resolvers';
-import { PENDING_DAYS, putBackup } from '../backup.ts';
-import { operation } from '../cloudhsm.ts';
-import { describeBackup } from '../cluster/describe.ts';
+import { operation } from '../dependencies.ts';
 import { invalidRequest } from '../errors.ts';
+import { describeBackup } from '../lifecycle/describe.ts';
+import { PENDING_DAYS, putBackup } from '../model/backup.ts';
 import { backupResource } from '../resources.ts';
 
 /**

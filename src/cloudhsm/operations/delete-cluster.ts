@@ -1,10 +1,10 @@
 import type { ClusterState } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing } from '@lockholm/platform/service/resolvers';
-import { operation } from '../cloudhsm.ts';
-import { describeCluster } from '../cluster/describe.ts';
-import { putCluster } from '../cluster.ts';
+import { operation } from '../dependencies.ts';
 import { invalidRequest } from '../errors.ts';
+import { describeCluster } from '../lifecycle/describe.ts';
+import { putCluster } from '../model/cluster.ts';
 import { clusterResource } from '../resources.ts';
 
 const refusedIn: readonly ClusterState[] = [

@@ -2,18 +2,18 @@ import type { DeleteHsmRequest } from '@lockholm/base/aws/shapes/cloudhsmv2';
 import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing } from '@lockholm/platform/service/resolvers';
-import type { CloudHsm } from '../cloudhsm.ts';
-import { operation } from '../cloudhsm.ts';
-import { hasUsableHsm } from '../cluster/describe.ts';
-import { chooseBackup, listBackups } from '../cluster/hsm-backups.ts';
-import { isDead } from '../cluster/hsm-problem.ts';
-import { markLostAdvice } from '../cluster/mark-lost.ts';
-import { compareHsms } from '../cluster/missing-keys.ts';
-import { createBackupRow } from '../cluster/new-backup.ts';
-import { type ClusterRecord, type HsmRecord, putHsm } from '../cluster.ts';
+import type { CloudHsm } from '../dependencies.ts';
+import { operation } from '../dependencies.ts';
 import { invalidRequest, resourceNotFound } from '../errors.ts';
+import { hasUsableHsm } from '../lifecycle/describe.ts';
+import { chooseBackup, listBackups } from '../lifecycle/hsm-backups.ts';
+import { isDead } from '../lifecycle/hsm-problem.ts';
+import { markLostAdvice } from '../lifecycle/mark-lost.ts';
+import { compareHsms } from '../lifecycle/missing-keys.ts';
+import { createBackupRow } from '../lifecycle/new-backup.ts';
+import { machineProblem } from '../machines/placement.ts';
+import { type ClusterRecord, type HsmRecord, putHsm } from '../model/cluster.ts';
 import { clusterResource } from '../resources.ts';
-import { machineProblem } from '../rules/machine.ts';
 
 /** CloudHSM API reference, "DeleteHsm". An active cluster is backed up before the HSM is erased. */
 export const deleteHsm = operation('DeleteHsm', {

@@ -1,7 +1,7 @@
-import { replaceBackup } from '../backup.ts';
-import { operation } from '../cloudhsm.ts';
+import { operation } from '../dependencies.ts';
+import { replaceBackup } from '../model/backup.ts';
 import { policyOwner } from '../resources.ts';
-import { shownPolicy } from '../rules/backup-policy.ts';
+import { shownPolicy } from './shared/backup-policy.ts';
 
 /**
  * CloudHSM API reference, "DeleteResourcePolicy". Clusters that were created from the backup are not

@@ -1,9 +1,9 @@
 import { noResource } from '@lockholm/platform/service/resolvers';
-import type { BackupRecord } from '../backup.ts';
-import { operation } from '../cloudhsm.ts';
-import { describeBackup } from '../cluster/describe.ts';
-import { sharedBackups } from '../rules/backup-policy.ts';
-import { filter, pageOf } from '../rules/listing.ts';
+import { operation } from '../dependencies.ts';
+import { describeBackup } from '../lifecycle/describe.ts';
+import type { BackupRecord } from '../model/backup.ts';
+import { sharedBackups } from './shared/backup-policy.ts';
+import { filter, pageOf } from './shared/paging.ts';
 
 const MAX_RESULTS = 50;
 

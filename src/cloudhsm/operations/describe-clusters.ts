@@ -1,9 +1,9 @@
 import { noResource } from '@lockholm/platform/service/resolvers';
-import { operation } from '../cloudhsm.ts';
-import { clusterState, describeCluster } from '../cluster/describe.ts';
-import type { ClusterRecord } from '../cluster.ts';
-import { networkId } from '../ids.ts';
-import { filter, pageOf } from '../rules/listing.ts';
+import { operation } from '../dependencies.ts';
+import { clusterState, describeCluster } from '../lifecycle/describe.ts';
+import type { ClusterRecord } from '../model/cluster.ts';
+import { networkId } from '../model/ids.ts';
+import { filter, pageOf } from './shared/paging.ts';
 
 const MAX_RESULTS = 25;
 

@@ -1,6 +1,6 @@
-import { operation } from '../cloudhsm.ts';
+import { operation } from '../dependencies.ts';
 import { policyOwner } from '../resources.ts';
-import { shownPolicy } from '../rules/backup-policy.ts';
+import { shownPolicy } from './shared/backup-policy.ts';
 
 /** CloudHSM API reference, "GetResourcePolicy". */
 export const getResourcePolicy = operation('GetResourcePolicy', {

@@ -1,10 +1,10 @@
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing } from '@lockholm/platform/service/resolvers';
-import { operation } from '../cloudhsm.ts';
-import { putCluster } from '../cluster.ts';
+import { operation } from '../dependencies.ts';
 import { invalidRequest } from '../errors.ts';
+import { putCluster } from '../model/cluster.ts';
 import { clusterResource } from '../resources.ts';
-import { initializationOf } from '../rules/initialization.ts';
+import { initializationOf } from './shared/initialization.ts';
 
 /** CloudHSM API reference, "InitializeCluster". The certificates are validated before the call returns. */
 export const initializeCluster = operation('InitializeCluster', {

@@ -1,7 +1,7 @@
-import { operation } from '../cloudhsm.ts';
-import { tagsOf } from '../cluster/describe.ts';
+import { operation } from '../dependencies.ts';
+import { tagsOf } from '../lifecycle/describe.ts';
 import { clusterOrBackup } from '../resources.ts';
-import { pageOf } from '../rules/listing.ts';
+import { pageOf } from './shared/paging.ts';
 
 const MAX_RESULTS = 100;
 

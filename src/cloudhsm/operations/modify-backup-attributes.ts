@@ -1,8 +1,8 @@
 import { existing } from '@lockholm/platform/service/resolvers';
-import { putBackup } from '../backup.ts';
-import { operation } from '../cloudhsm.ts';
-import { describeBackup } from '../cluster/describe.ts';
+import { operation } from '../dependencies.ts';
 import { invalidRequest } from '../errors.ts';
+import { describeBackup } from '../lifecycle/describe.ts';
+import { putBackup } from '../model/backup.ts';
 import { backupResource } from '../resources.ts';
 
 /** CloudHSM API reference, "ModifyBackupAttributes". */

@@ -1,10 +1,10 @@
 import { existing } from '@lockholm/platform/service/resolvers';
-import { operation } from '../cloudhsm.ts';
-import { describeCluster } from '../cluster/describe.ts';
-import { putCluster } from '../cluster.ts';
+import { operation } from '../dependencies.ts';
 import { invalidRequest, notSupported } from '../errors.ts';
+import { describeCluster } from '../lifecycle/describe.ts';
+import { putCluster } from '../model/cluster.ts';
 import { clusterResource } from '../resources.ts';
-import { retentionDays } from '../rules/new-cluster.ts';
+import { retentionDays } from './shared/new-cluster.ts';
 
 /**
  * CloudHSM API reference, "ModifyCluster". Changing HsmType is not supported, because all types are identical

@@ -1,9 +1,9 @@
-import { putBackup } from '../backup.ts';
-import { requireReady } from '../backups.ts';
-import { operation } from '../cloudhsm.ts';
+import { operation } from '../dependencies.ts';
 import { invalidRequest } from '../errors.ts';
+import { putBackup } from '../model/backup.ts';
+import { requireReady } from '../model/backup-lookup.ts';
 import { policyOwner } from '../resources.ts';
-import { newBackupPolicy } from '../rules/backup-policy.ts';
+import { newBackupPolicy } from './shared/backup-policy.ts';
 
 /** CloudHSM API reference, "PutResourcePolicy". Shares a backup with other accounts. */
 export const putResourcePolicy = operation('PutResourcePolicy', {

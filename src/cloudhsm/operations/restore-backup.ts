@@ -1,9 +1,9 @@
 import { joinChanges } from '@lockholm/platform/database/table';
 import { existing } from '@lockholm/platform/service/resolvers';
-import { replaceBackup } from '../backup.ts';
-import { operation } from '../cloudhsm.ts';
-import { describeBackup } from '../cluster/describe.ts';
+import { operation } from '../dependencies.ts';
 import { invalidRequest } from '../errors.ts';
+import { describeBackup } from '../lifecycle/describe.ts';
+import { replaceBackup } from '../model/backup.ts';
 import { backupResource } from '../resources.ts';
 
 /** CloudHSM API reference, "RestoreBackup". Undoes DeleteBackup, and cancels the scheduled destruction. */

@@ -1,8 +1,7 @@
 import { SECRETS_TAG } from '@lockholm/base/aws/secrets-tag';
-import { operation } from '../cloudhsm.ts';
-import { putCluster } from '../cluster.ts';
-import { clusterOrBackup } from '../resources.ts';
-import { recordSecretsTag } from '../saved-secrets.ts';
+import { operation } from '../dependencies.ts';
+import { recordSecretsTag } from '../lifecycle/saved-secrets.ts';
+import { putCluster } from '../model/cluster.ts';
 import {
   CLIENT_NETWORKS_TAG,
   mergeTags,
@@ -10,7 +9,8 @@ import {
   requireNoReservedTags,
   requireValidNetworks,
   requireValidTags,
-} from '../tags.ts';
+} from '../model/tags.ts';
+import { clusterOrBackup } from '../resources.ts';
 
 /** CloudHSM API reference, "TagResource". */
 export const tagResource = operation('TagResource', {

@@ -1,6 +1,6 @@
-import { operation } from '../cloudhsm.ts';
+import { operation } from '../dependencies.ts';
+import { CLIENT_NETWORKS_TAG, putTags, requireNoReservedTags } from '../model/tags.ts';
 import { clusterOrBackup } from '../resources.ts';
-import { CLIENT_NETWORKS_TAG, putTags, requireNoReservedTags } from '../tags.ts';
 
 /** CloudHSM API reference, "UntagResource". Tag keys that the resource does not have are ignored. */
 export const untagResource = operation('UntagResource', {

@@ -13,9 +13,9 @@ import { getAccount } from '@lockholm/platform/auth/accounts';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { noSuchAccount } from '@lockholm/platform/service/operator/not-found';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
-import { firstKeyOf } from '../cluster/certificates.ts';
-import type { ClusterRecord } from '../cluster.ts';
-import type { Clusters } from '../clusters.ts';
+import { firstKeyOf } from '../lifecycle/certificates.ts';
+import type { ClusterRecord } from '../model/cluster.ts';
+import type { Clusters } from '../model/cluster-lookup.ts';
 
 export type AddedReceipt = ValueOf<typeof output>;
 export interface ReceiptParts {

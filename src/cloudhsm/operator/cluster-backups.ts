@@ -4,14 +4,14 @@ import type { AccountRegion } from '@lockholm/base/ids';
 import { errorOrigin, type Log } from '@lockholm/base/wire/process-log';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
-import type { BackupContent } from '../backup.ts';
-import type { CloudHsm } from '../cloudhsm.ts';
-import { backUpNow, backupProblem } from '../cluster/back-up-now.ts';
-import { chooseBackup, listBackups } from '../cluster/hsm-backups.ts';
-import { compareHsms, findKeySource } from '../cluster/missing-keys.ts';
-import type { ClusterRecord } from '../cluster.ts';
-import { type ChangeCounts, changesOf, hasSameChanges, wentBack } from '../images/changes.ts';
+import type { CloudHsm } from '../dependencies.ts';
+import { type ChangeCounts, changesOf, hasSameChanges, wentBack } from '../images/change-counts.ts';
 import { withinDeadline } from '../key-lists/compare.ts';
+import { backUpNow, backupProblem } from '../lifecycle/back-up-now.ts';
+import { chooseBackup, listBackups } from '../lifecycle/hsm-backups.ts';
+import { compareHsms, findKeySource } from '../lifecycle/missing-keys.ts';
+import type { BackupContent } from '../model/backup.ts';
+import type { ClusterRecord } from '../model/cluster.ts';
 
 /** The state of one cluster's keys and of its backup. */
 export interface ClusterBackupStatus extends AccountRegion {

@@ -3,7 +3,7 @@
  *
  * Each cluster is saved as an image: a snapshot in the format of a CloudHSM backup that has no database row
  * until a restore uses it. Images of local clusters are made here. Those of remote clusters come from
- * images/images.ts.
+ * images/image-tracker.ts.
  */
 
 import { existsSync, rmSync } from 'node:fs';
@@ -19,18 +19,18 @@ import { isDamaged } from '@lockholm/platform/database/damage';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import { scanAllPastDamage } from '@lockholm/platform/database/scan-all';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { describeMade, hsmBackupTable } from '../backup.ts';
-import type { CloudHsm } from '../cloudhsm.ts';
-import { backupProblem } from '../cluster/back-up-now.ts';
-import { type HsmBackup, rankBackups } from '../cluster/hsm-backups.ts';
-import { carryOutPlan, findPlan, isLocal, type RestorePlan, replacePlan } from '../cluster/restore-plan.ts';
-import { type ClusterRecord, clusterTable } from '../cluster.ts';
-import { newId } from '../ids.ts';
-import { type ChangeCounts, changesOf } from '../images/changes.ts';
+import type { CloudHsm } from '../dependencies.ts';
+import { type ChangeCounts, changesOf } from '../images/change-counts.ts';
 import type { ClusterImage, ImageRepository } from '../images/image.ts';
 import { planNextImage } from '../images/next-image.ts';
 import { SpareImages } from '../images/spare-images.ts';
 import { readNeededKeys, withinDeadline } from '../key-lists/compare.ts';
+import { backupProblem } from '../lifecycle/back-up-now.ts';
+import { type HsmBackup, rankBackups } from '../lifecycle/hsm-backups.ts';
+import { carryOutPlan, findPlan, isLocal, type RestorePlan, replacePlan } from '../lifecycle/restore-plan.ts';
+import { describeMade, hsmBackupTable } from '../model/backup.ts';
+import { type ClusterRecord, clusterTable } from '../model/cluster.ts';
+import { newId } from '../model/ids.ts';
 
 /** A cluster whose image is out of date, and the reason. */
 export interface StaleCluster {

@@ -2,12 +2,12 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { ignoreDamage } from '@lockholm/platform/database/damage';
-import type { CloudHsm } from '../cloudhsm.ts';
-import { expiryOfCluster } from '../cluster/certificates.ts';
-import { awaitsUnlockCode, isUsable } from '../cluster/describe.ts';
-import { hsmProblem } from '../cluster/hsm-problem.ts';
-import { hasRecoverableKeys } from '../cluster/missing-keys.ts';
-import { type ClusterRecord, membersOf } from '../cluster.ts';
+import type { CloudHsm } from '../dependencies.ts';
+import { expiryOfCluster } from '../lifecycle/certificates.ts';
+import { awaitsUnlockCode, isUsable } from '../lifecycle/describe.ts';
+import { hsmProblem } from '../lifecycle/hsm-problem.ts';
+import { hasRecoverableKeys } from '../lifecycle/missing-keys.ts';
+import { type ClusterRecord, membersOf } from '../model/cluster.ts';
 
 export const deviceStates = ['usable', 'unusable', 'unknown'] as const;
 

@@ -2,7 +2,7 @@
 
 import { count, listOf, structure, text, type ValueOf } from '@lockholm/base/aws/operator-shapes';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
-import type { ClusterDirectory, ClusterEntry } from '../directory.ts';
+import type { ClusterDirectory, ClusterEntry } from './cluster-directory.ts';
 
 export type HsmClusters = ValueOf<typeof output>;
 

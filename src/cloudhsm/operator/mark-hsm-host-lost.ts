@@ -4,14 +4,14 @@ import { flag, listOf, structure, text } from '@lockholm/base/aws/operator-shape
 import { ServiceError } from '@lockholm/base/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
-import type { CloudHsm } from '../cloudhsm.ts';
-import { markHsmsLost } from '../cluster/mark-lost.ts';
-import { compareHsms } from '../cluster/missing-keys.ts';
-import { type ClusterRecord, type HsmRecord, locationOf, machinesOf } from '../cluster.ts';
+import type { CloudHsm } from '../dependencies.ts';
 import { findMissing } from '../key-lists/compare.ts';
 import { ownerOf } from '../key-lists/stored-lists.ts';
+import { markHsmsLost } from '../lifecycle/mark-lost.ts';
+import { compareHsms } from '../lifecycle/missing-keys.ts';
 import type { MachineConnections } from '../machines/connections.ts';
-import { isTenantMachine, LOST_HOSTS, lostHostTable } from '../machines/machine.ts';
+import { type ClusterRecord, type HsmRecord, locationOf, machinesOf } from '../model/cluster.ts';
+import { isTenantMachine, LOST_HOSTS, lostHostTable } from '../model/machine.ts';
 
 type Parts = CloudHsm & { readonly machines: MachineConnections };
 

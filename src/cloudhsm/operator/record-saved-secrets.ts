@@ -3,9 +3,9 @@ import { SECRETS_TAG } from '@lockholm/base/aws/secrets-tag';
 import { ServiceError } from '@lockholm/base/errors';
 import { rootArn } from '@lockholm/base/ids';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
-import { putCluster } from '../cluster.ts';
-import type { Clusters } from '../clusters.ts';
-import { recordSecretsTag } from '../saved-secrets.ts';
+import { recordSecretsTag } from '../lifecycle/saved-secrets.ts';
+import { putCluster } from '../model/cluster.ts';
+import type { Clusters } from '../model/cluster-lookup.ts';
 
 /**
  * Records for the custody report that a cluster's unlock code (the secret that unlocks its HSMs) was saved on

@@ -1,8 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { scanAllPastDamage } from '@lockholm/platform/database/scan-all';
-import type { CloudHsm } from '../cloudhsm.ts';
-import { clusterTable, locationOf } from '../cluster.ts';
-import { isTenantMachine } from '../machines/machine.ts';
+import type { CloudHsm } from '../dependencies.ts';
+import { clusterTable, locationOf } from '../model/cluster.ts';
+import { isTenantMachine } from '../model/machine.ts';
 
 const POLL_MS = 100;
 

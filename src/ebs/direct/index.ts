@@ -10,8 +10,8 @@ import { defineService } from '@lockholm/platform/service/definition';
 import type { Platform } from '@lockholm/platform/service/platform';
 import { ec2Service } from '../index.ts';
 import { invalid, reasonOf } from './errors.ts';
+import { blockTable, uploadJobs } from './model/uploads.ts';
 import * as operations from './operations/index.ts';
-import { blockTable, uploadJobs } from './uploads.ts';
 
 export const ebsService = defineService({
   name: 'ebs',

@@ -2,8 +2,8 @@
  * The operations that read EBS features which Lockholm does not have, such as snapshot locks and the Recycle
  * Bin. They report that the feature is not in use (EC2 API reference).
  */
-import { operation } from '../ec2.ts';
-import { onRegion, onVolume } from '../rules/targets.ts';
+import { operation } from '../dependencies.ts';
+import { onRegion, onVolume } from '../requests/condition-keys.ts';
 
 const reading = { on: onRegion, accepts: 'all', audit: [], readOnly: true } as const;
 

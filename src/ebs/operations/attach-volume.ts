@@ -1,17 +1,17 @@
 import { randomBytes } from '@lockholm/base/crypto/random';
 import { ServiceError } from '@lockholm/base/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { SALT_SIZE } from '../attachments.ts';
-import { Undo } from '../cleanup.ts';
-import { operation } from '../ec2.ts';
+import { operation } from '../dependencies.ts';
 import { invalidValue } from '../errors.ts';
-import { openKey } from '../keys.ts';
-import { requireReady } from '../new-image.ts';
+import { SALT_SIZE } from '../lifecycle/attachments.ts';
+import { Undo } from '../lifecycle/cleanup.ts';
+import { requireReady } from '../lifecycle/new-image.ts';
+import { openKey } from '../model/data-keys.ts';
+import { type Attachment, deviceRowId, deviceTable, slotTable, volumeTable } from '../model/rows.ts';
+import { onAttachment } from '../requests/condition-keys.ts';
 import { arnOf, newId } from '../resources.ts';
-import { attachmentsOf } from '../responses.ts';
-import { onAttachment } from '../rules/targets.ts';
-import { type Attachment, deviceRowId, deviceTable, slotTable, volumeTable } from '../tables.ts';
 import { requireInstanceId } from './describe-instances.ts';
+import { attachmentsOf } from './shared/responses.ts';
 
 /** EC2 API reference, "AttachVolume". The instance and the device are names that the caller chooses. */
 export const attachVolume = operation('AttachVolume', {

@@ -7,15 +7,15 @@ import type { CopySnapshotRequest } from '@lockholm/base/aws/shapes/ec2';
 import { parseRegion } from '@lockholm/base/ids';
 import { joinChanges } from '@lockholm/platform/database/table';
 import type { ServiceCall } from '@lockholm/platform/service/operation';
-import { Undo } from '../cleanup.ts';
-import { type Ec2, operation } from '../ec2.ts';
+import { type Ec2, operation } from '../dependencies.ts';
 import { invalidValue } from '../errors.ts';
-import { chooseKey, resolveKey } from '../keys.ts';
-import { newImage } from '../new-image.ts';
+import { Undo } from '../lifecycle/cleanup.ts';
+import { newImage } from '../lifecycle/new-image.ts';
+import { chooseKey, resolveKey } from '../model/data-keys.ts';
+import { snapshotTable } from '../model/rows.ts';
+import { specifiedTags, validText } from '../model/tags.ts';
+import { snapshotTarget, withTagging } from '../requests/condition-keys.ts';
 import { findSnapshot, newId, rowId, snapshotResource } from '../resources.ts';
-import { specifiedTags, validText } from '../rules/tags.ts';
-import { snapshotTarget, withTagging } from '../rules/targets.ts';
-import { snapshotTable } from '../tables.ts';
 
 const audit = [
   'SourceRegion',

@@ -3,16 +3,16 @@
 import type { CreateSnapshotRequest } from '@lockholm/base/aws/shapes/ec2';
 import { joinChanges } from '@lockholm/platform/database/table';
 import type { ServiceCall } from '@lockholm/platform/service/operation';
-import { Undo } from '../cleanup.ts';
-import { type Ec2, operation } from '../ec2.ts';
+import { type Ec2, operation } from '../dependencies.ts';
 import { unsupported } from '../errors.ts';
-import { cloneImage, requireQuota, requireReady } from '../new-image.ts';
-import { descentFrom } from '../provenance.ts';
+import { Undo } from '../lifecycle/cleanup.ts';
+import { cloneImage, requireQuota, requireReady } from '../lifecycle/new-image.ts';
+import { descentFrom } from '../model/provenance.ts';
+import { GIB, type SnapshotRecord, snapshotTable, volumeTable } from '../model/rows.ts';
+import { specifiedTags, validText } from '../model/tags.ts';
+import { snapshotTarget, volumeTarget, withTagging } from '../requests/condition-keys.ts';
 import { findVolume, newId, rowId, volumeResource } from '../resources.ts';
-import { snapshotOf } from '../responses.ts';
-import { specifiedTags, validText } from '../rules/tags.ts';
-import { snapshotTarget, volumeTarget, withTagging } from '../rules/targets.ts';
-import { GIB, type SnapshotRecord, snapshotTable, volumeTable } from '../tables.ts';
+import { snapshotOf } from './shared/responses.ts';
 
 /**
  * EC2 API reference, "CreateSnapshot". The snapshot has every write that was acknowledged before the call.

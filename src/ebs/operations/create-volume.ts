@@ -4,19 +4,19 @@ import type { CreateVolumeRequest, Volume } from '@lockholm/base/aws/shapes/ec2'
 import { ServiceError } from '@lockholm/base/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
 import type { ServiceCall } from '@lockholm/platform/service/operation';
-import { Undo } from '../cleanup.ts';
-import { claimToken } from '../client-token.ts';
-import { type Ec2, operation } from '../ec2.ts';
+import { type Ec2, operation } from '../dependencies.ts';
 import { invalidCombination, invalidValue, missingParameter } from '../errors.ts';
-import { chooseKey, resolveKey } from '../keys.ts';
-import { newImage } from '../new-image.ts';
+import { Undo } from '../lifecycle/cleanup.ts';
+import { newImage } from '../lifecycle/new-image.ts';
+import { chooseKey, resolveKey } from '../model/data-keys.ts';
+import { volumeTable } from '../model/rows.ts';
+import { specifiedTags } from '../model/tags.ts';
+import { performanceOf, requireValidVolume } from '../model/volume-types.ts';
+import { zoneIdOf, zonesOf } from '../model/zones.ts';
+import { snapshotTarget, volumeTarget, withTagging } from '../requests/condition-keys.ts';
 import { findSnapshot, findVolume, newId, rowId, snapshotResource } from '../resources.ts';
-import { volumeOf } from '../responses.ts';
-import { specifiedTags } from '../rules/tags.ts';
-import { snapshotTarget, volumeTarget, withTagging } from '../rules/targets.ts';
-import { performanceOf, requireValidVolume } from '../rules/volume-types.ts';
-import { zoneIdOf, zonesOf } from '../rules/zones.ts';
-import { volumeTable } from '../tables.ts';
+import { claimToken } from './shared/client-token.ts';
+import { volumeOf } from './shared/responses.ts';
 
 const members = [
   'AvailabilityZone',

@@ -1,8 +1,8 @@
 import { joinChanges } from '@lockholm/platform/database/table';
-import { imagesAndGrantsOf, scheduleRemoval } from '../cleanup.ts';
-import { operation } from '../ec2.ts';
-import { onOwnSnapshot } from '../rules/targets.ts';
-import { snapshotTable } from '../tables.ts';
+import { operation } from '../dependencies.ts';
+import { imagesAndGrantsOf, scheduleRemoval } from '../lifecycle/cleanup.ts';
+import { snapshotTable } from '../model/rows.ts';
+import { onOwnSnapshot } from '../requests/condition-keys.ts';
 import { withShares } from './snapshot-attributes.ts';
 
 /**

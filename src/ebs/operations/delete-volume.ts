@@ -1,9 +1,9 @@
 import { ServiceError } from '@lockholm/base/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { imagesAndGrantsOf, scheduleRemoval } from '../cleanup.ts';
-import { operation } from '../ec2.ts';
-import { onVolume } from '../rules/targets.ts';
-import { volumeTable } from '../tables.ts';
+import { operation } from '../dependencies.ts';
+import { imagesAndGrantsOf, scheduleRemoval } from '../lifecycle/cleanup.ts';
+import { volumeTable } from '../model/rows.ts';
+import { onVolume } from '../requests/condition-keys.ts';
 
 /** EC2 API reference, "DeleteVolume". A background job then removes the volume's disk image. */
 export const deleteVolume = operation('DeleteVolume', {

@@ -1,8 +1,8 @@
 import type { AvailabilityZone } from '@lockholm/base/aws/shapes/ec2';
-import { operation } from '../ec2.ts';
-import { absent, compileFilters, type Filters } from '../rules/listing.ts';
-import { onRegion } from '../rules/targets.ts';
-import { zoneIdOf, zonesOf } from '../rules/zones.ts';
+import { operation } from '../dependencies.ts';
+import { zoneIdOf, zonesOf } from '../model/zones.ts';
+import { onRegion } from '../requests/condition-keys.ts';
+import { absent, compileFilters, type Filters } from './shared/paging.ts';
 
 const filters: Filters<AvailabilityZone> = {
   'group-long-name': absent,

@@ -7,11 +7,11 @@ import type { Instance, InstanceBlockDeviceMapping } from '@lockholm/base/aws/sh
 import { ServiceError } from '@lockholm/base/errors';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import type { ServiceCall } from '@lockholm/platform/service/operation';
-import { operation } from '../ec2.ts';
+import { operation } from '../dependencies.ts';
+import { deviceTable } from '../model/rows.ts';
+import { onRegion } from '../requests/condition-keys.ts';
 import { findVolume, isWellFormed, rowId } from '../resources.ts';
-import { compileFilters, distinctIds, MAX_ROWS } from '../rules/listing.ts';
-import { onRegion } from '../rules/targets.ts';
-import { deviceTable } from '../tables.ts';
+import { compileFilters, distinctIds, MAX_ROWS } from './shared/paging.ts';
 
 export function requireInstanceId(id: string): void {
   if (!isWellFormed('i', id))

@@ -1,9 +1,9 @@
 import { AWS_REGIONS } from '@lockholm/base/aws/regions';
 import type { Region } from '@lockholm/base/aws/shapes/ec2';
-import { operation } from '../ec2.ts';
+import { operation } from '../dependencies.ts';
 import { invalidValue } from '../errors.ts';
-import { absent, compileFilters, distinctIds, type Filters } from '../rules/listing.ts';
-import { onRegion } from '../rules/targets.ts';
+import { onRegion } from '../requests/condition-keys.ts';
+import { absent, compileFilters, distinctIds, type Filters } from './shared/paging.ts';
 
 const filters: Filters<Region> = {
   endpoint: absent,

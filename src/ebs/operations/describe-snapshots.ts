@@ -1,9 +1,9 @@
-import { operation } from '../ec2.ts';
+import { operation } from '../dependencies.ts';
+import { type SnapshotRecord, shareTable, snapshotTable } from '../model/rows.ts';
+import { onRegion } from '../requests/condition-keys.ts';
 import { findSnapshot, rowId, snapshotResource } from '../resources.ts';
-import { snapshotOf } from '../responses.ts';
-import { absent, BATCH, listPage, scanAfter, tagFilters, timeText } from '../rules/listing.ts';
-import { onRegion } from '../rules/targets.ts';
-import { type SnapshotRecord, shareTable, snapshotTable } from '../tables.ts';
+import { absent, BATCH, listPage, scanAfter, tagFilters, timeText } from './shared/paging.ts';
+import { snapshotOf } from './shared/responses.ts';
 
 /**
  * EC2 API reference, "DescribeSnapshots". Only the owner sees a snapshot's tags, and whom it is shared with.

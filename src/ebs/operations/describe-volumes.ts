@@ -5,11 +5,11 @@
 
 import type { VolumeStatusItem } from '@lockholm/base/aws/shapes/ec2';
 import { ServiceError } from '@lockholm/base/errors';
-import { operation } from '../ec2.ts';
-import { modificationsOf, volumeOf } from '../responses.ts';
-import { absent, listPage, tagFilters, timeText, volumeSource } from '../rules/listing.ts';
-import { onRegion } from '../rules/targets.ts';
-import type { VolumeRecord } from '../tables.ts';
+import { operation } from '../dependencies.ts';
+import type { VolumeRecord } from '../model/rows.ts';
+import { onRegion } from '../requests/condition-keys.ts';
+import { absent, listPage, tagFilters, timeText, volumeSource } from './shared/paging.ts';
+import { modificationsOf, volumeOf } from './shared/responses.ts';
 
 const listing = { on: onRegion, accepts: 'all', audit: ['VolumeIds', 'Filters'], readOnly: true } as const;
 

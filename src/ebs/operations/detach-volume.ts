@@ -1,9 +1,9 @@
 import { ServiceError } from '@lockholm/base/errors';
-import { operation } from '../ec2.ts';
+import { operation } from '../dependencies.ts';
 import { incorrectState } from '../errors.ts';
-import { attachmentsOf } from '../responses.ts';
-import { onAttachment } from '../rules/targets.ts';
-import { type VolumeRecord, volumeTable } from '../tables.ts';
+import { type VolumeRecord, volumeTable } from '../model/rows.ts';
+import { onAttachment } from '../requests/condition-keys.ts';
+import { attachmentsOf } from './shared/responses.ts';
 
 /** EC2 API reference, "DetachVolume". It closes all connections, with or without Force. */
 export const detachVolume = operation('DetachVolume', {

@@ -3,11 +3,11 @@
  * user guide, "Enable Amazon EBS encryption by default").
  */
 import type { ServiceCall } from '@lockholm/platform/service/operation';
-import { type Ec2, operation } from '../ec2.ts';
-import { MANAGED_KEY, resolveKey } from '../keys.ts';
+import { type Ec2, operation } from '../dependencies.ts';
+import { MANAGED_KEY, resolveKey } from '../model/data-keys.ts';
+import { defaultsTable, type EncryptionDefaults } from '../model/rows.ts';
+import { onRegion } from '../requests/condition-keys.ts';
 import { rowId } from '../resources.ts';
-import { onRegion } from '../rules/targets.ts';
-import { defaultsTable, type EncryptionDefaults } from '../tables.ts';
 
 const reading = { on: onRegion, accepts: 'all', audit: [], readOnly: true } as const;
 const writing = { ...reading, readOnly: false } as const;

@@ -1,11 +1,11 @@
 import type { ModifyVolumeRequest } from '@lockholm/base/aws/shapes/ec2';
-import { operation } from '../ec2.ts';
+import { operation } from '../dependencies.ts';
 import { invalidValue } from '../errors.ts';
-import { requireReady } from '../new-image.ts';
-import { modificationsOf } from '../responses.ts';
-import { attributeKeys, eachValueOf, type Keys, onVolume, sizeKeys } from '../rules/targets.ts';
-import { performanceOf, requireValidVolume } from '../rules/volume-types.ts';
-import { type VolumeRecord, volumeTable } from '../tables.ts';
+import { requireReady } from '../lifecycle/new-image.ts';
+import { type VolumeRecord, volumeTable } from '../model/rows.ts';
+import { performanceOf, requireValidVolume } from '../model/volume-types.ts';
+import { attributeKeys, eachValueOf, type Keys, onVolume, sizeKeys } from '../requests/condition-keys.ts';
+import { modificationsOf } from './shared/responses.ts';
 
 const members = ['VolumeId', 'Size', 'VolumeType', 'Iops', 'Throughput', 'MultiAttachEnabled'] as const;
 

@@ -9,11 +9,11 @@ import { assertDefined, parseAccountId, parseKmsArn } from '@lockholm/base/ids';
 import { keyTable } from '@lockholm/kms';
 import type { Rows, RowsChange, Stored } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { operation } from '../ec2.ts';
+import { operation } from '../dependencies.ts';
 import { invalidCombination, invalidValue, missingParameter, unsupported } from '../errors.ts';
+import { type SnapshotRecord, shareTable, snapshotTable } from '../model/rows.ts';
+import { attributeKeys, eachValueOf, onOwnSnapshot } from '../requests/condition-keys.ts';
 import { rowId } from '../resources.ts';
-import { attributeKeys, eachValueOf, onOwnSnapshot } from '../rules/targets.ts';
-import { type SnapshotRecord, shareTable, snapshotTable } from '../tables.ts';
 
 const MAX_SHARES = 500;
 const PERMISSION = 'createVolumePermission';

@@ -8,13 +8,13 @@ import { ServiceError } from '@lockholm/base/errors';
 import type { Stored } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
 import type { Resolver } from '@lockholm/platform/service/operation';
-import { type Ec2, operation } from '../ec2.ts';
+import { type Ec2, operation } from '../dependencies.ts';
 import { missingParameter } from '../errors.ts';
+import { type ImageRecord, snapshotTable, type Tag, volumeTable } from '../model/rows.ts';
+import { mergeTags, validTags } from '../model/tags.ts';
+import { onRegion, snapshotTarget, volumeTarget } from '../requests/condition-keys.ts';
 import { findOwnSnapshot, findVolume, isWellFormed, resourceOf } from '../resources.ts';
-import { distinctIds, listPage, scanAfter } from '../rules/listing.ts';
-import { mergeTags, validTags } from '../rules/tags.ts';
-import { onRegion, snapshotTarget, volumeTarget } from '../rules/targets.ts';
-import { type ImageRecord, snapshotTable, type Tag, volumeTable } from '../tables.ts';
+import { distinctIds, listPage, scanAfter } from './shared/paging.ts';
 
 /** AWS accepts 1000 resources, but here all ARNs must fit in one audit event. */
 const MAX_RESOURCES = 150;

@@ -24,12 +24,12 @@ import {
 import { checkKeyCreator } from '@lockholm/platform/auth/people';
 import type { RowsChange, Stored } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
-import type { Iam, IamCall } from '../iam.ts';
+import type { Iam, IamCall } from '../dependencies.ts';
+import { limits } from '../model/validation.ts';
 import { operation } from '../operation.ts';
-import { pageOfList } from '../paging.ts';
-import { byArn } from '../resolvers.ts';
-import { limits } from '../rules.ts';
-import { userOrCaller } from './user-or-caller.ts';
+import { byArn } from '../requests/resolvers.ts';
+import { pageOfList } from './shared/paging.ts';
+import { userOrCaller } from './shared/user-or-caller.ts';
 
 type User = StoredEntity<'user'>;
 

@@ -9,6 +9,13 @@ import { type Directory, nameTable } from '@lockholm/platform/auth/directory/dir
 import type { Entities, EntityKind, User } from '@lockholm/platform/auth/directory/entity';
 import { alreadyExists, noSuchEntity } from '@lockholm/platform/auth/directory/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
+import type { Iam } from '../dependencies.ts';
+import { limits } from '../model/validation.ts';
+import { operation } from '../operation.ts';
+import { wholeAccount } from '../requests/resolvers.ts';
+import { keysOf } from './access-keys.ts';
+import { usedAwsPolicies } from './managed-policies.ts';
+import { pageOfSections, type Section } from './shared/paging.ts';
 import {
   encodeDocument,
   showAttached,
@@ -18,14 +25,7 @@ import {
   showUsedRole,
   showUser,
   showVersion,
-} from '../entity-responses.ts';
-import type { Iam } from '../iam.ts';
-import { operation } from '../operation.ts';
-import { pageOfSections, type Section } from '../paging.ts';
-import { wholeAccount } from '../resolvers.ts';
-import { limits } from '../rules.ts';
-import { keysOf } from './access-keys.ts';
-import { usedAwsPolicies } from './managed-policies.ts';
+} from './shared/responses.ts';
 
 /** Returns the row of an account. Throws NoSuchEntity. */
 export async function requireAccount({ rows }: Iam, id: AccountId) {

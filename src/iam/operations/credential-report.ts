@@ -7,9 +7,9 @@ import { rootArn } from '@lockholm/base/ids';
 import type { AccessKey } from '@lockholm/platform/auth/access-keys';
 import { entityArn } from '@lockholm/platform/auth/directory/entity';
 import type { Stored } from '@lockholm/platform/database/rows-contract';
-import type { Iam } from '../iam.ts';
+import type { Iam } from '../dependencies.ts';
 import { operation } from '../operation.ts';
-import { wholeAccount } from '../resolvers.ts';
+import { wholeAccount } from '../requests/resolvers.ts';
 import { keysOf } from './access-keys.ts';
 import { requireAccount } from './account.ts';
 

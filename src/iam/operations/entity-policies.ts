@@ -12,12 +12,12 @@ import {
   requirePolicy,
 } from '@lockholm/platform/auth/directory/policy-reference';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { encodeDocument, showAttached } from '../entity-responses.ts';
-import { requireIdentityPolicy } from '../identity-policy.ts';
+import { requireIdentityPolicy } from '../model/identity-policy.ts';
+import { limits, releasePolicy, requireInlinePolicyQuota } from '../model/validation.ts';
 import { operation } from '../operation.ts';
-import { pageOfList, policyKey } from '../paging.ts';
-import { entityNamedBy } from '../resolvers.ts';
-import { limits, releasePolicy, requireInlinePolicyQuota } from '../rules.ts';
+import { entityNamedBy } from '../requests/resolvers.ts';
+import { pageOfList, policyKey } from './shared/paging.ts';
+import { encodeDocument, showAttached } from './shared/responses.ts';
 
 /** A "holder" is an entity that can have policies. */
 type HolderKind = 'user' | 'group' | 'role';

@@ -4,12 +4,12 @@ import type { Directory } from '@lockholm/platform/auth/directory/directory';
 import type { StoredEntity } from '@lockholm/platform/auth/directory/entity';
 import { deleteConflict, limitExceeded } from '@lockholm/platform/auth/directory/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { showGroup, showUser } from '../entity-responses.ts';
+import { limits } from '../model/validation.ts';
 import { operation } from '../operation.ts';
-import { pageOfEntities, pageOfList } from '../paging.ts';
-import { namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
-import { limits } from '../rules.ts';
-import { renaming } from './renaming.ts';
+import { namedEntity, newEntity, wholeAccount } from '../requests/resolvers.ts';
+import { pageOfEntities, pageOfList } from './shared/paging.ts';
+import { renaming } from './shared/renaming.ts';
+import { showGroup, showUser } from './shared/responses.ts';
 
 export const createGroup = operation('CreateGroup', {
   on: newEntity('group', 'GroupName'),

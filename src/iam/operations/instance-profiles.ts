@@ -3,12 +3,12 @@
 import type { AddRoleToInstanceProfileRequest } from '@lockholm/base/aws/shapes/iam';
 import { deleteConflict, limitExceeded, noSuchEntity } from '@lockholm/platform/auth/directory/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { showInstanceProfile, showProfilesOf } from '../entity-responses.ts';
-import type { Iam, IamCall } from '../iam.ts';
+import type { Iam, IamCall } from '../dependencies.ts';
+import { limits, requireValidTags } from '../model/validation.ts';
 import { operation } from '../operation.ts';
-import { pageOfEntities, pageOfList } from '../paging.ts';
-import { arnOfNamed, namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
-import { limits, requireValidTags } from '../rules.ts';
+import { arnOfNamed, namedEntity, newEntity, wholeAccount } from '../requests/resolvers.ts';
+import { pageOfEntities, pageOfList } from './shared/paging.ts';
+import { showInstanceProfile, showProfilesOf } from './shared/responses.ts';
 
 export const createInstanceProfile = operation('CreateInstanceProfile', {
   on: newEntity('instance-profile', 'InstanceProfileName'),

@@ -20,12 +20,12 @@ import type {
 import { deleteConflict, limitExceeded, noSuchEntity } from '@lockholm/platform/auth/directory/errors';
 import { type AwsPolicy, awsPolicies } from '@lockholm/platform/auth/directory/managed-policies';
 import { type FoundPolicy, requirePolicy } from '@lockholm/platform/auth/directory/policy-reference';
-import { encodeDocument, showPolicy, showVersion } from '../entity-responses.ts';
-import { requireIdentityPolicy } from '../identity-policy.ts';
+import { requireIdentityPolicy } from '../model/identity-policy.ts';
+import { limits, requireValidTags } from '../model/validation.ts';
 import { operation } from '../operation.ts';
-import { pageOfList, pageOfSections, policyKey } from '../paging.ts';
-import { type EntityResolver, newEntity, wholeAccount } from '../resolvers.ts';
-import { limits, requireValidTags } from '../rules.ts';
+import { type EntityResolver, newEntity, wholeAccount } from '../requests/resolvers.ts';
+import { pageOfList, pageOfSections, policyKey } from './shared/paging.ts';
+import { encodeDocument, showPolicy, showVersion } from './shared/responses.ts';
 
 interface NamesPolicy {
   readonly PolicyArn: string;

@@ -12,10 +12,10 @@ import type { AccountId } from '@lockholm/base/ids';
 import type { Directory } from '@lockholm/platform/auth/directory/directory';
 import type { OidcProvider, StoredEntity } from '@lockholm/platform/auth/directory/entity';
 import { invalidInput, limitExceeded, noSuchEntity } from '@lockholm/platform/auth/directory/errors';
-import type { Iam, IamCall } from '../iam.ts';
+import type { Iam, IamCall } from '../dependencies.ts';
+import { limits, requireValidTags } from '../model/validation.ts';
 import { operation } from '../operation.ts';
-import { byArn, type EntityResolver, wholeAccount } from '../resolvers.ts';
-import { limits, requireValidTags } from '../rules.ts';
+import { byArn, type EntityResolver, wholeAccount } from '../requests/resolvers.ts';
 
 /** Returns a provider's ARN. `name` is the issuer URL without its scheme. */
 export const providerArn = (account: AccountId, name: string): string =>

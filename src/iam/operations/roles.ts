@@ -4,14 +4,14 @@ import type { AccountId } from '@lockholm/base/ids';
 import { deleteConflict, malformedPolicy } from '@lockholm/platform/auth/directory/errors';
 import { toPrincipalIds } from '@lockholm/platform/auth/directory/principal-ids';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { encodeDocument, showRole, showUsedRole } from '../entity-responses.ts';
-import type { Iam } from '../iam.ts';
+import type { Iam } from '../dependencies.ts';
+import { refuseReservedPath } from '../model/service-links.ts';
+import { requireLimitedSignIn, requireLimitedTrust } from '../model/shared-issuers.ts';
+import { boundaryFrom, releasePolicy, requireTrustPolicy, requireValidTags } from '../model/validation.ts';
 import { operation } from '../operation.ts';
-import { pageOfEntities } from '../paging.ts';
-import { namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
-import { boundaryFrom, releasePolicy, requireTrustPolicy, requireValidTags } from '../rules.ts';
-import { refuseReservedPath } from '../service-links.ts';
-import { requireLimitedSignIn, requireLimitedTrust } from '../shared-issuers.ts';
+import { namedEntity, newEntity, wholeAccount } from '../requests/resolvers.ts';
+import { pageOfEntities } from './shared/paging.ts';
+import { encodeDocument, showRole, showUsedRole } from './shared/responses.ts';
 
 /** A role's default MaxSessionDuration, in seconds. */
 export const DEFAULT_SESSION = 3600;

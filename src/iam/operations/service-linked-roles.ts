@@ -10,11 +10,11 @@ import type {
 import type { AccountId } from '@lockholm/base/ids';
 import { entityArn } from '@lockholm/platform/auth/directory/entity';
 import { invalidInput, noSuchEntity } from '@lockholm/platform/auth/directory/errors';
-import { showRole } from '../entity-responses.ts';
+import { linkedRoleName } from '../model/service-links.ts';
 import { operation } from '../operation.ts';
-import { byArn, namedEntity } from '../resolvers.ts';
-import { linkedRoleName } from '../service-links.ts';
+import { byArn, namedEntity } from '../requests/resolvers.ts';
 import { DEFAULT_SESSION } from './roles.ts';
+import { showRole } from './shared/responses.ts';
 
 export const createServiceLinkedRole = operation('CreateServiceLinkedRole', {
   on: byArn((input: CreateServiceLinkedRoleRequest, { account }) =>

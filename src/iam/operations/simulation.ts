@@ -27,8 +27,8 @@ import {
 import { decidingStatements } from '@lockholm/policy/explain';
 import { lowerCase, variablesIn } from '@lockholm/policy/pattern';
 import { operation } from '../operation.ts';
-import { type PageRequest, pageOf } from '../paging.ts';
-import { byArn, wholeAccount } from '../resolvers.ts';
+import { byArn, wholeAccount } from '../requests/resolvers.ts';
+import { type PageRequest, pageOf } from './shared/paging.ts';
 
 /** A policy document, with the name under which results cite it. */
 interface Source {

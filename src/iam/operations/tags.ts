@@ -5,13 +5,13 @@
 
 import type { Tag } from '@lockholm/base/aws/shapes/iam';
 import type { Entities, StoredEntity } from '@lockholm/platform/auth/directory/entity';
-import type { Iam, IamCall } from '../iam.ts';
+import type { Iam, IamCall } from '../dependencies.ts';
+import { requireValidTags } from '../model/validation.ts';
 import { operation } from '../operation.ts';
-import { pageOfList } from '../paging.ts';
-import { type EntityResolver, namedEntity } from '../resolvers.ts';
-import { requireValidTags } from '../rules.ts';
+import { type EntityResolver, namedEntity } from '../requests/resolvers.ts';
 import { anyPolicy, customerPolicyTo } from './managed-policies.ts';
 import { namedProvider } from './oidc-providers.ts';
+import { pageOfList } from './shared/paging.ts';
 
 type Tagged = 'user' | 'role' | 'policy' | 'instance-profile' | 'oidc-provider';
 type TaggedName = 'User' | 'Role' | 'Policy' | 'InstanceProfile' | 'OpenIDConnectProvider';

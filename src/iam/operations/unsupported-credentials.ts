@@ -5,10 +5,10 @@
 import { ServiceError } from '@lockholm/base/errors';
 import type { StoredEntity } from '@lockholm/platform/auth/directory/entity';
 import { noSuchEntity } from '@lockholm/platform/auth/directory/errors';
-import type { IamCall } from '../iam.ts';
+import type { IamCall } from '../dependencies.ts';
 import { operation } from '../operation.ts';
-import { wholeAccount } from '../resolvers.ts';
-import { userOrCaller } from './user-or-caller.ts';
+import { wholeAccount } from '../requests/resolvers.ts';
+import { userOrCaller } from './shared/user-or-caller.ts';
 
 const emptyList = <Member extends string>(member: Member) => ({
   readOnly: true,

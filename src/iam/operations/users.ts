@@ -6,13 +6,13 @@ import { assertDefined } from '@lockholm/base/ids';
 import { accountTable } from '@lockholm/platform/auth/accounts';
 import { deleteConflict } from '@lockholm/platform/auth/directory/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { showUser } from '../entity-responses.ts';
+import { boundaryFrom, releasePolicy, requireValidTags } from '../model/validation.ts';
 import { operation } from '../operation.ts';
-import { pageOfEntities } from '../paging.ts';
-import { namedEntity, newEntity, wholeAccount } from '../resolvers.ts';
-import { boundaryFrom, releasePolicy, requireValidTags } from '../rules.ts';
-import { renaming } from './renaming.ts';
-import { userOrCaller } from './user-or-caller.ts';
+import { namedEntity, newEntity, wholeAccount } from '../requests/resolvers.ts';
+import { pageOfEntities } from './shared/paging.ts';
+import { renaming } from './shared/renaming.ts';
+import { showUser } from './shared/responses.ts';
+import { userOrCaller } from './shared/user-or-caller.ts';
 
 export const createUser = operation('CreateUser', {
   on: newEntity('user', 'UserName'),

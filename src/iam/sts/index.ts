@@ -14,11 +14,11 @@ import { personTable } from '@lockholm/platform/auth/people';
 import { defineService } from '@lockholm/platform/service/definition';
 import type { Behaviour, OperationDeclaration } from '@lockholm/platform/service/operation';
 import type { Platform } from '@lockholm/platform/service/platform';
-import { effects } from './effects.ts';
+import type { Sts } from './dependencies.ts';
+import { effects } from './model/access-by-action.ts';
 import * as operations from './operations/index.ts';
-import type { Sts } from './sts.ts';
-import { unsignedOperations } from './unsigned-operations.ts';
-import { WebIdentityVerifier } from './web-identity.ts';
+import { unsignedOperations } from './requests/unsigned-operations.ts';
+import { WebIdentityVerifier } from './requests/web-identity.ts';
 
 export const stsService = defineService({
   name: 'sts',
@@ -98,4 +98,4 @@ function sessionElements({
 // Other folders may use these.
 
 export type StartedSts = ReturnType<typeof start>;
-export { findAssumableRoles } from './assumable-roles.ts';
+export { findAssumableRoles } from './operations/assumable-roles.ts';

@@ -5,9 +5,9 @@
 
 import type { Engine } from '@lockholm/keys/engine/protocol/messages';
 import { handlersOf } from '@lockholm/platform/service/jobs';
-import { KeyStores } from '../key-stores.ts';
-import type { Kms } from '../kms.ts';
-import { type StoreJobs, timers } from '../timers.ts';
+import type { Kms } from '../dependencies.ts';
+import { KeyStores } from '../model/key-store-lookup.ts';
+import { type StoreJobs, timers } from '../model/timers.ts';
 import { hsmBackend } from './cloudhsm/backend.ts';
 import { connectStore, markPasswordRefused } from './cloudhsm/connect.ts';
 import { Connections } from './cloudhsm/connections.ts';

@@ -1,10 +1,10 @@
 import { joinChanges } from '@lockholm/platform/database/table';
-import { replaceKey } from '../change.ts';
 import { invalidState } from '../errors.ts';
-import { onKey } from '../handler.ts';
-import { arnOf } from '../key.ts';
-import { withoutDeletion } from '../rules/deletion.ts';
-import { withState } from '../rules/imported-material.ts';
+import { withoutDeletion } from '../lifecycle/deletion.ts';
+import { withState } from '../lifecycle/imported-material.ts';
+import { arnOf } from '../model/key.ts';
+import { replaceKey } from '../model/key-writes.ts';
+import { onKey } from '../operation.ts';
 
 /**
  * Cancels a scheduled deletion. The key becomes Disabled, or PendingImport if it lacks material. Source: KMS

@@ -1,8 +1,8 @@
 import { joinChanges } from '@lockholm/platform/database/table';
-import { onStore } from '../handler.ts';
-import { replaceKeyStore } from '../key-store.ts';
 import { connectExternalStore } from '../key-stores/external/stores.ts';
-import { requireConnectable, requireConnection } from '../rules/key-stores.ts';
+import { requireConnectable, requireConnection } from '../key-stores/preconditions.ts';
+import { replaceKeyStore } from '../model/cloudhsm-key-store.ts';
+import { onStore } from '../operation.ts';
 
 /**
  * Starts connecting a custom key store. The store's connection state shows the outcome. Source: KMS API

@@ -1,10 +1,10 @@
 import { aliasArn } from '@lockholm/base/ids';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { putNewAlias } from '../aliases.ts';
-import { bumpKeyVersion } from '../change.ts';
 import { alreadyExists } from '../errors.ts';
-import { onKey } from '../handler.ts';
-import { aliasTarget, newAliasName, requireAliasQuota } from '../rules/aliases.ts';
+import { putNewAlias } from '../model/aliases.ts';
+import { bumpKeyVersion } from '../model/key-writes.ts';
+import { onKey } from '../operation.ts';
+import { aliasTarget, newAliasName, requireAliasQuota } from './shared/alias-validation.ts';
 
 /**
  * Creates an alias for a key. The call is not idempotent: an existing name is refused. Source: KMS API

@@ -1,16 +1,7 @@
 import { joinChanges } from '@lockholm/platform/database/table';
+import type { Kms, KmsCall } from '../dependencies.ts';
 import { clusterInUse } from '../errors.ts';
-import { onAccount } from '../handler.ts';
-import {
-  credentialRowId,
-  credentialTable,
-  type KeyStoreRecord,
-  keyStoreRowId,
-  keyStoreTable,
-  newKeyStoreId,
-} from '../key-store.ts';
 import { createExternalStore } from '../key-stores/external/stores.ts';
-import type { Kms, KmsCall } from '../kms.ts';
 import {
   activeCluster,
   requireFreeName,
@@ -19,8 +10,17 @@ import {
   requireStoreQuota,
   requireTrustAnchor,
   requireTwoZones,
-} from '../rules/key-stores.ts';
-import { requirePassword } from '../rules/store-password.ts';
+} from '../key-stores/preconditions.ts';
+import {
+  credentialRowId,
+  credentialTable,
+  type KeyStoreRecord,
+  keyStoreRowId,
+  keyStoreTable,
+  newKeyStoreId,
+} from '../model/cloudhsm-key-store.ts';
+import { onAccount } from '../operation.ts';
+import { requirePassword } from './shared/store-password.ts';
 
 /**
  * Creates a CloudHSM key store or an external key store. The new store is disconnected. Source: KMS API

@@ -1,6 +1,6 @@
-import type { GrantRecord } from '../grants.ts';
-import { onKey } from '../handler.ts';
-import { arnOf } from '../key.ts';
+import type { GrantRecord } from '../model/grants.ts';
+import { arnOf } from '../model/key.ts';
+import { onKey } from '../operation.ts';
 import {
   grantId,
   grantToken,
@@ -8,8 +8,8 @@ import {
   requireCompatibleKey,
   requirePrincipal,
   requireValidGrant,
-} from '../rules/grants.ts';
-import { throwDryRunSucceeded } from '../rules/key-use.ts';
+} from './shared/grant-validation.ts';
+import { throwDryRunSucceeded } from './shared/key-use.ts';
 
 /**
  * Creates a grant on a key. Repeating a named grant creates nothing, but returns a new grant token. Source:

@@ -1,5 +1,5 @@
-import { onKey } from '../handler.ts';
-import { hideDecryptionCause, throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
+import { onKey } from '../operation.ts';
+import { hideDecryptionCause, throwDryRunSucceeded, useCurrentMaterial } from './shared/key-use.ts';
 
 /**
  * Recovers a shared secret from its ML-KEM ciphertext. As ML-KEM specifies, a ciphertext for another key

@@ -1,14 +1,14 @@
-import { custom } from '../handler.ts';
-import { materialIdMember } from '../responses/material-id-member.ts';
+import { custom } from '../operation.ts';
 import {
   findCiphertextSource,
   requireMaterial,
   requireUsableKey,
   sourceTarget,
-} from '../rules/ciphertext-source.ts';
-import { decryptionRequest } from '../rules/encryption.ts';
-import { hideDecryptionCause, throwDryRunSucceeded } from '../rules/key-use.ts';
-import { secretMember, verifyRecipient } from '../rules/recipient.ts';
+} from './shared/ciphertext-source.ts';
+import { decryptionRequest } from './shared/encryption.ts';
+import { hideDecryptionCause, throwDryRunSucceeded } from './shared/key-use.ts';
+import { materialIdMember } from './shared/material-id-member.ts';
+import { secretMember, verifyRecipient } from './shared/recipient.ts';
 
 /**
  * Decrypts a ciphertext. A symmetric ciphertext identifies its key; if KeyId is given, it must be the same

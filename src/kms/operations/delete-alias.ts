@@ -1,7 +1,7 @@
 import { keyArn } from '@lockholm/base/ids';
-import { dropAlias } from '../aliases.ts';
-import { onAccount } from '../handler.ts';
-import { aliasedKeyTargets, aliasTarget, requireCustomerAlias } from '../rules/aliases.ts';
+import { dropAlias } from '../model/aliases.ts';
+import { onAccount } from '../operation.ts';
+import { aliasedKeyTargets, aliasTarget, requireCustomerAlias } from './shared/alias-validation.ts';
 
 /** Deletes an alias, without changing its key. Source: KMS API reference, "DeleteAlias". */
 export const deleteAlias = onAccount('DeleteAlias', {

@@ -1,9 +1,9 @@
 import { joinChanges } from '@lockholm/platform/database/table';
 import { storeHasKeys } from '../errors.ts';
-import { onStore } from '../handler.ts';
-import { dropCredentials, keyStoreTable } from '../key-store.ts';
 import { deleteExternalStore } from '../key-stores/external/stores.ts';
-import { requireConnection } from '../rules/key-stores.ts';
+import { requireConnection } from '../key-stores/preconditions.ts';
+import { dropCredentials, keyStoreTable } from '../model/cloudhsm-key-store.ts';
+import { onStore } from '../operation.ts';
 
 /**
  * Deletes a disconnected custom key store that has no keys. The cluster and its contents are not affected.

@@ -2,12 +2,12 @@ import { type MaterialId, parseMaterialId } from '@lockholm/base/ids';
 import { errorOrigin } from '@lockholm/base/wire/process-log';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { jobTable } from '@lockholm/platform/jobs/job-record';
+import type { Kms } from '../dependencies.ts';
 import { notFound } from '../errors.ts';
-import { onKey } from '../handler.ts';
-import { arnOf, currentMaterialIfAny, type KeyRecord } from '../key.ts';
-import type { StoredKey } from '../keys.ts';
-import type { Kms } from '../kms.ts';
-import { removeMaterial } from '../remove-material.ts';
+import { removeMaterial } from '../lifecycle/remove-material.ts';
+import { arnOf, currentMaterialIfAny, type KeyRecord } from '../model/key.ts';
+import type { StoredKey } from '../model/key-lookup.ts';
+import { onKey } from '../operation.ts';
 
 /**
  * The call erases the deleted material from the database's files at once. In case the process dies first, a

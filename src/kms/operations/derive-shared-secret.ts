@@ -1,8 +1,8 @@
 import { EngineError } from '@lockholm/keys/engine/protocol/messages';
 import { invalidPeerKey } from '../errors.ts';
-import { onKey } from '../handler.ts';
-import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
-import { secretMember, verifyRecipient } from '../rules/recipient.ts';
+import { onKey } from '../operation.ts';
+import { throwDryRunSucceeded, useCurrentMaterial } from './shared/key-use.ts';
+import { secretMember, verifyRecipient } from './shared/recipient.ts';
 
 /**
  * Derives a shared secret from the KMS key and a peer's public key (ECDH). Source: KMS API reference,

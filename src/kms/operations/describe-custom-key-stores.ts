@@ -1,7 +1,7 @@
 import { storeNotFound, validationError } from '../errors.ts';
-import { onAccount } from '../handler.ts';
-import { describeStore } from '../responses/key-store-entry.ts';
-import { listingIn, pageOf } from '../responses/paging.ts';
+import { onAccount } from '../operation.ts';
+import { describeStore } from './shared/key-store-entry.ts';
+import { listingIn, pageOf } from './shared/paging.ts';
 
 /**
  * Describes all custom key stores of the account and Region, or the one that the request names. Source: KMS

@@ -1,5 +1,5 @@
-import { onKey } from '../handler.ts';
-import { keyMetadata } from '../responses/key-metadata.ts';
+import { onKey } from '../operation.ts';
+import { keyMetadata } from './shared/key-metadata.ts';
 
 /**
  * Returns a key's metadata. The key behind `alias/aws/<service>` is created on first use. Source: KMS API

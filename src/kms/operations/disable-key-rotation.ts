@@ -1,6 +1,6 @@
 import { joinChanges } from '@lockholm/platform/database/table';
-import { onKey } from '../handler.ts';
-import { replaceWithRelatedKeys } from '../related-keys.ts';
+import { replaceWithRelatedKeys } from '../lifecycle/related-keys.ts';
+import { onKey } from '../operation.ts';
 
 /**
  * Turns off automatic rotation. It also succeeds for keys that cannot rotate. Source: KMS API reference,

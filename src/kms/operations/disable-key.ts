@@ -1,5 +1,5 @@
-import { putKey } from '../change.ts';
-import { onKey } from '../handler.ts';
+import { putKey } from '../model/key-writes.ts';
+import { onKey } from '../operation.ts';
 
 /** Disables a key, so that cryptographic operations refuse it. Source: KMS API reference, "DisableKey". */
 export const disableKey = onKey('DisableKey', {

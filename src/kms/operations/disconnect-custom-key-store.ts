@@ -1,8 +1,8 @@
 import { joinChanges } from '@lockholm/platform/database/table';
-import { onStore } from '../handler.ts';
-import { replaceKeyStore } from '../key-store.ts';
 import { disconnectExternalStore } from '../key-stores/external/stores.ts';
-import { requireConnection } from '../rules/key-stores.ts';
+import { requireConnection } from '../key-stores/preconditions.ts';
+import { replaceKeyStore } from '../model/cloudhsm-key-store.ts';
+import { onStore } from '../operation.ts';
 
 /**
  * Disconnects a custom key store. Its keys are unusable once the call returns. The state stays DISCONNECTING

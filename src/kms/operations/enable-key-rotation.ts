@@ -1,7 +1,7 @@
 import { joinChanges } from '@lockholm/platform/database/table';
-import { onKey } from '../handler.ts';
-import { replaceWithRelatedKeys } from '../related-keys.ts';
-import { DEFAULT_ROTATION_DAYS, rotationDue } from '../rules/rotation.ts';
+import { replaceWithRelatedKeys } from '../lifecycle/related-keys.ts';
+import { DEFAULT_ROTATION_DAYS, rotationDue } from '../lifecycle/rotation.ts';
+import { onKey } from '../operation.ts';
 
 /**
  * Turns on automatic rotation. Each call sets the rotation period and restarts it. Source: KMS API reference,

@@ -1,7 +1,7 @@
 import { joinChanges } from '@lockholm/platform/database/table';
-import { putKey } from '../change.ts';
-import { onKey } from '../handler.ts';
-import { isReplica } from '../related-keys.ts';
+import { isReplica } from '../lifecycle/related-keys.ts';
+import { putKey } from '../model/key-writes.ts';
+import { onKey } from '../operation.ts';
 
 /**
  * Enables a key. A rotation that became due while the key was disabled happens at once. Source: KMS API

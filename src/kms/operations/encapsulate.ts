@@ -1,5 +1,5 @@
-import { onKey } from '../handler.ts';
-import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
+import { onKey } from '../operation.ts';
+import { throwDryRunSucceeded, useCurrentMaterial } from './shared/key-use.ts';
 
 /** Generates a shared secret and its ML-KEM ciphertext. Source: KMS API reference, "Encapsulate". */
 export const encapsulate = onKey('Encapsulate', {

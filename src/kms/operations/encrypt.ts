@@ -1,6 +1,6 @@
-import { onKey } from '../handler.ts';
-import { encryptionRequest, requirePlaintextSize } from '../rules/encryption.ts';
-import { throwDryRunSucceeded } from '../rules/key-use.ts';
+import { onKey } from '../operation.ts';
+import { encryptionRequest, requirePlaintextSize } from './shared/encryption.ts';
+import { throwDryRunSucceeded } from './shared/key-use.ts';
 
 /**
  * Encrypts a plaintext of 1 to 4,096 bytes. RSA keys have a lower limit. Source: KMS API reference,

@@ -1,6 +1,6 @@
-import { onKey } from '../handler.ts';
-import { materialIdMember } from '../responses/material-id-member.ts';
-import { generateDataKeyPairUnder } from '../rules/data-key.ts';
+import { onKey } from '../operation.ts';
+import { generateDataKeyPairUnder } from './shared/data-key.ts';
+import { materialIdMember } from './shared/material-id-member.ts';
 
 /**
  * Generates a data key pair, and returns its private key only in encrypted form. The plaintext private key

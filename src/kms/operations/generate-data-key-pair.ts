@@ -1,7 +1,7 @@
-import { onKey } from '../handler.ts';
-import { materialIdMember } from '../responses/material-id-member.ts';
-import { generateDataKeyPairUnder } from '../rules/data-key.ts';
-import { secretMember, verifyRecipient } from '../rules/recipient.ts';
+import { onKey } from '../operation.ts';
+import { generateDataKeyPairUnder } from './shared/data-key.ts';
+import { materialIdMember } from './shared/material-id-member.ts';
+import { secretMember, verifyRecipient } from './shared/recipient.ts';
 
 /**
  * Generates a data key pair, and returns its private key both in plaintext and encrypted under the KMS key.

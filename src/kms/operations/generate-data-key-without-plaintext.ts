@@ -1,6 +1,6 @@
-import { onKey } from '../handler.ts';
-import { materialIdMember } from '../responses/material-id-member.ts';
-import { generateDataKeyUnder, requireOneLength } from '../rules/data-key.ts';
+import { onKey } from '../operation.ts';
+import { generateDataKeyUnder, requireOneLength } from './shared/data-key.ts';
+import { materialIdMember } from './shared/material-id-member.ts';
 
 /**
  * Generates a data key, and returns it only in encrypted form. The caller never receives the plaintext.

@@ -1,8 +1,8 @@
-import { onKey } from '../handler.ts';
-import { currentMaterial } from '../key.ts';
-import { materialIdMember } from '../responses/material-id-member.ts';
-import { generateDataKeyUnder, requireOneLength } from '../rules/data-key.ts';
-import { secretMember, verifyRecipient } from '../rules/recipient.ts';
+import { currentMaterial } from '../model/key.ts';
+import { onKey } from '../operation.ts';
+import { generateDataKeyUnder, requireOneLength } from './shared/data-key.ts';
+import { materialIdMember } from './shared/material-id-member.ts';
+import { secretMember, verifyRecipient } from './shared/recipient.ts';
 
 /**
  * Generates a data key, and returns it both in plaintext and encrypted under the KMS key. Source: KMS API

@@ -1,5 +1,5 @@
-import { onKey } from '../handler.ts';
-import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
+import { onKey } from '../operation.ts';
+import { throwDryRunSucceeded, useCurrentMaterial } from './shared/key-use.ts';
 
 /**
  * Computes the HMAC of a message. Each HMAC key supports one algorithm. Source: KMS API reference,

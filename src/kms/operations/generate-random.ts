@@ -1,7 +1,7 @@
 import { unsupported, validationError } from '../errors.ts';
-import { onAccount } from '../handler.ts';
-import { connectedStore } from '../rules/key-stores.ts';
-import { secretMember, verifyRecipient } from '../rules/recipient.ts';
+import { connectedStore } from '../key-stores/preconditions.ts';
+import { onAccount } from '../operation.ts';
+import { secretMember, verifyRecipient } from './shared/recipient.ts';
 
 /**
  * Returns 1 to 1,024 random bytes, from an HSM if the request names a custom key store. Source: KMS API

@@ -1,5 +1,5 @@
-import { onKey } from '../handler.ts';
-import { findLastUse } from '../last-use.ts';
+import { findLastUse } from '../model/last-use.ts';
+import { onKey } from '../operation.ts';
 
 /**
  * Returns the key's last successful cryptographic operation, according to the audit log. Source: KMS API

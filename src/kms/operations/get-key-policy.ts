@@ -1,7 +1,7 @@
 import { ServiceError } from '@lockholm/base/errors';
-import { onKey } from '../handler.ts';
-import { RAM_POLICY, requirePolicyName } from '../rules/key-policy.ts';
-import { policyText } from '../rules/policy-text.ts';
+import { onKey } from '../operation.ts';
+import { RAM_POLICY, requirePolicyName } from '../requests/key-policy.ts';
+import { policyText } from '../requests/policy-text.ts';
 
 /** Returns the key policy, with users and roles shown by ARN. Source: KMS API reference, "GetKeyPolicy". */
 export const getKeyPolicy = onKey('GetKeyPolicy', {

@@ -1,6 +1,6 @@
-import { onKey } from '../handler.ts';
-import { arnOf } from '../key.ts';
-import { rotates } from '../rules/rotation.ts';
+import { rotates } from '../lifecycle/rotation.ts';
+import { arnOf } from '../model/key.ts';
+import { onKey } from '../operation.ts';
 
 /**
  * Returns the automatic rotation settings of a key. It never reports an on-demand rotation in progress,

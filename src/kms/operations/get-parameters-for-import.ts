@@ -1,6 +1,6 @@
-import { onKey } from '../handler.ts';
-import { arnOf } from '../key.ts';
-import { requireWrapping } from '../rules/import.ts';
+import { arnOf } from '../model/key.ts';
+import { onKey } from '../operation.ts';
+import { requireWrapping } from './shared/import-validation.ts';
 
 /**
  * Generates a new wrapping key pair for an import, and returns its public key with an import token. Source:

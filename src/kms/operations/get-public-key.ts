@@ -1,8 +1,8 @@
 import { isKeyPair } from '@lockholm/base/aws/key-specs';
 import { notForKeySpec } from '../errors.ts';
-import { onKey } from '../handler.ts';
-import { arnOf } from '../key.ts';
-import { keySpecMembers } from '../responses/key-metadata.ts';
+import { arnOf } from '../model/key.ts';
+import { onKey } from '../operation.ts';
+import { keySpecMembers } from './shared/key-metadata.ts';
 
 /**
  * Returns the public key of an asymmetric key, even if the key is disabled. Source: KMS API reference,

@@ -3,19 +3,19 @@ import type { ImportKeyMaterialRequest } from '@lockholm/base/aws/shapes/kms';
 import type { MaterialId } from '@lockholm/base/ids';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
-import type { ImportKey, NewMaterial } from '../backend.ts';
-import { replaceKey } from '../change.ts';
+import type { Kms } from '../dependencies.ts';
 import { invalidState } from '../errors.ts';
-import { findExportReceipt } from '../export-receipts.ts';
-import { onKey } from '../handler.ts';
-import { arnOf, type ImportedMaterial, type KeyRecord } from '../key.ts';
-import type { Kms } from '../kms.ts';
-import { type ImportRecord, recordImported } from '../lineage.ts';
-import { materialRowId, materialTable } from '../materials.ts';
-import { materialIdOf, storedMaterial } from '../new-material.ts';
-import { replaceWithRelatedKeys } from '../related-keys.ts';
-import { expectedMaterial, importMaterial, requireValidTo } from '../rules/import.ts';
-import { isPermanent, withMaterial } from '../rules/imported-material.ts';
+import { isPermanent, withMaterial } from '../lifecycle/imported-material.ts';
+import { materialIdOf, storedMaterial } from '../lifecycle/new-material.ts';
+import { replaceWithRelatedKeys } from '../lifecycle/related-keys.ts';
+import { materialRowId, materialTable } from '../material/rows.ts';
+import type { ImportKey, NewMaterial } from '../model/backend.ts';
+import { findExportReceipt } from '../model/export-receipts.ts';
+import { arnOf, type ImportedMaterial, type KeyRecord } from '../model/key.ts';
+import { replaceKey } from '../model/key-writes.ts';
+import { type ImportRecord, recordImported } from '../model/lineage.ts';
+import { onKey } from '../operation.ts';
+import { expectedMaterial, importMaterial, requireValidTo } from './shared/import-validation.ts';
 
 /**
  * Imports wrapped key material (BYOK). The wrapped bytes are never stored. A successful import uses up the

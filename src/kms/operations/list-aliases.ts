@@ -1,11 +1,11 @@
 import type { AliasListEntry } from '@lockholm/base/aws/shapes/kms';
 import { type AliasName, aliasArn, assertDefined, parseAliasName } from '@lockholm/base/ids';
-import type { AliasRecord } from '../aliases.ts';
-import { custom } from '../handler.ts';
-import type { Kms, KmsCall } from '../kms.ts';
-import { listingIn, page } from '../responses/paging.ts';
-import { findKey, requireFound } from '../rules/find-key.ts';
-import { predefinedAliases } from '../rules/managed-services.ts';
+import type { Kms, KmsCall } from '../dependencies.ts';
+import type { AliasRecord } from '../model/aliases.ts';
+import { predefinedAliases } from '../model/managed-services.ts';
+import { custom } from '../operation.ts';
+import { findKey, requireFound } from '../requests/find-key.ts';
+import { listingIn, page } from './shared/paging.ts';
 
 type Listed = Pick<AliasRecord, 'name'> & Partial<AliasRecord>;
 

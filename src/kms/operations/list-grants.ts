@@ -1,7 +1,7 @@
-import { onKey } from '../handler.ts';
-import { grantListEntry } from '../responses/grant-list-entry.ts';
-import { page } from '../responses/paging.ts';
-import { requirePrincipal } from '../rules/grants.ts';
+import { onKey } from '../operation.ts';
+import { grantListEntry } from './shared/grant-list-entry.ts';
+import { requirePrincipal } from './shared/grant-validation.ts';
+import { page } from './shared/paging.ts';
 
 /**
  * Lists the grants on a key, optionally filtered by grant id or grantee. Source: KMS API reference,

@@ -1,5 +1,5 @@
-import { onKey } from '../handler.ts';
-import { pageOf } from '../responses/paging.ts';
+import { onKey } from '../operation.ts';
+import { pageOf } from './shared/paging.ts';
 
 /**
  * Lists the names of a key's policies. Every key has exactly one, `default`. Source: KMS API reference,

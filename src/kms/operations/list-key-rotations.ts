@@ -1,10 +1,10 @@
 import type { KeyMaterialState, RotationsListEntry } from '@lockholm/base/aws/shapes/kms';
-import { onKey } from '../handler.ts';
-import { arnOf, type KeyRecord, type Material } from '../key.ts';
-import type { StoredKey } from '../keys.ts';
-import { relatedKeys } from '../related-keys.ts';
-import { pageOf } from '../responses/paging.ts';
-import { isInAllRegions, isUsableMaterial } from '../rules/imported-material.ts';
+import { isInAllRegions, isUsableMaterial } from '../lifecycle/imported-material.ts';
+import { relatedKeys } from '../lifecycle/related-keys.ts';
+import { arnOf, type KeyRecord, type Material } from '../model/key.ts';
+import type { StoredKey } from '../model/key-lookup.ts';
+import { onKey } from '../operation.ts';
+import { pageOf } from './shared/paging.ts';
 
 /**
  * Lists a key's completed rotations, or all its key material, oldest first. Source: KMS API reference,

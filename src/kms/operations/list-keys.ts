@@ -1,6 +1,6 @@
 import { keyArn } from '@lockholm/base/ids';
-import { onAccount } from '../handler.ts';
-import { listingIn, page } from '../responses/paging.ts';
+import { onAccount } from '../operation.ts';
+import { listingIn, page } from './shared/paging.ts';
 
 /**
  * Lists the keys of the account and Region, in any state, sorted by key id. Sharing through Resource Access

@@ -1,5 +1,5 @@
-import { onKey } from '../handler.ts';
-import { pageOf } from '../responses/paging.ts';
+import { onKey } from '../operation.ts';
+import { pageOf } from './shared/paging.ts';
 
 /** Lists a key's tags, sorted by tag key. Source: KMS API reference, "ListResourceTags". */
 export const listResourceTags = onKey('ListResourceTags', {

@@ -1,11 +1,11 @@
 import { accountInArn, parseAccountId } from '@lockholm/base/ids';
 import { callerByArn } from '@lockholm/policy/caller';
 import { invalidArn, validationError } from '../errors.ts';
-import { retirableOrder } from '../grants.ts';
-import { custom } from '../handler.ts';
-import { grantListEntry } from '../responses/grant-list-entry.ts';
-import { page } from '../responses/paging.ts';
-import { isServiceName, requirePrincipal } from '../rules/grants.ts';
+import { retirableOrder } from '../model/grants.ts';
+import { custom } from '../operation.ts';
+import { grantListEntry } from './shared/grant-list-entry.ts';
+import { isServiceName, requirePrincipal } from './shared/grant-validation.ts';
+import { page } from './shared/paging.ts';
 
 /**
  * Lists the grants that a principal can retire. The principal belongs to the caller's account; the keys can

@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto';
 import { ServiceError } from '@lockholm/base/errors';
-import { putKey } from '../change.ts';
-import { onKey } from '../handler.ts';
-import { arnOf } from '../key.ts';
-import { newKeyPolicy, putPolicyConditions, requirePolicyName } from '../rules/key-policy.ts';
-import { policyText } from '../rules/policy-text.ts';
+import { arnOf } from '../model/key.ts';
+import { putKey } from '../model/key-writes.ts';
+import { onKey } from '../operation.ts';
+import { newKeyPolicy, putPolicyConditions, requirePolicyName } from '../requests/key-policy.ts';
+import { policyText } from '../requests/policy-text.ts';
 
 /**
  * Replaces the key policy. As an extension to AWS's API, `call.replaces` can give the hash of the expected

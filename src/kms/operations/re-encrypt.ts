@@ -1,7 +1,8 @@
 import type { ReEncryptRequest } from '@lockholm/base/aws/shapes/kms';
-import { custom } from '../handler.ts';
-import { inheritExposures } from '../migration/key-ids.ts';
-import { materialIdMember } from '../responses/material-id-member.ts';
+import { inheritExposures } from '../model/migration/key-ids.ts';
+import { custom } from '../operation.ts';
+import { type FoundKey, findKey, keyTarget, requireFound } from '../requests/find-key.ts';
+import { type KeyRule, requireKey } from '../requests/key-rule.ts';
 import {
   type CiphertextSource,
   findCiphertextSource,
@@ -9,11 +10,10 @@ import {
   requireUsableKey,
   type SourceRequest,
   sourceTarget,
-} from '../rules/ciphertext-source.ts';
-import { decryptionRequest, encryptionRequest, explainSizeLimit } from '../rules/encryption.ts';
-import { type FoundKey, findKey, keyTarget, requireFound } from '../rules/find-key.ts';
-import { type KeyRule, requireKey } from '../rules/key-rule.ts';
-import { hideDecryptionCause, throwDryRunSucceeded } from '../rules/key-use.ts';
+} from './shared/ciphertext-source.ts';
+import { decryptionRequest, encryptionRequest, explainSizeLimit } from './shared/encryption.ts';
+import { hideDecryptionCause, throwDryRunSucceeded } from './shared/key-use.ts';
+import { materialIdMember } from './shared/material-id-member.ts';
 
 const destinationRule: KeyRule = { action: 'kms:ReEncryptTo', usage: 'ENCRYPT_DECRYPT', state: 'enabled' };
 

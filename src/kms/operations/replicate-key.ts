@@ -1,19 +1,19 @@
 import type { KeyMetadata } from '@lockholm/base/aws/shapes/kms';
 import { keyArn, newKeyId, type Region } from '@lockholm/base/ids';
 import { alreadyExists, unsupported } from '../errors.ts';
-import { custom } from '../handler.ts';
-import { arnOf, type KeyRecord } from '../key.ts';
-import type { StoredKey } from '../keys.ts';
-import { isReplica, regionsOf } from '../related-keys.ts';
-import { putReplica, replicaOf } from '../replica.ts';
-import { keyMetadata } from '../responses/key-metadata.ts';
-import type { ConditionSource } from '../rules/condition-values.ts';
-import { type FoundKey, findKey, keyTarget, requireFound } from '../rules/find-key.ts';
-import { newKeyPolicy } from '../rules/key-policy.ts';
-import { requireKey } from '../rules/key-rule.ts';
-import { requireMultiRegion, requireServed } from '../rules/multi-region.ts';
-import { policyText } from '../rules/policy-text.ts';
-import { newKeyTagTarget, requireValidTags } from '../rules/tags.ts';
+import { isReplica, regionsOf } from '../lifecycle/related-keys.ts';
+import { putReplica, replicaOf } from '../lifecycle/replica.ts';
+import { arnOf, type KeyRecord } from '../model/key.ts';
+import type { StoredKey } from '../model/key-lookup.ts';
+import { custom } from '../operation.ts';
+import type { ConditionSource } from '../requests/condition-keys.ts';
+import { type FoundKey, findKey, keyTarget, requireFound } from '../requests/find-key.ts';
+import { newKeyPolicy } from '../requests/key-policy.ts';
+import { requireKey } from '../requests/key-rule.ts';
+import { policyText } from '../requests/policy-text.ts';
+import { keyMetadata } from './shared/key-metadata.ts';
+import { requireMultiRegion, requireServed } from './shared/multi-region.ts';
+import { newKeyTagTarget, requireValidTags } from './shared/tags.ts';
 
 const rule = { action: 'kms:ReplicateKey', state: 'enabled' } as const;
 

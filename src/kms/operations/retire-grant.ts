@@ -1,14 +1,14 @@
 import type { GrantMatch } from '@lockholm/base/aws/call';
 import { deniedOrMissing } from '@lockholm/base/errors';
 import type { Stored } from '@lockholm/platform/database/rows-contract';
+import type { KmsCall } from '../dependencies.ts';
 import { validationError } from '../errors.ts';
-import type { GrantRecord } from '../grants.ts';
-import { custom } from '../handler.ts';
-import { arnOf } from '../key.ts';
-import { type StoredKey, UNNAMED_KEY } from '../keys.ts';
-import type { KmsCall } from '../kms.ts';
-import { parseGrantName, parseGrantToken } from '../rules/grants.ts';
-import { throwDryRunSucceeded } from '../rules/key-use.ts';
+import type { GrantRecord } from '../model/grants.ts';
+import { arnOf } from '../model/key.ts';
+import { type StoredKey, UNNAMED_KEY } from '../model/key-lookup.ts';
+import { custom } from '../operation.ts';
+import { parseGrantName, parseGrantToken } from './shared/grant-validation.ts';
+import { throwDryRunSucceeded } from './shared/key-use.ts';
 
 interface Found {
   readonly key: StoredKey;

@@ -1,6 +1,6 @@
 import { notFound } from '../errors.ts';
-import { onKey } from '../handler.ts';
-import { throwDryRunSucceeded } from '../rules/key-use.ts';
+import { onKey } from '../operation.ts';
+import { throwDryRunSucceeded } from './shared/key-use.ts';
 
 /** Revokes a grant, with effect from the next call. Source: KMS API reference, "RevokeGrant". */
 export const revokeGrant = onKey('RevokeGrant', {

@@ -1,7 +1,11 @@
-import { onKey } from '../handler.ts';
-import { arnOf, currentMaterial } from '../key.ts';
-import { relatedArns } from '../related-keys.ts';
-import { requireOnDemandRotationLeft, rotateMaterial, rotateToPendingMaterial } from '../rules/rotation.ts';
+import { relatedArns } from '../lifecycle/related-keys.ts';
+import {
+  requireOnDemandRotationLeft,
+  rotateMaterial,
+  rotateToPendingMaterial,
+} from '../lifecycle/rotation.ts';
+import { arnOf, currentMaterial } from '../model/key.ts';
+import { onKey } from '../operation.ts';
 
 /**
  * Rotates a key now, without changing its automatic schedule. A key with imported material switches to the

@@ -1,9 +1,9 @@
 import { joinChanges } from '@lockholm/platform/database/table';
-import { replaceKey } from '../change.ts';
 import { validationError } from '../errors.ts';
-import { onKey } from '../handler.ts';
-import { arnOf } from '../key.ts';
-import { deletionTimer, WINDOW_DAYS, withScheduledDeletion } from '../rules/deletion.ts';
+import { deletionTimer, WINDOW_DAYS, withScheduledDeletion } from '../lifecycle/deletion.ts';
+import { arnOf } from '../model/key.ts';
+import { replaceKey } from '../model/key-writes.ts';
+import { onKey } from '../operation.ts';
 
 /**
  * Schedules a key's deletion after a waiting period. AWS's model allows 1 to 365 days, but the service

@@ -1,6 +1,6 @@
-import { onKey } from '../handler.ts';
-import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
-import { signingInput } from '../rules/signing.ts';
+import { onKey } from '../operation.ts';
+import { throwDryRunSucceeded, useCurrentMaterial } from './shared/key-use.ts';
+import { signingInput } from './shared/signing.ts';
 
 /** Signs a message or a digest with an asymmetric key. Source: KMS API reference, "Sign". */
 export const sign = onKey('Sign', {

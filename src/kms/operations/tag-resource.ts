@@ -1,7 +1,7 @@
-import { putKey } from '../change.ts';
-import { onKey } from '../handler.ts';
-import { requireSameKeyId } from '../migration/key-ids.ts';
-import { mergeTags, requireValidTags } from '../rules/tags.ts';
+import { putKey } from '../model/key-writes.ts';
+import { requireSameKeyId } from '../model/migration/key-ids.ts';
+import { onKey } from '../operation.ts';
+import { mergeTags, requireValidTags } from './shared/tags.ts';
 
 /** Adds tags to a key, or overwrites their values. Source: KMS API reference, "TagResource". */
 export const tagResource = onKey('TagResource', {

@@ -1,6 +1,6 @@
-import { putKey } from '../change.ts';
-import { onKey } from '../handler.ts';
-import { requireNoReservedTags } from '../rules/tags.ts';
+import { putKey } from '../model/key-writes.ts';
+import { onKey } from '../operation.ts';
+import { requireNoReservedTags } from './shared/tags.ts';
 
 /**
  * Removes tags from a key. Tags that the key does not have are ignored. Source: KMS API reference,

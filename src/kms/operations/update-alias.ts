@@ -1,11 +1,16 @@
 import { keySpecs } from '@lockholm/base/aws/key-specs';
 import { joinChanges } from '@lockholm/platform/database/table';
-import { moveAlias } from '../aliases.ts';
-import { bumpKeyVersion } from '../change.ts';
 import { validationError } from '../errors.ts';
-import { onKey } from '../handler.ts';
-import type { KeyRecord } from '../key.ts';
-import { aliasedKeyTargets, aliasTarget, requireAliasQuota, requireCustomerAlias } from '../rules/aliases.ts';
+import { moveAlias } from '../model/aliases.ts';
+import type { KeyRecord } from '../model/key.ts';
+import { bumpKeyVersion } from '../model/key-writes.ts';
+import { onKey } from '../operation.ts';
+import {
+  aliasedKeyTargets,
+  aliasTarget,
+  requireAliasQuota,
+  requireCustomerAlias,
+} from './shared/alias-validation.ts';
 
 /**
  * Points an alias at another key, which must have the same type and usage as the old one. Source: KMS API

@@ -1,17 +1,22 @@
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
+import type { Kms, KmsCall } from '../dependencies.ts';
 import { clusterNotRelated, validationError } from '../errors.ts';
-import { onStore } from '../handler.ts';
-import { dropCredentials, type KeyStoreRecord, putCredential, putKeyStore } from '../key-store.ts';
 import { updateExternalStore } from '../key-stores/external/stores.ts';
-import type { Kms, KmsCall } from '../kms.ts';
 import {
   activeCluster,
   requireConnection,
   requireFreeName,
   requireMembersOfType,
-} from '../rules/key-stores.ts';
-import { requirePassword } from '../rules/store-password.ts';
+} from '../key-stores/preconditions.ts';
+import {
+  dropCredentials,
+  type KeyStoreRecord,
+  putCredential,
+  putKeyStore,
+} from '../model/cloudhsm-key-store.ts';
+import { onStore } from '../operation.ts';
+import { requirePassword } from './shared/store-password.ts';
 
 /**
  * Changes the settings of a custom key store. A new password is not tested until the store is next connected.

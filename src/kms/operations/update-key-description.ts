@@ -1,5 +1,5 @@
-import { putKey } from '../change.ts';
-import { onKey } from '../handler.ts';
+import { putKey } from '../model/key-writes.ts';
+import { onKey } from '../operation.ts';
 
 /** Replaces a key's description. Source: KMS API reference, "UpdateKeyDescription". */
 export const updateKeyDescription = onKey('UpdateKeyDescription', {

@@ -1,13 +1,13 @@
 import { parseRegion } from '@lockholm/base/ids';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { invalidState, validationError } from '../errors.ts';
-import { custom } from '../handler.ts';
-import { arnOf, type KeyRecord } from '../key.ts';
-import type { StoredKey } from '../keys.ts';
-import { isReplica, regionsOf, replaceWithRelatedKeys, withPrimary } from '../related-keys.ts';
-import { type FoundKey, findKey, keyTarget, requireFound } from '../rules/find-key.ts';
-import { requireKey } from '../rules/key-rule.ts';
-import { requireMultiRegion } from '../rules/multi-region.ts';
+import { isReplica, regionsOf, replaceWithRelatedKeys, withPrimary } from '../lifecycle/related-keys.ts';
+import { arnOf, type KeyRecord } from '../model/key.ts';
+import type { StoredKey } from '../model/key-lookup.ts';
+import { custom } from '../operation.ts';
+import { type FoundKey, findKey, keyTarget, requireFound } from '../requests/find-key.ts';
+import { requireKey } from '../requests/key-rule.ts';
+import { requireMultiRegion } from './shared/multi-region.ts';
 
 const rule = { action: 'kms:UpdatePrimaryRegion', state: 'enabled' } as const;
 

@@ -1,6 +1,6 @@
 import { invalidMac } from '../errors.ts';
-import { onKey } from '../handler.ts';
-import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
+import { onKey } from '../operation.ts';
+import { throwDryRunSucceeded, useCurrentMaterial } from './shared/key-use.ts';
 
 /**
  * Verifies the HMAC of a message. An invalid MAC is an error, never `MacValid: false`. Source: KMS API

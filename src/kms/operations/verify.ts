@@ -1,7 +1,7 @@
 import { invalidSignature } from '../errors.ts';
-import { onKey } from '../handler.ts';
-import { throwDryRunSucceeded, useCurrentMaterial } from '../rules/key-use.ts';
-import { signingInput } from '../rules/signing.ts';
+import { onKey } from '../operation.ts';
+import { throwDryRunSucceeded, useCurrentMaterial } from './shared/key-use.ts';
+import { signingInput } from './shared/signing.ts';
 
 /**
  * Verifies a signature. An invalid signature is an error, never `SignatureValid: false`. Source: KMS API

@@ -2,8 +2,8 @@ import { listOf, structure, text } from '@lockholm/base/aws/operator-shapes';
 import { aliasArn, assertDefined, keyArn, parseAccountId, parseRegion } from '@lockholm/base/ids';
 import { scanSkippingDamage } from '@lockholm/platform/database/scan-all';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
-import { aliasTable } from '../aliases.ts';
-import type { Kms } from '../kms.ts';
+import type { Kms } from '../dependencies.ts';
+import { aliasTable } from '../model/aliases.ts';
 
 const output = structure({ Aliases: listOf(structure({ Arn: text, KeyArn: text })) });
 

@@ -3,10 +3,10 @@
 import { ServiceError } from '@lockholm/base/errors';
 import { accountRegionPrefix, aliasArn } from '@lockholm/base/ids';
 import { scanConcerning } from '@lockholm/platform/database/scan-all';
-import { aliasTable } from '../aliases.ts';
-import { arnOf, type KeyRecord, keyRowId, keyTable } from '../key.ts';
-import type { StoredKey } from '../keys.ts';
-import type { Kms } from '../kms.ts';
+import type { Kms } from '../dependencies.ts';
+import { aliasTable } from '../model/aliases.ts';
+import { arnOf, type KeyRecord, keyRowId, keyTable } from '../model/key.ts';
+import type { StoredKey } from '../model/key-lookup.ts';
 
 /**
  * Finds a key by id, ARN, alias or alias ARN. All accounts are searched, because the operator belongs to

@@ -2,11 +2,11 @@ import { defaultKeyPolicy } from '@lockholm/base/aws/default-key-policy';
 import { structure, text } from '@lockholm/base/aws/operator-shapes';
 import { ServiceError } from '@lockholm/base/errors';
 import { operatorOperation } from '@lockholm/platform/service/operator/operation';
-import { putKey } from '../change.ts';
-import { arnOf, type KeyRecord } from '../key.ts';
-import { findKeyManager } from '../key-access.ts';
-import type { Kms } from '../kms.ts';
+import type { Kms } from '../dependencies.ts';
+import { arnOf, type KeyRecord } from '../model/key.ts';
+import { putKey } from '../model/key-writes.ts';
 import { findNamedKey } from './find-key.ts';
+import { findKeyManager } from './key-manager.ts';
 
 /**
  * Lets the operator recover a key whose policy locks out all its administrators. It restores the default key

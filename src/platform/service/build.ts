@@ -2,7 +2,7 @@
  * Builds the operations that the request pipeline runs from a service's definition (definition.ts), and
  * checks them against the service's AWS model.
  *
- * In this file, a *row* is the declaration of one operation, and a *shape* is a schema in the AWS model.
+ * In this file, a *shape* is a schema in the AWS model.
  */
 import type { Operation, Service } from '@lockholm/base/aws/call';
 import { requestParameters } from '@lockholm/base/aws/request-parameters';
@@ -31,9 +31,9 @@ export function buildService<Deps>(
 ): Service {
   const { name, model, errors, atLimit = {} } = definition;
   const operations = new Map<string, Operation>();
-  for (const row of refusedWhere === undefined ? definition.operations : []) {
-    if (operations.has(row.name)) throw new Error(`operation ${row.name} is defined twice`);
-    operations.set(row.name, buildOperation(definition, row, deps));
+  for (const declaration of refusedWhere === undefined ? definition.operations : []) {
+    if (operations.has(declaration.name)) throw new Error(`operation ${declaration.name} is defined twice`);
+    operations.set(declaration.name, buildOperation(definition, declaration, deps));
   }
   for (const { name, input, output } of Object.values(model.operations)) {
     const refuse = (): never => {
@@ -54,16 +54,22 @@ export function buildService<Deps>(
 
 function buildOperation<Deps>(
   { model, actionPrefix, errors }: Buildable<Deps>,
-  row: OperationDeclaration<Deps>,
+  declaration: OperationDeclaration<Deps>,
   deps: Deps,
 ): Operation {
-  const { name, readOnly, accepts } = row;
+  const { name, readOnly, accepts } = declaration;
   const shapes = model.operations[name];
   if (shapes === undefined) throw new Error(`operation ${name} is not in the model`);
   const { input, output } = shapes;
-  checkMembers(row, input);
-  const shown = row.audit.length === 0 ? () => null : requestParameters(input, row.audit);
-  const { resolve, run, audit = shown, modelled, runsOnce } = row.bind(deps, `${actionPrefix}:${name}`);
+  checkMembers(declaration, input);
+  const shown = declaration.audit.length === 0 ? () => null : requestParameters(input, declaration.audit);
+  const {
+    resolve,
+    run,
+    audit = shown,
+    modelled,
+    runsOnce,
+  } = declaration.bind(deps, `${actionPrefix}:${name}`);
   const refused =
     accepts === 'all' ? [] : Object.keys(input.members).filter((each) => !accepts.includes(each));
   const checked: Behaviour['run'] = (given, call, resolved) => {

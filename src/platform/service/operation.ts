@@ -61,10 +61,10 @@ export const operationsOf =
   <M extends Model, Deps>() =>
   <N extends NameIn<M>, Found>(
     name: N,
-    { on, run, ...row }: TypedDeclaration<InputOf<M, N>, OutputOf<M, N>, Found, Deps>,
+    { on, run, ...declaration }: TypedDeclaration<InputOf<M, N>, OutputOf<M, N>, Found, Deps>,
   ): OperationDeclaration<Deps> & { readonly name: N } => ({
     name,
-    ...row,
+    ...declaration,
     bind: (deps, action) => ({
       async resolve(input, call) {
         const resolution = await on(input, call, deps, action);

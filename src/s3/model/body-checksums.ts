@@ -13,9 +13,9 @@ import {
   type RequestedDigests,
   sizes,
 } from '../content/digests.ts';
+import type { SupportedHeaders } from '../dependencies.ts';
 import type { Checksum, ChecksumKind } from '../envelope/manifest.ts';
 import { badDigest, invalidDigest, invalidRequest } from '../errors.ts';
-import type { SupportedHeaders } from './s3.ts';
 
 const PREFIX = 'x-amz-checksum-';
 /** The header in which SDKs announce the checksum algorithm. */

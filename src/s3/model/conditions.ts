@@ -4,7 +4,7 @@
 
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import { invalidArgument, notImplemented, preconditionFailed } from '../errors.ts';
-import type { S3Action } from './effects.ts';
+import type { S3Action } from './access-by-action.ts';
 
 /** The properties of an object that conditions test. */
 interface State {

@@ -6,13 +6,13 @@
 import { hash } from 'node:crypto';
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import type { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
+import type { CustomerKey, CustomerKeys, S3Call, SupportedHeaders } from '../dependencies.ts';
 import type { ObjectBinding } from '../envelope/binding.ts';
+import { openByCustomer, type Wrap } from '../envelope/key-wrapping.ts';
 import type { ObjectKey } from '../envelope/object-key.ts';
-import { openByCustomer, type Wrap } from '../envelope/object-keys.ts';
 import { accessDenied, invalidArgument, invalidEncryptionAlgorithm, invalidRequest } from '../errors.ts';
 import { objectArn } from './names.ts';
 import type { StoredBucket } from './rows.ts';
-import type { CustomerKey, CustomerKeys, S3Call, SupportedHeaders } from './s3.ts';
 
 const SSE = 'x-amz-server-side-encryption';
 const CUSTOMER = `${SSE}-customer-`;

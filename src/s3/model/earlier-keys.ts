@@ -8,7 +8,7 @@
  */
 
 import type { CallRecord } from '@lockholm/base/aws/call';
-import type { Wrap } from '../envelope/object-keys.ts';
+import type { Wrap } from '../envelope/key-wrapping.ts';
 import type { ObjectRow, StoredBucket } from './rows.ts';
 import type { EarlierKey, Protection } from './tallies.ts';
 

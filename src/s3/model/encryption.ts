@@ -6,13 +6,13 @@
 import type { Call } from '@lockholm/base/aws/call';
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import { malformedXml, type XmlElement, type XmlNode } from '@lockholm/platform/api/rest-xml/xml';
+import type { S3, S3Call, SupportedHeaders } from '../dependencies.ts';
 import { invalidArgument, notImplemented } from '../errors.ts';
 import { customerKeyHeaders, hasCustomerKey } from './customer-key.ts';
 import type { EncryptionChoice, ObjectEncryption } from './encryption-choice.ts';
 import { bucketArn, CONTEXT_KEY, objectArn } from './names.ts';
 import { RequestedKey } from './requested-key.ts';
 import type { BucketEncryption, ObjectRow, StoredBucket } from './rows.ts';
-import type { S3, S3Call, SupportedHeaders } from './s3.ts';
 
 const SSE = 'x-amz-server-side-encryption';
 export const KEY_ID = `${SSE}-aws-kms-key-id`;

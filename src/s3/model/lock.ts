@@ -6,11 +6,11 @@
 import { parseIsoDate } from '@lockholm/base/clock';
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import { malformedXml, type XmlNode } from '@lockholm/platform/api/rest-xml/xml';
+import type { S3, S3Target, SupportedHeaders } from '../dependencies.ts';
 import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
+import type { S3Action } from './access-by-action.ts';
 import type { BodyChecks } from './body-checksums.ts';
-import type { S3Action } from './effects.ts';
 import type { BucketLock, LockMode, ObjectLock, Retention } from './rows.ts';
-import type { S3, S3Target, SupportedHeaders } from './s3.ts';
 
 const MODE = 'x-amz-object-lock-mode';
 const UNTIL = 'x-amz-object-lock-retain-until-date';

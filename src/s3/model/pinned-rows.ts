@@ -10,10 +10,10 @@
 import type { ScanOptions } from '@lockholm/platform/database/contract';
 import type { Rows, RowsChange, Stored } from '@lockholm/platform/database/rows-contract';
 import type { Table } from '@lockholm/platform/database/table';
+import type { S3 } from '../dependencies.ts';
 import { noSuchBucket } from '../errors.ts';
 import { uploadTable } from './multipart/upload-rows.ts';
 import { bucketTable, getBucket, objectTable, type StoredBucket } from './rows.ts';
-import type { S3 } from './s3.ts';
 import { contentTables } from './versions/version-rows.ts';
 
 /**

@@ -20,8 +20,8 @@ import {
 import { COMPLETE } from '@lockholm/platform/database/tally-contract';
 import type { ObjectBinding } from '../envelope/binding.ts';
 import { TAG_SIZE } from '../envelope/gcm.ts';
+import type { Wrap, WrappedBucketKeys } from '../envelope/key-wrapping.ts';
 import { MANIFEST_MAX, manifestOffset } from '../envelope/layout.ts';
-import type { Wrap, WrappedBucketKeys } from '../envelope/object-keys.ts';
 import type { PackLocation } from '../envelope/pack-location.ts';
 import { innerSize } from '../envelope/two-layers.ts';
 import type { CorsRule } from './buckets/cors.ts';

@@ -1,9 +1,10 @@
 /** Reads the checksums of a stored object and of its parts. */
+
+import type { S3, S3Call, S3Target } from '../dependencies.ts';
 import { NO_DATA } from '../envelope/content.ts';
 import type { Checksum } from '../envelope/manifest.ts';
 import { openPartSums, type PartList } from '../envelope/part-list.ts';
 import { bindingOf, type StoredBucket } from './rows.ts';
-import type { S3, S3Call, S3Target } from './s3.ts';
 import { type ObjectWithMetadata, openObject, openObjectKey, partListOf } from './stored-object.ts';
 
 /**

@@ -15,6 +15,7 @@ import { assertDefined } from '@lockholm/base/ids';
 import { EngineError } from '@lockholm/keys/engine/protocol/messages';
 import { BucketError } from '@lockholm/platform/bucket/errors';
 import { StoreError } from '@lockholm/platform/database/contract';
+import type { S3 } from '../dependencies.ts';
 import type { ObjectMetadata } from '../envelope/bucket-key.ts';
 import type { Content, Range } from '../envelope/content.ts';
 import { AlteredObject, MissingObject, missing } from '../envelope/object-errors.ts';
@@ -36,7 +37,6 @@ import {
   type StoredBucket,
   type StoredObject,
 } from './rows.ts';
-import type { S3 } from './s3.ts';
 import { blamedGeneration, watchReads } from './storage/damaged-content.ts';
 import type { Contents } from './storage/storage-reclaimer.ts';
 import { findVersion, markerOf } from './versions/find-version.ts';

@@ -7,7 +7,7 @@ import { isReservedTagKey, isTagText } from '@lockholm/base/aws/tags';
 import type { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
 import { malformedXml, type XmlElement, type XmlNode } from '@lockholm/platform/api/rest-xml/xml';
 import { badRequest, invalidArgument, invalidTag } from '../errors.ts';
-import type { S3Action } from './effects.ts';
+import type { S3Action } from './access-by-action.ts';
 
 export type Tags = Readonly<Record<string, string>>;
 

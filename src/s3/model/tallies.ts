@@ -14,7 +14,7 @@ import { DAY_MS } from '@lockholm/base/clock';
 import { accountOfKeyTallies, keyTalliesOfData } from '@lockholm/platform/database/key-tallies';
 import type { Charges, RowTally, Stored } from '@lockholm/platform/database/rows-contract';
 import { type Tally, type TallyEntry, UNREADABLE } from '@lockholm/platform/database/tally-contract';
-import type { Wrap } from '../envelope/object-keys.ts';
+import type { Wrap } from '../envelope/key-wrapping.ts';
 import { timeOfUploadId } from './multipart/upload-ids.ts';
 
 /**

@@ -3,6 +3,7 @@ import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
 import { malformedXml, parseLongXml, type XmlNode } from '@lockholm/platform/api/rest-xml/xml';
 import { retryConflicts } from '@lockholm/platform/database/conflict';
 import { algorithms } from '../content/digests.ts';
+import type { S3, S3Call, S3Target } from '../dependencies.ts';
 import type { ObjectMetadata } from '../envelope/bucket-key.ts';
 import type { Checksum } from '../envelope/manifest.ts';
 import { invalidPartOrder, invalidRequest, noSuchUpload } from '../errors.ts';
@@ -29,7 +30,6 @@ import {
 } from '../model/multipart/uploads.ts';
 import { putRow } from '../model/objects/put-row.ts';
 import { getObject, type ObjectRow } from '../model/rows.ts';
-import type { S3, S3Call, S3Target } from '../model/s3.ts';
 import { readStoredChecksums } from '../model/stored-checksums.ts';
 import { openMetadata } from '../model/stored-object.ts';
 import { predictVersion } from '../model/versions/predict-version.ts';

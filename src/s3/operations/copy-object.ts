@@ -1,6 +1,7 @@
 import { assertDefined } from '@lockholm/base/ids';
 import { type Algorithm, isAlgorithm } from '../content/digests.ts';
-import type { Wrap } from '../envelope/object-keys.ts';
+import type { S3Target } from '../dependencies.ts';
+import type { Wrap } from '../envelope/key-wrapping.ts';
 import { accessDenied, invalidArgument, invalidRequest } from '../errors.ts';
 import { checksumXml } from '../model/body-checksums.ts';
 import { conditionActions, type WriteConditions, writeConditions } from '../model/conditions.ts';
@@ -16,7 +17,6 @@ import { expirationReply } from '../model/lifecycle/expiry.ts';
 import { checkLockable, lockActions, lockHeaders, requestedLock } from '../model/lock.ts';
 import { existsBefore, putRow } from '../model/objects/put-row.ts';
 import type { ObjectLock } from '../model/rows.ts';
-import type { S3Target } from '../model/s3.ts';
 import type { ObjectWithMetadata } from '../model/stored-object.ts';
 import { parseTagHeader, TAGGING, type Tags, tagActions } from '../model/tags.ts';
 import { predictVersion } from '../model/versions/predict-version.ts';

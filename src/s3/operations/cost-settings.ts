@@ -6,6 +6,7 @@
 import { assertDefined } from '@lockholm/base/ids';
 import { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
 import { malformedXml, parseXml } from '@lockholm/platform/api/rest-xml/xml';
+import type { S3Call, S3Target } from '../dependencies.ts';
 import { invalidArgument, invalidRequest, noSuchConfiguration } from '../errors.ts';
 import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { changeBucket } from '../model/buckets/change-bucket.ts';
@@ -15,7 +16,6 @@ import {
   parseConfiguration,
 } from '../model/buckets/cost-configurations.ts';
 import type { BucketRow } from '../model/rows.ts';
-import type { S3Call, S3Target } from '../model/s3.ts';
 import { operation, type S3Operation } from '../operation.ts';
 import type { S3Request } from './shared/request.ts';
 

@@ -2,6 +2,7 @@ import { parseRegion, type Region } from '@lockholm/base/ids';
 import { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
 import { parseXml } from '@lockholm/platform/api/rest-xml/xml';
 import { joinChanges } from '@lockholm/platform/database/table';
+import type { S3Call } from '../dependencies.ts';
 import { bucketExists, bucketIsYours, invalidArgument, invalidBucketName } from '../errors.ts';
 import { DEFAULT_OWNERSHIP, isOwnership, OWNERSHIP, ownershipOf } from '../model/buckets/acl.ts';
 import { dropUploadsOfDeletedBucket } from '../model/multipart/deleted-buckets.ts';
@@ -15,7 +16,6 @@ import {
   getBucket,
   type Ownership,
 } from '../model/rows.ts';
-import type { S3Call } from '../model/s3.ts';
 import { bucketTagLimit, parseTagList, type Tags } from '../model/tags.ts';
 import { operation, type S3Answer } from '../operation.ts';
 

@@ -7,13 +7,13 @@ import {
   type XmlElement,
   type XmlNode,
 } from '@lockholm/platform/api/rest-xml/xml';
+import type { S3Call } from '../dependencies.ts';
 import { accessDenied, noSuchVersion } from '../errors.ts';
 import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { conditionActions, parseSize, parseTime } from '../model/conditions.ts';
 import { BYPASS_ACTION, bypassHeaders, checkBypassable, wantsBypass } from '../model/lock.ts';
 import { checkKey, type ObjectName } from '../model/names.ts';
 import { type Removal, type RemovalOutcome, removeObjects } from '../model/objects/remove.ts';
-import type { S3Call } from '../model/s3.ts';
 import { isVersionId } from '../model/versions/version-rows.ts';
 import { operation } from '../operation.ts';
 

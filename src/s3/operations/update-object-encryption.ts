@@ -1,12 +1,12 @@
 import { assertDefined, parseKmsArn } from '@lockholm/base/ids';
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import { malformedXml, parseXml } from '@lockholm/platform/api/rest-xml/xml';
+import type { S3 } from '../dependencies.ts';
 import { accessDenied, invalidRequest } from '../errors.ts';
 import { checkDocument, checksumHeaders } from '../model/body-checksums.ts';
 import { inheritKeys, recordMaterial, recordSource } from '../model/earlier-keys.ts';
 import { isLocked } from '../model/lock.ts';
 import type { ObjectRow, StoredBucket, StoredObject } from '../model/rows.ts';
-import type { S3 } from '../model/s3.ts';
 import { openMetadata, openObjectKey } from '../model/stored-object.ts';
 import { changeObject } from '../model/versions/version-change.ts';
 import { wrapUnderKms } from '../model/writing/write.ts';

@@ -6,10 +6,10 @@
 import type { ConditionValues } from '@lockholm/base/aws/call';
 import { DAY_MS } from '@lockholm/base/clock';
 import { tagCondition, tagKeys, tagValues } from '@lockholm/platform/auth/tag-conditions';
+import type { ObjectFacts } from '../dependencies.ts';
 import { KEY_ID } from '../model/encryption.ts';
 import { keyValues, type RequestedKey } from '../model/requested-key.ts';
 import type { ObjectLock } from '../model/rows.ts';
-import type { ObjectFacts } from '../model/s3.ts';
 import type { Tags } from '../model/tags.ts';
 import { COPY_SOURCE, copySource } from '../operations/shared/copy-source.ts';
 import type { S3Request } from '../operations/shared/request.ts';

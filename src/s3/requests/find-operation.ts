@@ -2,6 +2,7 @@
  * Finds the operation for a request, and refuses headers and parameters that the operation does not support.
  */
 import type { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
+import type { SupportedHeaders } from '../dependencies.ts';
 import {
   invalidArgument,
   invalidRequest,
@@ -10,7 +11,6 @@ import {
   uploadMethodNotAllowed,
 } from '../errors.ts';
 import { isAclHeader } from '../model/buckets/acl-request.ts';
-import type { SupportedHeaders } from '../model/s3.ts';
 import type { S3Operation } from '../operation.ts';
 import { isKeptHeader } from '../operations/shared/headers.ts';
 import {
@@ -57,7 +57,8 @@ export function findOperation(
   const copying = copies && on === 'object' && method === 'PUT';
   if (on === 'object' && method === 'PUT') checkPart(query);
   const candidates = table.filter(
-    (row) => row.on === on && row.method === method && (row.copies ?? false) === copying,
+    (declaration) =>
+      declaration.on === on && declaration.method === method && (declaration.copies ?? false) === copying,
   );
   const marked = candidates.find(
     ({ marker, requires }) =>
@@ -122,19 +123,24 @@ const notAllowed = (method: string, what: string): RestXmlError =>
 
 /**
  * Throws for an unsupported `x-amz-...` header or write condition, unless it is known to be harmless.
- * Ignoring such a header could change the meaning of the request. `row` is the operation's declaration.
+ * Ignoring such a header could change the meaning of the request.
  */
-export function checkSupported(row: S3Operation, { head }: Pick<S3Request, 'head'>): void {
-  const supported = headersOf.getOrInsertComputed(row, () => ({ ...commonHeaders, ...row.headers }));
+export function checkSupported(declaration: S3Operation, { head }: Pick<S3Request, 'head'>): void {
+  const supported = headersOf.getOrInsertComputed(declaration, () => ({
+    ...commonHeaders,
+    ...declaration.headers,
+  }));
   for (const [i, name] of head.names.entries()) {
-    if (!name.startsWith('x-amz-') && (row.readOnly || !CONDITIONS.includes(name))) continue;
+    if (!name.startsWith('x-amz-') && (declaration.readOnly || !CONDITIONS.includes(name))) continue;
     const value = head.values[i] ?? '';
-    if (isSupported(supported, name, value) || isIgnored(row, name, value)) continue;
-    if (row.method === 'PUT' && row.marker?.[0] === 'uploadId') refuseForPart(name, value);
+    if (isSupported(supported, name, value) || isIgnored(declaration, name, value)) continue;
+    if (declaration.method === 'PUT' && declaration.marker?.[0] === 'uploadId') refuseForPart(name, value);
     // ACL headers are checked after authorization, in model/buckets/acl.ts.
     if (ACL in supported && isAclHeader(name)) continue;
     if (!(ENCRYPTION in supported)) refuseEncryption(name, value);
-    throw notImplemented(`the header ${name in supported ? `${name}: ${value}` : name} of ${row.name}`);
+    throw notImplemented(
+      `the header ${name in supported ? `${name}: ${value}` : name} of ${declaration.name}`,
+    );
   }
 }
 

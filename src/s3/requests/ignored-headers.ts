@@ -4,7 +4,7 @@
  * headers are refused.
  */
 
-import type { SupportedHeaders } from '../model/s3.ts';
+import type { SupportedHeaders } from '../dependencies.ts';
 import type { S3Operation } from '../operation.ts';
 
 interface IgnoredHeaders {

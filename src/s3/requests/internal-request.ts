@@ -2,10 +2,10 @@
 import { hash } from 'node:crypto';
 import { HttpHead } from '@lockholm/base/net/http-head';
 import { openPayload } from '@lockholm/platform/api/rest-xml/payload';
-import type { S3Input } from '../behaviour.ts';
 import type { S3Answer } from '../operation.ts';
-import { operationTable } from '../operation-table.ts';
+import { operationTable } from '../operations/index.ts';
 import { createRequest, parseRequestTarget } from '../operations/shared/request.ts';
+import type { S3Input } from './authorization.ts';
 import { findOperation } from './find-operation.ts';
 
 /** The body of a response, if it has one. */
@@ -28,17 +28,19 @@ export async function internalRequest(
   };
   const head = new HttpHead(method, target, Object.entries({ ...own, ...headers }).flat(), '');
   const named = parseRequestTarget(head);
-  const row = findOperation(operationTable, method, named, false);
+  const declaration = findOperation(operationTable, method, named, false);
   const chunks = (async function* () {
     yield body;
   })();
   const content =
-    row.body === 'object' ? { payload: openPayload(head, chunks, body.length, () => undefined) } : { body };
+    declaration.body === 'object'
+      ? { payload: openPayload(head, chunks, body.length, () => undefined) }
+      : { body };
   const request = createRequest(head, named, content);
   const { bucket, key } = request;
   const owner = head.get('x-amz-expected-bucket-owner');
   return {
-    name: row.name,
-    input: { bucket, key, owner, request, customerKeys: {}, input: await row.decode(request) },
+    name: declaration.name,
+    input: { bucket, key, owner, request, customerKeys: {}, input: await declaration.decode(request) },
   };
 }

@@ -1,16 +1,16 @@
 /**
- * Builds and tests single permission checks for ../behaviour.ts, which determines the permissions that a
+ * Builds and tests single permission checks for authorization.ts, which determines the permissions that a
  * request needs. A *target* is one such check: an action, a resource, condition keys and the bucket policy.
  */
 
 import type { Caller, Target } from '@lockholm/base/aws/call';
 import { ServiceError } from '@lockholm/base/errors';
 import { isAllowed } from '@lockholm/platform/auth/authorizer';
+import type { S3, S3Call, S3Target } from '../dependencies.ts';
 import { accessDenied } from '../errors.ts';
 import { isBlocked, policyReach } from '../model/buckets/public-access.ts';
 import { bucketArn, type ObjectName, objectArn } from '../model/names.ts';
 import { getBucket, type StoredBucket } from '../model/rows.ts';
-import type { S3, S3Call, S3Target } from '../model/s3.ts';
 import { requireObject, tagsOf } from '../model/stored-object.ts';
 import type { S3Operation } from '../operation.ts';
 import type { CopySource } from '../operations/shared/copy-source.ts';
@@ -116,7 +116,7 @@ export const listTarget = async (
  * write first reads its object or upload, which makes `PinnedRows` refresh the cache.
  */
 export async function policyFor(
-  row: Pick<S3Operation, 'action'>,
+  declaration: Pick<S3Operation, 'action'>,
   bucket: StoredBucket,
   caller: Caller,
   s3: S3,
@@ -124,9 +124,9 @@ export async function policyFor(
   const currentPolicy = async () => {
     const now = await getBucket(s3.rows, bucket.id);
     // If the bucket was deleted and its name reused, the new bucket's policy must not apply.
-    return applicablePolicy(row, now?.value.key === bucket.value.key ? now : bucket, caller, s3);
+    return applicablePolicy(declaration, now?.value.key === bucket.value.key ? now : bucket, caller, s3);
   };
-  return { policy: await applicablePolicy(row, bucket, caller, s3), currentPolicy };
+  return { policy: await applicablePolicy(declaration, bucket, caller, s3), currentPolicy };
 }
 
 /**

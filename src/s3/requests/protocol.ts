@@ -28,7 +28,6 @@ import type {
 import { isPresigned } from '@lockholm/platform/auth/sigv4/presigned';
 import { UnservedRegion } from '@lockholm/platform/auth/sigv4/verifier';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
-import type { S3Input } from '../behaviour.ts';
 import {
   invalidArgument,
   invalidBucketOwner,
@@ -41,7 +40,7 @@ import { EarlyReply } from '../model/early-reply.ts';
 import { isAccessPoint } from '../model/names.ts';
 import { getBucket } from '../model/rows.ts';
 import type { S3Answer, S3Operation } from '../operation.ts';
-import { operationTable } from '../operation-table.ts';
+import { operationTable } from '../operations/index.ts';
 import { accountRequest, isAccountRequest } from '../operations/shared/account-operation.ts';
 import { COPY_SOURCE } from '../operations/shared/copy-source.ts';
 import {
@@ -52,6 +51,7 @@ import {
   type S3Request,
 } from '../operations/shared/request.ts';
 import { AnonymousAccess } from './anonymous-access.ts';
+import type { S3Input } from './authorization.ts';
 import { BucketCors } from './bucket-cors.ts';
 import { clientErrorOf } from './client-errors.ts';
 import { checkSupported, findOperation, oldSignature } from './find-operation.ts';
@@ -198,22 +198,23 @@ export class S3Protocol implements Protocol {
     return accountRequest(head) ?? parseRequestTarget(head, this.#names);
   }
 
-  #streamed(row: S3Operation, named: RequestTarget): StreamedRoute {
+  #streamed(declaration: S3Operation, named: RequestTarget): StreamedRoute {
     return {
       streamed: true,
-      bound: this.#boundOf(row),
+      bound: this.#boundOf(declaration),
       bodyLimit: OBJECT_MAX,
       body: (head, source) => openPayload(head, source, OBJECT_MAX, () => this.#seeds.get(head)),
-      decode: (head, body) => this.#decode(row, createRequest(head, named, { payload: body as Payload })),
+      decode: (head, body) =>
+        this.#decode(declaration, createRequest(head, named, { payload: body as Payload })),
       encode,
     };
   }
 
   /** Routes a form upload. It is authenticated by its fields, which precede the file. */
-  #posted(row: S3Operation, named: RequestTarget): StreamedRoute {
+  #posted(declaration: S3Operation, named: RequestTarget): StreamedRoute {
     let form: PostedForm | undefined;
     return {
-      ...this.#streamed(row, named),
+      ...this.#streamed(declaration, named),
       body: (head, source) => {
         form = new PostedForm(head, source);
         return form;
@@ -222,7 +223,7 @@ export class S3Protocol implements Protocol {
         authenticate: async (head, service) => {
           const posted = assertDefined(form, 'form');
           const signed = await posted.readFields();
-          if (signed === undefined) return this.#anonymous.accept(row, named);
+          if (signed === undefined) return this.#anonymous.accept(declaration, named);
           const sender =
             'accessKeyId' in signed
               ? await this.#authenticateV2(head, signed, named, {
@@ -235,39 +236,41 @@ export class S3Protocol implements Protocol {
         },
       },
       decode: (head, body) => {
-        checkSupported({ ...row, headers: {} }, { head });
-        return this.#decode(row, (body as PostedForm).request(head, named));
+        checkSupported({ ...declaration, headers: {} }, { head });
+        return this.#decode(declaration, (body as PostedForm).request(head, named));
       },
     };
   }
 
-  #buffered(row: S3Operation, named: RequestTarget, declared: string): BufferedRoute {
-    const early = row.isLong && new EarlyReply();
+  #buffered(declaration: S3Operation, named: RequestTarget, declared: string): BufferedRoute {
+    const early = declaration.isLong && new EarlyReply();
     return {
       streamed: false,
-      bound: this.#boundOf(row),
+      bound: this.#boundOf(declaration),
       // A GET may have a small body, which is ignored as on S3.
-      bodyLimit: row.bodyLimit ?? (row.body === 'document' || row.method === 'GET' ? MAX_SHORT_XML : 0),
+      bodyLimit:
+        declaration.bodyLimit ??
+        (declaration.body === 'document' || declaration.method === 'GET' ? MAX_SHORT_XML : 0),
       payloadHash: () => declared,
       ...(early && { opening: () => openingOf(early.send()) }),
       decode: (head, body) => {
         if (declared !== 'UNSIGNED-PAYLOAD' && declared !== hash('sha256', body, 'hex'))
           throw payloadHashMismatch();
-        return this.#decode(row, createRequest(head, named, { body }), early);
+        return this.#decode(declaration, createRequest(head, named, { body }), early);
       },
       encode,
     };
   }
 
-  #decode(row: S3Operation, request: S3Request, early?: EarlyReply): Fields | Promise<Fields> {
+  #decode(declaration: S3Operation, request: S3Request, early?: EarlyReply): Fields | Promise<Fields> {
     const { head, bucket, key } = request;
-    checkSupported(row, request);
+    checkSupported(declaration, request);
     const owner = head.get('x-amz-expected-bucket-owner');
     if (owner !== undefined && parseAccountId(owner) === undefined) throw invalidBucketOwner(owner);
-    const customerKeys = customerKeysOf(head, !row.readOnly, this.#takesCustomerKeys);
+    const customerKeys = customerKeysOf(head, !declaration.readOnly, this.#takesCustomerKeys);
     const fieldsOf = (input: unknown) =>
       ({ bucket, key, owner, request, customerKeys, early, input }) satisfies S3Input;
-    const input = row.decode(request);
+    const input = declaration.decode(request);
     return input instanceof Promise ? input.then(fieldsOf) : fieldsOf(input);
   }
 

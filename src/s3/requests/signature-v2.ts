@@ -39,7 +39,7 @@ export const withoutSignatureV2 = (target: RequestTarget): RequestTarget => ({
  * ServiceError.
  */
 export function parsePresignedV2(
-  row: S3Operation,
+  declaration: S3Operation,
   sent: HttpHead,
   target: RequestTarget,
   now: number,
@@ -52,7 +52,7 @@ export function parsePresignedV2(
   if (!/^[0-9]{1,12}$/.test(expires))
     throw accessDenied(`Invalid date (should be seconds since epoch): ${expires}`);
   if (now > Number(expires) * 1000) throw accessDenied('Request has expired');
-  checkCovered(row, target);
+  checkCovered(declaration, target);
   // These are the headers as the operation reads them, including those from the query.
   const { head } = createRequest(sent, target, {});
   const names = head.names.filter((name) => name.startsWith('x-amz-')).sort();

@@ -10,11 +10,11 @@
 import type { Target } from '@lockholm/base/aws/call';
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import type { MaybePromise } from '@lockholm/base/scheduling/maybe-promise';
+import type { S3, S3Call } from '../dependencies.ts';
 import { type Retrieved, requestedRetrieval, requireRetrieval } from '../model/migration/retrieval.ts';
 import { sourceVersionTargets } from '../model/migration/source-version.ts';
 import { objectArn } from '../model/names.ts';
 import { getBucket, type StoredBucket } from '../model/rows.ts';
-import type { S3, S3Call } from '../model/s3.ts';
 import { openMetadata } from '../model/stored-object.ts';
 import type { Tags } from '../model/tags.ts';
 import { findVersion } from '../model/versions/find-version.ts';

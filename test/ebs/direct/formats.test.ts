@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { encodeEntry, Manifest } from '../../../src/backup/volumes/capture.ts';
-import { maskChecksum } from '../../../src/ebs/direct/uploads.ts';
+import { maskChecksum } from '../../../src/ebs/direct/model/uploads.ts';
 
 const page = readFileSync(
   new URL('../../../docs/internals/formats/volume-capture.md', import.meta.url),

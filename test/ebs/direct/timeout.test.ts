@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { blockRowId, blockTable, uploadJobs } from '../../../src/ebs/direct/uploads.ts';
+import { blockRowId, blockTable, uploadJobs } from '../../../src/ebs/direct/model/uploads.ts';
 import { type SnapshotRecord, snapshotTable } from '../../../src/ebs/index.ts';
 import { openRows } from '../../../src/platform/database/rows.ts';
 import type { JobContext } from '../../../src/platform/jobs/job-runner.ts';

@@ -8,7 +8,7 @@ import { parsePublicKey, parseX509 } from '../../../src/base/crypto/untrusted.ts
 import { assertDefined } from '../../../src/base/ids.ts';
 import { HttpHead } from '../../../src/base/net/http-head.ts';
 import { StepBudget } from '../../../src/base/scheduling/step-budget.ts';
-import { compileFilters, tagFilters } from '../../../src/ebs/rules/listing.ts';
+import { compileFilters, tagFilters } from '../../../src/ebs/operations/shared/paging.ts';
 import { parsePrivateKey } from '../../../src/keys/algorithms/pkcs8.ts';
 import { actionOf, parseForm } from '../../../src/platform/api/aws-query/form.ts';
 import { parseLongXml, parseXml } from '../../../src/platform/api/rest-xml/xml.ts';

@@ -1,8 +1,8 @@
 /** A leaver who makes the server rewrite her own row must not make her removal lose every conflict. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { personClaims } from '../../../src/iam/sts/people.ts';
-import { SIGN_IN_SECONDS } from '../../../src/iam/sts/sign-in-token.ts';
+import { personClaims } from '../../../src/iam/sts/model/people.ts';
+import { SIGN_IN_SECONDS } from '../../../src/iam/sts/model/sign-in-token.ts';
 import { removePerson } from '../../../src/lockholm-api/people/remove-person.ts';
 import { ownerAuthorizer } from '../../../src/platform/auth/authorizer.ts';
 import {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NO_PROXIES } from '../../../src/base/net/proxy.ts';
-import { IssuerKeys } from '../../../src/iam/sts/issuer-keys.ts';
+import { IssuerKeys } from '../../../src/iam/sts/requests/issuer-keys.ts';
 import { keysUrlIn } from '../../../src/platform/service/issuer-route.ts';
 import { NO_SIGN_IN } from '../../support/no-sign-in.ts';
 import { newClusterKey } from '../../support/oidc-issuer.ts';

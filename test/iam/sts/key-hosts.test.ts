@@ -8,7 +8,7 @@ import { after, test } from 'node:test';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { checkIssuer } from '../../../src/cli/setup/server/issuer-check.ts';
 import { terminal } from '../../../src/cli/terminal/prompt.ts';
-import { IssuerKeys } from '../../../src/iam/sts/issuer-keys.ts';
+import { IssuerKeys } from '../../../src/iam/sts/requests/issuer-keys.ts';
 import { testDependencies } from '../../../src/operator/dependencies.ts';
 import { findStartWarnings } from '../../../src/server/supervisor/check.ts';
 import { loadSettings } from '../../../src/settings/settings.ts';

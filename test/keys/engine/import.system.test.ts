@@ -8,7 +8,11 @@ import { after, before, test } from 'node:test';
 import { unwraps } from '../../../src/keys/engine/algorithms/import-key/unwrap.ts';
 import { type Binding, encodeBinding } from '../../../src/keys/engine/protocol/binding.ts';
 import { rowIsAuthentic } from '../../../src/keys/engine/rows.ts';
-import { encodeImportToken, type ImportTokenFacts, parseImportToken } from '../../../src/kms/import-token.ts';
+import {
+  encodeImportToken,
+  type ImportTokenFacts,
+  parseImportToken,
+} from '../../../src/kms/material/import-token.ts';
 import { keyBinding } from '../../support/bindings.ts';
 import { startEngines, type TestEngines } from '../../support/engines.ts';
 import { requirePrograms } from '../../support/programs.ts';

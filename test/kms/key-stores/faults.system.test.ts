@@ -4,8 +4,12 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { after, before, beforeEach, test } from 'node:test';
 import { proveUnlockCode } from '../../../src/keys/hsm/client/unlock.ts';
-import { credentialTable, type DiscardedCredential, keyStoreTable } from '../../../src/kms/key-store.ts';
 import { readStoreReceipt } from '../../../src/kms/key-stores/cloudhsm/receipt.ts';
+import {
+  credentialTable,
+  type DiscardedCredential,
+  keyStoreTable,
+} from '../../../src/kms/model/cloudhsm-key-store.ts';
 import { ADMIN } from '../../support/hsm-cluster.ts';
 import { PASSWORD, TestKeyStore } from '../../support/key-store.ts';
 

@@ -2,11 +2,15 @@
 
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, test } from 'node:test';
-import { credentialTable, type KeyStoreRecord, keyStoreTable } from '../../../src/kms/key-store.ts';
 import { connectStore } from '../../../src/kms/key-stores/cloudhsm/connect.ts';
 import { disconnectStore } from '../../../src/kms/key-stores/cloudhsm/disconnect.ts';
 import type { StoreParts } from '../../../src/kms/key-stores/cloudhsm/stores.ts';
-import { type AttemptTimer, ERASE } from '../../../src/kms/timers.ts';
+import {
+  credentialTable,
+  type KeyStoreRecord,
+  keyStoreTable,
+} from '../../../src/kms/model/cloudhsm-key-store.ts';
+import { type AttemptTimer, ERASE } from '../../../src/kms/model/timers.ts';
 import { jobTable, kindPrefix } from '../../../src/platform/jobs/job-record.ts';
 import { PASSWORD, TestKeyStore } from '../../support/key-store.ts';
 

@@ -2,7 +2,11 @@ import assert from 'node:assert/strict';
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { credentialBinding, credentialTable, keyStoreTable } from '../../../src/kms/key-store.ts';
+import {
+  credentialBinding,
+  credentialTable,
+  keyStoreTable,
+} from '../../../src/kms/model/cloudhsm-key-store.ts';
 import { tables } from '../../../src/operator/subsystems.ts';
 import { bindingOf, tokenTables } from '../../../src/seal-rotation/domain-keys/token-rows.ts';
 import { makeCustomerCa } from '../../support/customer-ca.ts';

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { KEY_ID_TAG, KEY_SOURCE_TAG } from '../../../src/base/aws/migration.ts';
 import { newKeyId } from '../../../src/base/ids.ts';
-import { keyStoreTable } from '../../../src/kms/key-store.ts';
+import { keyStoreTable } from '../../../src/kms/model/cloudhsm-key-store.ts';
 import { jobTable } from '../../../src/platform/jobs/job-record.ts';
 import { TestKeyStore } from '../../support/key-store.ts';
 import { deleteRow } from '../../support/rows.ts';

@@ -5,8 +5,8 @@ import { newKeyId, parseKeyId } from '../../../src/base/ids.ts';
 import { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
 import { HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
 import { keyUsages } from '../../../src/keys/hsm/protocol/values.ts';
-import { KMS_USER, keyStoreTable } from '../../../src/kms/key-store.ts';
 import { deleteLeftovers } from '../../../src/kms/key-stores/cloudhsm/erase-key.ts';
+import { KMS_USER, keyStoreTable } from '../../../src/kms/model/cloudhsm-key-store.ts';
 import { ADMIN, TestCluster } from '../../support/hsm-cluster.ts';
 import { PASSWORD, TestKeyStore } from '../../support/key-store.ts';
 

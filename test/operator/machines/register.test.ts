@@ -1,7 +1,7 @@
 /** The register of machines. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { enrollVolumeHost, findHost, markHostLost, replaceHost } from '../../../src/ebs/host-record.ts';
+import { enrollVolumeHost, findHost, markHostLost, replaceHost } from '../../../src/ebs/model/host-record.ts';
 import { HostClient } from '../../../src/keys/hsm-host/client.ts';
 import { listMachines } from '../../../src/operator/machines/list-machines.ts';
 import type { LinkParts } from '../../../src/operator/machines/register.ts';

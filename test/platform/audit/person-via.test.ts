@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { parseEvent } from '../../../src/audit-verifier/log/entry.ts';
 import type { Caller, SessionClaims } from '../../../src/base/aws/call.ts';
 import { originLabel } from '../../../src/cli/commands/audit/line.ts';
-import { personClaims } from '../../../src/iam/sts/people.ts';
+import { personClaims } from '../../../src/iam/sts/model/people.ts';
 import { summarize } from '../../../src/platform/audit/event-summary.ts';
 import { sessionCaller } from '../../../src/platform/auth/session.ts';
 import { temporaryRows } from '../database/temporary.ts';

@@ -10,14 +10,14 @@ import { MIB } from '../../../src/base/lru-cache.ts';
 import { asParty } from '../../../src/base/scheduling/party.ts';
 import { writeXml } from '../../../src/platform/api/rest-xml/xml.ts';
 import { PART_BYTES } from '../../../src/platform/bucket/upload.ts';
-import { toOperationRow } from '../../../src/s3/behaviour.ts';
 import { BodyThreads } from '../../../src/s3/content/body-threads.ts';
 import { bucketStore } from '../../../src/s3/content/bucket/bucket-store.ts';
 import { ContentBucket } from '../../../src/s3/content/bucket/content-bucket.ts';
 import { AlteredObject, MissingObject } from '../../../src/s3/envelope/object-errors.ts';
 import type { S3Answer } from '../../../src/s3/operation.ts';
-import { operationTable } from '../../../src/s3/operation-table.ts';
+import { operationTable } from '../../../src/s3/operations/index.ts';
 import { createRequest, parseRequestTarget } from '../../../src/s3/operations/shared/request.ts';
+import { toPipelineDeclaration } from '../../../src/s3/requests/authorization.ts';
 import { internalRequest } from '../../../src/s3/requests/internal-request.ts';
 import { clock, keyArn, kms, rows, shared } from '../../s3/in-process.ts';
 import { pattern } from '../../s3/object-file.ts';
@@ -48,7 +48,7 @@ async function send(method: string, target: string, headers = {}, body?: Buffer)
   const { head } = parsed.request;
   const request = createRequest(head, parseRequestTarget(head), { body: Buffer.alloc(0) });
   const input = isCopy ? { ...parsed, input: await row.decode(request) } : parsed;
-  const { resolve, run } = toOperationRow(row).bind({ s3 }, '');
+  const { resolve, run } = toPipelineDeclaration(row).bind({ s3 }, '');
   const call = newCall({ account: ACCOUNT, time: clock.time, commit: (change) => rows.commit(change) });
   return (await run(input, call, (await resolve(input, call)).resolved)) as S3Answer;
 }

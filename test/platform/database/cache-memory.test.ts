@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { MIB } from '../../../src/base/lru-cache.ts';
-import type { KeyRecord } from '../../../src/kms/key.ts';
-import { Materials } from '../../../src/kms/materials.ts';
+import { Materials } from '../../../src/kms/material/rows.ts';
+import type { KeyRecord } from '../../../src/kms/model/key.ts';
 import type { Store } from '../../../src/platform/database/contract.ts';
 import { openRows } from '../../../src/platform/database/rows.ts';
 

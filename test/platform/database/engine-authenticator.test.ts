@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { Engine } from '../../../src/keys/engine/protocol/messages.ts';
-import { keyTable } from '../../../src/kms/key.ts';
+import { keyTable } from '../../../src/kms/model/key.ts';
 import { engineAuthenticator } from '../../../src/platform/database/engine-authenticator.ts';
 import { openRows } from '../../../src/platform/database/rows.ts';
 import { RowError } from '../../../src/platform/database/rows-contract.ts';

@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { AtLimit } from '../../../src/base/aws/call.ts';
 import { asParty, currentParty } from '../../../src/base/scheduling/party.ts';
-import { exchangeUsage, writerOf } from '../../../src/ebs/disk-usage.ts';
+import { exchangeUsage, writerOf } from '../../../src/ebs/model/disk-usage.ts';
 import { BLOCK_SIZE } from '../../../src/keys/volume-host/layout.ts';
 import { openLocalVolumes } from '../../../src/keys/volume-host/local.ts';
 import { realDisk } from '../../../src/keys/volume-host/store/disk.ts';

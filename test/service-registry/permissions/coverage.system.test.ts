@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TAG_MEMBERS } from '../../../src/platform/service/resolvers.ts';
-import { operationTable } from '../../../src/s3/operation-table.ts';
+import { operationTable } from '../../../src/s3/operations/index.ts';
 import { services } from '../../../src/service-registry/index.ts';
 import { findOperations, serviceFolderOf } from './find-operations.ts';
 import { table } from './table.ts';
@@ -19,17 +19,17 @@ const FOLDERS: Readonly<Record<string, string>> = {
 /** The files that build the targets of all operations of a service, from members of their declarations. */
 const ADAPTERS = [
   'iam/operation.ts',
-  'kms/behaviour.ts',
-  'kms/handler.ts',
-  's3/behaviour.ts',
+  'kms/requests/authorization.ts',
+  'kms/operation.ts',
+  's3/requests/authorization.ts',
   's3/requests/permissions.ts',
 ];
 
 /** The other files whose checks belong to no operation, each with the reason. */
 const OUTSIDE_OPERATIONS: Readonly<Record<string, string>> = {
-  'ebs/disclosure.ts': 'It decrypts volumes for a legal order, which is not a call of a tenant.',
-  's3/kms-errors.ts': 'It only translates the errors of calls that others make.',
-  'iam/sts/assumable-roles.ts':
+  'ebs/operator/disclosure.ts': 'It decrypts volumes for a legal order, which is not a call of a tenant.',
+  's3/model/kms-errors.ts': 'It only translates the errors of calls that others make.',
+  'iam/sts/operations/assumable-roles.ts':
     'It lists the roles for a sign-in. The call that assumes one is authorized by itself.',
 };
 
@@ -60,7 +60,7 @@ const implemented = services.flatMap(({ name: service, model, operations }) =>
   }),
 );
 
-const findings = findOperations([...ADAPTERS, 'ebs/disclosure.ts'].map((file) => `src/${file}`));
+const findings = findOperations([...ADAPTERS, 'ebs/operator/disclosure.ts'].map((file) => `src/${file}`));
 
 /** The `lockholm` service has operations that are declared in the folders of other services. */
 function idOf({ name, file }: { readonly name: string; readonly file: string }): string | undefined {

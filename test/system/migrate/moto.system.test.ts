@@ -20,7 +20,7 @@ import {
 } from './sides.ts';
 import { runStory } from './story.ts';
 
-// Subjects: src/cli/commands/migrate src/kms/migration/
+// Subjects: src/cli/commands/migrate src/kms/model/migration/
 // Subjects: src/s3/model/migration/
 await requirePrograms('moto', 'python-clients', 'sops', 'rclone');
 

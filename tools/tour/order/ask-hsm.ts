@@ -2,7 +2,7 @@
 import type { Cluster } from '@aws-sdk/client-cloudhsm-v2';
 import { NAME_SIZE } from '../../../src/keys/engine/protocol/ciphertext.ts';
 import { HsmConnection } from '../../../src/keys/hsm/client/connection.ts';
-import { KMS_USER } from '../../../src/kms/key-store.ts';
+import { KMS_USER } from '../../../src/kms/model/cloudhsm-key-store.ts';
 import { assertSameFile, type TourFile } from '../common/tour-file.ts';
 import { addressOf } from '../tenant/hsm-cluster.ts';
 import { type Attempt, attempt } from './attempt.ts';

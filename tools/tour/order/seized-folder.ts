@@ -16,10 +16,14 @@ import { type Binding, encodeBinding } from '../../../src/keys/engine/protocol/b
 import { parseHeader } from '../../../src/keys/engine/protocol/ciphertext.ts';
 import { openToken } from '../../../src/keys/engine/tokens.ts';
 import { parseSeal } from '../../../src/keys/seal/file/format.ts';
-import { materialBinding } from '../../../src/kms/backends/engine.ts';
-import type { KeyRecord } from '../../../src/kms/key.ts';
-import { type CredentialRow, credentialBinding, type KeyStoreRecord } from '../../../src/kms/key-store.ts';
-import { type MaterialRow, materialRowId } from '../../../src/kms/materials.ts';
+import { materialBinding } from '../../../src/kms/material/engine.ts';
+import { type MaterialRow, materialRowId } from '../../../src/kms/material/rows.ts';
+import {
+  type CredentialRow,
+  credentialBinding,
+  type KeyStoreRecord,
+} from '../../../src/kms/model/cloudhsm-key-store.ts';
+import type { KeyRecord } from '../../../src/kms/model/key.ts';
 import type { Row, TableName } from '../../../src/platform/database/contract.ts';
 import { decodeRow } from '../../../src/platform/database/row-content.ts';
 import { Reads } from '../../../src/platform/database/sqlite/reads.ts';

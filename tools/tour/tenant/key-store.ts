@@ -7,7 +7,7 @@ import {
   DisconnectCustomKeyStoreCommand,
   type KMSClient,
 } from '@aws-sdk/client-kms';
-import { KMS_USER } from '../../../src/kms/key-store.ts';
+import { KMS_USER } from '../../../src/kms/model/cloudhsm-key-store.ts';
 import { waitFor } from '../common/poll.ts';
 import type { CustomerCa } from './customer-ca.ts';
 import { newPassword, type TenantCluster } from './hsm-cluster.ts';

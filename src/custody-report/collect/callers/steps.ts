@@ -312,7 +312,7 @@ const only = (policy: CompiledPolicy, counts: (statement: CompiledStatement) => 
 
 /**
  * Returns how a grant matches the best-matching caller of a node. It mirrors `findGrant` in
- * kms/rules/grant-matching.ts.
+ * kms/requests/grant-matching.ts.
  */
 function grantMatch(
   { id, account, callers }: PrincipalNode,

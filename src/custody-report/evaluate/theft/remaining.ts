@@ -275,7 +275,7 @@ async function* volumes(scope: Scope): AsyncGenerator<ChecklistItem> {
 
 /**
  * Returns the steps that copy a disk under another KMS key. Only such a copy gets a new data key: see
- * `createContent` in ebs/new-image.ts.
+ * `createContent` in ebs/lifecycle/new-image.ts.
  */
 function copyThroughSnapshot({ kind, id, region, attachment, zone = '' }: Disk): readonly string[] {
   const ec2 = (command: string, ...flags: readonly string[]) =>

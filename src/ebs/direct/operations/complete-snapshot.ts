@@ -4,8 +4,8 @@ import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { snapshotTable } from '../../index.ts';
 import { hostFailure, invalid } from '../errors.ts';
+import { blocksOf, maskChecksum, watchUpload } from '../model/uploads.ts';
 import { onSnapshot, operation, withDataKey } from '../operation.ts';
-import { blocksOf, maskChecksum, watchUpload } from '../uploads.ts';
 
 const COMPLETED = { Status: 'completed' } as const;
 

@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import { recordRead } from '../../index.ts';
 import { hostFailure, invalid } from '../errors.ts';
+import { indexInToken } from '../model/tokens.ts';
 import { onSnapshot, operation, requireIndex, withDataKey } from '../operation.ts';
-import { indexInToken } from '../tokens.ts';
 
 /** EBS direct APIs reference, "GetSnapshotBlock". */
 export const getSnapshotBlock = operation('GetSnapshotBlock', {

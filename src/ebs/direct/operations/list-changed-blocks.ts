@@ -1,6 +1,6 @@
 import { hostFailure, invalid } from '../errors.ts';
+import { blockToken, pageOf, rangeOf } from '../model/tokens.ts';
 import { onSnapshot, operation } from '../operation.ts';
-import { blockToken, pageOf, rangeOf } from '../tokens.ts';
 
 /** EBS direct APIs reference, "ListChangedBlocks". The caller needs the permission on both snapshots. */
 export const listChangedBlocks = operation('ListChangedBlocks', {

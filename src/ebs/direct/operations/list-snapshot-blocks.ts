@@ -1,6 +1,6 @@
 import { hostFailure } from '../errors.ts';
+import { blockToken, pageOf, rangeOf } from '../model/tokens.ts';
 import { onSnapshot, operation } from '../operation.ts';
-import { blockToken, pageOf, rangeOf } from '../tokens.ts';
 
 /** EBS direct APIs reference, "ListSnapshotBlocks". */
 export const listSnapshotBlocks = operation('ListSnapshotBlocks', {

@@ -5,8 +5,8 @@ import { BLOCK_SIZE } from '@lockholm/keys/volume-host/layout';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { snapshotTable, writerOf } from '../../index.ts';
 import { hostFailure, invalid } from '../errors.ts';
+import { blockRowId, blockTable, maskChecksum } from '../model/uploads.ts';
 import { onSnapshot, operation, requireIndex, withDataKey } from '../operation.ts';
-import { blockRowId, blockTable, maskChecksum } from '../uploads.ts';
 
 /** Serializes this node's writes to each block, so that their commits rarely conflict. */
 const writers = new TaskQueue();

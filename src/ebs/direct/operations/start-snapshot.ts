@@ -27,8 +27,8 @@ import {
   withTagging,
 } from '../../index.ts';
 import { creationFailure, hostFailure, invalid, noSuchSnapshot } from '../errors.ts';
+import { watchUpload } from '../model/uploads.ts';
 import { onSnapshot, operation } from '../operation.ts';
-import { watchUpload } from '../uploads.ts';
 
 /** The id of the new snapshot, and its parent, if any. */
 interface Plan {

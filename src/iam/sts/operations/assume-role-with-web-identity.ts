@@ -1,14 +1,14 @@
 /**
  * The AssumeRoleWithWebIdentity operation, which exchanges an OpenID Connect token for a role's temporary
- * credentials. The token is verified earlier, during authentication (web-identity.ts).
+ * credentials. The token is verified earlier, during authentication (requests/web-identity.ts).
  */
 
 import type { Caller, ConditionValues, Target } from '@lockholm/base/aws/call';
 import type { StoredEntity } from '@lockholm/platform/auth/directory/entity';
 import { isOpenTrust } from '@lockholm/policy/open-trust';
+import { operation } from '../dependencies.ts';
 import { cannotCall, invalid, invalidToken } from '../errors.ts';
-import { openRoleRefusal, sessionNameOf } from '../people.ts';
-import { operation } from '../sts.ts';
+import { openRoleRefusal, sessionNameOf } from '../model/people.ts';
 import { createRoleSession, DEFAULT_DURATION, findRole, trustTargets } from './assume-role.ts';
 
 interface Request {

@@ -16,10 +16,10 @@ import type { Directory } from '@lockholm/platform/auth/directory/directory';
 import { entityArn, type StoredEntity } from '@lockholm/platform/auth/directory/entity';
 import { tagCondition } from '@lockholm/platform/auth/tag-conditions';
 import { globalTagKey } from '../../index.ts';
+import type { Sts, StsCall } from '../dependencies.ts';
+import { operation } from '../dependencies.ts';
 import { cannotCall, invalid, invalidParameter, refuseMfa } from '../errors.ts';
-import { createSession, sessionLimits } from '../new-session.ts';
-import type { Sts, StsCall } from '../sts.ts';
-import { operation } from '../sts.ts';
+import { createSession, sessionLimits } from '../model/new-session.ts';
 
 /** The default length of a session, in seconds. */
 export const DEFAULT_DURATION = 3600;

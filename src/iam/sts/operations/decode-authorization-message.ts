@@ -1,8 +1,8 @@
 import type { DecidingStatement, DecisionExplanation } from '@lockholm/base/aws/decision-text';
 import { explainDecision, requestIdIn } from '@lockholm/platform/audit/decision-explanation';
 import { noResource } from '@lockholm/platform/service/resolvers';
+import { operation } from '../dependencies.ts';
 import { invalidAuthorizationMessage } from '../errors.ts';
-import { operation } from '../sts.ts';
 
 /**
  * STS API reference, "DecodeAuthorizationMessage". KMS, S3, IAM and CloudHSM never return encoded messages,

@@ -1,7 +1,7 @@
 import { accessKeyTable } from '@lockholm/platform/auth/access-keys';
 import { noResource } from '@lockholm/platform/service/resolvers';
+import { operation } from '../dependencies.ts';
 import { invalid } from '../errors.ts';
-import { operation } from '../sts.ts';
 
 /**
  * STS API reference, "GetAccessKeyInfo". Returns the account of a long-term access key, even an inactive one.

@@ -1,5 +1,5 @@
 import { anyCaller } from '@lockholm/platform/service/resolvers';
-import { operation } from '../sts.ts';
+import { operation } from '../dependencies.ts';
 
 /** STS API reference, "GetCallerIdentity". Any authenticated caller may use it, regardless of policies. */
 export const getCallerIdentity = operation('GetCallerIdentity', {

@@ -1,7 +1,7 @@
 import { tagCondition } from '@lockholm/platform/auth/tag-conditions';
+import { operation } from '../dependencies.ts';
 import { cannotCall } from '../errors.ts';
-import { createSession, sessionLimits } from '../new-session.ts';
-import { operation } from '../sts.ts';
+import { createSession, sessionLimits } from '../model/new-session.ts';
 
 /** The default length of a session, in seconds. The session of a root user lasts an hour at most. */
 const DEFAULT_DURATION = 43_200;

@@ -1,7 +1,7 @@
 import { anyCaller } from '@lockholm/platform/service/resolvers';
+import { operation } from '../dependencies.ts';
 import { cannotCall, refuseMfa } from '../errors.ts';
-import { createSession } from '../new-session.ts';
-import { operation } from '../sts.ts';
+import { createSession } from '../model/new-session.ts';
 
 /** The default length of a session, in seconds. The session of a root user lasts an hour at most. */
 const DEFAULT_DURATION = 43_200;

@@ -10,7 +10,7 @@
 import type { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
-import type { KmsEvent } from '../../events.ts';
+import type { KmsEvent } from '../../model/audit-events.ts';
 import {
   dropCredentials,
   holdsCredential,
@@ -20,8 +20,8 @@ import {
   putCredential,
   replaceKeyStore,
   type StoredKeyStore,
-} from '../../key-store.ts';
-import type { AttemptTimer } from '../../timers.ts';
+} from '../../model/cloudhsm-key-store.ts';
+import type { AttemptTimer } from '../../model/timers.ts';
 import { type ConnectionFailure, connectionFailure, noCredential } from './failures.ts';
 import { findLogin } from './find-login.ts';
 import type { Login } from './login.ts';

@@ -6,9 +6,9 @@
 import type { AccountRegion } from '@lockholm/base/ids';
 import type { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import { outsideTerm } from '@lockholm/platform/database/leader';
-import type { HsmClusters } from '../../hsm-clusters.ts';
-import { isConnected, type KeyStoreRecord, keyStoreRowId } from '../../key-store.ts';
-import type { KeyStores } from '../../key-stores.ts';
+import { isConnected, type KeyStoreRecord, keyStoreRowId } from '../../model/cloudhsm-key-store.ts';
+import type { HsmClusters } from '../../model/hsm-clusters.ts';
+import type { KeyStores } from '../../model/key-store-lookup.ts';
 import type { Credentials } from './credentials.ts';
 import { NotConnected } from './failures.ts';
 import { StorePool, type Warn } from './pool.ts';

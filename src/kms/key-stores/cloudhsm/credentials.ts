@@ -13,7 +13,7 @@ import {
   credentialRowId,
   credentialTable,
   encodedCredentialBinding,
-} from '../../key-store.ts';
+} from '../../model/cloudhsm-key-store.ts';
 
 type StoreName = AccountRegion & { readonly id: string };
 

@@ -9,8 +9,8 @@
 import type { HsmPeer } from '@lockholm/keys/hsm/client';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import type { PasswordStatement } from '@lockholm/keys/hsm/protocol/receipts';
-import type { HsmMember } from '../../hsm-clusters.ts';
-import { type DiscardedCredential, type KeyStoreRecord, KMS_USER } from '../../key-store.ts';
+import { type DiscardedCredential, type KeyStoreRecord, KMS_USER } from '../../model/cloudhsm-key-store.ts';
+import type { HsmMember } from '../../model/hsm-clusters.ts';
 import { isRefusal } from './failures.ts';
 import { logInTo, type Password, storedPasswords } from './find-login.ts';
 import type { Login } from './login.ts';

@@ -17,8 +17,8 @@ import {
   putKeyStore,
   replaceKeyStore,
   type StoredKeyStore,
-} from '../../key-store.ts';
-import type { AttemptTimer } from '../../timers.ts';
+} from '../../model/cloudhsm-key-store.ts';
+import type { AttemptTimer } from '../../model/timers.ts';
 import { commitWithStoreEvent } from './connect.ts';
 import { discardPasswordAt, discardPasswordAtRemaining, findPasswordHolders } from './discard-password.ts';
 import type { ConnectionFailure } from './failures.ts';

@@ -2,8 +2,8 @@
 
 import { retry } from '@lockholm/base/scheduling/retry';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
-import type { HsmClusters, HsmMember } from '../../hsm-clusters.ts';
-import type { CredentialName, KeyStoreRecord } from '../../key-store.ts';
+import type { CredentialName, KeyStoreRecord } from '../../model/cloudhsm-key-store.ts';
+import type { HsmClusters, HsmMember } from '../../model/hsm-clusters.ts';
 import type { Credentials } from './credentials.ts';
 import { type ConnectionFailure, connectionFailure, isRefusal, noCluster, noHsm } from './failures.ts';
 import { connectToHsm, type Login, logIn } from './login.ts';

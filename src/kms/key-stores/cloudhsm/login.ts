@@ -7,8 +7,8 @@ import { HsmConnection } from '@lockholm/keys/hsm/client';
 import { certificateFingerprint, NOT_VALID_NOW, parseCertificate } from '@lockholm/keys/hsm/protocol/chain';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
 import { userRoles } from '@lockholm/keys/hsm/protocol/values';
-import type { HsmMember } from '../../hsm-clusters.ts';
-import { type KeyStoreRecord, KMS_USER } from '../../key-store.ts';
+import { type KeyStoreRecord, KMS_USER } from '../../model/cloudhsm-key-store.ts';
+import type { HsmMember } from '../../model/hsm-clusters.ts';
 
 /** The fields of a key store against which an HSM's identity is checked. */
 export type Trusted = Pick<KeyStoreRecord, 'clusterId' | 'clusterCertificate' | 'trustAnchor'>;

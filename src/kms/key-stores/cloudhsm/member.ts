@@ -5,7 +5,7 @@
 
 import { exponentialBackoff } from '@lockholm/base/scheduling/retry';
 import { HsmError } from '@lockholm/keys/hsm/protocol/errors';
-import type { HsmMember } from '../../hsm-clusters.ts';
+import type { HsmMember } from '../../model/hsm-clusters.ts';
 import { isRefusal } from './failures.ts';
 import { connectToHsm, type Login, logIn, type Trusted } from './login.ts';
 

@@ -4,10 +4,10 @@
  */
 import type { Clock } from '@lockholm/base/clock';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
-import type { ServiceEvents } from '../../events.ts';
-import type { HsmClusters } from '../../hsm-clusters.ts';
-import type { KeyStores } from '../../key-stores.ts';
-import type { Timers } from '../../timers.ts';
+import type { ServiceEvents } from '../../model/audit-events.ts';
+import type { HsmClusters } from '../../model/hsm-clusters.ts';
+import type { KeyStores } from '../../model/key-store-lookup.ts';
+import type { Timers } from '../../model/timers.ts';
 import type { Connections } from './connections.ts';
 import type { Credentials } from './credentials.ts';
 import type { Warn } from './pool.ts';

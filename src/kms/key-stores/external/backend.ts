@@ -6,10 +6,16 @@
 
 import { HEADER_SIZE, NAME_SIZE, SCHEME_ENGINE } from '@lockholm/keys/engine/protocol/ciphertext';
 import { EngineError } from '@lockholm/keys/engine/protocol/messages';
-import type { ExternalMaterial, KeyBackend, TokenMaterial, UseCause, UseRequest } from '../../backend.ts';
-import { reEncryptAcrossBackends } from '../../backends/re-encrypt-across.ts';
 import { invalidCiphertext, keyUnavailable } from '../../errors.ts';
-import type { KeyStores } from '../../key-stores.ts';
+import { reEncryptAcrossBackends } from '../../material/re-encrypt-across.ts';
+import type {
+  ExternalMaterial,
+  KeyBackend,
+  TokenMaterial,
+  UseCause,
+  UseRequest,
+} from '../../model/backend.ts';
+import type { KeyStores } from '../../model/key-store-lookup.ts';
 import { associatedData, encodeCiphertext, parseCiphertext } from './ciphertext.ts';
 import { ProxyFailure, rethrowFor } from './failures.ts';
 import type { ExternalKeyUse, XksProxies } from './proxies.ts';

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '@lockholm/base/clock';
 import type { Log } from '@lockholm/base/wire/process-log';
-import type { ExternalStoreRecord } from '../../external-store.ts';
+import type { ExternalStoreRecord } from '../../model/external-key-store.ts';
 import { type FailureKind, failureKinds, ProxyFailure } from './failures.ts';
 
 /** A store whose latest call failed counts as failing for this long. */

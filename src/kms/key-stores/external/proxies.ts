@@ -11,7 +11,11 @@ import type { Engine } from '@lockholm/keys/engine/protocol/messages';
 import { decodeBase64 } from '@lockholm/platform/api/json/base64';
 import { viaService } from '@lockholm/platform/auth/request-context';
 import aws4 from 'aws4';
-import { type ExternalStoreRecord, proxyCredentialBinding, type StoreName } from '../../external-store.ts';
+import {
+  type ExternalStoreRecord,
+  proxyCredentialBinding,
+  type StoreName,
+} from '../../model/external-key-store.ts';
 import { hasValidSizes, type OuterLayer } from './ciphertext.ts';
 import { failuresByErrorName, ProxyFailure } from './failures.ts';
 import { ProxyOutcomes } from './outcomes.ts';

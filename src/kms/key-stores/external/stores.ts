@@ -11,7 +11,9 @@ import type {
 } from '@lockholm/base/aws/shapes/kms';
 import { ServiceError } from '@lockholm/base/errors';
 import { joinChanges } from '@lockholm/platform/database/table';
+import type { Kms, KmsCall } from '../../dependencies.ts';
 import { storeHasKeys, storeInvalidState, validationError } from '../../errors.ts';
+import { keyStoreRowId, newKeyStoreId } from '../../model/cloudhsm-key-store.ts';
 import {
   type ExternalStoreRecord,
   externalKeyRowId,
@@ -19,16 +21,14 @@ import {
   externalStoreTable,
   type StoredExternalStore,
   type StoreName,
-} from '../../external-store.ts';
-import { keyStoreRowId, newKeyStoreId } from '../../key-store.ts';
-import type { Kms, KmsCall } from '../../kms.ts';
+} from '../../model/external-key-store.ts';
 import {
   requireConnection,
   requireFreeName,
   requireMember,
   requireMembersOfType,
   requireStoreQuota,
-} from '../../rules/key-stores.ts';
+} from '../preconditions.ts';
 import { ProxyFailure, rethrowFor } from './failures.ts';
 
 const TYPE = 'EXTERNAL_KEY_STORE';

@@ -118,10 +118,14 @@ export function operatorOperation<
   Input extends StructureShape,
   Output extends StructureShape,
 >(
-  row: OperationDefinition<Name, Input, Output> &
+  definition: OperationDefinition<Name, Input, Output> &
     NoInfer<ApprovalOf<(typeof declarations)[Name], ValueOf<Input>>>,
 ): NoInfer<OperatorOperation<Name, ValueOf<Input, string>, ValueOf<Output, string>>> {
-  return unlistedOperation<Name, Input, Output>(declarations[row.name], row, row.approval);
+  return unlistedOperation<Name, Input, Output>(
+    declarations[definition.name],
+    definition,
+    definition.approval,
+  );
 }
 
 /** Builds an operation that the documentation does not list, because it is derived from another operation. */
@@ -131,10 +135,10 @@ export function unlistedOperation<
   Output extends StructureShape,
 >(
   declaration: Declaration,
-  row: OperationDefinition<Name, Input, Output>,
+  definition: OperationDefinition<Name, Input, Output>,
   coverage?: ApprovalHooks<never>,
 ): NoInfer<OperatorOperation<Name, ValueOf<Input, string>, ValueOf<Output, string>>> {
-  const { name, input, output, readOnly } = row;
+  const { name, input, output, readOnly } = definition;
   const { action } = declaration;
   return {
     name,
@@ -150,8 +154,8 @@ export function unlistedOperation<
       resolved: null,
       targets: [{ action: `${OPERATOR_SERVICE}:${name}`, resource: '*', account }],
     }),
-    run: (given, call) => row.run(given as ValueOf<Input>, call),
-    audit: (given) => shownMembers(given as JsonObject, row.audit),
+    run: (given, call) => definition.run(given as ValueOf<Input>, call),
+    audit: (given) => shownMembers(given as JsonObject, definition.audit),
   };
 }
 

@@ -9,9 +9,9 @@ import type { HttpHead } from '@lockholm/base/net/http-head';
 import { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
 import type { XmlElement } from '@lockholm/platform/api/rest-xml/xml';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
+import type { SupportedHeaders } from '../../dependencies.ts';
 import { accessDenied, notImplemented } from '../../errors.ts';
 import { type BucketRow, type Ownership, ownerships } from '../rows.ts';
-import type { SupportedHeaders } from '../s3.ts';
 import { ACL, aclInHeaders, type RequestedAcl } from './acl-request.ts';
 import { isBlocked } from './public-access.ts';
 

@@ -10,10 +10,10 @@ import {
   type Statement,
 } from '@lockholm/policy/document';
 import { compileWildcards, matches } from '@lockholm/policy/pattern';
+import type { S3 } from '../../dependencies.ts';
 import { accessDenied, malformedPolicy } from '../../errors.ts';
 import { bucketArn } from '../names.ts';
 import type { StoredBucket } from '../rows.ts';
-import type { S3 } from '../s3.ts';
 import { isBlocked, reachOf } from './public-access.ts';
 
 /** The maximum policy size (S3 user guide, "Policies and permissions in Amazon S3"). */

@@ -1,8 +1,8 @@
 /** Helpers for the operations that set or delete one setting in a bucket's row. */
 
 import { assertDefined } from '@lockholm/base/ids';
+import type { S3Call, S3Target } from '../../dependencies.ts';
 import { type BucketRow, bucketTable } from '../rows.ts';
-import type { S3Call, S3Target } from '../s3.ts';
 
 /**
  * Merges `settings` into the database row of the request's bucket, and commits the row. The commit fails with

@@ -13,8 +13,8 @@ import { compileActions } from '@lockholm/policy/compile';
 import { compiledSize } from '@lockholm/policy/compiled-size';
 import { parsePolicy, type Statement } from '@lockholm/policy/document';
 import { isPublicStatement, namesEverybody } from '@lockholm/policy/public';
+import type { S3Call } from '../../dependencies.ts';
 import { type BucketRow, blockSettings, type PublicAccessBlock } from '../rows.ts';
-import type { S3Call } from '../s3.ts';
 
 /** Builds the settings by calling `isOn` for each of them. */
 const buildPublicAccessBlock = (

@@ -7,9 +7,9 @@ import type { Call } from '@lockholm/base/aws/call';
 import { ServiceError } from '@lockholm/base/errors';
 import { anonymous } from '@lockholm/platform/auth/anonymous';
 import { tagValues } from '@lockholm/platform/auth/tag-conditions';
+import type { S3 } from '../../dependencies.ts';
 import { objectArn } from '../names.ts';
 import type { StoredBucket } from '../rows.ts';
-import type { S3 } from '../s3.ts';
 import type { Tags } from '../tags.ts';
 import { isBlocked, policyReach } from './public-access.ts';
 

@@ -17,6 +17,7 @@ import type { RowsChange, Stored } from '@lockholm/platform/database/rows-contra
 import { getPastDamage, scanAllPastDamage, scanSkippingDamage } from '@lockholm/platform/database/scan-all';
 import { joinChanges, type Table } from '@lockholm/platform/database/table';
 import type { BackupView } from '@lockholm/platform/service/platform';
+import type { S3 } from '../../dependencies.ts';
 import { isLocked } from '../lock.ts';
 import { uploadTable } from '../multipart/upload-rows.ts';
 import { dropParts, parseUploadName } from '../multipart/uploads.ts';
@@ -29,7 +30,6 @@ import {
   type StoredBucket,
   type StoredObject,
 } from '../rows.ts';
-import type { S3 } from '../s3.ts';
 import { openMetadata } from '../stored-object.ts';
 import { commitVersions, VersionChange } from '../versions/version-change.ts';
 import {

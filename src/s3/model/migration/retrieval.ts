@@ -15,11 +15,11 @@ import type { AccountId } from '@lockholm/base/ids';
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import type { Rows } from '@lockholm/platform/database/rows-contract';
 import { settingTable } from '@lockholm/platform/database/table';
+import type { S3, S3Call } from '../../dependencies.ts';
 import { accessDenied, invalidArgument } from '../../errors.ts';
 import { encryptionContextWithArn, type RequestedEncryption } from '../encryption.ts';
 import { bucketArn, objectArn } from '../names.ts';
 import type { StoredBucket } from '../rows.ts';
-import type { S3, S3Call } from '../s3.ts';
 import type { EarlierKey } from '../tallies.ts';
 
 /** The operator's permission to restore the objects under `path` from `bucket` into `toBucket`. */

@@ -9,8 +9,8 @@ import { type Exposure, isSourceName, MAX_EXPOSURES, sourceHeaders } from '@lock
 import type { HttpHead } from '@lockholm/base/net/http-head';
 import type { JsonObject } from '@lockholm/base/text/json';
 import type { LockholmAction } from '@lockholm/policy/own-actions';
+import type { SupportedHeaders } from '../../dependencies.ts';
 import { invalidArgument } from '../../errors.ts';
-import type { SupportedHeaders } from '../s3.ts';
 import { type Retrieved, requestedRetrieval } from './retrieval.ts';
 
 /** What a request states about the version that it copies. */

@@ -4,7 +4,7 @@ import { accountInArn } from '@lockholm/base/ids';
 import type { Stored } from '@lockholm/platform/database/rows-contract';
 import { defineTable } from '@lockholm/platform/database/table';
 import type { Algorithm } from '../../content/digests.ts';
-import type { Wrap } from '../../envelope/object-keys.ts';
+import type { Wrap } from '../../envelope/key-wrapping.ts';
 import { type CopiedFrom, contentFile, type ObjectLock } from '../rows.ts';
 import { partCharges, uploadCharges } from '../tallies.ts';
 

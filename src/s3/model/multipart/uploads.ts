@@ -12,12 +12,12 @@ import { getPastDamage } from '@lockholm/platform/database/scan-all';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { type Algorithm, DEFAULT_ALGORITHM } from '../../content/digests.ts';
 import type { ContentStore } from '../../content/store.ts';
+import type { S3, S3Call, S3Target } from '../../dependencies.ts';
 import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
 import type { ObjectKey } from '../../envelope/object-key.ts';
 import { invalidArgument, noSuchUpload } from '../../errors.ts';
 import { checkCustomerKeysAllowed } from '../customer-key.ts';
 import { bindingOf, type StoredBucket } from '../rows.ts';
-import type { S3, S3Call, S3Target } from '../s3.ts';
 import { bucketKeyOf, openKey } from '../stored-object.ts';
 import { partTable, type StoredPart, type StoredUpload, uploadTable } from './upload-rows.ts';
 

@@ -10,6 +10,7 @@ import { isRefusedCommit } from '@lockholm/platform/api/errors';
 import { retryConflicts } from '@lockholm/platform/database/conflict';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
+import type { S3, S3Call, S3Target } from '../../dependencies.ts';
 import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
 import type { Checksum, ChecksumKind } from '../../envelope/manifest.ts';
 import { conditionalConflict, noSuchBucket, noSuchKey } from '../../errors.ts';
@@ -31,7 +32,6 @@ import {
   type StoredBucket,
   type StoredObject,
 } from '../rows.ts';
-import type { S3, S3Call, S3Target } from '../s3.ts';
 import { bucketKeyOf, openMetadata } from '../stored-object.ts';
 import { commitVersions, VersionChange } from '../versions/version-change.ts';
 import { versionIdOf } from '../versions/version-rows.ts';

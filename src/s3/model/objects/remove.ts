@@ -2,13 +2,13 @@
 
 import { ServiceError } from '@lockholm/base/errors';
 import { type JsonObject, withoutUndefined } from '@lockholm/base/text/json';
+import type { S3, S3Call } from '../../dependencies.ts';
 import { noSuchKey, preconditionFailed } from '../../errors.ts';
 import { type DeleteConditions, failedCondition, isConditional, requiresMarker } from '../conditions.ts';
 import { isLocked, lockedObject } from '../lock.ts';
 import { prepareCopy, prepareRewind } from '../migration/copy-marks.ts';
 import type { SourceVersion } from '../migration/source-version.ts';
 import { lastModifiedOf, type StoredBucket } from '../rows.ts';
-import type { S3, S3Call } from '../s3.ts';
 import { openMetadata } from '../stored-object.ts';
 import { findVersion } from '../versions/find-version.ts';
 import { commitVersions, VersionChange } from '../versions/version-change.ts';

@@ -9,12 +9,12 @@
  */
 
 import { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
-import type { Wrap } from '../../envelope/object-keys.ts';
+import type { S3, S3Call } from '../../dependencies.ts';
+import type { Wrap } from '../../envelope/key-wrapping.ts';
 import { encryptionContextWithArn } from '../encryption.ts';
 import type { EncryptionChoice } from '../encryption-choice.ts';
 import { bucketArn, objectArn } from '../names.ts';
 import type { Rekeys, StoredBucket } from '../rows.ts';
-import type { S3, S3Call } from '../s3.ts';
 
 /**
  * The maximum number of recorded *moves*, which are passes that put the objects under a prefix under another

@@ -8,7 +8,7 @@ import { isRefusedCommit } from '@lockholm/platform/api/errors';
 import { isConflict } from '@lockholm/platform/database/conflict';
 import type { RowsChange } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
-import type { Wrap } from '../../envelope/object-keys.ts';
+import type { Wrap } from '../../envelope/key-wrapping.ts';
 import { materialOf } from '../earlier-keys.ts';
 import { lostRaceError } from '../early-reply.ts';
 import { bucketTable, getBucket } from '../rows.ts';

@@ -14,14 +14,14 @@
 
 import type { CurrentMaterial } from '@lockholm/platform/service/data-keys';
 import type { BulkClaim } from '@lockholm/platform/service/platform';
+import type { S3, S3Call, S3Target } from '../../dependencies.ts';
 import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
-import type { Wrap } from '../../envelope/object-keys.ts';
-import type { S3Action } from '../effects.ts';
+import type { Wrap } from '../../envelope/key-wrapping.ts';
+import type { S3Action } from '../access-by-action.ts';
 import { encryptionConditions, encryptionContextWithArn } from '../encryption.ts';
 import { BYPASS_ACTION, isLocked } from '../lock.ts';
 import { bucketArn, objectArn } from '../names.ts';
 import type { BucketEncryption, ObjectRow, StoredBucket } from '../rows.ts';
-import type { S3, S3Call, S3Target } from '../s3.ts';
 import { bucketKeyOf } from '../stored-object.ts';
 import { Obstacle } from './obstacle.ts';
 

@@ -13,7 +13,7 @@
 import { backupBytesOf } from '@lockholm/base/aws/bulk-work';
 import { retryConflicts } from '@lockholm/platform/database/conflict';
 import { joinChanges } from '@lockholm/platform/database/table';
-import type { Wrap } from '../../envelope/object-keys.ts';
+import type { Wrap } from '../../envelope/key-wrapping.ts';
 import { inheritKeys } from '../earlier-keys.ts';
 import type { ObjectParts, ObjectRow, StoredObject } from '../rows.ts';
 import type { Contents } from '../storage/storage-reclaimer.ts';

@@ -4,9 +4,9 @@
  */
 
 import { randomBytes } from '@lockholm/base/crypto/random';
+import type { S3, S3Call } from '../../dependencies.ts';
 import type { ObjectMetadata } from '../../envelope/bucket-key.ts';
 import { bindingOf, type ObjectRow, type StoredBucket, type StoredObject } from '../rows.ts';
-import type { S3, S3Call } from '../s3.ts';
 import { bucketKeyOf, openMetadata } from '../stored-object.ts';
 import { changeObject, type VersionToChange } from './version-change.ts';
 

@@ -12,6 +12,7 @@ import { type DamagedRow, isDamaged } from '@lockholm/platform/database/damage';
 import type { Rows, RowsChange } from '@lockholm/platform/database/rows-contract';
 import { getPastDamage } from '@lockholm/platform/database/scan-all';
 import { discardDamaged, joinChanges, type Table } from '@lockholm/platform/database/table';
+import type { S3, S3Call } from '../../dependencies.ts';
 import { isLocked, lockedObject } from '../lock.ts';
 import type { ObjectName } from '../names.ts';
 import {
@@ -23,7 +24,6 @@ import {
   type StoredBucket,
   type StoredObject,
 } from '../rows.ts';
-import type { S3, S3Call } from '../s3.ts';
 import { contentsOf, requireObject } from '../stored-object.ts';
 import type { NamedContent } from './content-rows.ts';
 import { newestVersion } from './find-version.ts';

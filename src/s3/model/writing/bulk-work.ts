@@ -6,7 +6,7 @@
 import { BACKUP_NOT_READY, BULK_HEADER, backupBytesOf } from '@lockholm/base/aws/bulk-work';
 import { RestXmlError } from '@lockholm/platform/api/rest-xml/error';
 import type { BulkClaim } from '@lockholm/platform/service/platform';
-import type { SupportedHeaders } from '../s3.ts';
+import type { SupportedHeaders } from '../../dependencies.ts';
 import { type Body, withPieces } from './write.ts';
 
 export const bulkHeaders: SupportedHeaders = { [BULK_HEADER]: ['true'] };

@@ -22,11 +22,12 @@ import {
 import type { Packed } from '../../content/packs.ts';
 import type { ContentWriter } from '../../content/store.ts';
 import { countUpload, inTurns } from '../../content/upload-memory.ts';
+import type { S3, S3Call } from '../../dependencies.ts';
 import type { ObjectBinding } from '../../envelope/binding.ts';
 import type { Content, Range } from '../../envelope/content.ts';
+import { opaqueEtag, type Wrap, wrapByCustomer } from '../../envelope/key-wrapping.ts';
 import type { Checksum, Manifest } from '../../envelope/manifest.ts';
 import { ObjectKey } from '../../envelope/object-key.ts';
-import { opaqueEtag, type Wrap, wrapByCustomer } from '../../envelope/object-keys.ts';
 import { PACKED_MAX } from '../../envelope/pack-location.ts';
 import { countDownload } from '../../envelope/read-buffers.ts';
 import { endStream, startStream, type Unbuffered } from '../../envelope/sealed-file.ts';
@@ -37,7 +38,6 @@ import { checkKmsSignature, encryptionContextWithArn, MANAGED_KEY, usesBucketKey
 import type { EncryptionChoice, ObjectEncryption } from '../encryption-choice.ts';
 import { bucketArn, CONTEXT_KEY, objectArn } from '../names.ts';
 import { bindingOf, type StoredBucket } from '../rows.ts';
-import type { S3, S3Call } from '../s3.ts';
 
 /** The body to write: the payload of a request, or the content of a copied object. */
 export type Body = Pick<Payload, 'length' | 'trailers'> & Pieces;

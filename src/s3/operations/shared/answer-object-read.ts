@@ -4,12 +4,12 @@
  */
 
 import { assertDefined } from '@lockholm/base/ids';
+import type { S3, S3Call, S3Target } from '../../dependencies.ts';
 import type { Content, Range } from '../../envelope/content.ts';
 import { checkKmsSignature } from '../../model/encryption.ts';
 import { expirationReply } from '../../model/lifecycle/expiry.ts';
 import { lockReply } from '../../model/lock.ts';
 import { objectRowId } from '../../model/rows.ts';
-import type { S3, S3Call, S3Target } from '../../model/s3.ts';
 import { checkCustomerKey, openObject, useObject } from '../../model/stored-object.ts';
 import type { Tags } from '../../model/tags.ts';
 import type { S3Answer } from '../../operation.ts';

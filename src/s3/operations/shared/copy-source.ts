@@ -6,6 +6,7 @@
 import type { Call } from '@lockholm/base/aws/call';
 import { assertDefined } from '@lockholm/base/ids';
 import type { HttpHead } from '@lockholm/base/net/http-head';
+import type { S3, S3Call, S3Target, SupportedHeaders } from '../../dependencies.ts';
 import type { Content, Range } from '../../envelope/content.ts';
 import { accessDenied, invalidArgument, notImplemented, preconditionFailed } from '../../errors.ts';
 import { notModified } from '../../model/conditions.ts';
@@ -21,7 +22,6 @@ import {
   type StoredBucket,
   type StoredObject,
 } from '../../model/rows.ts';
-import type { S3, S3Call, S3Target, SupportedHeaders } from '../../model/s3.ts';
 import { type ObjectWithMetadata, openObject, useObject } from '../../model/stored-object.ts';
 import { versionIdOf } from '../../model/versions/version-rows.ts';
 import { parseVersionId } from './object-read.ts';

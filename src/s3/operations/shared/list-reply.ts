@@ -2,11 +2,11 @@
 import { yieldIfDue } from '@lockholm/base/scheduling/time-slice';
 import type { XmlElement } from '@lockholm/platform/api/rest-xml/xml';
 import { isDamaged } from '@lockholm/platform/database/damage';
+import type { S3 } from '../../dependencies.ts';
 import { invalidArgument } from '../../errors.ts';
 import { checksumKindXml } from '../../model/body-checksums.ts';
 import type { Listing } from '../../model/listing.ts';
 import { lastModifiedOf, type StoredBucket } from '../../model/rows.ts';
-import type { S3 } from '../../model/s3.ts';
 import { openMetadata } from '../../model/stored-object.ts';
 import { storageClassOf } from './headers.ts';
 import { countParameter, type S3Request } from './request.ts';

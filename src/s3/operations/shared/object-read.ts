@@ -1,5 +1,6 @@
 /** Request parsing and response headers shared by GetObject and HeadObject. */
 
+import type { S3, SupportedHeaders } from '../../dependencies.ts';
 import type { Content, Range } from '../../envelope/content.ts';
 import { invalidArgument, invalidPartNumber, invalidRequest } from '../../errors.ts';
 import { checksumReply } from '../../model/body-checksums.ts';
@@ -8,7 +9,6 @@ import { customerKeyHeaders } from '../../model/customer-key.ts';
 import { encryptionReply } from '../../model/encryption.ts';
 import { parsePartNumber } from '../../model/multipart/uploads.ts';
 import { lastModifiedOf, type ObjectRow, type StoredBucket } from '../../model/rows.ts';
-import type { S3, SupportedHeaders } from '../../model/s3.ts';
 import { type ObjectWithMetadata, partListOf } from '../../model/stored-object.ts';
 import { isVersionId, type VersionRow, versionIdOf } from '../../model/versions/version-rows.ts';
 import { contentReply, metadataReply, overrideParameters } from './headers.ts';

@@ -1,0 +1,55 @@
+/**
+ * Refuses trust policies that would let every user of a shared identity provider assume a role.
+ *
+ * GitHub Actions, for example, issues tokens to all of its customers, for any audience. A role that trusts it
+ * must therefore name a repository (IAM user guide, "Identity-provider controls for shared OIDC providers").
+ */
+
+import { providerName } from '@lockholm/base/aws/issuers';
+import type { AccountId } from '@lockholm/base/ids';
+import { malformedPolicy } from '@lockholm/platform/auth/directory/errors';
+import type { Condition, Statement } from '@lockholm/policy/document';
+import { admitsEverybody, adviceOnOpenSignIn } from '@lockholm/policy/sso-trust';
+import type { Iam } from '../dependencies.ts';
+
+const GITHUB = 'token.actions.githubusercontent.com';
+const KEYS = [`${GITHUB}:sub`, `${GITHUB}:job_workflow_ref`];
+/**
+ * The condition operators that count as a limit. Every token of GitHub Actions has both claims in `KEYS`, so
+ * a set operator such as ForAllValues does not weaken the comparison.
+ */
+const COMPARISON = /^(?:For(?:AnyValue|AllValues):)?String(?:Equals|Like|EqualsIgnoreCase)$/;
+
+/** Throws MalformedPolicyDocument if a statement of a new trust policy allows every repository on GitHub. */
+export function requireLimitedTrust({ effect, principal, conditions }: Statement): void {
+  const github = principal?.values.find(
+    ({ kind, name }) => kind === 'Federated' && name.toLowerCase().endsWith(`:oidc-provider/${GITHUB}`),
+  );
+  if (effect === 'Deny' || github === undefined || conditions.some(isLimit)) return;
+  throw malformedPolicy(
+    `Trust policy with trusted principal ${github.name} must evaluate, using StringEquals, StringLike or ` +
+      `StringEqualsIgnoreCase, ${KEYS.join(' or ')} which is not scoped to all.`,
+  );
+}
+
+const isLimit = ({ operator, key, values }: Condition): boolean =>
+  COMPARISON.test(operator) &&
+  KEYS.includes(key.toLowerCase()) &&
+  values.every((value) => /[^*?]/.test(value));
+
+/**
+ * Rejects with MalformedPolicyDocument if a new trust policy allows all users of the server's SSO provider,
+ * and the account has that provider. Providers such as Google issue a token to anyone.
+ */
+export async function requireLimitedSignIn(
+  { directory, live }: Iam,
+  account: AccountId,
+  statements: readonly Statement[],
+): Promise<void> {
+  const { signIn, signInClaim: nameClaim } = live.current;
+  if (signIn === null) return;
+  const claims = { provider: providerName(signIn), nameClaim };
+  const isOpen = statements.some((statement) => admitsEverybody(statement, claims));
+  if (isOpen && (await directory.find(account, 'oidc-provider', claims.provider)) !== undefined)
+    throw malformedPolicy(adviceOnOpenSignIn(claims));
+}
