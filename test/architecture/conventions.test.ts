@@ -126,6 +126,19 @@ test('files are short', () => {
   );
 });
 
+test('the top level of a service has only the files that "The layout of a service" lists', () => {
+  const page = read('docs/internals/adding-a-service.md');
+  const listed = [...page.matchAll(/^\| `([a-z]+\.ts)` \|/gm)].map(([, name]) => name);
+  for (const service of ['s3', 'kms', 'cloudhsm', 'ebs', 'ebs/direct', 'iam', 'iam/sts']) {
+    const atTop = code.filter((path) => posix.dirname(path) === `src/${service}`);
+    assert.ok(atTop.includes(`src/${service}/index.ts`), `Has src/${service}/ moved?`);
+    assert.deepEqual(
+      atTop.filter((path) => !listed.includes(posix.basename(path))),
+      [],
+    );
+  }
+});
+
 test('each guide and reference page is in docs/README.md, and so in the sidebar of the site', () => {
   const index = read('docs/README.md');
   const pages = projectFiles().filter((path) => /^docs\/(?!internals\/|README).*\.md$/.test(path));
