@@ -11,6 +11,7 @@ import { clientEnvironment } from '../clients/environment.ts';
 import { ACCOUNT, createAccount, createHome, region, storeWith } from './sides.ts';
 
 const PAGE = read('docs/deployment/migrating-from-aws.md');
+const POLICIES_PAGE = read('docs/reference/profiles.md');
 
 /** A shell block of the guide, and the output that the guide shows for it. */
 export interface Block {
@@ -84,9 +85,9 @@ export async function startReader(source: Store, { comparesOutput = false } = {}
       return output;
     },
 
-    /** Creates a user on either side that has only the guide's policy with this statement ID. */
+    /** Creates a user on either side that has only the documented policy with this statement ID. */
     async createUser(side: Store, sid: 'ReadSourceObjects' | 'WriteCopies'): Promise<Store> {
-      const policies = [...PAGE.matchAll(/^```json\n(.*?)^```/gms)].map(([, text = '']) => text);
+      const policies = [...POLICIES_PAGE.matchAll(/^```json\n(.*?)^```/gms)].map(([, text = '']) => text);
       const PolicyDocument = fillIn(policies.find((text) => text.includes(sid)) ?? assert.fail(sid));
       const [iam, UserName] = [new IAM({ ...side, region }), 'migration'];
       await iam.createUser({ UserName });
