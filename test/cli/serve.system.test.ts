@@ -66,6 +66,22 @@ test('an unavailable address is refused with advice', async () => {
   assert.equal(existsSync(join(folder, 'data')), false, 'and nothing was made');
 });
 
+test('the printed exports name the data folder, so that they work in any directory', async () => {
+  const data = join(folder, 'exports');
+  const child = spawn(process.execPath, [lockholmMain, 'serve', '--data', data, '--listen', '127.0.0.1:0'], {
+    env: programEnvironment,
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
+  const exited = once(child, 'exit');
+  let output = '';
+  for await (const chunk of child.stdout) {
+    output += chunk;
+    if (!child.killed && output.includes('export AWS_CONFIG_FILE')) child.kill();
+  }
+  await exited;
+  assert.deepEqual(output.match(/(?<=^ +export .*LOCKHOLM_DATA=).*/gm), [data]);
+});
+
 test('localhost listens on both loopback addresses', async (t) => {
   const local = await startServer({ listen: 'localhost:0' });
   t.after(() => local.stop());

@@ -12,7 +12,7 @@ export type SecretsLocation = (typeof secretsLocations)[number];
 /**
  * A fourth value of the tag, for a cluster whose key exports need a quorum of administrators. It means
  * `elsewhere`, and also that the cluster has a new unlock code, which only a separate person holds
- * (docs/audit/custody-report.md, "HSM quorum authentication").
+ * (docs/reference/declared-facts.md, "HSM quorum authentication").
  */
 export const WITH_HOLDER = 'holder';
 

@@ -10,7 +10,7 @@ const isClone = /^(?:src$|dist\.clone-)/.test(basename(programFolder));
 
 /**
  * Returns the shell line that puts a Git clone's `lockholm` command on the PATH, and points it at the data
- * folder `data`. Returns undefined for an installed program, which needs neither.
+ * folder `data`. Returns undefined for an installed program.
  */
 export const gitCloneShellSetup = (data: string): string | undefined =>
   isClone

@@ -234,5 +234,7 @@ function howToUse({ data, seal, endpoint, login }: ServerSummary): readonly stri
     'To use it, paste these lines into a shell, then for example: aws kms create-key',
     `  export AWS_SHARED_CREDENTIALS_FILE=${quoteForShell(credentials)}`,
     `  export AWS_CONFIG_FILE=${quoteForShell(config)}`,
+    // In a Git clone, the line that sets the PATH also names the data folder.
+    ...(gitCloneShellSetup(data) === undefined ? [`  export LOCKHOLM_DATA=${quoteForShell(data)}`] : []),
   ];
 }

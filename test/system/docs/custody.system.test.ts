@@ -43,7 +43,7 @@ test('every command on the page works', async () => {
   const hadSettings = existsSync(join(root, 'lockholm.yaml'));
   // The bucket moves to its key after the first question.
   const blocks = shellBlocks('docs/audit/custody-report.md').toSpliced(
-    2,
+    4,
     0,
     ...shellBlocks('docs/storage/re-encrypting-a-bucket.md'),
   );

@@ -3,7 +3,7 @@
  * `npm run up` in a fresh clone. The tests run in order.
  */
 import assert from 'node:assert/strict';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { after, before, test } from 'node:test';
@@ -26,6 +26,8 @@ await requirePrograms('python-clients', 'bash', 'openssl');
 
 const home = await mkdtemp(join(tmpdir(), 'lockholm-readme-'));
 const clone = join(home, 'lockholm');
+/** The directory to which the reader changes after the README's `export` lines. */
+const work = join(home, 'work');
 const address = await freeAddress();
 /** A new terminal has the AWS CLI, but no configuration for it. */
 const terminal = {
@@ -36,6 +38,7 @@ const terminal = {
 let server: TrialServer | undefined;
 before(async () => {
   createFreshClone(clone);
+  await mkdir(work);
   server = await runUp(address, terminal);
 });
 after(async () => {
@@ -43,10 +46,13 @@ after(async () => {
   await rm(home, { recursive: true, force: true });
 });
 
-/** Runs a script after the README's `export` lines. Returns its standard output and error together. */
+/**
+ * Runs the README's `export` lines in the clone, and then a script in another directory. Returns its standard
+ * output and error together.
+ */
 async function run(script: string, expected = 0): Promise<string> {
   const exports = blockWith('README.md', 'export AWS_');
-  const { code, stdout } = await runShell(`exec 2>&1\n${exports}\n${script}`, terminal);
+  const { code, stdout } = await runShell(`exec 2>&1\n${exports}\ncd ~/work\n${script}`, terminal);
   assert.equal(code, expected, `${script}\n${stdout}`);
   return stdout;
 }
@@ -72,7 +78,7 @@ const [firstSteps = '', inspection = ''] = shellBlocks('docs/getting-started/tut
 
 test('the first steps work with the stock aws command, across a kill -9', async () => {
   assert.match(await run(firstSteps), /attack at dawn$/);
-  assert.ok(!(await readFile(join(clone, 'secret.enc'))).includes('attack'));
+  assert.ok(!(await readFile(join(work, 'secret.enc'))).includes('attack'));
 
   await server?.stop('SIGKILL');
   server = await runUp(address, terminal);
@@ -115,7 +121,7 @@ for (const [feature = '', example = ''] of tableRows(EXAMPLES, 'Feature')) {
     });
   if (commands.includes('key create payroll'))
     test('a restore drill that misses the new key prints the command that backs it up', async () => {
-      const rehearse = 'lockholm key-store drill vault --from data/hsm-backups';
+      const rehearse = 'lockholm key-store drill vault --from ~/lockholm/data/hsm-backups';
       const output = await run(rehearse, 1);
       const [backUp] = /lockholm hsm backup.*/.exec(output) ?? assert.fail(output);
       assert.match(await run(`${backUp}\n${rehearse}`), /That backup has every KMS key/);

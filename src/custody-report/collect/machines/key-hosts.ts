@@ -1,7 +1,7 @@
 /**
  * Produces the facts (inputs of the custody report's rules) for a server that uses a key host: a separate
  * machine that holds the seal and the root key, and runs the engines, which are the processes that hold key
- * material. See docs/audit/custody-report.md, "Key hosts".
+ * material. See docs/reference/declared-facts.md, "Key hosts".
  *
  * A key host takes two things off the server's machine: the engines' memory, and the seal. `machineFacts`
  * omits those two from the server's facts only if `hasEnginesElsewhere` is true. Everything in this file adds

@@ -2,7 +2,7 @@
  * Adjusts the facts (the input of the custody report's rules) for a server with custodians, the people who
  * must approve sensitive operations. Staff who are restricted to the `lockholm` command ("confined") can then
  * no longer act alone. An approval is modelled as a share of the secret that the operation yields. See
- * docs/audit/custody-report.md, "Multi-party approval".
+ * docs/reference/declared-facts.md, "Multi-party approval".
  */
 
 import {
