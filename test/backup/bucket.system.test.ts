@@ -258,7 +258,7 @@ test('the commands for a backup in docs/deployment/external-object-storage.md wo
     ),
   ]
     .join('\n')
-    .replace('/mnt/backups/repository', '$LOCKHOLM_BACKUP')
+    .replace('/mnt/backups/lockholm --data', '$LOCKHOLM_BACKUP --data')
     .replace('s3://backups/lockholm', store.newPrefix().url)
     .replace('https://s3.example.com', store.endpoint)
     .replace(/LOCKHOLM_BACKUP_CREDENTIALS=\S+/, '')

@@ -28,10 +28,15 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
     shellBlocks(PAGE)
       .filter((block) => block.includes('backup prune'))
       .map((block) => block.trim()),
-    ['lockholm backup prune --now --data past'],
+    ['lockholm backup prune --now'],
   );
   const page = [...setUp, ...shellBlocks(PAGE).filter((block) => !setUp.includes(block))]
     .join('WHEN=$(date -u +%FT%TZ)\n')
+    .replace('/media/safe/lockholm/seal', '/mnt/seal/seal')
+    // Without `init`, the commands do not find the server unless they name its folder.
+    .replace('backup drill', '$& --data data')
+    .replace('backup hand-over', '$& --data new')
+    .replace(/backup (?:create|list|prune)/g, '$& --data past')
     .replaceAll('/mnt', cwd)
     .replace(/^lockholm backup restore .* new$/m, 'stop\n$&')
     .replace('account resume', '$& --yes')

@@ -1,5 +1,5 @@
 /**
- * Runs docs/deployment/multi-tenancy.md, and the checks of production-setup.md, from the package, on a
+ * Runs docs/deployment/multi-tenancy.md, and the checks of troubleshooting.md, from the package, on a
  * machine with systemd and separate disks. The tenant has a second machine. The tests run in their order.
  */
 import assert from 'node:assert/strict';
@@ -30,7 +30,7 @@ const [setUp = '', sign = '', finish = '', newKey = '', create = '', joinServer 
     .replaceAll(' --key ', ' --yes --key '),
 );
 const accept =
-  shellBlocks('docs/deployment/production-setup.md').find((block) => block.includes('--accept')) ?? '';
+  shellBlocks('docs/operations/troubleshooting.md').find((block) => block.includes('--accept')) ?? '';
 const init = setUp.slice(0, setUp.indexOf('\nsystemctl'));
 
 async function failure(code: number, script: string) {
