@@ -16,6 +16,8 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 // Subjects: src/backup/ src/server/drill/ src/cli/commands/backup
 
 const PAGE = 'docs/operations/backup-and-restore.md';
+/** A server reports `BackupStale` until it has filled a new repository. */
+const AWAIT_FIRST_BACKUP = 'until lockholm status --check --data data > /dev/null; do sleep 1; done';
 
 test('set-up, drill, disaster, move and going back in time work, and keep the certificate authority', async (t) => {
   const { path: cwd, remove } = await temporaryFolder();
@@ -41,6 +43,7 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
     .replace(/^lockholm backup restore .* new$/m, 'stop\n$&')
     .replace('account resume', '$& --yes')
     .replace('backup prune', '$& --yes')
+    .replace('lockholm status --data data', `${AWAIT_FIRST_BACKUP}\n$&`)
     .replace(/^lockholm admin wait --data new$/m, '$&\nlockholm status --data new')
     .replace(/^lockholm (serve .*) &$/gm, '$1');
   const env = {
