@@ -16,6 +16,8 @@ import { temporaryFolder } from '../../support/temporary-folder.ts';
 // Subjects: src/backup/ src/server/drill/ src/cli/commands/backup
 
 const PAGE = 'docs/operations/backup-and-restore.md';
+/** A server reports `BackupStale` until it has filled a new repository. */
+const AWAIT_FIRST_BACKUP = 'until lockholm status --check --data data > /dev/null; do sleep 1; done';
 
 test('set-up, drill, disaster, move and going back in time work, and keep the certificate authority', async (t) => {
   const { path: cwd, remove } = await temporaryFolder();
@@ -28,14 +30,20 @@ test('set-up, drill, disaster, move and going back in time work, and keep the ce
     shellBlocks(PAGE)
       .filter((block) => block.includes('backup prune'))
       .map((block) => block.trim()),
-    ['lockholm backup prune --now --data past'],
+    ['lockholm backup prune --now'],
   );
   const page = [...setUp, ...shellBlocks(PAGE).filter((block) => !setUp.includes(block))]
     .join('WHEN=$(date -u +%FT%TZ)\n')
+    .replace('/media/safe/lockholm/seal', '/mnt/seal/seal')
+    // Without `init`, the commands do not find the server unless they name its folder.
+    .replace('backup drill', '$& --data data')
+    .replace('backup hand-over', '$& --data new')
+    .replace(/backup (?:create|list|prune)/g, '$& --data past')
     .replaceAll('/mnt', cwd)
     .replace(/^lockholm backup restore .* new$/m, 'stop\n$&')
     .replace('account resume', '$& --yes')
     .replace('backup prune', '$& --yes')
+    .replace('lockholm status --data data', `${AWAIT_FIRST_BACKUP}\n$&`)
     .replace(/^lockholm admin wait --data new$/m, '$&\nlockholm status --data new')
     .replace(/^lockholm (serve .*) &$/gm, '$1');
   const env = {
