@@ -56,7 +56,8 @@ before(async () => {
     example('renew-certificate'),
     // The page relies on the saved profile. A reader would type this password.
     '(export LOCKHOLM_HSM_PASSWORD="$(cat admin-password.txt)"',
-    ...shellBlocks('docs/kms/cloudhsm-clusters.md'),
+    // The scripts above take the place of `key-store create`, which test/cli/tasks.system.test.ts runs.
+    ...shellBlocks('docs/kms/cloudhsm-clusters.md').filter((block) => !block.includes('key-store create')),
     ')',
     example('wrap-keys'),
     example('add-hsm'),

@@ -14,7 +14,7 @@ import { chmodSync, existsSync, globSync, readFileSync, statSync } from 'node:fs
 import { get } from 'node:https';
 import { after, before, test } from 'node:test';
 import { addressText } from '../../../src/base/net/address.ts';
-import { runShell, shellBlocks } from '../../support/documents.ts';
+import { blockWith, runShell, shellBlocks } from '../../support/documents.ts';
 import { lockholmMain, programEnvironment } from '../../support/environment.ts';
 import { reservePorts } from '../../support/free-address.ts';
 import { ADMIN, ALICE, TestCluster } from '../../support/hsm-cluster.ts';
@@ -102,7 +102,7 @@ after(async () => {
 
 test('the password of the guides fits into a PIN of OpenSSL’s engine, and never replaces a saved one', async () => {
   for (const guide of ['cloudhsm-clusters', 'exporting-from-cloudhsm']) {
-    const line = shellBlocks(`docs/kms/${guide}.md`)[0]?.split('\n')[0];
+    const line = blockWith(`docs/kms/${guide}.md`, 'user create').split('\n')[0];
     const create = () =>
       run(`mkdir -p guide-${guide}; cd guide-${guide}; ${line} || true; cat alice-password.txt`);
     const password = await create();
