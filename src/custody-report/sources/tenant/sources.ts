@@ -15,7 +15,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { type AccountId, accountInArn } from '@lockholm/base/ids';
-import { clusterTable } from '@lockholm/cloudhsm';
+import { type ClusterRecord, clusterTable } from '@lockholm/cloudhsm';
 import { HIDDEN_ACCOUNT, issuerOfParty, type Names } from '@lockholm/custody-rules/names';
 import { lineageIds } from '@lockholm/kms';
 import { type Delivery, ISSUED, UNKNOWN_HOLDER } from '@lockholm/platform/audit/views/deliveries';
@@ -52,7 +52,9 @@ export async function restrictSources(
   account: AccountId,
 ): Promise<Sources> {
   const rows = rowsOfAccount(all.rows, account);
-  const hsm = await restrictClusters(clusters, rows, all.hsm.hostsForNewHsms(account));
+  const ownClusters = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
+  const clusterIds = new Set(ownClusters.map(({ id }) => id));
+  const hsm = restrictClusters({ ...clusters, rows }, ownClusters, all.hsm.hostsForNewHsms(account));
   const auditEntries = await all.declarationsEntries();
   const history = await all.declarations();
   const everDeclared = [all.declared, ...history.map(({ facts }) => facts)].flat();
@@ -93,26 +95,26 @@ export async function restrictSources(
 
     // Redacted.
     suppliedIssuers: async () => redactIssuers(account, await all.suppliedIssuers()),
-    backups: async () => (await all.backups()).map(redactBackup),
+    backups: async () => (await all.backups()).map((backup) => redactBackup(backup, clusterIds)),
     keyOutputs: async (arn) => redactKeyOutputs(account, await all.keyOutputs(arn)),
     deliveries: async (topic) => redactDeliveries(account, await all.deliveries(topic)),
   };
 }
 
 /**
- * Returns the HSM clusters in the account's `rows`. The settings also name the machines of other accounts'
- * HSMs, so only the `usable` hosts stay, which may get this account's new HSMs. The server's default HSM host
- * (`otherMachine`) also stays if the account has a remote cluster whose row does not record its machines.
+ * Returns the facts of the account's `own` HSM clusters. The settings also name the machines of other
+ * accounts' HSMs, so only the `usable` hosts stay, which may get this account's new HSMs. The server's default
+ * HSM host (`otherMachine`) also stays if the account has a remote cluster whose row does not record its
+ * machines.
  */
-async function restrictClusters(
+function restrictClusters(
   clusters: ClusterParts,
-  rows: Rows,
+  own: readonly ClusterRecord[],
   usable: readonly string[],
-): Promise<Clusters> {
-  const own = await Array.fromAsync(scanAll(rows, clusterTable, ''), ({ value }) => value);
+): Clusters {
   const usesUnrecordedMachine = own.some(({ elsewhere, machines }) => elsewhere && !machines);
   const otherMachine = usesUnrecordedMachine ? clusters.otherMachine : undefined;
-  return new Clusters({ ...clusters, rows, otherMachine, hsmHosts: usable.map((host) => ({ host })) });
+  return new Clusters({ ...clusters, otherMachine, hsmHosts: usable.map((host) => ({ host })) });
 }
 
 /**
@@ -245,16 +247,21 @@ const redactIssuers = (account: AccountId, issuers: readonly SuppliedIssuer[]): 
       : { name: issuer.name, accounts: [] },
   );
 
-/** Removes a backup's path, and its lists of HSM clusters, which cover all accounts. */
-const redactBackup = ({
-  hsmImages: _,
-  keptImages: _kept,
-  remoteImages: _remote,
-  ...backup
-}: KnownBackup): KnownBackup => ({
-  ...backup,
-  path: '',
-});
+/**
+ * Removes a backup's path, and the images of other accounts' HSM clusters. The images of the `own` clusters
+ * stay, because they prolong the time in which their keys could be copied.
+ */
+function redactBackup(backup: KnownBackup, own: ReadonlySet<string>): KnownBackup {
+  const ofOwn = <T>(byCluster: Readonly<Record<string, T>> = {}) =>
+    Object.fromEntries(Object.entries(byCluster).filter(([id]) => own.has(id)));
+  return {
+    ...backup,
+    path: '',
+    hsmImages: ofOwn(backup.hsmImages),
+    keptImages: ofOwn(backup.keptImages),
+    remoteImages: backup.remoteImages?.filter(({ clusterId }) => own.has(clusterId)) ?? [],
+  };
+}
 
 /** Replaces the callers of each other account with that account, as the key owner's audit log does. */
 function redactKeyOutputs(account: AccountId, outputs: KeyOutputs): KeyOutputs {
