@@ -87,6 +87,17 @@ test('CloudHSM has nothing in a Region where AWS does not offer it, unless it an
   assert.ok(reasons(otherService).includes('eks:ListClusters failed with ENOTFOUND'));
 });
 
+test('the report names the Regions that it assumes to lack CloudHSM, unless a backup shows otherwise', async () => {
+  const SourceRegion = 'ap-southeast-4';
+  const copy = { BackupId: 'backup-1', BackupState: 'READY', SourceRegion, SourceCluster: 'cluster-1' };
+  const report = await examine({
+    'cloudhsm:DescribeBackups': { Backups: [copy] },
+    'cloudhsm:DescribeClusters': () => refuse('EPROXY'),
+  });
+  assert.ok(report.neverExamined.some((each) => each.includes(SourceRegion)));
+  assert.match(reasons(report).join(), /CloudHSM does not answer/);
+});
+
 const allow = (Condition?: object, AWS = '*') => ({
   Effect: 'Allow',
   Principal: { AWS },

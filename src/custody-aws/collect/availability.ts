@@ -5,16 +5,20 @@
  * AWS may have added the service since the table below was written. So the call is always made, and any
  * answer from the service counts as usual. A failed call counts as empty only if the table lists the Region
  * or its partition, and the service's host cannot be looked up or the proxy does not connect to it. Behind a
- * proxy, a host that does not exist looks the same as an outage, so that case rests on the table alone. A
- * Region that does not answer at all is a gap of its own (scope.ts).
+ * proxy, a host that does not exist looks the same as an outage, so that case rests on the table alone, and
+ * the report says so (../evaluate/sources.ts). A Region that does not answer at all is a gap of its own
+ * (scope.ts).
  */
+
+/** The Regions that lack CloudHSM, in the partitions that have it. */
+export const REGIONS_WITHOUT_CLOUDHSM: readonly string[] = ['ap-east-2', 'ap-southeast-4', 'sa-west-1'];
 
 /** The partitions and Regions that lack a service. Source: `endpoints.json` in botocore 1.45.11. */
 const notOfferedIn: Readonly<Record<string, readonly string[]>> = {
   backup: ['aws-iso-e'],
   cloudhsm: [
     ...['aws-cn', 'aws-eusc', 'aws-iso', 'aws-iso-b', 'aws-iso-e', 'aws-iso-f'],
-    ...['ap-east-2', 'ap-southeast-4', 'sa-west-1'],
+    ...REGIONS_WITHOUT_CLOUDHSM,
   ],
 };
 

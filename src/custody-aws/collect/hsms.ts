@@ -76,8 +76,11 @@ async function findState(scope: Scope, id: string): Promise<HsmBackup['clusterIs
     scope.addGap('hsms', 'An HSM backup was copied from a Region that was not examined');
     return 'not known';
   }
-  const { Clusters = [] } = (await scope.call('cloudhsm:DescribeClusters', {})) ?? {};
-  const cluster = Clusters.find(({ ClusterId, State }) => ClusterId === id && State !== 'DELETED');
+  const listed = await scope.call('cloudhsm:DescribeClusters', {});
+  // The backup shows that the Region has CloudHSM, even if availability.ts lists it as lacking the service.
+  if (listed === undefined && scope.isComplete)
+    scope.addGap('hsms', 'CloudHSM does not answer in the Region from which an HSM backup was copied');
+  const cluster = listed?.Clusters?.find(({ ClusterId, State }) => ClusterId === id && State !== 'DELETED');
   if (cluster) return cluster.Hsms?.length ? 'running' : 'emptied';
   return scope.isComplete ? 'gone' : 'not known';
 }

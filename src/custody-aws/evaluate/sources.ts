@@ -3,6 +3,7 @@
  * source and a date, and the list of what the report never examines.
  */
 
+import { REGIONS_WITHOUT_CLOUDHSM } from '../collect/availability.ts';
 import { lifetimes } from '../collect/lifetimes.ts';
 
 /** A quotation or summary, with its source. */
@@ -176,5 +177,6 @@ export const neverExamined: readonly string[] = [
   'The sharing of EBS volumes, RDS instances and clusters, parameters, log groups, recovery points, Redshift, EKS, ElastiCache, and EFS without a policy.',
   'The sharing of secrets that are scheduled for deletion, and of tables that are archived or have lost their key, if AWS withholds their policies.',
   'CloudHSM and AWS Backup in a partition that is listed as lacking them, such as China for CloudHSM, if their hosts cannot be reached.',
+  `CloudHSM in the Regions that are listed as lacking it (${REGIONS_WITHOUT_CLOUDHSM.join(', ')}), if its host cannot be reached.`,
   'The policies of your organization. They can only remove access that is listed here.',
 ];
