@@ -37,12 +37,17 @@ export function findHarm(saved: Settings, present: Settings): Harm | undefined {
 
 /**
  * Reads `copy` as if it were at `path`, as a restore does, and without flags or variables. Returns undefined
- * if it is invalid.
+ * if it is invalid. `data` replaces the data folder that the file names.
  */
-export function readAsRestored(copy: string, path: string): Settings | undefined {
+export function readAsRestored(copy: string, path: string, data?: string): Settings | undefined {
   const configFolder = dirname(path);
   try {
-    return loadSettings({ flags: { config: copy }, env: {}, cwd: configFolder, configFolder });
+    return loadSettings({
+      flags: { config: copy, ...(data && { data }) },
+      env: {},
+      cwd: configFolder,
+      configFolder,
+    });
   } catch (error) {
     if (error instanceof SettingsError) return undefined;
     throw error;

@@ -37,6 +37,7 @@ import {
   settingFlags,
 } from './bucket.ts';
 import { addObjectOptions, objectBucketOf, objectFlags } from './object-options.ts';
+import { oldFolderAdvice } from './old-folder.ts';
 
 function defineCommand(backup: Command, settings: BackupSettings) {
   const command = addSealOptions(addBucketOptions(backup.command('restore'), settings), settings)
@@ -165,18 +166,23 @@ export function parseInstant(given: string): number {
   throw new InvalidArgumentError('Give a time with its zone, such as 2026-11-24T15:45:00Z.');
 }
 
-/**
- * Returns the command that switches a service from `lockholm init` to the restored folder, if its
- * configuration names another folder. Without that command, the next start of the service would open the old
- * data.
- */
-function switchFolderCommands({ data, config }: Options): readonly string[] {
-  const found = findSettingsFile(config);
-  if (found === undefined) return [];
-  const [file, folder] = [resolve(found), resolve(data)];
-  if (!existsSync(filesBeside(file).unit) || readAsRestored(file, file)?.data === folder) return [];
-  return [`  lockholm admin set data=${quoteForShell(folder)} --config ${quoteForShell(file)}`];
+/** The configuration file of a service from `lockholm init`, and the restored folder that it does not name. */
+interface FolderSwitch {
+  readonly file: string;
+  readonly folder: string;
 }
+
+/** Returns undefined unless the next start of the service would open another folder than the restored one. */
+function findFolderSwitch({ data, config }: Options): FolderSwitch | undefined {
+  const found = findSettingsFile(config);
+  if (found === undefined) return undefined;
+  const [file, folder] = [resolve(found), resolve(data)];
+  if (!existsSync(filesBeside(file).unit) || readAsRestored(file, file)?.data === folder) return undefined;
+  return { file, folder };
+}
+
+const switchCommand = ({ file, folder }: FolderSwitch): string =>
+  `  lockholm admin set data=${quoteForShell(folder)} --config ${quoteForShell(file)}`;
 
 /**
  * Returns a warning if this machine has an installed server whose settings, such as its seal and TLS, the
@@ -190,9 +196,6 @@ function unusedSettingsWarning({ config }: Options): readonly string[] {
     `To replace that server, restore again into an empty folder, and add --config ${quoteForShell(installed)}`,
   ];
 }
-
-const OLD_FOLDER_ADVICE =
-  'The server then uses neither the old data folder nor any disk that is mounted in it. Once you have checked the data, erase that folder and its hsm-files folder, which keep keys that you delete later.';
 
 /** Returns the lines that report the restore, and explain how to inspect or promote the restored server. */
 function nextSteps(
@@ -218,7 +221,8 @@ function nextSteps(
       ]
     : [`${serve} --backup ${quoteForShell(path)} &`, `  lockholm admin wait ${where}`];
   const promote = promotionCommands(restore, ` ${where}`, 'promote.json').map((line) => `  ${line}`);
-  const switchFolder = switchFolderCommands(options);
+  const folderSwitch = findFolderSwitch(options);
+  const switchFolder = folderSwitch ? [switchCommand(folderSwitch)] : [];
   const replace = [...switchFolder, ...start, ...promote];
   const restored = [
     store === undefined
@@ -255,7 +259,7 @@ function nextSteps(
           `To replace the old server, if no key or right was revoked on it after ${isoTime(time)}:`,
           ...replace,
           ...UP_TO_DATE_ADVICE,
-          ...(switchFolder.length === 0 ? [] : [OLD_FOLDER_ADVICE]),
+          ...(folderSwitch ? oldFolderAdvice(folderSwitch.file, folderSwitch.folder) : []),
         ]),
   ];
 }
