@@ -55,6 +55,7 @@ export function removePolicies(
     what: joinWords([...removals.keys()]),
     impact: [
       `The ${kind} ${name} loses everything that the removed policies allow, and not only this access. If it needs the rest, give it a narrower policy.`,
+      'Any Deny in the removed policies ends too, which can give access to other data. First copy such statements into a policy that stays.',
     ],
     steps: [...removals.values()],
   };
