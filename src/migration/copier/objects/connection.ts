@@ -45,7 +45,7 @@ export interface ReadRequest {
   readonly key?: string;
   readonly query?: S3Query;
   readonly headers?: Headers;
-  /** The `null` version that the reply must be. Any other version is refused like a failed If-Match. */
+  /** The listed version that the reply must be. Any other version is refused like a failed If-Match. */
   readonly listed?: Stamp;
 }
 
