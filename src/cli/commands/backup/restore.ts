@@ -166,7 +166,7 @@ export function parseInstant(given: string): number {
   throw new InvalidArgumentError('Give a time with its zone, such as 2026-11-24T15:45:00Z.');
 }
 
-/** The configuration file of a service from `lockholm init`, and the restored folder that it does not name. */
+/** The configuration file of a service from `lockholm init`, and the restored folder to switch it to. */
 interface FolderSwitch {
   readonly file: string;
   readonly folder: string;

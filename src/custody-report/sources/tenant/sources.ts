@@ -103,9 +103,9 @@ export async function restrictSources(
 
 /**
  * Returns the facts of the account's `own` HSM clusters. The settings also name the machines of other
- * accounts' HSMs, so only the `usable` hosts stay, which may get this account's new HSMs. The server's default
- * HSM host (`otherMachine`) also stays if the account has a remote cluster whose row does not record its
- * machines.
+ * accounts' HSMs, so only the `usable` hosts stay, which may get this account's new HSMs. The server's
+ * default HSM host (`otherMachine`) also stays if the account has a remote cluster whose row does not record
+ * its machines.
  */
 function restrictClusters(
   clusters: ClusterParts,
