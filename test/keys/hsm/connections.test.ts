@@ -12,12 +12,21 @@ import { encodeValue, kinds } from '../../../src/keys/hsm/files/objects.ts';
 import { PeerLinks } from '../../../src/keys/hsm/members/peer-links.ts';
 import { createPeerLinkHandlers, type ReplicaHooks } from '../../../src/keys/hsm/members/replica.ts';
 import { readAuditLine } from '../../../src/keys/hsm/protocol/audit.ts';
-import { diskFull } from '../../../src/keys/hsm/protocol/errors.ts';
+import { diskFull, type HsmError } from '../../../src/keys/hsm/protocol/errors.ts';
 import { CHANGE_OVERHEAD, CHANGES_MAX, PEER_VERSION } from '../../../src/keys/hsm/protocol/peer-messages.ts';
 import { MAX_SESSIONS } from '../../../src/keys/hsm/protocol/values.ts';
 import { isPassword, noPassword } from '../../../src/keys/hsm/users/passwords.ts';
-import { activeHsm, FAST_PASSWORD, failStoreAt, newHsm, OTHER_HSM } from '../../support/hsm-calls.ts';
+import {
+  type ActiveHsm,
+  activeHsm,
+  FAST_PASSWORD,
+  failStoreAt,
+  newHsm,
+  OTHER_HSM,
+  openSession,
+} from '../../support/hsm-calls.ts';
 import { customerCa } from '../../support/hsm-interruptions.ts';
+import { replaceBuiltin } from '../../support/replace-builtin.ts';
 import { UntrustedPeer } from '../../support/untrusted-peer.ts';
 
 const ALICE = { user: 'alice', password: FAST_PASSWORD, alone: false };
@@ -67,6 +76,84 @@ test('a failed login keeps no unknown name, which could be a mistyped password',
     failures.map((entry) => entry?.details),
     [{ wrong: 1 }, { wrong: 1, users: ['admin'] }],
   );
+});
+
+/** A password of this length is checked with scrypt, during which the HSM serves other requests. */
+const CAROL = { user: 'carol', password: 'carol-password', role: 1, alone: false };
+
+/** Runs `rival` once `login` has begun to hash its password. The hash ends only after `rival` has. */
+async function duringPasswordCheck<T>(login: () => Promise<T>, rival: () => unknown): Promise<T> {
+  const { scrypt } = crypto;
+  const reached = Promise.withResolvers<Parameters<typeof scrypt>>();
+  const pause = replaceBuiltin(crypto, 'scrypt', (...args: Parameters<typeof scrypt>) =>
+    reached.resolve(args),
+  );
+  const outcome = login();
+  const ended = outcome.then(() => assert.fail('the login hashed no password'));
+  const args = await Promise.race([reached.promise, ended]).finally(() => pause[Symbol.dispose]());
+  try {
+    await rival();
+  } finally {
+    scrypt(...args);
+  }
+  return outcome;
+}
+
+/** Creates the user `carol` on a new HSM. `login` logs her in on a new connection. */
+async function hsmOfCarol(t: TestContext) {
+  const active = await activeHsm();
+  await active.call('createUser', CAROL);
+  const client = await connect(t, new ClientConnections(active.machine, () => undefined));
+  return { ...active, login: () => client.call('login', CAROL) };
+}
+
+const revocations: Readonly<Record<string, (active: ActiveHsm) => Promise<unknown>>> = {
+  'the password is changed': ({ call }) => call('changePassword', { ...CAROL, password: FAST_PASSWORD }),
+  'the password is discarded': ({ local }) => openSession(local, CAROL.user).call('discardPassword', {}),
+  'the user is deleted': ({ call }) => call('deleteUser', CAROL),
+  'the user is deleted and created again': async ({ call }) => {
+    await call('deleteUser', CAROL);
+    await call('createUser', { ...CAROL, password: FAST_PASSWORD });
+  },
+};
+for (const [revocation, revoke] of Object.entries(revocations))
+  test(`a login fails if ${revocation} while the password is checked`, async (t) => {
+    const active = await hsmOfCarol(t);
+    await assert.rejects(
+      duringPasswordCheck(active.login, () => revoke(active)),
+      { code: 'wrong-credential' },
+    );
+  });
+
+test('a login succeeds if another user is changed while the password is checked', async (t) => {
+  const { login, call, machine } = await hsmOfCarol(t);
+  await duringPasswordCheck(login, () => call('createUser', { ...ALICE, role: 1 }));
+  assert.equal(machine.sessions.count(CAROL.user), 1);
+});
+
+test('a login fails if the HSM is zeroized while the password is checked', async (t) => {
+  const { login, machine } = await hsmOfCarol(t);
+  await assert.rejects(
+    duringPasswordCheck(login, () => machine.zeroize('a test')),
+    { code: 'state' },
+  );
+  assert.equal(machine.sessions.count(CAROL.user), 0);
+});
+
+test('a login that waits behind another is checked against the password that is current at its turn', async () => {
+  const { call, machine } = await activeHsm();
+  await call('createUser', CAROL);
+  const caller = { source: 'a client', hasUnlockCode: false };
+  const outcomeOf = (password: string) =>
+    machine.unlocked.users.authenticate(CAROL.user, password, caller).then(
+      () => 'accepted',
+      (error: HsmError) => error.code,
+    );
+  const outcomes = await duringPasswordCheck(
+    () => Promise.all(['a guess', CAROL.password, 'new-password'].map(outcomeOf)),
+    () => call('changePassword', { ...CAROL, password: 'new-password' }),
+  );
+  assert.deepEqual(outcomes, ['wrong-credential', 'wrong-credential', 'accepted']);
 });
 
 test('logins are limited', async (t) => {
