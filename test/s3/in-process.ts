@@ -96,10 +96,11 @@ export async function send(method: string, target: string, body = '', headers = 
   return { xml: answer.xml ? writeXml(...answer.xml) : '', headerOf };
 }
 
-/** Runs one pass, and returns its responses. */
-export async function rekey(bucket: string, rivals: Rivals): Promise<string> {
+/** Runs one pass, and returns its responses. With the `keyId` null, the request names no KMS key. */
+export async function rekey(bucket: string, rivals: Rivals, keyId: string | null = keyArn): Promise<string> {
+  const query = keyId === null ? 'rekey' : `rekey&key-id=${keyId}`;
   const page = (marker: string, given?: Rivals) =>
-    send('POST', `/${bucket}?rekey&key-id=${keyArn}&marker=${marker}`, '', {}, given);
+    send('POST', `/${bucket}?${query}&marker=${marker}`, '', {}, given);
   let all = '';
   for (let { xml } = await page(''); element(xml, 'NextMarker') !== ''; all += xml)
     ({ xml } = await page(element(xml, 'NextMarker'), rivals));
