@@ -200,47 +200,13 @@ test('neither API opens the ciphertexts of the other', async () => {
     );
 });
 
-test('only the key policy allows a call, and a Deny by any condition key stops it', async () => {
+test('only the key policy allows a call', async () => {
   await setPolicy(...allowed.slice(0, 1));
   for (const action of ['metadata', 'encrypt'])
     assert.equal(await outcome(call(`/keys/aws/${action}`, { plaintext })), '403 AccessDeniedException');
   const forAccount = { StringEquals: { 'kms:CallerAccount': ACCOUNT } };
   await setPolicy({ Effect: 'Allow', Principal: '*', Action: 'kms:*', Resource: '*', Condition: forAccount });
   assert.equal(await outcome(encrypt()), '403 AccessDeniedException');
-  await json('kms:TagResource', { KeyId, Tags: [{ TagKey: 'env', TagValue: 'prod' }] });
-  const claims = {
-    ...requestMetadata,
-    kmsViaService: 's3.amazonaws.com',
-    awsSourceVpc: 'vpc-1',
-    awsSourceVpce: 'vpce-1',
-  };
-  const values = {
-    'xks:PrincipalArn': claims.awsPrincipalArn,
-    'xks:KmsOperation': claims.kmsOperation,
-    'xks:KmsKeyArn': claims.kmsKeyArn,
-    'xks:ViaService': claims.kmsViaService,
-    'xks:SourceVpc': claims.awsSourceVpc,
-    'xks:SourceVpce': claims.awsSourceVpce,
-    'xks:ExternalKeyId': 'aws',
-    'aws:SourceIp': '127.0.0.1',
-    'aws:ResourceTag/env': 'prod',
-    'kms:EncryptionAlgorithm': 'SYMMETRIC_DEFAULT',
-  };
-  for (const [key, value] of Object.entries(values))
-    for (const [operator, expected] of [
-      ['StringEquals', 403],
-      ['StringNotEquals', 200],
-    ] as const) {
-      const Condition = { [operator]: { [key]: value } };
-      await setPolicy(...allowed, {
-        Effect: 'Deny',
-        Principal: '*',
-        Action: 'kms:Encrypt',
-        Resource: '*',
-        Condition,
-      });
-      assert.equal((await encrypt({ requestMetadata: claims })).status, expected, `${operator} ${key}`);
-    }
   await setPolicy(...allowed);
 });
 

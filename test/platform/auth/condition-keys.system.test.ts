@@ -1,6 +1,7 @@
 /**
  * Compares the condition keys that a running server supplies with AWS's service authorization reference. A
- * key counts as supplied if a Deny that requires its presence stops a request.
+ * key counts as supplied if a Deny that requires its presence stops a request. The values of the keys are
+ * tested in policy-inputs/.
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -257,18 +258,6 @@ test('a Deny by tag protects a cluster and its backup from a caller who may do e
   await setPolicy(ALLOW_ALL, deny({ StringEquals: { 'aws:ResourceTag/env': 'prod' } }));
   for (const { action, send } of samplesFor('cloudhsm'))
     assert.equal((await send(probe)).text.includes('explicit deny'), !action.includes('Describe'), action);
-});
-
-test('condition keys have the values that they have on AWS', async () => {
-  for (const [action, key, value] of [
-    ['cloudhsm:CreateCluster', 'aws:RequestTag/env', 'prod'],
-    ['kms:ImportKeyMaterial', 'kms:ValidTo', '4000000000'],
-    ['kms:RetireGrant', 'kms:EncryptionContext:env', 'prod'],
-    ['kms:ListKeys', 'aws:FederatedProvider', `${IAM}:oidc-provider/${provider}`],
-  ] as const) {
-    const [sample] = samplesFor(action);
-    assert.ok(sample && (await isDenied(sample, { StringEquals: { [key]: value } })), key);
-  }
 });
 
 test('the requested Region of IAM is us-east-1, whichever Region a call is signed for', async () => {
