@@ -3,6 +3,7 @@
  * each source. The evaluator's own tests cannot notice a wrong or a missing input.
  */
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { S3Options, S3Reply } from '../../../s3/s3-raw.ts';
@@ -107,13 +108,14 @@ test("the guide's policy revokes the sessions that were issued before it, and no
       return text.includes('explicit deny') ? 'denied' : status;
     });
   const older = await createSessions();
+  // The guide's `date` and a session's time of issue are both in whole seconds, and can be equal.
+  const revokedAt = Math.floor(Date.now() / 1000) * 1000;
   assert.deepEqual(await outcomes(older), [200, 200, 200]);
 
-  // A session's time of issue is in whole seconds.
-  const revokedAt = (Math.floor(Date.now() / 1000) + 1) * 1000;
-  await delay(revokedAt - Date.now() + 10);
+  const guide = readFileSync(new URL('../../../../docs/identity/iam.md', import.meta.url), 'utf8');
+  const [, operator = ''] = /"(\w+)": \{"aws:TokenIssueTime"/.exec(guide) ?? assert.fail();
   const Condition = {
-    DateLessThan: { 'aws:TokenIssueTime': new Date(revokedAt).toISOString().replace('.000', '') },
+    [operator]: { 'aws:TokenIssueTime': new Date(revokedAt).toISOString().replace('.000', '') },
   };
   const policy = {
     PolicyName: 'end-sessions',
@@ -123,5 +125,6 @@ test("the guide's policy revokes the sessions that were issued before it, and no
   await run('iam:PutRolePolicy', { RoleName: 'packing', ...policy });
 
   assert.deepEqual(await outcomes(older), ['denied', 'denied', 'denied']);
+  await delay(Math.max(0, revokedAt + 1010 - Date.now()));
   assert.deepEqual(await outcomes([key, ...(await createSessions())]), [200, 200, 200, 200]);
 });
