@@ -92,6 +92,14 @@ test('a count that went back is not up to date, and without a list it replaces n
   await waitFor('the refusal', async () => /went back to an earlier state/.test(await fetch(clusterOf('a'))));
 });
 
+test('an image that a node fetched in an earlier term does not replace that of a later leader', async (t) => {
+  const { images, fetch } = await setUp(t, async () => ({ ...STATED, part: BYTES }));
+  assert.equal(await fetch(clusterOf('a')), 'fetched');
+  images.beginTerm();
+  const later = earlierImage(1);
+  assert.equal(await images.take(clusterOf('a'), later, () => assert.fail('the image was replaced')), later);
+});
+
 test('no image is requested before the repository has been read', async (t) => {
   const call = t.mock.fn(async () => ({}));
   await (await setUp(t, call, { repository: { images: undefined } })).fetch(clusterOf('a'));

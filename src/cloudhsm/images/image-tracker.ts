@@ -91,6 +91,16 @@ export class Images {
     return this.repository !== undefined && this.repository.images === undefined;
   }
 
+  /**
+   * Forgets the images of this node's earlier term as the leader. Another leader may have stored newer ones
+   * since, which must not be replaced.
+   */
+  beginTerm(): void {
+    this.#fetched.clear();
+    this.#taken.clear();
+    this.#publishedLists.clear();
+  }
+
   /** Returns the newest image of a cluster in the repository, wherever its HSMs are. */
   newestOf(clusterId: string): StoredImage | undefined {
     return this.repository?.images?.find((image) => image.clusterId === clusterId);

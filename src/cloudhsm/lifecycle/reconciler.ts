@@ -104,6 +104,7 @@ export class Reconciler {
    */
   lead(term: Term): () => void {
     this.#term = term;
+    this.#parts.images.beginTerm();
     this.#parts.host.lead(term);
     this.#beginAgain();
     // Stopping does not wait for running passes, because a host may be slow. That is safe, because the
