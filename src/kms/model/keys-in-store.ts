@@ -57,12 +57,12 @@ export class StoreKeys {
     this.#candidatesIn(store).stores.set(keyRowId(store, id), store.id);
   }
 
-  /** Registers the keys that other nodes have changed. */
+  /** Registers the keys that other nodes have changed. An id may have been reused in another store. */
   follow(changes: TableChanges): void {
     if (changes === 'unknown') for (const each of this.#candidates.values()) each.scan = undefined;
     else
       for (const { id } of changes)
-        this.#candidates.get(id.slice(0, id.lastIndexOf('/') + 1))?.stores.getOrInsert(id, undefined);
+        this.#candidates.get(id.slice(0, id.lastIndexOf('/') + 1))?.stores.set(id, undefined);
   }
 
   async neededBy(store: KeyStoreRecord): Promise<NeededKeys> {
