@@ -7,7 +7,9 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { DAY_MS } from '../../src/base/clock.ts';
 import { newKeyId } from '../../src/base/ids.ts';
+import type { ClusterImage } from '../../src/cloudhsm/images/image.ts';
 import { hsmLimitTable } from '../../src/cloudhsm/model/cluster-lookup.ts';
+import { ClusterImages } from '../../src/cloudhsm/operator/cluster-images.ts';
 import { userRoles } from '../../src/keys/hsm/protocol/values.ts';
 import { ADMIN, waitFor } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm } from '../support/cloudhsm-parts.ts';
@@ -54,7 +56,8 @@ async function backupsWith(handle: string): Promise<number> {
   return found.filter((list) => list?.handles.has(handle)).length;
 }
 
-test('a key that the HSMs have lost stays in the backups until it is given up, and then leaves them', async () => {
+/** Creates a key in the HSM, and the row of its KMS key. `lose` removes the key from the HSM. */
+async function createKey() {
   const alice = await connectAs(user);
   const { handle } = (await alice.call('generateKey', { label: 'k', usage: 0, extractable: false })).key;
   const keyId = newKeyId(false);
@@ -67,9 +70,17 @@ test('a key that the HSMs have lost stays in the backups until it is given up, a
     });
   parts.keyStores.keys.add(store, keyId);
   await setState('Enabled');
+  async function lose(): Promise<void> {
+    await alice.call('deleteKey', { handle });
+    alice.close();
+  }
+  return { keyId, handle, setState, lose };
+}
+
+test('a key that the HSMs have lost stays in the backups until it is given up, and then leaves them', async () => {
+  const { handle, setState, lose } = await createKey();
   await passDays(2);
-  await alice.call('deleteKey', { handle });
-  alice.close();
+  await lose();
   await passDays(9);
   assert.equal(await backupsWith(handle), 2);
   assert.equal((await lists()).length, 2, 'each distinct list is stored once');
@@ -78,6 +89,21 @@ test('a key that the HSMs have lost stays in the backups until it is given up, a
   await passDays(1);
   assert.equal(await backupsWith(handle), 0);
   assert.equal((await lists()).length, 1);
+});
+
+const clusterImages = new ClusterImages(parts, hsm.data);
+const takeImages = (known: readonly ClusterImage[]) =>
+  clusterImages.take(known, { renew: false, isOnDemand: false, save: async (image) => image });
+
+test('an image that the HSMs may not replace is marked as kept, for the custody report', async () => {
+  const { setState, lose } = await createKey();
+  const { images: made } = await takeImages([]);
+  assert.deepEqual((await takeImages(made)).images, made);
+  await lose();
+  const { images, stale } = await takeImages(made);
+  await setState('PendingDeletion');
+  assert.match(stale[0]?.problem ?? '', /lack KMS keys/);
+  assert.deepEqual(images, [{ ...made[0], isKept: true }]);
 });
 
 test('no backup of a cluster without HSMs expires, until the cluster is deleted', async () => {

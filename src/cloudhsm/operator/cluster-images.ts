@@ -27,6 +27,7 @@ import { SpareImages } from '../images/spare-images.ts';
 import { readNeededKeys, withinDeadline } from '../key-lists/compare.ts';
 import { backupProblem } from '../lifecycle/back-up-now.ts';
 import { type HsmBackup, rankBackups } from '../lifecycle/hsm-backups.ts';
+import { isDead } from '../lifecycle/hsm-problem.ts';
 import { carryOutPlan, findPlan, isLocal, type RestorePlan, replacePlan } from '../lifecycle/restore-plan.ts';
 import { describeMade, hsmBackupTable } from '../model/backup.ts';
 import { type ClusterRecord, clusterTable } from '../model/cluster.ts';
@@ -148,7 +149,7 @@ export class ClusterImages {
     options: TakeOptions<Saved>,
     isStrict: boolean,
   ): Promise<NewestImage<Saved>> {
-    const { images } = this.#parts;
+    const { images, host } = this.#parts;
     const spare = options.isOnDemand ? undefined : await images.spares?.newerThan(known, cluster.id);
     const newest = await this.#refresh(cluster, spare?.image ?? known, options, isStrict);
     if (options.isOnDemand) return newest;
@@ -157,7 +158,9 @@ export class ClusterImages {
     if (newest.image !== undefined) return newest;
     if (spare !== undefined)
       return { ...newest, image: await options.save({ ...spare.image, isKept: true }, spare.bytes) };
-    const isNewlyKept = known !== undefined && !known.isKept && cluster.hsms.length === 0;
+    const cannotBeRenewed =
+      newest.problem !== undefined || cluster.hsms.every((hsm) => isDead(cluster, hsm, host));
+    const isNewlyKept = known !== undefined && !known.isKept && cannotBeRenewed;
     return { ...newest, image: isNewlyKept ? { ...known, isKept: true } : known };
   }
 
