@@ -15,7 +15,7 @@ import { ADMIN, waitFor } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm } from '../support/cloudhsm-parts.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
 import { fileNeedsOneServer } from '../support/one-server.ts';
-import { overwriteRow } from '../support/rows.ts';
+import { damageRow, overwriteRow } from '../support/rows.ts';
 
 await fileNeedsOneServer('runs the service and its HSM host in this process');
 const hsm = await startCloudHsm();
@@ -104,6 +104,18 @@ test('an image that the HSMs may not replace is marked as kept, for the custody 
   await setState('PendingDeletion');
   assert.match(stale[0]?.problem ?? '', /lack KMS keys/);
   assert.deepEqual(images, [{ ...made[0], isKept: true }]);
+});
+
+test('a damaged row keeps an image, and is not reported as a loss of the HSMs', async () => {
+  const { keyId, lose } = await createKey();
+  const { images: made } = await takeImages([]);
+  await lose();
+  await damageRow(hsm, 'key', `${prefix}/${keyId}`);
+  const { images, stale } = await takeImages(made);
+  const damaged = (await hsm.store.get('key', `${prefix}/${keyId}`)) ?? assert.fail();
+  await hsm.store.commit({ delete: [damaged] });
+  assert.equal(images[0]?.backupId, made[0]?.backupId);
+  assert.match(stale[0]?.problem ?? '', /damaged/);
 });
 
 test('no backup of a cluster without HSMs expires, until the cluster is deleted', async () => {

@@ -10,7 +10,7 @@ import { restoreCommand } from '@lockholm/base/text/hsm-commands';
 import type { KeyList } from '@lockholm/keys/hsm/protocol/key-list';
 import type { HsmHosts } from '@lockholm/keys/hsm-host/hosts';
 import type { KeyStores } from '@lockholm/kms';
-import { listHsmKeys } from '../key-lists/compare.ts';
+import { findMissing, listHsmKeys, mayHaveAny } from '../key-lists/compare.ts';
 import { includesAll, isLastCopy, readProtectedKeys } from '../key-lists/last-copy.ts';
 import { ownerOf, type StoredLists } from '../key-lists/stored-lists.ts';
 import type { BackupContent } from '../model/backup.ts';
@@ -86,10 +86,11 @@ async function findRefusals(
         : undefined;
     const list = listed.get(hsmId);
     if (list === undefined) return 'An HSM does not respond.';
-    if (isLastCopy({ ...keys, related: [] }, list, saved))
+    if (mayHaveAny(findMissing(keys.needed, list) ?? [], saved))
       return `The HSMs lack KMS keys, so the earlier backup is kept. To restore them: ${restoreCommand(cluster.id, cluster.region)}`;
-    return isLastCopy(keys, list, saved)
-      ? 'The HSMs lack KMS keys of a key store that now uses a related cluster, so the earlier backup is kept.'
-      : undefined;
+    if (!isLastCopy(keys, list, saved)) return undefined;
+    return keys.needed.isPartial
+      ? 'A database row of the account’s KMS keys or key stores is damaged, so the earlier backup is kept. The operator can find the row with: lockholm admin scrub'
+      : 'The HSMs lack KMS keys of a key store that now uses a related cluster, so the earlier backup is kept.';
   });
 }
