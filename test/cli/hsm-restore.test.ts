@@ -137,6 +137,21 @@ test('a cluster from a tenant’s machine is not restored onto the server', asyn
   assertRefused(await setUp(t).restore(), /must be restored on a machine of yours.*init .*--restore/s);
 });
 
+test('a restore asks before it passes over a backup that has further keys', async (t) => {
+  const { run, answers, image, calls } = setUp(t);
+  answers.GetHsmImage = {
+    Image: { ...image, Target: 'machine', Part: Buffer.alloc(0), MissingKeys: 0 },
+    UnreadBackupId: 'backup-33333333333',
+    KeyIds: [],
+    NewerKeyIds: [],
+    HsmMissingKeyIds: [],
+  };
+  const { code, stdout, stderr } = await run('key-store', 'restore', ClusterId, '--secrets', 'secrets');
+  assert.ok(!calls.includes('RestoreHsm'));
+  assert.notEqual(code, 0);
+  assert.match(stdout + stderr, /backup-33333333333 may have further keys, but cannot be read now.*--yes/s);
+});
+
 test('the custody report is told only of secrets that are on the machine of the server or HSMs', async (t) => {
   const { restore, calls, writeSecrets } = setUp(t, { Hsms: [survivor] });
   const isRecorded = async (place: string): Promise<boolean> => {

@@ -9,8 +9,10 @@ import { DAY_MS } from '../../src/base/clock.ts';
 import { newKeyId } from '../../src/base/ids.ts';
 import type { ClusterImage } from '../../src/cloudhsm/images/image.ts';
 import { hsmLimitTable } from '../../src/cloudhsm/model/cluster-lookup.ts';
+import { getHsmImage } from '../../src/cloudhsm/operations/machines/get-hsm-image.ts';
 import { ClusterImages } from '../../src/cloudhsm/operator/cluster-images.ts';
 import { userRoles } from '../../src/keys/hsm/protocol/values.ts';
+import { newCall } from '../support/calls.ts';
 import { ADMIN, waitFor } from '../support/cloudhsm.ts';
 import { activeCluster, PLACE, startCloudHsm } from '../support/cloudhsm-parts.ts';
 import { makeCustomerCa } from '../support/customer-ca.ts';
@@ -116,6 +118,28 @@ test('a damaged row keeps an image, and is not reported as a loss of the HSMs', 
   await hsm.store.commit({ delete: [damaged] });
   assert.equal(images[0]?.backupId, made[0]?.backupId);
   assert.match(stale[0]?.problem ?? '', /damaged/);
+});
+
+test('a restore names a newer backup that cannot be read and has further keys', async (t) => {
+  const { setState } = await createKey();
+  await setState('PendingDeletion');
+  const [image = assert.fail()] = (await takeImages([])).images;
+  parts.images.repository = {
+    images: [{ ...image, copy: 'copy' }],
+    refusesInOutage: true,
+    isFailing: true,
+    isOnDataDisk: false,
+    read: async () => undefined,
+    probe: async () => false,
+    wake: () => undefined,
+  };
+  t.after(() => {
+    parts.images.repository = undefined;
+  });
+  const stored = await parts.clusters.get(PLACE, id);
+  const bound = getHsmImage.bind({ cloudHsm: parts }, '');
+  const report = await bound.run({ ClusterId: id }, newCall(), () => stored);
+  assert.partialDeepStrictEqual(report, { Image: { MissingKeys: 0 }, UnreadBackupId: image.backupId });
 });
 
 test('no backup of a cluster without HSMs expires, until the cluster is deleted', async () => {

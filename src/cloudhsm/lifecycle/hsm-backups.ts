@@ -41,8 +41,8 @@ export interface LocatedBackup extends ComparedBackup {
     // `header` is empty if the host cannot check its files.
     | { readonly kind: 'machine'; readonly zone: string; readonly header: Uint8Array }
     | { readonly kind: 'unreachable' };
-  /** Set if `chooseBackup` has passed over a better backup, which cannot be reached. */
-  readonly isSecondChoice?: boolean;
+  /** The better backup that `chooseBackup` has passed over, because it cannot be reached. */
+  readonly passedOver?: ComparedBackup | undefined;
 }
 
 /**
@@ -135,7 +135,7 @@ export async function chooseBackup(
 ): Promise<LocatedBackup | undefined> {
   let unreachable: LocatedBackup | undefined;
   for await (const backup of locateBackups(cluster, rankBackups(backups, needed, parts), parts)) {
-    if (backup.place.kind !== 'unreachable') return { ...backup, isSecondChoice: unreachable !== undefined };
+    if (backup.place.kind !== 'unreachable') return { ...backup, passedOver: unreachable };
     unreachable ??= backup;
   }
   return unreachable;

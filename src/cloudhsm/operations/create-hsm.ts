@@ -132,9 +132,9 @@ async function requireSafeBackup(cluster: ClusterRecord, parts: CloudHsm): Promi
     throw invalidRequest(
       `The cluster ${id} has neither an HSM with its keys nor an intact backup. To recover a backup that was deleted in the last ${PENDING_DAYS} days, run aws cloudhsmv2 restore-backup.`,
     );
-  if (parts.images.isUnread || backup.isSecondChoice)
+  if (parts.images.isUnread || backup.passedOver !== undefined)
     throw invalidRequest(
-      `A newer backup of ${id} may exist that cannot be read now. To see what can be restored: ${restoreCommand(id, region)}`,
+      `A newer backup of ${id} may exist that cannot be read now. To restore an earlier one: ${restoreCommand(id, region)}`,
     );
   const isComplete = backup.missing?.length === 0;
   if (!isComplete && (backup.missing !== undefined || backup.id !== backups[0]?.id))

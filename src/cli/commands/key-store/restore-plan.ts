@@ -134,12 +134,19 @@ export async function planRestore(diagnosis: Diagnosis): Promise<RestorePlan> {
   return { ...plan, backup };
 }
 
-/** Whether the plan removes an HSM that may hold keys, or restores a backup that may lack a KMS key. */
-export const needsConfirmation = ({ replaced, backup }: RestorePlan): boolean =>
-  !replaced.every(isEmpty) || (backup !== undefined && backup.missingKeys?.length !== 0);
+/** Returns the id of a backup that the plan passes over, although it may have further keys. */
+const unreadBackupOf = ({ backup, report, from }: RestorePlan): string | undefined =>
+  backup !== undefined && from === undefined ? report?.UnreadBackupId : undefined;
+
+/** Whether the plan removes an HSM that may hold keys, or restores a backup that may lack keys. */
+export const needsConfirmation = (plan: RestorePlan): boolean =>
+  !plan.replaced.every(isEmpty) ||
+  (plan.backup !== undefined && plan.backup.missingKeys?.length !== 0) ||
+  unreadBackupOf(plan) !== undefined;
 
 /** Describes which HSMs are removed, where the cluster's keys will come from, and which keys are lost. */
-export function planText({ clusterId, cluster, replaced, backup, report }: RestorePlan): string {
+export function planText(plan: RestorePlan): string {
+  const { clusterId, cluster, replaced, backup, report } = plan;
   const removals = replaced.map(removalText);
   if (backup === undefined) {
     const missing = report?.HsmMissingKeyIds ?? [];
@@ -151,10 +158,16 @@ export function planText({ clusterId, cluster, replaced, backup, report }: Resto
     return [...removals, `${clusterId} gets its keys from the HSMs that are left.${keys}`].join('\n');
   }
   const others = report?.Alternatives?.filter(({ BackupId }) => BackupId !== backup.id) ?? [];
+  const unread = unreadBackupOf(plan);
   return [
     ...removals,
     `${clusterId} will be restored from ${backup.source}. ${keysText(backup, deviceOf(cluster))}`,
     'The HSMs’ users, passwords and other keys return to their state in that backup: later ones are lost, and deleted ones come back.',
+    ...(unread === undefined
+      ? []
+      : [
+          `${unread} may have further keys, but cannot be read now. Its machine is unreachable, or the server's backup is failing. If that is temporary, wait instead.`,
+        ]),
     ...(others.length > 0 && backup.missingKeys?.length ? [`Other backups:\n${backupsText(others)}`] : []),
     ...(report && backup.missingKeys?.length ? withoutFileText(report) : []),
   ].join('\n');

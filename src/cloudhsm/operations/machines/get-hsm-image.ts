@@ -11,6 +11,7 @@ import type { CloudHsm } from '../../dependencies.ts';
 import { invalidRequest } from '../../errors.ts';
 import type { StoredImage } from '../../images/image.ts';
 import { mayHaveAny } from '../../key-lists/compare.ts';
+import { includesAll } from '../../key-lists/last-copy.ts';
 import {
   chooseBackup,
   type HsmBackup,
@@ -22,10 +23,9 @@ import {
 import { compareHsms, findKeySource } from '../../lifecycle/missing-keys.ts';
 import { unreadableImage } from '../../lifecycle/provide-backup.ts';
 import type { ClusterRecord } from '../../model/cluster.ts';
-import type { MachineParts } from './manage.ts';
-import { noSuchBackup, onCluster } from './recovery.ts';
+import { type ClusterParts, noSuchBackup, onCluster } from './recovery.ts';
 
-const operation = operationsOf<typeof model, MachineParts>();
+const operation = operationsOf<typeof model, ClusterParts>();
 /** The most bytes of an image that one call returns. */
 const PAGE = 4 * 1024 * 1024;
 const MAX_ALTERNATIVES = 10;
@@ -70,6 +70,7 @@ export const getHsmImage = operation('GetHsmImage', {
       HsmMissingKeyIds: idsOf(missing),
       CompleteHsmIds: complete,
       ...(backup && { Image: await describeBackup(cluster, backup, parts) }),
+      ...(backup && findUnreadBackup(backup)),
       ...(backup?.missing?.length !== 0 && (await findAlternatives(cluster, all, { needed, wanted }, parts))),
       ...(isRelated && {
         Related: {
@@ -89,6 +90,10 @@ const unreadRepository = () =>
     'ConflictException',
     "The server's backup cannot be read now, and may have keys that no other backup has. To restore another backup anyway, name it with --backup. The operator can find the reason with: lockholm status",
   );
+
+/** Names a better backup that cannot be read, unless the chosen one is known to have all its keys. */
+const findUnreadBackup = ({ list, passedOver }: LocatedBackup): Pick<model.BackupReport, 'UnreadBackupId'> =>
+  passedOver === undefined || includesAll(list, passedOver.list) ? {} : { UnreadBackupId: passedOver.id };
 
 const idsOf = (keys: readonly StoreKey[]): readonly string[] => keys.map(({ id }) => id);
 

@@ -25,16 +25,19 @@ import { requireCluster } from '../../model/cluster-lookup.ts';
 import { isTenantMachine } from '../../model/machine.ts';
 import { clusterResource } from '../../resources.ts';
 import { addHsm } from '../create-hsm.ts';
-import type { MachineParts } from './manage.ts';
 
-const operation = operationsOf<typeof model, MachineParts>();
+export interface ClusterParts {
+  readonly cloudHsm: CloudHsm;
+}
+
+const operation = operationsOf<typeof model, ClusterParts>();
 
 /**
  * Resolves the cluster, and also requires the CloudHSM action `alsoNeeds`. These operations have the same
  * effect as that action, so a policy that denies it must stop them too.
  */
 export const onCluster =
-  (alsoNeeds: string): Resolver<{ readonly ClusterId: string }, StoredCluster, MachineParts> =>
+  (alsoNeeds: string): Resolver<{ readonly ClusterId: string }, StoredCluster, ClusterParts> =>
   async (...given) => {
     const { resolved, targets } = await existing(clusterResource, 'ClusterId')(...given);
     return { resolved, targets: [...targets, ...targets.map((each) => ({ ...each, action: alsoNeeds }))] };

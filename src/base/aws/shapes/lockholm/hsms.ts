@@ -79,6 +79,10 @@ const backupReport = structure(
     HsmMissingKeyIds: doc(listOf(text), 'Those that the HSMs are known to lack.'),
     CompleteHsmIds: doc(listOf(hsmResourceId), 'The HSMs that are known to have all of KeyIds.'),
     Image: hsmImage,
+    UnreadBackupId: doc(
+      hsmResourceId,
+      'A better backup that cannot be read now, and has or may have further keys, also outside KMS.',
+    ),
     Alternatives: doc(
       listOf(hsmBackupSummary),
       'If the backup lacks keys, the best backups that have or may have a key which the HSMs lack, or ' +
@@ -97,7 +101,7 @@ const backupReport = structure(
     ),
     Problem: doc(text, "Why new keys do not reach the server's backup."),
   },
-  ['CompleteHsmIds', 'Image', 'Alternatives', 'BackupsWithoutFile', 'Related', 'Problem'],
+  ['CompleteHsmIds', 'Image', 'UnreadBackupId', 'Alternatives', 'BackupsWithoutFile', 'Related', 'Problem'],
 );
 export type BackupReport = ValueOf<typeof backupReport>;
 
