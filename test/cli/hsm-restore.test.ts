@@ -152,6 +152,21 @@ test('a restore asks before it passes over a backup that has further keys', asyn
   assert.match(stdout + stderr, /backup-33333333333 may have further keys, but cannot be read now.*--yes/s);
 });
 
+test('if a related cluster has a missing key, a backup that may have it too is offered', async (t) => {
+  const { restore, answers, image } = setUp(t);
+  const store = { CustomKeyStoreId: 'cks-1', CustomKeyStoreName: 'vault', CloudHsmClusterId: ClusterId };
+  answers.DescribeCustomKeyStores = { CustomKeyStores: [store] };
+  answers.GetHsmImage = {
+    Image: image,
+    Alternatives: [image],
+    Related: { ClusterId: 'cluster-33333333333', IsChecked: true, IsDeleted: false },
+    KeyIds: ['key'],
+    NewerKeyIds: ['key'],
+    HsmMissingKeyIds: ['key'],
+  };
+  assertRefused(await restore(), /key-store restore vault --backup backup-22222222222.*key delete/s);
+});
+
 test('the custody report is told only of secrets that are on the machine of the server or HSMs', async (t) => {
   const { restore, calls, writeSecrets } = setUp(t, { Hsms: [survivor] });
   const isRecorded = async (place: string): Promise<boolean> => {

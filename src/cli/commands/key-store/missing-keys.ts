@@ -54,7 +54,7 @@ export async function requireNoRelatedKeys(
 ): Promise<void> {
   const store = report?.Related && (await findStoreOf(api, clusterId));
   if (report?.Related === undefined || store === undefined) return;
-  const steps = relatedSteps(api, report.Related, store);
+  const steps = [...relatedSteps(api, report.Related, store), ...ownBackupSteps(api, report, store)];
   const missing = report.HsmMissingKeyIds;
   throw new Failure([lackText(clusterId, missing), ...steps, giveUpText(api, missing)].join('\n'));
 }
@@ -84,5 +84,18 @@ function relatedSteps(
     `  ${withTarget(update, target)}`,
     `  ${commandLine(target, 'key-store', 'connect', name)}`,
     ...(BackupId === undefined ? [] : [`  ${commandLine(target, 'key-store', 'restore', name)}`]),
+  ];
+}
+
+/** Offers a backup of the store's own cluster. One that has no list of its keys may have them all. */
+function ownBackupSteps(
+  { target }: ApiClient,
+  { Alternatives: [backup] = [] }: model.BackupReport,
+  { CustomKeyStoreName: name = '' }: CustomKeyStoresListEntry,
+): readonly string[] {
+  if (backup === undefined) return [];
+  return [
+    `If the store has not moved to another cluster, restore ${sourceText(backup)} instead, which may have the keys:`,
+    `  ${commandLine(target, 'key-store', 'restore', name, '--backup', backup.BackupId)}`,
   ];
 }
