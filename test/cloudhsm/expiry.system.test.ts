@@ -114,8 +114,8 @@ test('a damaged row keeps an image, and is not reported as a loss of the HSMs', 
   await lose();
   await damageRow(hsm, 'key', `${prefix}/${keyId}`);
   const { images, stale } = await takeImages(made);
-  const damaged = (await hsm.store.get('key', `${prefix}/${keyId}`)) ?? assert.fail();
-  await hsm.store.commit({ delete: [damaged] });
+  const { table, id: row, version } = (await hsm.store.get('key', `${prefix}/${keyId}`)) ?? assert.fail();
+  await hsm.store.commit({ delete: [{ table, id: row, version }] });
   assert.equal(images[0]?.backupId, made[0]?.backupId);
   assert.match(stale[0]?.problem ?? '', /damaged/);
 });
@@ -137,7 +137,7 @@ test('a restore names a newer backup that cannot be read and has further keys', 
     parts.images.repository = undefined;
   });
   const stored = await parts.clusters.get(PLACE, id);
-  const bound = getHsmImage.bind({ cloudHsm: parts }, '');
+  const bound = getHsmImage.bind({ rows: hsm.rows, cloudHsm: parts }, '');
   const report = await bound.run({ ClusterId: id }, newCall(), () => stored);
   assert.partialDeepStrictEqual(report, { Image: { MissingKeys: 0 }, UnreadBackupId: image.backupId });
 });

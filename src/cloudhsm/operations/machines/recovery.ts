@@ -4,7 +4,7 @@
  */
 
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
-import type { RowsChange } from '@lockholm/platform/database/rows-contract';
+import type { Rows, RowsChange } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { operationsOf, type Resolver } from '@lockholm/platform/service/operation';
 import { existing, noResource } from '@lockholm/platform/service/resolvers';
@@ -27,6 +27,7 @@ import { clusterResource } from '../../resources.ts';
 import { addHsm } from '../create-hsm.ts';
 
 export interface ClusterParts {
+  readonly rows: Rows;
   readonly cloudHsm: CloudHsm;
 }
 
