@@ -4,7 +4,7 @@
  */
 
 import type * as model from '@lockholm/base/aws/shapes/lockholm';
-import type { RowsChange } from '@lockholm/platform/database/rows-contract';
+import type { Rows, RowsChange } from '@lockholm/platform/database/rows-contract';
 import { joinChanges } from '@lockholm/platform/database/table';
 import { operationsOf, type Resolver } from '@lockholm/platform/service/operation';
 import { existing, noResource } from '@lockholm/platform/service/resolvers';
@@ -25,16 +25,20 @@ import { requireCluster } from '../../model/cluster-lookup.ts';
 import { isTenantMachine } from '../../model/machine.ts';
 import { clusterResource } from '../../resources.ts';
 import { addHsm } from '../create-hsm.ts';
-import type { MachineParts } from './manage.ts';
 
-const operation = operationsOf<typeof model, MachineParts>();
+export interface ClusterParts {
+  readonly rows: Rows;
+  readonly cloudHsm: CloudHsm;
+}
+
+const operation = operationsOf<typeof model, ClusterParts>();
 
 /**
  * Resolves the cluster, and also requires the CloudHSM action `alsoNeeds`. These operations have the same
  * effect as that action, so a policy that denies it must stop them too.
  */
 export const onCluster =
-  (alsoNeeds: string): Resolver<{ readonly ClusterId: string }, StoredCluster, MachineParts> =>
+  (alsoNeeds: string): Resolver<{ readonly ClusterId: string }, StoredCluster, ClusterParts> =>
   async (...given) => {
     const { resolved, targets } = await existing(clusterResource, 'ClusterId')(...given);
     return { resolved, targets: [...targets, ...targets.map((each) => ({ ...each, action: alsoNeeds }))] };
