@@ -68,7 +68,7 @@ function relatedSteps(
   const has = IsChecked ? 'has' : 'may have';
   if (IsDeleted)
     return [
-      `${BackupId} of the deleted cluster ${other} ${has} such a key. Create a cluster from that backup, and point the key store to it: see "Restore lost HSMs" in docs/kms/custom-key-stores.md.`,
+      `${BackupId} of the deleted cluster ${other} ${has} such a key. Create a cluster from that backup, and point the key store to it: docs/operations/troubleshooting.md#the-key-stores-cluster-was-deleted`,
     ];
   const unlock = `  ${commandLine(target, 'key-store', 'restore', other)}`;
   if (!IsChecked && BackupId === undefined)
