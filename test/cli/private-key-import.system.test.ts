@@ -94,6 +94,15 @@ test('the users of a key get the actions of its usage, and the printed command s
   }
 });
 
+test('an empty key pair that was created in another way is refused, and the message says so', async () => {
+  const request = { Origin: 'EXTERNAL', KeySpec: 'RSA_2048', KeyUsage: 'SIGN_VERIFY' } as const;
+  const { KeyMetadata } = await api.call(kms, 'CreateKey', request);
+  await api.call(kms, 'CreateAlias', { AliasName: 'alias/empty', TargetKeyId: KeyMetadata?.KeyId ?? '' });
+  const output = await run('lockholm key import empty RSA_2048.pem', 1);
+  assert.match(output, /or alias\/empty is an empty key that was created in another way/);
+  assert.equal((await describeKey(api, 'alias/empty')).KeyState, 'PendingImport');
+});
+
 test('a key accepts its own private key again in any encoding, and no other', async () => {
   const { KeyId } = await describeKey(api, 'alias/RSA_2048');
   await api.call(kms, 'DeleteImportedKeyMaterial', { KeyId });

@@ -57,12 +57,18 @@ export function parseMaterial(
 }
 
 /** Returns the error for a reimport of material that the key never had. */
-export const otherMaterial = ({ target }: ApiClient, key: Key, name: string, file: string): Failure =>
-  new Failure(
-    isKeyPair(key.KeySpec ?? 'SYMMETRIC_DEFAULT')
-      ? `${file} is not the private key of ${name}. Nothing was imported. To use this private key, import it under a new alias.`
-      : `${name} has other key material. Nothing was imported. If you want to rotate the key to this material, run:\n  ${commandLine(target, 'key', 'rotate', name, '--material', file)}`,
+export function otherMaterial({ target }: ApiClient, key: Key, name: string, file: string): Failure {
+  if (!isKeyPair(key.KeySpec ?? 'SYMMETRIC_DEFAULT'))
+    return new Failure(
+      `${name} has other key material. Nothing was imported. If you want to rotate the key to this material, run:\n  ${commandLine(target, 'key', 'rotate', name, '--material', file)}`,
+    );
+  // KMS does not say whether a key pair without material has ever had any.
+  const orEmpty =
+    key.KeyState === 'PendingImport' ? `, or ${name} is an empty key that was created in another way` : '';
+  return new Failure(
+    `${file} is not the private key of ${name}${orEmpty}. Nothing was imported. To use this private key, import it under a new alias.`,
   );
+}
 
 /** Throws a Failure for plain HTTP beyond loopback. Only the connection authenticates a wrapping key. */
 export function requireAuthenticServer({ endpoint }: ApiClient): void {
