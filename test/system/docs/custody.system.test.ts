@@ -63,6 +63,14 @@ test('every command on the page works', async () => {
     await readFile(join(folder, 'report.html'), 'utf8'),
     /<h1>Who can read your data without your cooperation\?<\/h1>.*Default encryption/s,
   );
+  const page = await readFile(join(root, 'docs/audit/custody-report.md'), 'utf8');
+  const samples = [...page.matchAll(/^```text\n(.*?)^```/gms)].flatMap(([, block = '']) =>
+    block.split('...\n'),
+  );
+  const oneLine = (text: string) => text.replace(/\s+/g, ' ').trim();
+  assert.notEqual(samples.length, 0);
+  for (const sample of samples)
+    assert.ok(oneLine(stdout).includes(oneLine(sample)), `The output lacks:\n${sample}\nIt is:\n${stdout}`);
   assert.match(stdout, /^"permanently"$/m);
   assert.match(stdout, /attacker-with-disk, material: Yes, permanently/);
 });
